@@ -82,7 +82,7 @@ func (c *converter) parseReply(l *line, status uint32, args []string) (r reply, 
 			}
 			r.own = true
 		case "errorfile":
-			r.page, r.own = *cmp.Or(c.errorFile(l, r.status, value), &page{status: r.status}), true
+			r.page, r.own = *cmp.Or(c.errorFile(l, r.status, value, r.status < 400), &page{status: r.status}), true
 		case "errorfiles":
 			r.page, r.own = *cmp.Or(c.namedPages(l, value)[r.status], &page{status: r.status}), true
 		case "hdr":

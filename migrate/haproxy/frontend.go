@@ -5,8 +5,9 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"supercluster/migrate/conversion"
 	"time"
+
+	"supercluster/migrate/conversion"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -27,6 +28,9 @@ func (c *converter) convertFrontend(p *proxy) {
 	w := &walk{converter: c, frontend: p, http: p.isHTTP() || c.onlyHTTPBackends(p)}
 	binds := p.lists["bind"]
 	if len(binds) == 0 {
+		if c.hasBind {
+			return // HAProxy does not listen for it either
+		}
 		if p.head == nil && len(p.lists["use_backend"]) == 0 && p.settings["default_backend"] == nil && len(p.lists["http-request"]) == 0 {
 			return // a fragment of a backend
 		}
@@ -51,6 +55,9 @@ func (c *converter) convertFrontend(p *proxy) {
 		w.trustScheme()
 		c.addRoutes(w)
 	} else {
+		if p.settings["mode"] == nil {
+			c.result.Default("A section without `mode http` is a TCP proxy, as in HAProxy: its HTTP rules have no effect. Import a fragment together with its defaults.")
+		}
 		w.addForwards()
 	}
 }
@@ -65,7 +72,7 @@ func (p *proxy) whyUnneeded() string {
 			return slices.Contains(words, l.word(0)) || l.word(0) == "http-request" && (slices.Contains(words, l.word(1)) || slices.Contains(words, l.word(2)))
 		})
 	}
-	if (len(p.inherited("stats")) > 0 || has("prometheus-exporter")) && !has("server", "server-template", "dispatch", "use_backend", "default_backend", "monitor-uri", "return") {
+	if has("stats", "prometheus-exporter") && !has("server", "server-template", "dispatch", "use_backend", "default_backend", "monitor-uri", "return", "redirect") {
 		return "The section only serves statistics. " + noteStatistics
 	}
 	return ""
@@ -74,7 +81,7 @@ func (p *proxy) whyUnneeded() string {
 // onlyHTTPBackends reports whether a TCP frontend hands all its connections to HTTP backends.
 func (c *converter) onlyHTTPBackends(p *proxy) bool {
 	l := p.settings["default_backend"]
-	return l != nil && len(p.lists["use_backend"]) == 0 && c.backends[l.word(1)] != nil && c.backends[l.word(1)].isHTTP() || p.head == nil && p.settings["mode"] == nil
+	return l != nil && len(p.lists["use_backend"]) == 0 && c.backends[l.word(1)] != nil && c.backends[l.word(1)].isHTTP()
 }
 
 func (w *walk) configureListeners() {
@@ -225,7 +232,7 @@ func (w *walk) monitorRules() []*rule {
 	}
 	t := &test{sample: parseSample("path"), values: []string{l.word(1)}}
 	return []*rule{{line: l, condition: conditionOf(w.frontend, t), do: func(sc *scope) {
-		l.Differs("The path also matches with a query.")
+		l.Differs("The path also matches with a query, and the response has no Cache-Control header.")
 		ready := &page{status: 200, contentType: "text/html", body: "<html><body><h1>200 OK</h1>\nService ready.\n</body></html>\n"}
 		sc.state.run(failures, always(func(sc *scope) { sc.respond(cmp.Or(sc.customPage(sc.state, 200), ready), "monitor") }))
 	}}}

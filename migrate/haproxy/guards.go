@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+
 	"supercluster/migrate/conversion"
 
 	"golang.org/x/crypto/bcrypt"
@@ -252,7 +253,8 @@ func (w *walk) addGuards(r *route, guards []enforced) bool {
 			access, allowed = &pb.Access{Basic: &pb.BasicAuth{Realm: g.rule.realm}, LiteralPaths: true}, distinct(names)
 			r.set(accessPart, access, from)
 		case g.rate != nil:
-			l.Differs("The limit is a token bucket in each proxy, for each host and for each target of the policy. Refused requests do not count.")
+			l.Differs("The limit is a token bucket in each proxy, for each host and for each target of the policy. Refused requests do not count. " +
+				"Responses have x-ratelimit headers, and refusals retry-after.")
 			for _, source := range g.from {
 				source.Converted()
 			}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
 	"supercluster/migrate/conversion"
 
 	pb "supercluster/api/gen/supercluster/v1"

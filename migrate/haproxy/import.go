@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+
 	"supercluster/internal/fault"
 	"supercluster/migrate/conversion"
 
@@ -31,6 +32,7 @@ type converter struct {
 	// inListeners has the rules that became settings of listeners.
 	inListeners map[*line]bool
 
+	hasBind    bool
 	bound      []*listener
 	services   map[serviceKey]*service
 	discovered map[string]bool
@@ -86,6 +88,7 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 
 func (c *converter) convert() {
 	for _, p := range c.proxies {
+		c.hasBind = c.hasBind || len(p.lists["bind"]) > 0
 		c.tables[p.name] = cmp.Or(p.settings["stick-table"], c.tables[p.name])
 	}
 	for _, s := range c.sections {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
 	"supercluster/internal/fault"
 	"supercluster/migrate/conversion"
 )
@@ -196,6 +197,7 @@ func firstSecret(words []string) int {
 			if word == "tcp-md5sig" || word == "ca-sign-pass" {
 				return i + 1
 			}
+		case !mentionsSecret(word):
 		case withSecret.MatchString(word):
 			return i
 		case beforeSecret.MatchString(word):
@@ -203,6 +205,14 @@ func firstSecret(words []string) int {
 		}
 	}
 	return len(words)
+}
+
+// mentionsSecret is a quick test that every word passes that the expressions above match.
+func mentionsSecret(word string) bool {
+	word = strings.ToLower(word)
+	return slices.ContainsFunc([]string{"pass", "auth", "secret", "token", "key", "basic", "bearer", "md5", "@"}, func(part string) bool {
+		return strings.Contains(word, part)
+	})
 }
 
 // hideSecrets removes the secrets of a line from its notes.

@@ -27,7 +27,8 @@ var (
 )
 
 // errorFile reads a file with a whole HTTP response. It returns nil if the gateway's own page applies.
-func (c *converter) errorFile(l *line, status uint32, name string) *page {
+// The file is essential if it is the purpose of a rule or of a backend, not the look of an error.
+func (c *converter) errorFile(l *line, status uint32, name string, essential bool) *page {
 	if name == "/dev/null" {
 		l.Differs("The gateway sends a response instead of closing the connection silently.")
 		return nil
@@ -43,6 +44,9 @@ func (c *converter) errorFile(l *line, status uint32, name string) *page {
 	switch {
 	case err != nil && stockFile.MatchString(name) || stockBody.MatchString(body) && uint32(code) == status:
 		l.Differs("The gateway sends its own page instead of HAProxy's stock page.")
+		return nil
+	case err != nil && !essential:
+		l.Differs("The gateway sends its own page, because %v.", err)
 		return nil
 	case err != nil:
 		l.Manual("%s. Until then the gateway sends its own page.", sentence(err))
@@ -112,7 +116,7 @@ func (c *converter) pagesOf(p *proxy) map[uint32]*page {
 		status := uint32(n)
 		switch l.word(0) {
 		case "errorfile":
-			p.pages[status] = c.errorFile(l, status, l.word(2))
+			p.pages[status] = c.errorFile(l, status, l.word(2), p.kind == "backend" && len(p.servers) == 0)
 		case "errorfiles":
 			for status, named := range c.namedPages(l, l.word(1)) {
 				if len(l.words) <= 2 || slices.Contains(l.words[2:], strconv.Itoa(int(status))) {

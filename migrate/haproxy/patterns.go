@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
 	"supercluster/registry/valid"
 
 	"go4.org/netipx"

@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"slices"
+
 	"supercluster/migrate/conversion"
 
 	"google.golang.org/protobuf/proto"

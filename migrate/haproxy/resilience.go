@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"supercluster/migrate/conversion"
 	"time"
+
+	"supercluster/migrate/conversion"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -138,6 +139,9 @@ func balanceOf(p *proxy, servers []*server, http bool) (*pb.Balance, []*line) {
 		}
 	}
 	for _, l := range p.lists["stick"] {
+		if table := p.settings["stick-table"]; table != nil {
+			table.Differs(noteHash)
+		}
 		if x := parseSample(l.word(2)); x.name == "cook" || x.name == "res.cook" {
 			out.Hash, from = ownCookie(l, x.arg(0)+"-instance", http), append(from, l)
 		} else if hash := hashOf(l, x, http); hash != nil {

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
 	"supercluster/migrate/conversion"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"

@@ -37,6 +37,8 @@ type proxy struct {
 
 	// missing marks a backend that the files only refer to, and used one that a frontend uses.
 	missing, used bool
+	// servesHTTP marks a backend of an HTTP frontend. If it has no mode, it is a fragment that lacks its defaults.
+	servesHTTP bool
 
 	// The other fields are filled in when they are first needed.
 	refuses *bool
@@ -52,7 +54,7 @@ func (p *proxy) isBackend() bool  { return p.kind == "backend" || p.kind == "lis
 
 func (p *proxy) isHTTP() bool {
 	l := p.settings["mode"]
-	return l != nil && l.word(1) == "http"
+	return l != nil && l.word(1) == "http" || l == nil && (p.head == nil || p.servesHTTP)
 }
 
 // inherited returns the lines of a repeatable directive, starting with those of the defaults.

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
 	"supercluster/migrate/conversion"
 
 	"google.golang.org/protobuf/proto"

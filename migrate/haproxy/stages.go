@@ -205,13 +205,16 @@ func (sc *scope) useBackend(p *proxy) {
 	s.backend, p.used = p, true
 	var lists [][]*rule
 	if p != sc.frontend {
+		p.servesHTTP = p.servesHTTP || sc.frontend.isHTTP() && !p.isFrontend()
 		lists = append([][]*rule{sc.ownRules(p, "tcp-request content")}, sc.requestRules(p)...)
 		if len(lists) > 1 {
 			lists[2] = sc.ownRules(p, "http-request")
 		}
-		if p.isHTTP() && !sc.http && p.protects() {
-			sc.line = p.settings["mode"]
-			sc.close(errors.New("a TCP listener cannot apply the HTTP rules of this backend; give it a frontend with `mode http` and import again"))
+		if mode := p.settings["mode"]; mode != nil && p.isHTTP() && !sc.http {
+			err := errors.New("a TCP listener cannot apply the HTTP rules of this backend; give it a frontend with `mode http` and import again")
+			if mode.Manual("%s.", sentence(err)); p.protects() {
+				(&scope{walk: sc.walk, state: s, line: mode}).close(err)
+			}
 		}
 	}
 	s.run(append(lists, sc.stage(p, "use-server"), sc.portRules(p), always((*scope).forward))...)

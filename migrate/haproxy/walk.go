@@ -129,7 +129,7 @@ func (w *walk) step(s *state, at *frame) {
 			m.guard, possible = nil, sc.fail(errGuard) != nil
 		}
 		switch {
-		case !possible || s.enforces(m.guard) || w.shadowed(m):
+		case !possible || s.enforces(m.guard) || r.condition != nil && w.shadowed(m):
 		case sc.failure == nil && r.redundant != nil && r.redundant(w, m, s):
 			r.line.Converted()
 		default:
