@@ -144,7 +144,8 @@ func (w *walk) trustPeers(l *line, words []string) {
 				own.ClientIpHeader = header
 			}
 		}
-		l.Differs("The listener takes the address before all rules. It skips trusted addresses in X-Forwarded-For, and also trusts X-Forwarded-Proto.")
+		l.Differs("The listener takes the address before all rules. It skips trusted addresses in X-Forwarded-For, and also trusts X-Forwarded-Proto. " +
+			"The entry that it appends to X-Forwarded-For is the peer's address.")
 	}
 	l.Converted()
 	w.inListeners[l] = true

@@ -141,7 +141,7 @@ func (sc *scope) setHeader(c headerChange, format string, response bool) {
 		return
 	case forwarded && c.action == "add" && c.value == "${client_ip}" && !changes(sc.state.request, c.name):
 		c.line.Differs(noteForwardedFor)
-		return
+		c.action, c.value = "set", "${forwarded_for}"
 	case !isConstant && (strings.Contains(c.value, "header.") || strings.Contains(c.value, "${cookie.") || strings.Contains(c.value, "${query")):
 		c.line.Differs("If the value comes out empty, the header is left out. Of a header with several values, all are copied instead of the last.")
 	}
@@ -203,7 +203,8 @@ func (sc *scope) addAddress(l *line, standard, value string) {
 		if l.Differs(noteForwardedFor); ifNone {
 			l.Differs("The address is also appended if the client sent the header.")
 		}
-		return
+		// Envoy's own entry would be the address of its host for a client on the loopback interface.
+		change.action, change.value = "set", "${forwarded_for}"
 	case ifNone && changes(s.request, name) && (!known || current != ""):
 		return
 	case ifNone && !changes(s.request, name):

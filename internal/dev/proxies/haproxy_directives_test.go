@@ -1,6 +1,9 @@
 package proxies
 
-import "testing"
+import (
+	"encoding/base64"
+	"testing"
+)
 
 const haproxyDirectives = `
 defaults
@@ -155,4 +158,26 @@ func TestHAProxy_Directives(t *testing.T) {
 		port: "@P4@", prefix: "PROXY TCP4 192.0.2.7 127.0.0.1 1234 80\r\n", headers: []string{"X-Forwarded-For: 192.0.2.1"},
 		want: observation{"request.x-forwarded-for": "192.0.2.7"},
 	})
+}
+
+func TestHAProxy_Passwords(t *testing.T) {
+	p := start(t, "haproxy", scenario{config: `
+userlist staff
+  user ann insecure-password sesame
+listen web
+  mode http
+  bind 127.0.0.1:@P1@
+  http-request allow if { src 127.0.0.2 }
+  http-request auth realm Staff if { path_beg /admin } !{ http_auth(staff) }
+  server a 127.0.0.1:@B1@
+`})
+	_, err := p.group.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", "127.0.0.1:"+p.freePort())
+	must(t, err)
+	as := func(user string) []string {
+		return []string{"Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user))}
+	}
+	p.eventually(request{path: "/admin", headers: as("ann:sesame"), want: at("B1")})
+	p.eventually(request{path: "/admin", headers: as("ann:wrong"), want: refused("401")})
+	p.eventually(request{path: "/admin", want: refused("401")})
+	p.compare(request{path: "/a//b", want: reaches("B1", "/a//b")}, request{path: "/admin", from: "127.0.0.2", want: at("B1")})
 }
