@@ -130,7 +130,7 @@ func TestHAProxy_Traps(t *testing.T) {
 	p.cases("09_ForwardForAndIndirectCookies", request{
 		path: "/sticky", headers: []string{"X-Forwarded-For: 192.0.2.1", "Cookie: SRV=a"}, want: at("B1"),
 		differs: []difference{
-			{"request.x-forwarded-for", "192.0.2.1 | 127.0.0.1", "192.0.2.1,127.0.0.1", "instead of being a second line"},
+			{"request.x-forwarded-for", "192.0.2.1 | 127.0.0.1", "192.0.2.1, 127.0.0.1", "instead of being a second line"},
 			{"request.cookie", "", "SRV=a", "the service receives it too"},
 		},
 	})
