@@ -228,6 +228,9 @@ func (sc *scope) rewritePath(r *rewrite) {
 	if !slices.Contains(s.from, r.line) {
 		s.from = appended(s.from, r.line)
 	}
+	if moves, _ := r.moves(); slices.ContainsFunc(moves, func(m view) bool { return m.to == "" }) {
+		r.line.Differs("If nothing is left of the path, the service receives the original path. HAProxy sends a malformed request.")
+	}
 	switch {
 	case r.expression.String() == "^.*$" && !backReference.MatchString(r.substitution):
 		s.path, s.pending = view{kind: constantPath, to: r.substitution}, nil

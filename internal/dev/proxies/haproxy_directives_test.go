@@ -29,6 +29,7 @@ frontend web
   use_backend paths if { hdr_end(host) -i .paths.test }
   use_backend two if { path_beg -i /static } { path_end .css .js }
   use_backend two if { cook(beta) yes } || { hdr(x-group) blue } || { url_param(v) 2 } || { url_sub next=1 }
+  use_backend cut if { path /empty }
   use_backend dead if { path /dead }
   use_backend limited if { path /limited }
   use_backend secure if { path /tls }
@@ -39,6 +40,9 @@ backend one
   server a localhost:@B1@
 backend two
   server a 127.0.0.1:@B2@
+backend cut
+  http-request replace-path ^/empty(.*) \1
+  server a 127.0.0.1:@B1@
 backend dead
   retries 0
   server a 127.0.0.1:@DEAD@
@@ -136,6 +140,7 @@ func TestHAProxy_Directives(t *testing.T) {
 	} {
 		p.cases("Rewrites", request{host: "a.paths.test", path: path, want: want})
 	}
+	p.cases("EmptyPath", request{path: "/empty", differs: []difference{{"status", "400", "200", "nothing is left of the path"}}})
 	p.cases("ErrorFile", request{path: "/dead", want: observation{"status": "503", "body": "sorry"}})
 	t.Run("RateLimit", func(t *testing.T) {
 		for _, want := range []string{"200", "200", "429"} { // the values of the x-ratelimit headers depend on the time
