@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/lifecycle"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -25,7 +26,7 @@ type hostSource struct {
 func newHostSource(w *resources.HostWriter, h ir.Host) *hostSource {
 	s := &hostSource{writer: w, host: h}
 	for _, r := range h.Routes {
-		r.EachCluster(func(name string) { s.clusters = append(s.clusters, resources.EnvoyName(name)) })
+		r.EachCluster(func(name string) { s.clusters = append(s.clusters, envoyconf.EnvoyName(name)) })
 	}
 	slices.Sort(s.clusters)
 	s.clusters = slices.Clip(slices.Compact(s.clusters))
@@ -99,7 +100,7 @@ func (p *partialHosts) build(ctx context.Context, needed func() []partialHost) {
 func (h partialHost) built() partialHost {
 	h.res = h.base
 	r, err := h.host.writer.VirtualHost(h.host.host, func(cluster string) bool {
-		_, omitted := slices.BinarySearch(h.without, resources.EnvoyName(cluster))
+		_, omitted := slices.BinarySearch(h.without, envoyconf.EnvoyName(cluster))
 		return !omitted
 	})
 	if err == nil && h.fallback != resources.NoFallback {

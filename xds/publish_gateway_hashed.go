@@ -7,13 +7,14 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
 
 // copyCluster gives the gateway a copy of a cluster that is hashed, for UDP or for a Unix socket. The gateway makes it
 // itself, since no other proxy may need it. Without whole, only the endpoints changed.
 func (s *gatewayStep) copyCluster(name string, whole bool) {
-	tenant, cluster := ir.CutTenant(name)
+	tenant, cluster := naming.CutTenant(name)
 	cluster, hashed := ir.CutHashed(cluster)
 	cluster, datagrams := ir.CutDatagram(cluster)
 	cluster, anonymous := ir.CutAnonymous(cluster)
@@ -72,7 +73,7 @@ func (s *gatewayStep) datagramsSwitched(c registry.Changes) bool {
 			if _, changed := c.Services[k]; !changed || l.GetProtocol() != pb.ListenerProtocol_LISTENER_PROTOCOL_UDP {
 				continue
 			}
-			name := ir.DatagramName(ir.Name(k.Name, k.Namespace, f.GetPort()))
+			name := ir.DatagramName(naming.Name(k.Name, k.Namespace, f.GetPort()))
 			copied := slices.Contains(s.g.forwards, name) || slices.Contains(s.g.forwards, ir.HashedName(name))
 			if copied != ir.NeedsDatagramCopy(s.p.view, k) {
 				return true

@@ -10,7 +10,9 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
 
@@ -182,7 +184,7 @@ func (s *gatewayStep) host(name string) (ir.Host, bool) {
 
 // has reports whether the clients may have a cluster. No route leads to one of another tenant that does not exist.
 func (s *gatewayStep) has(cluster string) bool {
-	tenant, _ := ir.CutTenant(cluster)
+	tenant, _ := naming.CutTenant(cluster)
 	cluster, _ = ir.CutHashed(cluster)
 	return tenant != "" || s.ks.clusters[cluster]
 }
@@ -222,7 +224,7 @@ func (s *gatewayStep) reach(now time.Time) {
 		leads := g.led[name] > 0
 		if _, copied := ir.CutCopy(name); copied {
 			s.copyCluster(name, leads && s.clusters[name])
-		} else if tenant, cluster := ir.CutTenant(name); tenant == "" {
+		} else if tenant, cluster := naming.CutTenant(name); tenant == "" {
 			s.share(name, leads)
 		} else if g.serves(tenant) { // or it learns no more of it
 			s.borrow(name, s.p.tenantOf(tenant).mesh, cluster, leads && s.clusters[name])
@@ -305,7 +307,7 @@ func (s *gatewayStep) record() bool {
 			}
 		})
 		for _, name := range ir.Forwards(v.Message) {
-			forwards = append(forwards, resources.EnvoyName(name))
+			forwards = append(forwards, envoyconf.EnvoyName(name))
 		}
 		forwards = append(forwards, copiedForwards(s.p.view, v.Message)...)
 	}

@@ -9,7 +9,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
 
@@ -69,9 +71,9 @@ func (g *gateway) serves(tenant string) bool {
 // clusterName returns what the clients call a cluster of a tenant.
 func (g *gateway) clusterName(tenant, cluster string) string {
 	if tenant != g.key.Tenant {
-		return ir.OfTenant(tenant, cluster)
+		return naming.OfTenant(tenant, cluster)
 	}
-	return resources.EnvoyName(cluster)
+	return envoyconf.EnvoyName(cluster)
 }
 
 // admits reports whether a client may be the gateway, and have its keys. Without certificates, as in `dev`, everybody may.

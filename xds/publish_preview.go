@@ -10,7 +10,9 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/workload"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
 
@@ -165,7 +167,7 @@ func (q *preview) visit(s *session, visit func(kind, name string)) {
 		return
 	}
 	for _, name := range q.diff.Clusters {
-		envoy := resources.EnvoyName(name)
+		envoy := envoyconf.EnvoyName(name)
 		old := s.published(resources.Cluster, envoy)
 		if c, exists := q.mesh.Cluster(name); old == nil && (!exists || s.gateway != nil || s.hosts == nil || !q.mesh.IsMember(s.client.role, s.client.namespace.Namespace, name)) ||
 			old != nil && exists && same(old)(resources.EnvoyCluster(c)) {
@@ -188,7 +190,7 @@ func (q *preview) visit(s *session, visit func(kind, name string)) {
 // visitServed does it for the gateway of another tenant that serves this one.
 func (q *preview) visitServed(s *session, visit func(kind, name string)) {
 	for _, name := range q.diff.Clusters {
-		there := ir.OfTenant(q.tenant, name)
+		there := naming.OfTenant(q.tenant, name)
 		c, exists := q.mesh.Cluster(name)
 		if old := s.published(resources.Cluster, there); old != nil && (!exists || !same(old)(resources.EnvoyCluster(borrowed(there, c)))) {
 			visit("service", serviceText(name))
@@ -327,8 +329,8 @@ func same(old *encoded) func(r *resources.Resource, err error) bool {
 // serviceText names the service of a cluster as users do.
 func serviceText(cluster string) string {
 	name, _, _ := strings.Cut(cluster, "@")
-	if service, namespace, _, ok := ir.ParseName(name); ok {
-		return ir.Name(service, namespace, "")
+	if service, namespace, _, ok := naming.ParseName(name); ok {
+		return naming.Name(service, namespace, "")
 	}
 	return name
 }

@@ -6,6 +6,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 	"supercluster/xds/sidecar"
@@ -63,7 +64,7 @@ func (p *publisher) admit(b *batch, u *upstream, name string, own *ownSets) {
 	}
 	b.members = append(b.members,
 		membership{resources.Listener, own[resources.Listener], name, in},
-		membership{resources.Cluster, own[resources.Cluster], resources.EnvoyName(port.Cluster), in})
+		membership{resources.Cluster, own[resources.Cluster], envoyconf.EnvoyName(port.Cluster), in})
 }
 
 // mayReach reports whether a sidecar may learn the endpoints of an upstream. For another namespace, either

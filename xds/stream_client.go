@@ -12,6 +12,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -61,7 +62,7 @@ func (k clientKind) grpc() bool { return k != envoyClients }
 // name returns what clients of this kind call a cluster, and its endpoints, routes and listener.
 func (k clientKind) name(cluster string) string {
 	if k == envoyClients {
-		return resources.EnvoyName(cluster)
+		return envoyconf.EnvoyName(cluster)
 	}
 	return cluster
 }

@@ -6,7 +6,9 @@ import (
 
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
 
@@ -182,9 +184,9 @@ func (s *session) eachShaper(shapers *ir.Shapers, p piece, visit func(registry.R
 	switch p.typ {
 	case resources.Cluster, resources.Endpoint:
 		if !grpc {
-			name = resources.ClusterName(name)
+			name = envoyconf.ClusterName(name)
 		}
-		if of, cluster := ir.CutTenant(name); shapers.Of(cmp.Or(of, s.client.namespace.Tenant)) {
+		if of, cluster := naming.CutTenant(name); shapers.Of(cmp.Or(of, s.client.namespace.Tenant)) {
 			shapers.Cluster(cluster, visit)
 		}
 	case resources.Route:

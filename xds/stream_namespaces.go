@@ -10,7 +10,9 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/proxyless"
 	"supercluster/xds/resources"
 )
@@ -135,6 +137,6 @@ func (c *client) namespaceOf(t resources.Type, name string) string {
 	}
 	name, _ = ir.CutHashed(name)
 	name, _, _ = strings.Cut(name, "@")
-	_, namespace, _, _ := ir.ParseName(resources.ClusterName(name))
+	_, namespace, _, _ := naming.ParseName(envoyconf.ClusterName(name))
 	return namespace
 }

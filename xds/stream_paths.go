@@ -5,8 +5,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/internal/fault"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
-	"supercluster/xds/resources"
 )
 
 // maxPathSets bounds the distinct sets of allowed paths among the proxies of a tenant. Each set has
@@ -15,8 +15,8 @@ const maxPathSets = 64
 
 // readPaths reads the directories that the operator of an Envoy allows.
 func (c *client) readPaths(n *corev3.Node) (err error) {
-	const field = "node.metadata " + resources.MetadataPaths
-	value, ok := n.GetMetadata().GetFields()[resources.MetadataPaths]
+	const field = "node.metadata " + envoyconf.MetadataPaths
+	value, ok := n.GetMetadata().GetFields()[envoyconf.MetadataPaths]
 	if !ok || c.role != ir.RoleEdge && c.role != ir.RoleSidecar {
 		return nil
 	}
@@ -28,21 +28,21 @@ func (c *client) readPaths(n *corev3.Node) (err error) {
 	for _, v := range list.ListValue.GetValues() {
 		dirs = append(dirs, v.GetStringValue())
 	}
-	c.dialect.Paths, err = resources.ParseAllowedPaths(field, dirs)
+	c.dialect.Paths, err = envoyconf.ParseAllowedPaths(field, dirs)
 	return err
 }
 
 // admitPaths rejects a client whose allowed paths would exceed maxPathSets. The caller holds the lock.
 func (vs *variants) admitPaths(c *client) error {
-	if c.dialect.Paths == (resources.AllowedPaths{}) {
+	if c.dialect.Paths == (envoyconf.AllowedPaths{}) {
 		return nil
 	}
-	sets := map[resources.AllowedPaths]bool{}
+	sets := map[envoyconf.AllowedPaths]bool{}
 	for _, x := range vs.all {
 		switch paths := x.publisher.dialect.Paths; {
 		case paths == c.dialect.Paths:
 			return nil
-		case x.firstTenant == c.namespace.Tenant && paths != resources.AllowedPaths{}:
+		case x.firstTenant == c.namespace.Tenant && paths != envoyconf.AllowedPaths{}:
 			sets[paths] = true
 		}
 	}

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
 )
 
 func TestAdmitPaths_BoundsTheSetsOfEachTenant(t *testing.T) {
 	proxy := func(tenant string, n int) *client {
-		paths, err := resources.ParseAllowedPaths("paths", []string{fmt.Sprint("/srv/", n)})
+		paths, err := envoyconf.ParseAllowedPaths("paths", []string{fmt.Sprint("/srv/", n)})
 		check(err)
 		return &client{namespace: registry.NamespaceOf(tenant, ""), dialect: resources.Dialect{Paths: paths}}
 	}

@@ -15,8 +15,10 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
-	"supercluster/xds/resources"
+	"supercluster/xds/naming"
+	"supercluster/xds/wording"
 )
 
 // maxExplained bounds the endpoints that one answer explains.
@@ -255,11 +257,11 @@ func (e *explainer) routes() {
 		}
 		e.resp.Routes = append(e.resp.Routes, &pb.ExplainedRoute{
 			Name: r.GetName(), Hosts: r.GetHosts(), Prefix: r.GetPrefix() + r.GetMatch().GetStartsWith(), Port: r.GetPort(),
-			Cluster: resources.EnvoyName(ir.Name(key.Name, key.Namespace, r.GetPort())), Hidden: hidden,
-			Matches: ir.Matches(r), Warnings: overlaps.Warnings(r, targetsIn(e.Reading.View, ns)),
+			Cluster: envoyconf.EnvoyName(naming.Name(key.Name, key.Namespace, r.GetPort())), Hidden: hidden,
+			Matches: wording.Matches(r), Warnings: overlaps.Warnings(r, targetsIn(e.Reading.View, ns)),
 			Record: &pb.ExplainedRecord{
 				Kind: "route", Name: r.GetName(), Source: e.Reading.Placed(rv.Origin, rv.ModifyRevision),
-				Says: strings.Join(r.GetHosts(), ",") + r.GetPrefix() + r.GetMatch().GetStartsWith() + " to " + ir.GoesTo(r),
+				Says: strings.Join(r.GetHosts(), ",") + r.GetPrefix() + r.GetMatch().GetStartsWith() + " to " + wording.GoesTo(r),
 			},
 		})
 	}

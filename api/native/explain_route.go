@@ -15,6 +15,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
+	"supercluster/xds/wording"
 )
 
 // maxOthers bounds the routes that an answer shows beside the one that counts.
@@ -65,7 +66,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	resp.Warnings = append(resp.Warnings, ir.PathWarnings(v.View, ns, q, routesOf(v.View, ns))...)
 	for n, m := range ir.Matching(q, routesOf(v.View, ns)) {
 		rv, _ := v.Route(ns.Tenant, ns.Namespace, m.Name)
-		out := &pb.MatchingRoute{Host: m.Host, Matches: ir.Matches(m.Rule), GoesTo: ir.GoesTo(m.Rule), Record: &pb.ExplainedRecord{
+		out := &pb.MatchingRoute{Host: m.Host, Matches: wording.Matches(m.Rule), GoesTo: wording.GoesTo(m.Rule), Record: &pb.ExplainedRecord{
 			Kind: "route", Name: m.Name, Source: v.Placed(rv.Origin, rv.ModifyRevision),
 		}}
 		switch {

@@ -11,7 +11,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/valid"
 	"supercluster/registry/workload"
-	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 	"supercluster/xds/sidecar"
 )
@@ -107,7 +107,7 @@ func (s *Store) sent(found map[edgeKey]finding, identity workload.Name, stat str
 	if !ok || route || s.cfg.Bare == nil || figure > resources.Answers5xx && figure != resources.ActiveRequests {
 		return
 	}
-	tenant, cluster := ir.CutTenant(cluster)
+	tenant, cluster := naming.CutTenant(cluster)
 	name, namespace, port, ok := resources.ParseService(cluster)
 	if !ok || cmp.Or(tenant, identity.Tenant) != identity.Tenant {
 		return

@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
 
@@ -40,7 +41,7 @@ func (p *proxy) whoIs(s subject) (w who, ok bool) {
 		w, ok = who{route: true, tenant: in.Tenant, namespace: cmp.Or(in.Namespace, p.Namespace), name: route}, true
 	} else {
 		var service string
-		w.tenant, service = ir.CutTenant(s.name)
+		w.tenant, service = naming.CutTenant(s.name)
 		w.name, w.namespace, w.port, ok = resources.ParseService(service)
 	}
 	if w.tenant == "" {

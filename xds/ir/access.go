@@ -9,6 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/naming"
+	"supercluster/xds/urlpath"
 )
 
 // AuthCluster is the cluster of `supercluster auth`. It is always that of the proxy's own tenant: a program of a tenant that a gateway serves
@@ -49,9 +51,9 @@ func (p Policies) clusterOf(level *pb.Access, service, port string) string {
 	if service == "" {
 		return ""
 	}
-	name := Name(service, level.GetNamespace(), port)
+	name := naming.Name(service, level.GetNamespace(), port)
 	if p.served(level) {
-		return OfTenant(level.GetTenant(), name)
+		return naming.OfTenant(level.GetTenant(), name)
 	}
 	return name
 }
@@ -68,14 +70,14 @@ func (p Policies) accessClusters() (all []string) {
 }
 
 // PathForms returns the forms in which the path of a rule may arrive, without a slash at the end.
-func PathForms(path string) []string { return escapedForms(strings.TrimSuffix(path, "/")) }
+func PathForms(path string) []string { return urlpath.EscapedForms(strings.TrimSuffix(path, "/")) }
 
 // AmbiguousPath matches paths that many services read as other ones: they merge slashes, decode %2F and %5C, or drop what follows a semicolon.
 const AmbiguousPath = `.*(//|;|%2[fF]|%5[cC]).*`
 
 // PathWarnings says if proxies refuse a request for its path, before they try the routes of a namespace.
 func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all iter.Seq[*pb.Route]) []string {
-	q.Path, q.Headers = normalized(q.Path), lowered(q.Headers)
+	q.Path, q.Headers = urlpath.Normalized(q.Path), lowered(q.Headers)
 	var h Host
 	at := &Mesh{}
 	_, byHost := routesFor(q.Host, all)

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/merging"
 )
 
 func TestProxyCheck_OnTheGatewayOfAnotherTenant(t *testing.T) {
@@ -34,7 +35,7 @@ func TestProxyCheck_Merges(t *testing.T) {
 		``:           ``,
 	} {
 		got := parse(`type: HTTP path: "/up" close_connections: true`)
-		if override(got.ProtoReflect(), parse(special).ProtoReflect(), nil); !proto.Equal(got, parse(want)) {
+		if merging.Override(got.ProtoReflect(), parse(special).ProtoReflect(), nil); !proto.Equal(got, parse(want)) {
 			t.Errorf("with {%s}: %v", special, got)
 		}
 	}

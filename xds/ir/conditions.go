@@ -11,6 +11,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/policy/pattern"
+	"supercluster/xds/naming"
+	"supercluster/xds/wording"
 )
 
 // priority returns the priority of a route. The implicit route of a service comes after all others.
@@ -19,37 +21,6 @@ func (r Route) priority() int32 {
 		return math.MinInt32
 	}
 	return r.Rule.GetPriority()
-}
-
-// restrictions describes the host pattern, the clients and the exceptions of a match.
-func restrictions(m *pb.RouteMatch) (all []string) {
-	add := func(what string, values ...string) {
-		if text := strings.Join(values, "|"); text != "" {
-			all = append(all, what+text)
-		}
-	}
-	x := m.GetExcept()
-	add("host~", m.GetHostPattern())
-	add("client ", m.GetClients()...)
-	add("not path~", x.GetPaths()...)
-	add("not method ", x.GetMethods()...)
-	for _, name := range slices.Sorted(maps.Keys(x.GetHeaderPatterns())) {
-		add("not header "+name+"~", x.GetHeaderPatterns()[name])
-	}
-	add("not host~", x.GetHostPatterns()...)
-	add("not client ", x.GetClients()...)
-	return all
-}
-
-// scope describes the listeners and the priority of a route.
-func scope(r *pb.Route) (all []string) {
-	if len(r.GetListeners()) > 0 {
-		all = append(all, "listener "+strings.Join(r.GetListeners(), "|"))
-	}
-	if r.GetPriority() != 0 {
-		all = append(all, fmt.Sprintf("priority %d", r.GetPriority()))
-	}
-	return all
 }
 
 // narrowness counts the further conditions of a route, which rank it among routes that are otherwise equal.
@@ -77,14 +48,9 @@ func (r Route) servesAllOf(o Route) bool {
 	return r.serves("") || len(theirs) > 0 && !slices.ContainsFunc(theirs, func(name string) bool { return !r.serves(name) })
 }
 
-// onlyAtEdges reports whether a route has a condition that sidecars and gRPC clients cannot evaluate.
-func onlyAtEdges(r *pb.Route) bool {
-	return len(r.GetListeners())+len(r.GetMatch().GetClients())+len(r.GetMatch().GetExcept().GetClients()) > 0
-}
-
 // withoutEdgeRoutes returns the routes that a sidecar serves.
 func withoutEdgeRoutes(routes []Route) []Route {
-	edge := func(r Route) bool { return onlyAtEdges(r.Rule) }
+	edge := func(r Route) bool { return wording.OnlyAtEdges(r.Rule) }
 	if !slices.ContainsFunc(routes, edge) {
 		return routes
 	}
@@ -222,14 +188,14 @@ func ScopeWarnings(v *registry.View, r *pb.Route) (all []string) {
 		all = append(all, fmt.Sprintf("no gateway in namespace %q has a listener named %s that serves routes", in.Namespace, listed(unknown)))
 	}
 	for _, host := range r.GetHosts() {
-		service, namespace, _, ok := ParseName(host)
+		service, namespace, _, ok := naming.ParseName(host)
 		if _, exists := v.Service(in.Service(service)); !ok || namespace != in.Namespace || !exists {
 			continue
 		}
-		if len(r.GetListeners()) == 0 && onlyAtEdges(r) {
+		if len(r.GetListeners()) == 0 && wording.OnlyAtEdges(r) {
 			return append(all, fmt.Sprintf("sidecars and gRPC clients that call %s skip this route, because only edge proxies can match client addresses", host))
 		}
-		if len(restrictions(r.GetMatch())) > 0 {
+		if len(wording.Restrictions(r.GetMatch())) > 0 {
 			return append(all, fmt.Sprintf("gRPC clients that call xds:///%s skip this route, because they cannot evaluate host_pattern, clients or except", host))
 		}
 	}

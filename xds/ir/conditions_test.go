@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/merging"
+	"supercluster/xds/wording"
 )
 
 func parsedText[M proto.Message](t *testing.T, m M, text string) M {
@@ -63,7 +65,7 @@ func TestConditions_OfSidecarsAndGRPCClients(t *testing.T) {
 		r := parsedText(t, &pb.Route{Name: "r"}, text)
 		m := &Mesh{namespaces: map[string]*namespace{"default": {hosts: map[string]*hostRules{"*": {routes: wantedRoutes(r)}}}}}
 		h, _ := m.Host(RoleSidecar, "default", "*")
-		if got := [2]bool{len(h.Routes) > 0, ForGRPC(r)}; got != want {
+		if got := [2]bool{len(h.Routes) > 0, wording.ForGRPC(r)}; got != want {
 			t.Errorf("%s: sidecars and gRPC clients serve it: %v, want %v", text, got, want)
 		}
 	}
@@ -90,7 +92,7 @@ func TestMerge_HeaderTemplates(t *testing.T) {
 	want := parsedText(t, &pb.HeaderChange{}, `
 		set_template [{key: "a" value: "2"}, {key: "c" value: "1"}] remove: "b" add {key: "d" value: "2"} skip_errors: "c"
 		replace [{name: "location" find: "special"}, {name: "location" find: "general"}]`)
-	if overridePart(general.ProtoReflect(), special.ProtoReflect()); !proto.Equal(general, want) {
+	if merging.OverridePart(general.ProtoReflect(), special.ProtoReflect()); !proto.Equal(general, want) {
 		t.Errorf("got %v\nwant %v", general, want)
 	}
 }

@@ -161,17 +161,6 @@ func withOwnPages(t, own *pb.Transform) *pb.Transform {
 	return t
 }
 
-// filesText describes the files of a route.
-func filesText(f *pb.Files) string {
-	if f.GetFile() != "" {
-		return "file " + path.Join(f.GetRoot(), f.GetFile())
-	}
-	if f.GetFallback() != "" {
-		return "files in " + f.GetRoot() + ", else " + f.GetFallback()
-	}
-	return "files in " + f.GetRoot()
-}
-
 // cacheWarnings describes cache settings that have no effect by themselves.
 func cacheWarnings(c *pb.Cache) []string {
 	if proto.Size(c) > 0 && c.Enabled == nil {

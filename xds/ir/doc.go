@@ -1,7 +1,7 @@
 // Package ir is the intermediate representation (IR) between the registry and xDS resources: the clusters, endpoints and
 // routes of one tenant, independent of the kind of client.
 //
-// It defines the names that clients use, which are the same in every region, and the cluster of each route. Endpoints come
+// It defines the cluster of each route; xds/naming defines the names that clients use. Endpoints come
 // from registry/plan unchanged. It is incremental: a step recomputes only the services that changed and the hosts whose
 // routes are affected.
 //

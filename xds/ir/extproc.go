@@ -8,13 +8,14 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/naming"
 )
 
 // ExtProcCluster returns the name of the cluster of the service that looks at requests and responses; empty if a policy names
 // none.
 func ExtProcCluster(t *pb.Transform) string {
 	if x := t.GetExtProc(); x.GetService() != "" {
-		return Name(x.GetService(), t.GetNamespace(), x.GetPort())
+		return naming.Name(x.GetService(), t.GetNamespace(), x.GetPort())
 	}
 	return ""
 }
@@ -38,18 +39,9 @@ func (m *Mesh) addFilter(r *Route, p Policies) {
 
 // filterClusters returns the names of the clusters of all services that look at requests.
 func filterClusters(p Policies) []string {
-	all := []string{ExtProcCluster(p.Transform), WAFCluster(p.WAF)}
+	all := []string{ExtProcCluster(p.Transform), naming.WAFCluster(p.WAF)}
 	all = append(all, p.accessClusters()...)
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
-}
-
-// WAFCluster returns the name of the cluster of the firewall; empty without a policy for it.
-func WAFCluster(p *pb.Waf) string {
-	if p == nil {
-		return ""
-	}
-	service, namespace, _ := strings.Cut(cmp.Or(p.GetService(), "waf"), ".")
-	return Name(service, cmp.Or(namespace, registry.DefaultNamespace), "")
 }
 
 func extProcWarnings(x *pb.ExtProc, targets Targets) []string {

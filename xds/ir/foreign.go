@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/workload"
+	"supercluster/xds/naming"
 )
 
 // Sidecars with a workload identity have hosts for the services of other namespaces whose intentions
@@ -78,7 +79,7 @@ func (s *step) offers(planned []registry.ServiceKey, c registry.Changes) {
 		}
 	}
 	for cluster := range s.clusters {
-		if service, namespace, _, ok := ParseName(cluster); ok && !strings.Contains(cluster, "@") {
+		if service, namespace, _, ok := naming.ParseName(cluster); ok && !strings.Contains(cluster, "@") {
 			due = append(due, m.service(namespace, service))
 		}
 		due = slices.AppendSeq(due, maps.Keys(m.filtered[cluster]))
@@ -180,7 +181,7 @@ func (s *step) setForeign(namespace string, k registry.ServiceKey, routes []Rout
 // domainsIn returns the host names under which the sidecars of a namespace would reach a cluster. The
 // bare name of a service is for its own namespace.
 func (m *Mesh) domainsIn(from, cluster string) []string {
-	service, namespace, port, ok := ParseName(cluster)
+	service, namespace, port, ok := naming.ParseName(cluster)
 	if !ok {
 		return nil
 	}

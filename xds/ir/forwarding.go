@@ -7,6 +7,10 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/valid"
+	"supercluster/xds/cidr"
+	"supercluster/xds/merging"
+	"supercluster/xds/naming"
 )
 
 // Forwarding is what policies say about the connections or packets that a gateway forwards to a
@@ -29,7 +33,7 @@ type Forwarding struct {
 
 // Same reports whether two are equal.
 func (f Forwarding) Same(o Forwarding) bool {
-	return f.Restricted == o.Restricted && f.Hashed == o.Hashed && slices.Equal(f.Clients, o.Clients) && slices.Equal(f.Denied, o.Denied) && sameMessage(f.Resilience, o.Resilience)
+	return f.Restricted == o.Restricted && f.Hashed == o.Hashed && slices.Equal(f.Clients, o.Clients) && slices.Equal(f.Denied, o.Denied) && merging.SameMessage(f.Resilience, o.Resilience)
 }
 
 // ForwardingOf returns the Forwarding of each service that a listener forwards to, by its name.
@@ -53,7 +57,7 @@ func ForwardingOf(v *registry.View, g *pb.Gateway, listener string) map[string]F
 
 // Cluster returns the name of the cluster that a gateway in a namespace forwards to.
 func (f Forwarding) Cluster(to *pb.Forward, namespace string) string {
-	name := Name(to.GetService(), namespace, to.GetPort())
+	name := naming.Name(to.GetService(), namespace, to.GetPort())
 	if f.Datagrams {
 		name = DatagramName(name)
 	}
@@ -87,7 +91,7 @@ func forwarding(v *registry.View, targets []registry.TargetKey) Forwarding {
 		}
 		f.deny(deniedBy(level, forService(level)))
 	}
-	if _, own := v.TrafficPolicyFor(record.KindWAF, service); own && blocks(at.firewall(v, targets)) {
+	if _, own := v.TrafficPolicyFor(record.KindWAF, service); own && merging.Blocks(at.firewall(v, targets)) {
 		f.restrict(nil)
 	}
 	return f
@@ -115,7 +119,7 @@ func admittedAs(p *pb.Access, full bool) (clients []netip.Prefix, everybody bool
 			return nil, true
 		}
 		for _, client := range r.GetClients() {
-			clients = append(clients, network(client))
+			clients = append(clients, cidr.Parse(client))
 		}
 	}
 	return clients, len(p.GetAllow()) == 0
@@ -130,20 +134,11 @@ func ruleNeedsHTTP(r *pb.AccessRule) bool {
 	return len(r.GetMethods())+len(r.GetPaths())+len(r.GetClaims())+len(r.GetConsumers())+len(r.GetPlans()) > 0
 }
 
-// network parses an address or a network. The result is invalid if the text is neither.
-func network(client string) netip.Prefix {
-	if address, err := netip.ParseAddr(client); err == nil {
-		return netip.PrefixFrom(address, address.BitLen())
-	}
-	p, _ := netip.ParsePrefix(client)
-	return p.Masked()
-}
-
 // restrict keeps only the clients that are in one of some networks.
 func (f *Forwarding) restrict(to []netip.Prefix) {
-	to = disjoint(to)
+	to = cidr.Disjoint(to)
 	if !f.Restricted {
-		f.Restricted, f.Clients = true, outside(to, f.Denied)
+		f.Restricted, f.Clients = true, cidr.Outside(to, f.Denied)
 		return
 	}
 	var both []netip.Prefix
@@ -157,21 +152,70 @@ func (f *Forwarding) restrict(to []netip.Prefix) {
 		}
 		a = a[1:]
 	}
-	f.Clients = outside(both, f.Denied)
+	f.Clients = cidr.Outside(both, f.Denied)
 }
 
-// disjoint sorts networks and removes those that are invalid or within another one.
-func disjoint(all []netip.Prefix) (kept []netip.Prefix) {
-	slices.SortFunc(all, func(a, b netip.Prefix) int {
-		if c := a.Addr().Compare(b.Addr()); c != 0 {
-			return c
-		}
-		return a.Bits() - b.Bits()
-	})
-	for _, p := range all {
-		if p.IsValid() && (len(kept) == 0 || !kept[len(kept)-1].Overlaps(p)) {
-			kept = append(kept, p)
+// deny refuses the clients in some networks, even if they are admitted.
+func (f *Forwarding) deny(networks []netip.Prefix) {
+	if len(networks) > 0 {
+		f.Denied = cidr.Disjoint(slices.Concat(f.Denied, networks))
+		f.restrict(cidr.All())
+	}
+}
+
+// On adds the restrictions of a listener.
+func (f Forwarding) On(l *pb.GatewayListener) Forwarding {
+	if allowed := l.GetAllowClients(); len(allowed) > 0 {
+		f.restrict(cidr.Networks(allowed))
+	}
+	f.deny(cidr.Networks(l.GetDenyClients()))
+	if valid.IsSocket(l.GetAddress()) && l.GetProxyProtocol() {
+		// A PROXY header may state no address. Envoy crashes when it writes such a client into a version 1 header.
+		f.deny(cidr.Networks([]string{NoAddress}))
+	}
+	return f
+}
+
+// Split divides the admitted clients into those in some networks and the others. The networks of the
+// others may contain those of the first, so the most specific one decides.
+func (f Forwarding) Split(networks []netip.Prefix) (inside, others Forwarding) {
+	inside, others = f, f
+	inside.restrict(slices.Clone(networks))
+	others.restrict(cidr.All())
+	others.Clients = cidr.Outside(others.Clients, networks)
+	return inside, others
+}
+
+// Except returns the networks of Clients that are not completely within one of some others, which are sorted
+// and do not overlap.
+func (f Forwarding) Except(networks []netip.Prefix) []netip.Prefix {
+	return cidr.Outside(f.Clients, networks)
+}
+
+// Exact returns the same clients without exceptions: Clients then contains no denied address.
+func (f Forwarding) Exact() Forwarding {
+	var all []netip.Prefix
+	for _, p := range f.Clients {
+		all = cidr.AppendWithout(all, p, f.Denied)
+	}
+	f.Clients, f.Denied = all, nil
+	return f
+}
+
+// deniedBy returns the clients whose connections the `deny` rules of a policy refuse. A rule with
+// conditions on requests cannot be evaluated. If the policy binds in full, it refuses all of its clients.
+func deniedBy(p *pb.Access, full bool) (clients []netip.Prefix) {
+	for _, r := range p.GetDeny() {
+		switch {
+		case ruleNeedsHTTP(r) && !full:
+		case len(r.GetClients()) == 0:
+			return cidr.All()
+		default:
+			clients = append(clients, cidr.Networks(r.GetClients())...)
 		}
 	}
-	return kept
+	return clients
 }
+
+// NoAddress is the address by which Envoy selects a filter chain for a client that has no IP address.
+const NoAddress = "255.255.255.255"

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // forwardedKinds are the kinds of policies that may not work on listeners without HTTP.
@@ -58,11 +59,11 @@ func withoutHTTP(v *registry.View, p *registry.PolicyView, name string, l *pb.Ga
 			return fmt.Sprintf("only the `clients` of %s are checked", name)
 		}
 	case *pb.Waf:
-		if forService(m) && blocks((&Mesh{}).firewall(v, targets)) {
+		if forService(m) && merging.Blocks((&Mesh{}).firewall(v, targets)) {
 			return fmt.Sprintf(closed, name, "use a route, or apply the policy to the routes of the service")
 		}
 	case *pb.Limit:
-		if !restricts(m) || !isForTenant(m, targets[0].Tenant) {
+		if !restricts(m) || !merging.IsForTenant(m, targets[0].Tenant) {
 			return ""
 		}
 	case *pb.Resilience:

@@ -8,6 +8,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
+	"supercluster/xds/naming"
+	"supercluster/xds/wording"
 )
 
 // routeGaps returns the gaps of a route. from is the namespace of the record that is written.
@@ -78,7 +81,7 @@ func weakenedGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (al
 func weakenedAt(v *registry.View, in registry.NamespaceKey, targets []registry.TargetKey) (where string, weaker bool) {
 	at := &Mesh{}
 	weak := func(targets []registry.TargetKey) bool {
-		return !atLeastAsStrict(at.routed(v, targets).WAF, at.ownersWAF(v, targets))
+		return !merging.AtLeastAsStrict(at.routed(v, targets).WAF, at.ownersWAF(v, targets))
 	}
 	if weak(targets) {
 		return "", true
@@ -121,14 +124,14 @@ func overriddenGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
 func callGaps(v *registry.View, r *pb.Route, from registry.NamespaceKey) (all []gap) {
 	in := registry.NamespaceOf(r.GetTenant(), r.GetNamespace())
 	at := slices.IndexFunc(r.GetHosts(), func(host string) bool {
-		service, namespace, port, ok := ParseName(strings.ToLower(host))
+		service, namespace, port, ok := naming.ParseName(strings.ToLower(host))
 		if !ok || namespace != in.Namespace {
 			return false
 		}
 		sv, ok := v.Service(in.Service(service))
 		return ok && (port != "" || mayBeGRPC(sv.Definition.GetProtocol()))
 	})
-	if at < 0 || !ForGRPC(r) {
+	if at < 0 || !wording.ForGRPC(r) {
 		return nil
 	}
 	for _, p := range Guards(v, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, r.GetName())) {

@@ -1,6 +1,8 @@
 package ir
 
 import (
+	"cmp"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -9,6 +11,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/cidr"
+	"supercluster/xds/naming"
 )
 
 // HostBy returns a host for requests that come by a gateway, with the routes of a namespace. The policies for the gateway are between those
@@ -63,7 +67,7 @@ func (r *Route) by(gateway, in registry.NamespaceKey, guarded bool) {
 		if cluster == "" || tenant == gateway.Tenant {
 			return cluster
 		}
-		return OfTenant(tenant, cluster)
+		return naming.OfTenant(tenant, cluster)
 	}
 	r.Filters = nil
 	filter := func(p *Policies) {
@@ -81,7 +85,7 @@ func (r *Route) by(gateway, in registry.NamespaceKey, guarded bool) {
 			p.ExtProc = name
 			r.Filters = append(r.Filters, Backend{Target: name, Cluster: name})
 		}
-		if name := of(firewall, WAFCluster(p.WAF)); name != "" {
+		if name := of(firewall, naming.WAFCluster(p.WAF)); name != "" {
 			p.Firewall = name
 			r.Filters = append(r.Filters, Backend{Target: name, Cluster: name})
 		}
@@ -94,13 +98,13 @@ func (r *Route) by(gateway, in registry.NamespaceKey, guarded bool) {
 		filter(&b.Policies)
 	}
 	if in != gateway {
-		r.Figure = OfTenant(in.Tenant, r.Name+"/"+in.Namespace)
+		r.Figure = naming.OfTenant(in.Tenant, r.Name+"/"+in.Namespace)
 	}
 }
 
 // ParseFigure reads what the figures of a route are called: its name, and where it is if that is not the namespace of the proxy.
 func ParseFigure(name string) (in registry.NamespaceKey, route string) {
-	tenant, rest := CutTenant(name)
+	tenant, rest := naming.CutTenant(name)
 	route, namespace, _ := strings.Cut(rest, "/")
 	return registry.NamespaceKey{Tenant: tenant, Namespace: namespace}, route
 }
@@ -117,7 +121,36 @@ func Forwards(g *pb.Gateway) []string {
 	var all []string
 	for _, l := range g.GetListeners() {
 		for _, f := range l.GetForward() {
-			all = append(all, Name(f.GetService(), g.GetNamespace(), f.GetPort()))
+			all = append(all, naming.Name(f.GetService(), g.GetNamespace(), f.GetPort()))
+		}
+	}
+	return all
+}
+
+// ForwardedFor is the header in which proxies list the addresses that a request has passed.
+const ForwardedFor = "x-forwarded-for"
+
+// ClientHeaderOf returns the header in which the trusted networks of a listener state the client's address, or "".
+func ClientHeaderOf(l *pb.GatewayListener) string {
+	if len(l.GetTrustedNetworks()) == 0 || l.GetProxyProtocol() {
+		return l.GetClientIpHeader()
+	}
+	return cmp.Or(l.GetClientIpHeader(), ForwardedFor)
+}
+
+// TrustedBy returns the distinct lists of networks whose x-forwarded-for the listeners of a gateway read.
+func TrustedBy(v *registry.View, gateway registry.TargetKey) (all [][]netip.Prefix) {
+	g, ok := v.Gateway(registry.GatewayKey{NamespaceKey: gateway.NamespaceKey, Name: gateway.Name})
+	if !ok {
+		return nil
+	}
+	for _, l := range g.Message.GetListeners() {
+		if ClientHeaderOf(l) != ForwardedFor {
+			continue
+		}
+		trusted := cidr.Networks(l.GetTrustedNetworks())
+		if !slices.ContainsFunc(all, func(o []netip.Prefix) bool { return slices.Equal(o, trusted) }) {
+			all = append(all, trusted)
 		}
 	}
 	return all

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // guardKinds are the kinds of policies that protect their target. They hold on every path to it.
@@ -83,14 +84,14 @@ func (m *Mesh) routed(v *registry.View, targets []registry.TargetKey) Policies {
 		return p
 	}
 	guards := guardTargets(targets)
-	p.Access, p.Limit = access(v, guards), limits(v, guards)
+	p.Access, p.Limit = access(v, guards), merging.Limits(v, guards)
 	if p.Access != nil {
 		p.Owner = targets[foreignService(targets)].NamespaceKey
 	}
 	owner := m.policies(v, guards...) // these merge with the policies of the service's namespace
 	p.Fault, p.Resilience, p.Transform = owner.Fault, owner.Resilience, owner.Transform
 	if ownersFirewall(v, targets) {
-		p.WAF = stricter(p.WAF, m.ownersWAF(v, targets))
+		p.WAF = merging.Stricter(p.WAF, m.ownersWAF(v, targets))
 	}
 	return p
 }
@@ -140,7 +141,7 @@ func (p Policies) include(guard registry.TrafficPolicy, firewall *pb.Waf) bool {
 	case *pb.Limit:
 		return !restricts(guard) || slices.Contains(p.Limit.GetLevels(), guard)
 	default:
-		return atLeastAsStrict(p.WAF, firewall)
+		return merging.AtLeastAsStrict(p.WAF, firewall)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // A route says what to hash, but only a cluster with a hashing load balancer uses the result. If a
@@ -45,15 +46,10 @@ func (p Policies) Hashed() Policies {
 
 // HashOf returns what keeps requests on one endpoint, or nil.
 func HashOf(p *pb.Resilience) *pb.Hash {
-	if !allowsHash(p.GetBalance()) {
+	if !merging.AllowsHash(p.GetBalance()) {
 		return nil
 	}
 	return p.GetBalance().GetHash()
-}
-
-func allowsHash(b *pb.Balance) bool {
-	return b.GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_UNSPECIFIED ||
-		b.GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_RING_HASH || b.GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_MAGLEV
 }
 
 // Hashes returns the distinct hashes of a route and its backends.

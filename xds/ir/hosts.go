@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"supercluster/registry"
+	"supercluster/xds/naming"
 )
 
 // servicePrefix begins the names of the hosts of services, which no host has.
@@ -52,7 +53,7 @@ func (m *Mesh) Affected(role Role, c HostsChange) []string {
 		}
 	}
 	for _, cluster := range c.Clusters {
-		_, namespace, _, ok := ParseName(cluster)
+		_, namespace, _, ok := naming.ParseName(cluster)
 		if !ok || namespace != c.Namespace && m.trust == nil {
 			continue
 		}

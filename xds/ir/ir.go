@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/xds/merging"
 )
 
 // Cluster is a port of a service that clients can send requests to.
@@ -45,7 +46,7 @@ type Cluster struct {
 
 // Same reports whether two clusters are equal.
 func (c Cluster) Same(o Cluster) bool {
-	same := c.Policies.Same(o.Policies) && sameMessage(c.TLS, o.TLS) && c.Peer.same(o.Peer) && reflect.DeepEqual(c.Resolved, o.Resolved)
+	same := c.Policies.Same(o.Policies) && merging.SameMessage(c.TLS, o.TLS) && c.Peer.same(o.Peer) && reflect.DeepEqual(c.Resolved, o.Resolved)
 	c.Resolved, o.Resolved = nil, nil
 	c.Policies, o.Policies, c.TLS, o.TLS, c.Peer, o.Peer = Policies{}, Policies{}, nil, nil, nil, nil
 	return same && c == o

@@ -16,6 +16,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/xds/naming"
 )
 
 // failer is the common part of *testing.T and *rapid.T.
@@ -210,16 +211,16 @@ func TestName(t *testing.T) {
 		{"web", "prod", "admin", "web.prod.admin"},
 	}
 	for _, tt := range tests {
-		if got := Name(tt.service, tt.namespace, tt.port); got != tt.name {
+		if got := naming.Name(tt.service, tt.namespace, tt.port); got != tt.name {
 			t.Errorf("Name(%v) = %q", tt, got)
 		}
-		service, namespace, port, ok := ParseName(tt.name)
+		service, namespace, port, ok := naming.ParseName(tt.name)
 		if !ok || service != tt.service || namespace != tt.namespace || port != tt.port {
 			t.Errorf("ParseName(%q) = %q %q %q %v", tt.name, service, namespace, port, ok)
 		}
 	}
 	for _, name := range []string{"", ".", "web.", ".prod", "web.default", "web.prod.", "web.prod.admin.more", "web..admin"} {
-		if _, _, _, ok := ParseName(name); ok {
+		if _, _, _, ok := naming.ParseName(name); ok {
 			t.Errorf("ParseName takes %q", name)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/cidr"
 )
 
 // longest returns the length of the most specific network that contains an address, or -1.
@@ -30,7 +31,7 @@ func TestForwarding_MostSpecificNetworkDecides(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		allow, deny, trust := lists.Draw(t, "allow"), lists.Draw(t, "deny"), lists.Draw(t, "trust")
 		f := Forwarding{}.On(&pb.GatewayListener{AllowClients: allow, DenyClients: deny})
-		trusted, others := f.Split(Networks(trust))
+		trusted, others := f.Split(cidr.Networks(trust))
 		for n := range 33 {
 			a := netip.AddrFrom4([4]byte{10, 0, 0, byte(n)})
 			in := func(texts []string) bool {

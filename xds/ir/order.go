@@ -8,13 +8,15 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/urlpath"
+	"supercluster/xds/wording"
 )
 
 // inForms returns a copy of route for each form of the path of r.
 func inForms(r *pb.Route, route Route) []Route {
 	m := r.GetMatch()
 	route.Name, route.Whole, route.When = r.GetName(), r.GetWholeSegments(), when(m)
-	path := prefixOf(r)
+	path := urlpath.PrefixOf(r)
 	switch {
 	case m.GetRegex() != "":
 		route.Compare, route.Prefix = CompareRegex, m.GetRegex()
@@ -23,15 +25,12 @@ func inForms(r *pb.Route, route Route) []Route {
 		route.Compare, path = CompareExact, m.GetPath()
 	}
 	all := make([]Route, 0, 1)
-	for _, form := range escapedForms(path) {
+	for _, form := range urlpath.EscapedForms(path) {
 		route.Prefix = form
 		all = append(all, route)
 	}
 	return all
 }
-
-// prefixOf returns the prefix of a route; the default is `/`.
-func prefixOf(r *pb.Route) string { return cmp.Or(r.GetMatch().GetStartsWith(), r.GetPrefix(), "/") }
 
 // when returns everything but the path that a match asks for, in one form for all that ask for the same.
 func when(m *pb.RouteMatch) string {
@@ -47,7 +46,7 @@ func when(m *pb.RouteMatch) string {
 			fmt.Fprintf(&b, "%s %q=%q", part.name, name, part.values[name])
 		}
 	}
-	for _, text := range restrictions(m) {
+	for _, text := range wording.Restrictions(m) {
 		fmt.Fprintf(&b, " %q", text)
 	}
 	return strings.TrimSpace(b.String())

@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/xds/wording"
 )
 
 // Overlaps are the routes of the hosts of some route, by host and in matching order, including those that are never
@@ -44,7 +45,7 @@ func OverlapsOf(some []*pb.Route, all iter.Seq[*pb.Route]) Overlaps {
 
 // wantedRoutes returns the table entries of a registry route as if its service existed.
 func wantedRoutes(r *pb.Route) []Route {
-	return inForms(r, Route{Rule: r, Target: GoesTo(r)})
+	return inForms(r, Route{Rule: r, Target: wording.GoesTo(r)})
 }
 
 // withPath returns the routes of a host with exactly the path of r, in matching order.
@@ -123,8 +124,8 @@ func (v Overlaps) Warnings(r *pb.Route, targets Targets) []string {
 			all = append(all, text)
 		}
 	}
-	all = slices.Concat(all, v.rewriteWarnings(r), matchWarnings(r), portWarnings(r.GetRedirect()), variableWarnings(r))
-	if size := expressionSize(r); size > smallExpression {
+	all = slices.Concat(all, v.rewriteWarnings(r), matchWarnings(r), portWarnings(r.GetRedirect()), wording.VariableWarnings(r))
+	if size := wording.ExpressionSize(r); size > wording.SmallExpression {
 		all = append(all, fmt.Sprintf("its regular expression has about %d instructions: Envoy accepts at most 100 unless its bootstrap raises re2.max_program_size.error_level", size))
 	}
 	if to := r.GetService(); to != "" {
@@ -179,7 +180,7 @@ func (v Overlaps) conflicts(r *pb.Route) []string {
 	}
 	mine, hidden := wantedRoutes(r)[0], 0
 	for _, host := range r.GetHosts() {
-		place := host + pathOf(r)
+		place := host + wording.PathOf(r)
 		if by := v.HiddenBy(r, host); by != "" {
 			rule := byName
 			if v.hiddenByPriority(host, mine) != "" {

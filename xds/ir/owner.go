@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // The owner is the namespace of a service that a route of another namespace leads to. Its policies
@@ -23,12 +24,7 @@ func (p Policies) OfOwner(policy registry.TrafficPolicy) bool {
 
 // OwnerTrusts reports whether the owner's policies may use the identity that a policy verifies.
 func (p Policies) OwnerTrusts(level *pb.Access) bool {
-	return trusts(p.Owner, registry.TargetOf(level))
-}
-
-// trusts reports whether a target is in a namespace, or is its tenant.
-func trusts(owner registry.NamespaceKey, t registry.TargetKey) bool {
-	return t.NamespaceKey == owner || t == registry.ForTenant(owner.Tenant)
+	return merging.Trusts(p.Owner, registry.TargetOf(level))
 }
 
 // ownersWAF returns the waf policy for ownersTargets. A gateway of another tenant that has a waf
@@ -77,23 +73,12 @@ func unloadedSets(v *registry.View, targets []registry.TargetKey, route string, 
 	}
 	at, last := &Mesh{}, targets[len(targets)-1]
 	named := at.firewall(v, []registry.TargetKey{namespaceTarget(last.NamespaceKey), last}).GetRuleSets()
-	sets := without(named, at.routed(v, targets).WAF.GetRuleSets(), equal)
+	sets := merging.Without(named, at.routed(v, targets).WAF.GetRuleSets(), equal)
 	if len(sets) == 0 {
 		return nil
 	}
 	return []gap{{p, fmt.Sprintf("the rule sets %q are not loaded for %s, because %s selects the rule sets for its services: add them to that policy",
 		sets, route, Described(p, from))}}
-}
-
-// ownersCost returns what a request costs by the policies that the owner of a limit trusts. It is
-// 0 unless the limit is for a service or namespace that a route of another namespace leads to.
-func ownersCost(all *pb.LimitLevels, p *pb.Limit) uint32 {
-	owner := registry.TargetOf(p)
-	if owner.Kind != pb.TargetKind_TARGET_KIND_SERVICE && owner.Kind != pb.TargetKind_TARGET_KIND_NAMESPACE ||
-		strings.HasPrefix(all.GetRoute(), owner.Tenant+"/"+owner.Namespace+"/") {
-		return 0
-	}
-	return costBy(all, func(level *pb.Limit) bool { return trusts(owner.NamespaceKey, registry.TargetOf(level)) })
 }
 
 // identityGaps returns the owners' access policies whose rules ask for an identity that no policy

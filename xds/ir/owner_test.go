@@ -10,6 +10,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
+	"supercluster/xds/naming"
 )
 
 // write stores resources that are given in the text format, and returns the last record.
@@ -94,7 +96,7 @@ func TestTreat_NamesTheOwnersFirewallInEvents(t *testing.T) {
 }
 
 func wafText(p *pb.Waf) string {
-	return fmt.Sprintf("blocks %t, exceptions %d, at %s, sets %v, %v", blocks(p), len(p.GetExceptions()), WAFCluster(p), p.GetRuleSets(), p.GetTimeout().AsDuration())
+	return fmt.Sprintf("blocks %t, exceptions %d, at %s, sets %v, %v", merging.Blocks(p), len(p.GetExceptions()), naming.WAFCluster(p), p.GetRuleSets(), p.GetTimeout().AsDuration())
 }
 
 // The gateway of another tenant runs its own firewall, but cannot weaken the owner's policy.
@@ -114,7 +116,7 @@ func TestCostIn_KeepsTheOwnersCost(t *testing.T) {
 	} {
 		f := newFixture(t)
 		owner := f.write("limit {"+other+"}", "limit {"+onProd+`cost: 5 rates {requests: 10}}`).(*pb.Limit)
-		if got := CostIn(f.toProd(registry.NamespaceOf("", "")).Limit, owner); got != want {
+		if got := merging.CostIn(f.toProd(registry.NamespaceOf("", "")).Limit, owner); got != want {
 			t.Errorf("with {%s} a request costs %d, want %d", other, got, want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"supercluster/registry"
+	"supercluster/xds/urlpath"
 )
 
 func TestEscapedForms(t *testing.T) {
@@ -23,12 +24,12 @@ func TestEscapedForms(t *testing.T) {
 		"/a+;=@:": {"/a+;=@:"},
 	}
 	for prefix, want := range tests {
-		if got := escapedForms(prefix); !slices.Equal(got, want) {
+		if got := urlpath.EscapedForms(prefix); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", prefix, got, want)
 		}
 	}
 	// The number of forms stays small, however many characters may be escaped or not.
-	if got := escapedForms(strings.Repeat("/é!%2f(%2A", 100)); len(got) > 5 {
+	if got := urlpath.EscapedForms(strings.Repeat("/é!%2f(%2A", 100)); len(got) > 5 {
 		t.Errorf("%d forms", len(got))
 	}
 }

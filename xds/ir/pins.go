@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/xds/naming"
 )
 
 // pin is a port of a service in one region, as a backend of a route asks for it. It has a cluster of its own, with the
@@ -19,7 +20,7 @@ type pin struct {
 }
 
 func (p pin) name() string {
-	name := Name(p.service.Name, p.service.Namespace, p.port)
+	name := naming.Name(p.service.Name, p.service.Namespace, p.port)
 	if p.region != "" {
 		name += "@" + p.region
 	}

@@ -1,7 +1,6 @@
 package ir
 
 import (
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -10,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // Policies are the traffic policies that apply to a service or a route, each as merged from those of its targets; nil: none.
@@ -36,16 +36,8 @@ type Policies struct {
 
 // Same reports whether two are equal.
 func (p Policies) Same(o Policies) bool {
-	return sameMessage(p.Fault, o.Fault) && sameMessage(p.Resilience, o.Resilience) && sameMessage(p.Transform, o.Transform) && sameMessage(p.WAF, o.WAF) && sameMessage(p.Limit, o.Limit) && sameMessage(p.Access, o.Access) &&
-		sameMessage(p.Telemetry, o.Telemetry) && p.Owner == o.Owner
-}
-
-// sameMessage compares immutable messages. Views share those that did not change.
-func sameMessage[M interface {
-	comparable
-	proto.Message
-}](a, b M) bool {
-	return a == b || proto.Equal(a, b)
+	return merging.SameMessage(p.Fault, o.Fault) && merging.SameMessage(p.Resilience, o.Resilience) && merging.SameMessage(p.Transform, o.Transform) && merging.SameMessage(p.WAF, o.WAF) && merging.SameMessage(p.Limit, o.Limit) && merging.SameMessage(p.Access, o.Access) &&
+		merging.SameMessage(p.Telemetry, o.Telemetry) && p.Owner == o.Owner
 }
 
 // policies merges the policies for some targets, the most general first.
@@ -55,7 +47,7 @@ func (m *Mesh) policies(v *registry.View, targets ...registry.TargetKey) Policie
 		Resilience: merged[*pb.Resilience](m, v, record.KindResilience, targets),
 		Transform:  merged[*pb.Transform](m, v, record.KindTransform, targets),
 		WAF:        m.firewall(v, targets),
-		Limit:      limits(v, targets),
+		Limit:      merging.Limits(v, targets),
 		Access:     access(v, targets),
 		Telemetry:  m.requestTelemetry(v, targets),
 	}
@@ -112,7 +104,7 @@ func merged[M registry.TrafficPolicy](m *Mesh, v *registry.View, kind record.Kin
 				next.ProtoReflect().Clear(next.ProtoReflect().Descriptor().Fields().ByName(protoreflect.Name(name)))
 			}
 		}
-		override(next.ProtoReflect(), policy.ProtoReflect(), locked)
+		merging.Override(next.ProtoReflect(), policy.ProtoReflect(), locked)
 		keepExtProc(next, out, policy, locked)
 		out = next
 	}
@@ -128,37 +120,6 @@ func forOthers[M registry.TrafficPolicy](p M) M {
 	w = proto.CloneOf(w)
 	w.Locked = append(w.Locked, "service", "rule_sets")
 	return any(w).(M)
-}
-
-// addsUp are lists that a more special policy makes longer, so that it cannot weaken what the general one asks for.
-var addsUp = map[protoreflect.FullName]bool{"supercluster.v1.Waf.rules": true, "supercluster.v1.Waf.exceptions": true}
-
-// override sets the fields of a message that another one has, but for those that are locked. Messages within are treated alike,
-// and an empty one takes away what the general one says.
-func override(general, special protoreflect.Message, locked []string) {
-	special.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		switch {
-		case slices.Contains(locked, string(f.Name())):
-		case f.Name() == "locked" || addsUp[f.FullName()]:
-			list := general.Mutable(f).List()
-			for i := range value.List().Len() {
-				list.Append(value.List().Get(i))
-			}
-		case mergesByKey(f):
-			mergeMap(general.Mutable(f).Map(), value.Map())
-		case f.Message() == nil || f.IsList() || f.IsMap() || f.Message().FullName().Parent() == "google.protobuf" || !general.Has(f) || isEmpty(value.Message()):
-			general.Set(f, value)
-		default:
-			overridePart(general.Mutable(f).Message(), value.Message())
-		}
-		return true
-	})
-}
-
-func isEmpty(m protoreflect.Message) bool {
-	empty := true
-	m.Range(func(protoreflect.FieldDescriptor, protoreflect.Value) bool { empty = false; return false })
-	return empty
 }
 
 // Advance sets the time and returns what policies that ended since then were for, and the services whose

@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // The policy of a more special target wins field by field, lists whole and headers by name, but for what is locked. An empty part takes that of the
@@ -29,7 +30,7 @@ func TestOverride(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		override(got.ProtoReflect(), special.ProtoReflect(), got.GetLocked())
+		merging.Override(got.ProtoReflect(), special.ProtoReflect(), got.GetLocked())
 		if !proto.Equal(&got, &want) {
 			t.Errorf("%s gives %v", tt.special, &got)
 		}

@@ -9,6 +9,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
+	"supercluster/xds/wording"
 )
 
 // PolicyWarnings returns messages for users about what a traffic policy does not do: its target is not there, or some clients do not honour
@@ -39,11 +41,11 @@ func PolicyWarnings(p registry.TrafficPolicy, targets Targets, has func(kind rec
 	case *pb.Telemetry:
 		all = append(all, collectorWarnings(p, targets)...)
 	case *pb.Limit:
-		all = append(all, limitWarnings(p)...)
+		all = append(all, merging.LimitWarnings(p)...)
 	case *pb.Waf:
 		all = append(all, wafWarnings(p, targets)...)
 	}
-	all = append(all, textWarnings(p)...)
+	all = append(all, wording.TextWarnings(p)...)
 	if t.Protocol == pb.Protocol_PROTOCOL_HTTP || t.Protocol == pb.Protocol_PROTOCOL_TCP {
 		return all // no gRPC client calls it
 	}

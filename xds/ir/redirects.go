@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/urlpath"
 )
 
 const (
@@ -37,7 +38,7 @@ func (a address) String() string {
 
 // addressOf returns the address of a request. Its scheme is that of x-forwarded-proto, or http.
 func addressOf(q Request) address {
-	a := address{scheme: cmp.Or(lowered(q.Headers)[forwardedProto], "http"), host: PlainHost(q.Host), path: normalized(q.Path)}
+	a := address{scheme: cmp.Or(lowered(q.Headers)[forwardedProto], "http"), host: PlainHost(q.Host), path: urlpath.Normalized(q.Path)}
 	if at := strings.LastIndexByte(q.Host, ':'); at > strings.LastIndexByte(q.Host, ']') {
 		port, _ := strconv.ParseUint(q.Host[at+1:], 10, 16)
 		a.port = uint32(port)
@@ -153,7 +154,7 @@ func (v Overlaps) requestsFor(r *pb.Route) (all []Request) {
 func exampleValues(exact, patterns map[string]string) map[string]string {
 	all := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(patterns)) {
-		if values := examples(patterns[name]); len(values) > 0 {
+		if values := urlpath.Examples(patterns[name]); len(values) > 0 {
 			all[name] = values[0]
 		}
 	}
@@ -163,7 +164,7 @@ func exampleValues(exact, patterns map[string]string) map[string]string {
 
 // first returns the route that counts for a request.
 func (v Overlaps) first(q Request) (Route, bool) {
-	q.Path = normalized(q.Path)
+	q.Path = urlpath.Normalized(q.Path)
 	for host := PlainHost(q.Host); ; host = registry.WiderHost(host) {
 		for _, r := range v[host] {
 			if r.matches(&q) {
@@ -194,11 +195,11 @@ func redirected(from address, r Route) address {
 	}
 	switch {
 	case to.GetRegex() != "":
-		from.path = substituted(to.GetRegex(), to.GetSubstitution(), normalized(from.path))
+		from.path = substituted(to.GetRegex(), to.GetSubstitution(), urlpath.Normalized(from.path))
 	case to.GetPath() != "":
 		from.path = ASCIIPath(to.GetPath()) + from.path[len(path):]
 	case to.GetPrefix() != "":
-		from.path = r.replacePrefix(normalized(from.path), to.GetPrefix())
+		from.path = r.replacePrefix(urlpath.Normalized(from.path), to.GetPrefix())
 	}
 	return from
 }
@@ -213,4 +214,30 @@ func portWarnings(to *pb.Redirect) []string {
 		return []string{fmt.Sprintf("redirect.port %d is for %s, but the redirect keeps the scheme of each request: add `scheme: %s`", to.GetPort(), usual, usual)}
 	}
 	return []string{fmt.Sprintf("redirect.port %d is for %s, but the scheme is %s: omit the port to use the default", to.GetPort(), usual, to.GetScheme())}
+}
+
+// examplePaths returns normalized paths that a route matches. They include some that its rewrite
+// expression matches.
+func (r Route) examplePaths() []string {
+	starts := []string{r.Prefix}
+	if r.Compare == CompareRegex {
+		starts = nil
+		for _, text := range urlpath.Examples(r.Prefix) {
+			starts = append(starts, text, "/"+text)
+		}
+	}
+	rests := append([]string{"", "/", "/a", "a", "/a/b"}, urlpath.Examples(r.Rule.GetRewrite().GetRegex())...)
+	all := slices.Clone(starts)
+	for _, rest := range rests {
+		all = append(all, rest)
+		for _, start := range starts[:min(len(starts), 2)] {
+			all = append(all, start+rest, strings.TrimSuffix(start, "/")+"/"+rest)
+		}
+	}
+	seen, matches := map[string]bool{}, r.pathMatcher()
+	return slices.DeleteFunc(all, func(path string) bool {
+		again := seen[path]
+		seen[path] = true
+		return again || strings.Contains(path, "//") && path != r.Prefix || strings.Contains(path, "?") || path != urlpath.Normalized(path) || !matches(path)
+	})
 }

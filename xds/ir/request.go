@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/urlpath"
 )
 
 // Request is a request as a client sends it.
@@ -33,7 +34,7 @@ type Match struct {
 // by name. It decides as Envoy does with the route table.
 func Matching(q Request, all iter.Seq[*pb.Route]) []Match {
 	hosts, byHost := routesFor(q.Host, all)
-	q.Path, q.Headers = normalized(q.Path), lowered(q.Headers)
+	q.Path, q.Headers = urlpath.Normalized(q.Path), lowered(q.Headers)
 	q.Headers[":path"], q.Headers[":authority"] = q.Path, q.Host
 	var matching []Match
 	for at, routes := range byHost {
@@ -87,32 +88,7 @@ func lowered(headers map[string]string) map[string]string {
 // the sidecar rejects the request as malformed.
 func NormalizedPath(target string) (string, bool) {
 	path, _, _ := strings.Cut(target, "?")
-	return normalized(strings.ReplaceAll(path, `\`, "/")), !strings.Contains(target, "#") && !strings.Contains(path, "%00")
-}
-
-// normalized returns a path as Envoy compares it: without dot segments and needless escapes. The query stays.
-func normalized(path string) string {
-	path, query, asks := strings.Cut(path, "?")
-	var kept []string
-	segments := strings.Split(strings.TrimPrefix(escaped(path, literal), "/"), "/")
-	for n, segment := range segments {
-		switch segment {
-		case ".", "..":
-			if segment == ".." {
-				kept = kept[:max(0, len(kept)-1)]
-			}
-			if n == len(segments)-1 {
-				kept = append(kept, "")
-			}
-		default:
-			kept = append(kept, segment)
-		}
-	}
-	path = "/" + strings.Join(kept, "/")
-	if asks {
-		path += "?" + query
-	}
-	return path
+	return urlpath.Normalized(strings.ReplaceAll(path, `\`, "/")), !strings.Contains(target, "#") && !strings.Contains(path, "%00")
 }
 
 // matches reports whether a route matches a request whose path is normalized and whose headers are in lower case.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"supercluster/registry"
+	"supercluster/xds/urlpath"
 )
 
 // Replacement returns the text that replaces the prefix of a route, so that one slash joins it to the
@@ -27,7 +28,7 @@ func ASCIIPath(path string) string {
 		if path[i] < utf8.RuneSelf {
 			b.WriteByte(path[i])
 		} else {
-			escape(&b, path[i])
+			urlpath.Escape(&b, path[i])
 		}
 	}
 	return b.String()
@@ -66,7 +67,7 @@ func (r Route) Result(q Request) string {
 	} else if to != nil {
 		return redirected(addressOf(q), r).String()
 	}
-	target, to := normalized(q.Path), r.Rule.GetRewrite()
+	target, to := urlpath.Normalized(q.Path), r.Rule.GetRewrite()
 	path, _, _ := strings.Cut(target, "?")
 	if to.GetDropQuery() {
 		target = path

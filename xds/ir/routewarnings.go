@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/urlpath"
+	"supercluster/xds/wording"
 )
 
 // illegalInTarget finds what a path or query must percent-encode (RFC 3986, sections 3.3 and 3.4).
@@ -62,11 +64,11 @@ func targetFlaw(before, after string) string {
 // It is empty unless that is certain.
 func neverRewrites(r *pb.Route) string {
 	expression := r.GetRewrite().GetRegex()
-	if !matchesSomePath(expression, false) {
+	if !urlpath.MatchesSomePath(expression, false) {
 		return "it requires `?`, but is matched against the path without the query"
 	}
 	re, err := regexp.Compile(expression)
-	start, _ := anchoredText(expression)
+	start, _ := urlpath.AnchoredText(expression)
 	possible := func(form Route) bool {
 		switch form.Compare {
 		case CompareExact:
@@ -79,7 +81,7 @@ func neverRewrites(r *pb.Route) string {
 	if err != nil || slices.ContainsFunc(wantedRoutes(r), possible) {
 		return ""
 	}
-	return "it is matched against the whole path, and the route matches " + matchedPaths(r)
+	return "it is matched against the whole path, and the route matches " + wording.MatchedPaths(r)
 }
 
 // matchWarnings describes a match that is written as in NGINX, where an expression matches a part of
@@ -87,15 +89,15 @@ func neverRewrites(r *pb.Route) string {
 func matchWarnings(r *pb.Route) []string {
 	expression := r.GetMatch().GetRegex()
 	if expression == "" {
-		if path := pathOf(r); strings.HasSuffix(path, "$") {
+		if path := wording.PathOf(r); strings.HasSuffix(path, "$") {
 			return []string{fmt.Sprintf("%q matches only paths that contain a literal `$`: for an exact match, use match.path without the `$`", path)}
 		}
 		return nil
 	}
-	if !matchesSomePath(expression, true) {
+	if !urlpath.MatchesSomePath(expression, true) {
 		return []string{"match.regex never matches: it must match the whole path, which starts with `/` and has no query; use `.*` to match any prefix or suffix"}
 	}
-	if text, whole := anchoredText(expression); whole {
+	if text, whole := urlpath.AnchoredText(expression); whole {
 		return []string{fmt.Sprintf("match.regex must match the whole path, so it matches only %s: append `.*`, or use match.prefix", text)}
 	}
 	return nil

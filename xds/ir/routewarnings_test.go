@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/urlpath"
 )
 
 func serving(string, string) Target {
@@ -147,7 +148,7 @@ func TestWarnings_NeverIsCertain(t *testing.T) {
 		r := &pb.Route{Prefix: "/" + join([]string{"a", "b", "a/"}, 2), WholeSegments: true, Rewrite: &pb.Rewrite{Regex: expression}}
 		byPrefix, byRegex := wantedRoutes(r)[0], Route{Compare: CompareRegex, Prefix: expression}
 		re, whole := regexp.MustCompile(expression), byRegex.pathMatcher()
-		noRewrite, noMatch := neverRewrites(r) != "", !matchesSomePath(expression, true)
+		noRewrite, noMatch := neverRewrites(r) != "", !urlpath.MatchesSomePath(expression, true)
 		for range 100 {
 			path := "/" + join([]string{"a", "b", "/"}, 4)
 			if noRewrite && byPrefix.matchesPath(path) && re.MatchString(path) || noMatch && whole(path) {

@@ -6,6 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/naming"
 )
 
 // hostRules are the registry's routes for one host.
@@ -295,7 +296,7 @@ func (m *Mesh) backend(service, namespace, port, region, own string) Backend {
 	if namespace == "" {
 		namespace = own
 	}
-	b := Backend{Target: Name(service, namespace, port)}
+	b := Backend{Target: naming.Name(service, namespace, port)}
 	if region != "" {
 		b.Target = pin{service: m.service(namespace, service), port: port, region: region}.name()
 	}

@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // TargetsOf returns what the policies that apply to a route of a namespace are for, the most general first. Of several
@@ -68,7 +69,7 @@ func Settings(v *registry.View, now time.Time, targets []registry.TargetKey) []S
 		}
 		all = append(all, at.settings(v, kind, targets)...)
 		if kind == record.KindWAF && ownersFirewall(v, targets) { // both hold
-			all = append(all, without(at.settings(v, kind, ownersTargets(targets)), all, func(a, b Setting) bool { return a == b })...)
+			all = append(all, merging.Without(at.settings(v, kind, ownersTargets(targets)), all, func(a, b Setting) bool { return a == b })...)
 		}
 	}
 	return all
@@ -79,7 +80,7 @@ func levelSettings(v *registry.View, kind record.Kind, targets []registry.Target
 	var all []Setting
 	for _, t := range targets {
 		for p := range v.PoliciesInForce(kind, t) {
-			if limit, is := p.Policy.(*pb.Limit); is && !isForTenant(limit, targets[0].Tenant) {
+			if limit, is := p.Policy.(*pb.Limit); is && !merging.IsForTenant(limit, targets[0].Tenant) {
 				continue
 			}
 			eachSetting(p.Policy.ProtoReflect(), "", func(field, value string) {
@@ -116,7 +117,7 @@ func (m *Mesh) settings(v *registry.View, kind record.Kind, targets []registry.T
 			had := slices.IndexFunc(all, func(s Setting) bool { return s.Field == field })
 			switch s := (Setting{field, value, p}); {
 			case slices.Contains(held, top):
-			case had >= 0 && !mergesByName(s) && !addsUp[policy.ProtoReflect().Descriptor().FullName().Append(protoreflect.Name(field))]:
+			case had >= 0 && !mergesByName(s) && !merging.AddsUp[policy.ProtoReflect().Descriptor().FullName().Append(protoreflect.Name(field))]:
 				all[had] = s
 			default:
 				all = append(all, s)
@@ -203,4 +204,80 @@ func singleText(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 	default:
 		return v.String()
 	}
+}
+
+// surviving removes from the settings of one kind, the most general first, what later ones replace
+// within a part. It leaves the same values as overridePart and mergeMap.
+func surviving(all []Setting) []Setting {
+	var kept []Setting
+	for n, s := range all {
+		part, field := partOf(s)
+		if !mergesInPart(part, field) {
+			kept = append(kept, s)
+			continue
+		}
+		part = proto.Clone(part.Interface()).ProtoReflect()
+		for _, later := range all[n+1:] {
+			dropReplaced(s, part, field, later)
+		}
+		if part.Has(field) {
+			s.Value = valueText(field, part.Get(field))
+			kept = append(kept, s)
+		}
+	}
+	return kept
+}
+
+// dropReplaced removes from the part of a setting what a later setting replaces.
+func dropReplaced(s Setting, part protoreflect.Message, field protoreflect.FieldDescriptor, later Setting) {
+	within := strings.TrimSuffix(s.Field, string(field.Name()))
+	if later.By == s.By || !strings.HasPrefix(later.Field, within) && !strings.HasPrefix(later.Field, "balance.") {
+		return
+	}
+	special, laterField := partOf(later)
+	switch general := part.Interface().(type) {
+	case *pb.HeaderChange:
+		merging.DropHeaders(general, special.Interface().(*pb.HeaderChange))
+	case *pb.Balance:
+		merging.DropBalance(general, later.By.Policy.(*pb.Resilience).GetBalance())
+	case *pb.Hash:
+		if !merging.AllowsHash(later.By.Policy.(*pb.Resilience).GetBalance()) {
+			part.Clear(field)
+		}
+	default:
+		if laterField == field {
+			special.Get(field).Map().Range(func(key protoreflect.MapKey, _ protoreflect.Value) bool {
+				part.Mutable(field).Map().Clear(key)
+				return true
+			})
+		}
+	}
+}
+
+// mergesInPart reports whether surviving decides what is left of a field.
+func mergesInPart(part protoreflect.Message, field protoreflect.FieldDescriptor) bool {
+	switch part.Interface().(type) {
+	case *pb.HeaderChange, *pb.Balance, *pb.Hash:
+		return field.Name() != "hash" // an empty one
+	}
+	return merging.MergesByKey(field)
+}
+
+// mergesByName reports whether the values of several policies for a setting apply together.
+func mergesByName(s Setting) bool {
+	part, field := partOf(s)
+	_, headers := part.Interface().(*pb.HeaderChange)
+	return headers || merging.MergesByKey(field)
+}
+
+// partOf returns the field of a setting and the message that has it.
+func partOf(s Setting) (part protoreflect.Message, field protoreflect.FieldDescriptor) {
+	part = s.By.Policy.ProtoReflect()
+	for name := range strings.SplitSeq(s.Field, ".") {
+		if field != nil {
+			part = part.Get(field).Message()
+		}
+		field = part.Descriptor().Fields().ByName(protoreflect.Name(name))
+	}
+	return part, field
 }

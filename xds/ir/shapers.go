@@ -8,6 +8,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/naming"
+	"supercluster/xds/wording"
 )
 
 // Shapers finds the records that shape what clients get: routes, definitions of services, and the policies for them. It
@@ -76,7 +78,7 @@ func (s *Shapers) Calls(name string, visit func(registry.Ref)) {
 		s.called[in] = map[string][]*pb.Route{}
 		for rv := range s.view.Routes(in.Tenant, in.Namespace) {
 			for _, host := range rv.Route.GetHosts() {
-				if _, callable := s.serviceOf(strings.ToLower(host)); callable && ForGRPC(rv.Route) {
+				if _, callable := s.serviceOf(strings.ToLower(host)); callable && wording.ForGRPC(rv.Route) {
 					s.called[in][strings.ToLower(host)] = append(s.called[in][strings.ToLower(host)], rv.Route)
 				}
 			}
@@ -133,7 +135,7 @@ func (s *Shapers) definition(k registry.ServiceKey, visit func(registry.Ref)) {
 
 func (s *Shapers) serviceOf(cluster string) (registry.ServiceKey, bool) {
 	name, _, _ := strings.Cut(cluster, "@") // of a cluster with the endpoints of one region
-	service, namespace, _, ok := ParseName(name)
+	service, namespace, _, ok := naming.ParseName(name)
 	return registry.ServiceOf(s.tenant, namespace, service), ok
 }
 

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/merging"
+	"supercluster/xds/urlpath"
 )
 
 // A service may read a path differently than the proxy does: as /admin although it is //admin,
@@ -56,7 +58,7 @@ func (h Host) spellings() (all []Spelling) {
 		}
 		seen[r.Name] = true
 		shares, literal := peers.share(r), r.hasLiteralPaths()
-		filtered := shares && (r.hasOwnLimit() || r.hasOwnFirewall() && blocks(r.Policies.WAF))
+		filtered := shares && (r.hasOwnLimit() || r.hasOwnFirewall() && merging.Blocks(r.Policies.WAF))
 		slashes := filtered && !literal || peers.several && slices.ContainsFunc(r.Policies.Access.GetLevels(), guardsPaths)
 		dots = dots || slashes || shares && !literal && r.hasOwnFirewall() && peers.blocking
 		if filtered && !literal {
@@ -130,7 +132,7 @@ func peersOf(routes []Route) peers {
 	p, first := peers{shared: map[string]bool{}, stems: map[string][]string{}}, map[string]string{}
 	for _, r := range routes {
 		p.several = p.several || r.Name != routes[0].Name
-		p.blocking = p.blocking || blocks(r.Policies.WAF) || slices.ContainsFunc(r.Backends, func(b Backend) bool { return blocks(b.Policies.WAF) })
+		p.blocking = p.blocking || merging.Blocks(r.Policies.WAF) || slices.ContainsFunc(r.Backends, func(b Backend) bool { return merging.Blocks(b.Policies.WAF) })
 		for _, service := range r.services() {
 			if name, ok := first[service]; !ok {
 				first[service] = r.Name
@@ -166,11 +168,11 @@ func (r Route) services() []string {
 // loosely returns an expression for the paths of a route with any characters escaped, and with
 // slashes also for all spellings of these. It is empty if the route matches all of them itself.
 func loosely(r Route, slashes bool) string {
-	path := cmp.Or(r.Rule.GetMatch().GetPath(), prefixOf(r.Rule))
+	path := cmp.Or(r.Rule.GetMatch().GetPath(), urlpath.PrefixOf(r.Rule))
 	var b strings.Builder
 	varies := slashes && (path != "/" || r.Compare == CompareExact)
 	for i := 0; i < len(path); i++ {
-		c, wasEscaped := unescape(path[i:])
+		c, wasEscaped := urlpath.Unescape(path[i:])
 		if wasEscaped {
 			i += 2
 		} else {
@@ -179,7 +181,7 @@ func loosely(r Route, slashes bool) string {
 		switch {
 		case c == '/' && slashes:
 			b.WriteString(separator)
-		case c == '/' && !wasEscaped || unreserved(c):
+		case c == '/' && !wasEscaped || urlpath.Unreserved(c):
 			b.WriteString(regexp.QuoteMeta(string(rune(c))))
 		case c == '/' || c >= 0x7f || c <= ' ':
 			varies = true

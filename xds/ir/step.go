@@ -7,6 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/xds/naming"
 )
 
 // step is the state of one step of a Mesh: what changed so far.
@@ -64,7 +65,7 @@ func (s *step) service(k registry.ServiceKey) {
 			if !ok {
 				continue
 			}
-			name := Name(k.Name, k.Namespace, port)
+			name := naming.Name(k.Name, k.Namespace, port)
 			names = append(names, name)
 			s.cluster(Cluster{Name: name, Service: k, Port: port, Protocol: p.Protocol, Policies: policies}, p)
 		}

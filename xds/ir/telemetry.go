@@ -11,6 +11,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
+	"supercluster/xds/naming"
 )
 
 // TelemetryOf returns what a listener logs and traces; nil: nothing. Envoys without a gateway have no name for theirs. Collectors are
@@ -27,7 +29,7 @@ func TelemetryOf(v *registry.View, in registry.NamespaceKey, gateway, listener s
 		if out == nil {
 			out = next
 		} else {
-			override(out.ProtoReflect(), next.ProtoReflect(), slices.Clone(out.GetLocked()))
+			merging.Override(out.ProtoReflect(), next.ProtoReflect(), slices.Clone(out.GetLocked()))
 		}
 	}
 	return out
@@ -50,7 +52,7 @@ func ServedLogs(g *registry.GatewayView) (all []ServedLog) {
 		log := proto.CloneOf(s.GetAccessLog())
 		nameCollectors(&pb.Telemetry{AccessLog: log}, in.Namespace)
 		if o := log.GetOtlp(); o.GetService() != "" && in.Tenant != own {
-			o.Service = OfTenant(in.Tenant, o.GetService())
+			o.Service = naming.OfTenant(in.Tenant, o.GetService())
 		}
 		all = append(all, ServedLog{in, log})
 	}
@@ -68,10 +70,10 @@ func listenerTargets(in registry.NamespaceKey, gateway, listener string) []regis
 // nameCollectors names the collectors of a policy as clusters.
 func nameCollectors(m *pb.Telemetry, namespace string) {
 	if o := m.GetAccessLog().GetOtlp(); o.GetService() != "" {
-		o.Service, o.Port = Name(o.GetService(), namespace, o.GetPort()), ""
+		o.Service, o.Port = naming.Name(o.GetService(), namespace, o.GetPort()), ""
 	}
 	if t := m.GetTracing(); t.GetService() != "" {
-		t.Service, t.Port = Name(t.GetService(), namespace, t.GetPort()), ""
+		t.Service, t.Port = naming.Name(t.GetService(), namespace, t.GetPort()), ""
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
 )
 
 // Unmatched returns the transform for responses that belong to no route, such as 404: the response
@@ -50,7 +51,7 @@ func (s *step) unmatched(c registry.Changes) {
 			continue
 		}
 		ns := m.namespaceOf(name)
-		if sameMessage(ns.unmatched, now) {
+		if merging.SameMessage(ns.unmatched, now) {
 			continue
 		}
 		ns.unmatched = now

@@ -7,6 +7,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/merging"
+	"supercluster/xds/naming"
 )
 
 // Upstream is the port of a service to which a sidecar forwards local TCP connections.
@@ -17,7 +19,7 @@ type Upstream struct {
 
 // UpstreamOf returns the upstream that a cluster of a tenant stands for.
 func UpstreamOf(tenant, cluster string) Upstream {
-	service, namespace, port, _ := ParseName(cluster)
+	service, namespace, port, _ := naming.ParseName(cluster)
 	return Upstream{registry.ServiceOf(tenant, namespace, service), port}
 }
 
@@ -47,7 +49,7 @@ func (u Upstream) Forwarding(v *registry.View) Forwarding {
 			}
 			f.deny(deniedBy(level, true))
 		}
-		if blocks((&Mesh{}).firewall(v, targets)) {
+		if merging.Blocks((&Mesh{}).firewall(v, targets)) {
 			f.restrict(nil)
 		}
 	}
@@ -99,7 +101,7 @@ func (s *Shapers) Upstream(cluster string, visit func(registry.Ref)) {
 
 // Inbound visits what shapes the sidecar port of a service.
 func (s *Shapers) Inbound(k registry.ServiceKey, visit func(registry.Ref)) {
-	s.service(Name(k.Name, k.Namespace, ""), []record.Kind{record.KindMesh}, visit)
+	s.service(naming.Name(k.Name, k.Namespace, ""), []record.Kind{record.KindMesh}, visit)
 	for i := range s.view.IntentionsTo(k) {
 		visit(registry.RefTo(record.KindIntention, k.Tenant, k.Namespace, i.Message.GetName()))
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/registry/plan"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -125,6 +126,6 @@ func fromFiles(ids []string) *tlsv3.CommonTlsContext {
 }
 
 func tlsSocket(context proto.Message) (*corev3.TransportSocket, error) {
-	config, err := resources.Pack(context)
+	config, err := envoyconf.Pack(context)
 	return &corev3.TransportSocket{Name: "envoy.transport_sockets.tls", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: config}}, err
 }

@@ -18,6 +18,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/valid"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
 	"supercluster/xds/sidecar"
 )
@@ -74,7 +75,7 @@ func Listener(k registry.ServiceKey, name string) (*resources.Resource, error) {
 }
 
 func addFilter(m *hcmv3.HttpConnectionManager, name string, config proto.Message) error {
-	packed, err := resources.Pack(config)
+	packed, err := envoyconf.Pack(config)
 	m.HttpFilters = append(m.HttpFilters, &hcmv3.HttpFilter{Name: name, ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: packed}})
 	return err
 }

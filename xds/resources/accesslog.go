@@ -11,13 +11,14 @@ import (
 	celfilterv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/access_loggers/filters/cel/v3"
 	otellogv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/access_loggers/open_telemetry/v3"
 	streamlogv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/access_loggers/stream/v3"
-	celformatv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/formatter/cel/v3"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 )
 
 const (
@@ -47,7 +48,7 @@ func (l accessLog) loggers() ([]*accesslogv3.AccessLog, error) {
 		if err != nil {
 			return err
 		}
-		packed, err := pack(config)
+		packed, err := envoyconf.Pack(config)
 		all = append(all, &accesslogv3.AccessLog{Name: name, Filter: only, ConfigType: &accesslogv3.AccessLog_TypedConfig{TypedConfig: packed}})
 		return err
 	}
@@ -83,7 +84,7 @@ func (l accessLog) file() (proto.Message, error) {
 }
 
 func (l accessLog) format() (*corev3.SubstitutionFormatString, error) {
-	formatters, err := expressions()
+	formatters, err := envoyconf.CELFormatters()
 	if err != nil {
 		return nil, err
 	}
@@ -99,12 +100,6 @@ func (l accessLog) format() (*corev3.SubstitutionFormatString, error) {
 	err = l.eachField(inJSON, func(name, value string) { fields[name] = structpb.NewStringValue(value) })
 	out.Format, out.OmitEmptyValues = &corev3.SubstitutionFormatString_JsonFormat{JsonFormat: &structpb.Struct{Fields: fields}}, true
 	return out, err
-}
-
-// expressions returns what makes Envoy know `%CEL(...)%`.
-func expressions() ([]*corev3.TypedExtensionConfig, error) {
-	cel, err := pack(&celformatv3.Cel{CelConfig: &corev3.CelExpressionConfig{EnableStringFunctions: true}})
-	return []*corev3.TypedExtensionConfig{{Name: "envoy.formatter.cel", TypedConfig: cel}}, err
 }
 
 // text returns the format of a log that is text; empty for JSON.
@@ -150,7 +145,7 @@ func (l accessLog) eachField(write func(logField) string, do func(name, value st
 		}
 	}
 	var errs []error
-	eachSorted(l.GetFields(), func(name, format string) {
+	envoyconf.EachSorted(l.GetFields(), func(name, format string) {
 		if format != "" {
 			value, err := writeLine(format, l.tenant, func(f logField, _ string) string { return write(f) })
 			errs = append(errs, err)
@@ -162,7 +157,7 @@ func (l accessLog) eachField(write func(logField) string, do func(name, value st
 
 // otlp returns the logger for a collector. Envoy buffers 16 KiB and a second, and drops what the collector does not take.
 func (l accessLog) otlp() (proto.Message, error) {
-	formatters, err := expressions()
+	formatters, err := envoyconf.CELFormatters()
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +174,7 @@ func (l accessLog) otlp() (proto.Message, error) {
 		return nil, err
 	}
 	attributes := &commonv1.KeyValueList{}
-	eachSorted(fields, func(name, value string) { attributes.Values = append(attributes.Values, attribute(name, value)) })
+	envoyconf.EachSorted(fields, func(name, value string) { attributes.Values = append(attributes.Values, attribute(name, value)) })
 	return &otellogv3.OpenTelemetryAccessLogConfig{
 		GrpcService: collector(l.GetOtlp().GetService()), Formatters: formatters, Body: otelText(body), Attributes: attributes,
 		ResourceAttributes: &commonv1.KeyValueList{Values: []*commonv1.KeyValue{attribute("service.name", l.source)}},
@@ -241,7 +236,7 @@ func (l accessLog) some() (all []*logFilter, err error) {
 	if only != nil && only.Percent != nil {
 		// By the id of a request, so that all proxies on its way log it.
 		all = append(all, &logFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_RuntimeFilter{
-			RuntimeFilter: &accesslogv3.RuntimeFilter{RuntimeKey: logKey, PercentSampled: percentage(only.Percent)},
+			RuntimeFilter: &accesslogv3.RuntimeFilter{RuntimeKey: logKey, PercentSampled: httpfilters.Percentage(only.Percent)},
 		}})
 	}
 	return all, nil
@@ -265,7 +260,7 @@ func anyOf(some []*logFilter) *logFilter {
 
 // expression returns a filter that holds when a CEL expression is true; an error in it is false.
 func expression(text string) (*logFilter, error) {
-	packed, err := pack(&celfilterv3.ExpressionFilter{Expression: text})
+	packed, err := envoyconf.Pack(&celfilterv3.ExpressionFilter{Expression: text})
 	return &logFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{ExtensionFilter: &accesslogv3.ExtensionFilter{
 		Name: "envoy.access_loggers.extension_filters.cel", ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: packed},
 	}}}, err

@@ -16,6 +16,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -74,7 +75,7 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := allowPaths(metadata, o.AllowPaths); err != nil {
+	if err := envoyconf.AllowPaths(metadata, o.AllowPaths); err != nil {
 		return nil, err
 	}
 	admin, err := parseAddress("admin", o.Admin)
@@ -187,7 +188,7 @@ func dynamicResources() object {
 			"transport_api_version":          "V3",
 			"set_node_on_first_message_only": true,
 			"grpc_services": []any{object{"envoy_grpc": object{
-				"cluster_name": serverClusterName,
+				"cluster_name": envoyconf.ServerClusterName,
 				"retry_policy": object{"retry_back_off": object{"base_interval": "0.25s", "max_interval": "5s"}},
 			}}},
 		},
@@ -217,7 +218,7 @@ func serverCluster(servers []string, tls *TLS, token *Token) (object, error) {
 		endpoints = append(endpoints, object{"endpoint": object{"address": socket(a)}})
 	}
 	cluster := object{
-		"name":            serverClusterName,
+		"name":            envoyconf.ServerClusterName,
 		"type":            kind,
 		"connect_timeout": "1s",
 		"lb_policy":       "ROUND_ROBIN",
@@ -227,7 +228,7 @@ func serverCluster(servers []string, tls *TLS, token *Token) (object, error) {
 			"consecutive_5xx": 10, "interval": "1s", "base_ejection_time": "3s", "max_ejection_time": "10s", "max_ejection_percent": 50, "enforcing_success_rate": 0,
 		},
 		"load_assignment": object{
-			"cluster_name": serverClusterName,
+			"cluster_name": envoyconf.ServerClusterName,
 			"endpoints":    []any{object{"lb_endpoints": endpoints}},
 		},
 		"typed_extension_protocol_options": object{httpOptionsName: object{

@@ -22,6 +22,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testca"
+	"supercluster/xds/envoyconf"
 )
 
 func edge() EnvoyBootstrapOptions {
@@ -196,7 +197,7 @@ func listenerWith(t *testing.T, name string, routes *routev3.RouteConfiguration)
 		t.Fatal(err)
 	}
 	manager.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: routes}
-	packed, err := pack(&manager)
+	packed, err := envoyconf.Pack(&manager)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,12 +8,12 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -40,10 +40,10 @@ const (
 // EnvoyCluster returns a cluster for Envoy.
 func EnvoyCluster(c ir.Cluster) (*Resource, error) {
 	if c.Resolved == nil {
-		return envoyCluster(c, edsCluster(EnvoyName(c.Name)))
+		return envoyCluster(c, edsCluster(envoyconf.EnvoyName(c.Name)))
 	}
 	return ByZone(func(e *ir.Endpoints) (*Resource, error) {
-		m, err := dnsCluster(EnvoyName(c.Name), e)
+		m, err := dnsCluster(envoyconf.EnvoyName(c.Name), e)
 		if err != nil {
 			return nil, err
 		}
@@ -55,7 +55,7 @@ func EnvoyCluster(c ir.Cluster) (*Resource, error) {
 func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	m.AltStatName = statName(m.GetName())
 	if base, copied := ir.CutCopy(c.Name); copied { // metrics and logs name the service
-		m.AltStatName = cmp.Or(statName(EnvoyName(base)), base)
+		m.AltStatName = cmp.Or(statName(envoyconf.EnvoyName(base)), base)
 	}
 	m.ConnectTimeout = durationpb.New(connectTimeout)
 	m.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{
@@ -82,7 +82,7 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 			return nil, err
 		}
 		ejectBehindSidecars(c, m, http)
-		options, err := pack(http)
+		options, err := envoyconf.Pack(http)
 		if err != nil {
 			return nil, err
 		}
@@ -151,18 +151,6 @@ func httpOptions(p pb.Protocol) *httpv3.HttpProtocolOptions {
 		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(inactive)},
 		UpstreamProtocolOptions:   &httpv3.HttpProtocolOptions_ExplicitHttpConfig_{ExplicitHttpConfig: explicit},
 	}
-}
-
-// pack validates the message of an extension and encodes it deterministically.
-func pack(m proto.Message) (*anypb.Any, error) {
-	if v, ok := m.(validated); ok {
-		if err := v.ValidateAll(); err != nil {
-			return nil, err
-		}
-	}
-	packed := &anypb.Any{}
-	err := anypb.MarshalFrom(packed, m, proto.MarshalOptions{Deterministic: true})
-	return packed, err
 }
 
 // endpointKeepalive detects a dead endpoint while a response is awaited, after four lost probes. On Linux the time

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -44,7 +45,7 @@ func (usual retries) toBackups(p *pb.Retry) (retries, error) {
 	if len(p.GetOn()) > 0 || p.GetHedge() {
 		return usual, nil
 	}
-	priorities, err := pack(&prioritiesv3.PreviousPrioritiesConfig{UpdateFrequency: triesPerPriority})
+	priorities, err := envoyconf.Pack(&prioritiesv3.PreviousPrioritiesConfig{UpdateFrequency: triesPerPriority})
 	extend := func(policy *routev3.RetryPolicy) *routev3.RetryPolicy {
 		policy = proto.CloneOf(policy)
 		policy.NumRetries = wrapperspb.UInt32(backupRetries)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -28,13 +29,13 @@ const (
 
 // dnsCluster returns a cluster whose endpoints Envoy resolves. Each address of a name becomes an endpoint.
 func dnsCluster(name string, e *ir.Endpoints) (*clusterv3.Cluster, error) {
-	resolver, err := pack(&caresv3.CaresDnsResolverConfig{
+	resolver, err := envoyconf.Pack(&caresv3.CaresDnsResolverConfig{
 		QueryTimeoutSeconds: wrapperspb.UInt64(dnsTimeoutSeconds), QueryTries: wrapperspb.UInt32(dnsTries),
 	})
 	if err != nil {
 		return nil, err
 	}
-	config, err := pack(&dnsv3.DnsCluster{
+	config, err := envoyconf.Pack(&dnsv3.DnsCluster{
 		DnsRefreshRate:         durationpb.New(dnsRefresh),
 		DnsLookupFamily:        familyv3.DnsLookupFamily_V4_PREFERRED,
 		TypedDnsResolverConfig: &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares", TypedConfig: resolver},

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 )
 
 // MissingSockets marks a cluster that lacks instances at Unix sockets. Unlike the other features it does not
@@ -41,7 +42,7 @@ func sendProxyProtocol(m *clusterv3.Cluster, version pb.ProxyProtocol) error {
 }
 
 func withProxyHeader(inner *corev3.TransportSocket, version corev3.ProxyProtocolConfig_Version) (*corev3.TransportSocket, error) {
-	config, err := pack(&proxyprotocolv3.ProxyProtocolUpstreamTransport{Config: &corev3.ProxyProtocolConfig{Version: version}, TransportSocket: inner})
+	config, err := envoyconf.Pack(&proxyprotocolv3.ProxyProtocolUpstreamTransport{Config: &corev3.ProxyProtocolConfig{Version: version}, TransportSocket: inner})
 	return &corev3.TransportSocket{Name: "envoy.transport_sockets.upstream_proxy_protocol", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: config}}, err
 }
 
@@ -50,6 +51,6 @@ func orPlaintext(socket *corev3.TransportSocket) (*corev3.TransportSocket, error
 	if socket != nil {
 		return socket, nil
 	}
-	config, err := pack(&rawv3.RawBuffer{})
+	config, err := envoyconf.Pack(&rawv3.RawBuffer{})
 	return &corev3.TransportSocket{Name: "envoy.transport_sockets.raw_buffer", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: config}}, err
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -22,6 +23,9 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 )
 
 // Dialect is the form of configuration that a group of Envoys understands. Resources are built for
@@ -40,7 +44,7 @@ type Dialect struct {
 	// Workload is set for clients with a workload identity, which call sidecars with mutual TLS.
 	Workload bool
 	// Paths are the directories in which the Envoys may use files and Unix sockets.
-	Paths AllowedPaths
+	Paths envoyconf.AllowedPaths
 }
 
 // DialectOf returns the dialect of a version of Envoy, such as 1.39.3. An unknown version counts as
@@ -60,7 +64,7 @@ func (d Dialect) before(minor uint32) bool { return d.Minor != 0 && d.Minor < mi
 
 // links returns the number of composite filters that stand in for a filter_chain filter.
 func links(chain string) int {
-	if chain == accessName {
+	if chain == httpfilters.AccessName {
 		return 32
 	}
 	return 4
@@ -73,7 +77,7 @@ func (d Dialect) manager(m *hcmv3.HttpConnectionManager) error {
 	if err := d.allowFiles(m); err != nil || !d.before(40) {
 		return err
 	}
-	if err := listContentTypes(m.GetHttpFilters()); err != nil || !d.before(39) {
+	if err := httpfilters.ListContentTypes(m.GetHttpFilters()); err != nil || !d.before(39) {
 		return err
 	}
 	var all []*hcmv3.HttpFilter
@@ -81,18 +85,18 @@ func (d Dialect) manager(m *hcmv3.HttpConnectionManager) error {
 		names, config := []string{f.GetName()}, f.GetTypedConfig()
 		switch {
 		case config.MessageIs(&setmetadatav3.Config{}):
-			config, _ = pack(&compositev3.Composite{}) // an empty message always encodes
+			config, _ = envoyconf.Pack(&compositev3.Composite{}) // an empty message always encodes
 		case config.MessageIs(&chainv3.FilterChainConfig{}):
 			names = nil
 			for n := range links(f.GetName()) {
 				names = append(names, linkName(f.GetName(), n))
 			}
-			config, _ = pack(&compositev3.Composite{})
+			config, _ = envoyconf.Pack(&compositev3.Composite{})
 		case !config.MessageIs(&compositev3.Composite{}):
 			all = append(all, f)
 			continue
 		}
-		wrapped, err := pack(&matchingv3.ExtensionWithMatcher{ExtensionConfig: &corev3.TypedExtensionConfig{Name: "composite", TypedConfig: config}})
+		wrapped, err := envoyconf.Pack(&matchingv3.ExtensionWithMatcher{ExtensionConfig: &corev3.TypedExtensionConfig{Name: "composite", TypedConfig: config}})
 		if err != nil {
 			return err
 		}
@@ -104,12 +108,9 @@ func (d Dialect) manager(m *hcmv3.HttpConnectionManager) error {
 	return nil
 }
 
-// filterConfigs are the filter configurations of a route or backend, by the name of the filter.
-type filterConfigs = map[string]*anypb.Any
-
 // configsOf returns the configurations of a route, then those of each of its backends.
-func configsOf(r *routev3.Route) []filterConfigs {
-	all := []filterConfigs{r.GetTypedPerFilterConfig()}
+func configsOf(r *routev3.Route) []httpfilters.Configs {
+	all := []httpfilters.Configs{r.GetTypedPerFilterConfig()}
 	for _, c := range r.GetRoute().GetWeightedClusters().GetClusters() {
 		all = append(all, c.GetTypedPerFilterConfig())
 	}
@@ -150,22 +151,22 @@ func (t *translation) lacks(f Features, closes bool) {
 	t.missing, t.closes = t.missing|f, t.closes || closes
 }
 
-func (t *translation) localRates(configs filterConfigs) (err error) {
+func (t *translation) localRates(configs httpfilters.Configs) (err error) {
 	var limit localv3.LocalRateLimit
-	if configs[limitName] == nil {
+	if configs[httpfilters.LimitName] == nil {
 		return nil
 	}
-	if err := configs[limitName].UnmarshalTo(&limit); err != nil {
+	if err := configs[httpfilters.LimitName].UnmarshalTo(&limit); err != nil {
 		return err
 	}
 	t.lacks(FeatureRetryAfter, false)
 	limit.EnableRetryAfterHeader = false
-	configs[limitName], err = pack(&limit)
+	configs[httpfilters.LimitName], err = envoyconf.Pack(&limit)
 	return err
 }
 
 // filter translates the configuration of one filter.
-func (t *translation) filter(configs filterConfigs, name string) error {
+func (t *translation) filter(configs httpfilters.Configs, name string) error {
 	if isSecurityFilter(name) && !t.Supported() {
 		t.lacks(FeatureSecurity, true)
 	}
@@ -187,12 +188,12 @@ func (t *translation) filter(configs filterConfigs, name string) error {
 	return err
 }
 
-func (t *translation) chain(configs filterConfigs, name string, chain *chainv3.FilterChain) (err error) {
+func (t *translation) chain(configs httpfilters.Configs, name string, chain *chainv3.FilterChain) (err error) {
 	chain.Filters = slices.DeleteFunc(chain.Filters, func(f *corev3.TypedExtensionConfig) bool { return !t.instantiates(f.GetTypedConfig()) })
 	switch {
 	case len(chain.GetFilters()) == 0:
 	case !t.before(39):
-		configs[name], err = pack(&chainv3.FilterChainConfigPerRoute{FilterChain: chain})
+		configs[name], err = envoyconf.Pack(&chainv3.FilterChainConfigPerRoute{FilterChain: chain})
 	case len(chain.GetFilters()) > links(name):
 		t.lacks(FeatureManyChecks, true)
 	default:
@@ -204,15 +205,15 @@ func (t *translation) chain(configs filterConfigs, name string, chain *chainv3.F
 }
 
 // always makes a composite filter run another one for every request.
-func (t *translation) always(configs filterConfigs, name string, filter *anypb.Any) error {
-	run, err := execute(only(filter))
+func (t *translation) always(configs httpfilters.Configs, name string, filter *anypb.Any) error {
+	run, err := httpfilters.Execute(httpfilters.Only(filter))
 	if err != nil {
 		return err
 	}
 	return t.composite(configs, name, &xdsmatcherv3.Matcher{OnNoMatch: run})
 }
 
-func (t *translation) composite(configs filterConfigs, name string, m *xdsmatcherv3.Matcher) (err error) {
+func (t *translation) composite(configs httpfilters.Configs, name string, m *xdsmatcherv3.Matcher) (err error) {
 	outcomes := []*xdsmatcherv3.Matcher_OnMatch{m.GetOnNoMatch()}
 	for _, field := range m.GetMatcherList().GetMatchers() {
 		outcomes = append(outcomes, field.GetOnMatch())
@@ -227,7 +228,7 @@ func (t *translation) composite(configs filterConfigs, name string, m *xdsmatche
 	if t.before(39) {
 		config = &matchingv3.ExtensionWithMatcherPerRoute{XdsMatcher: m}
 	}
-	configs[name], err = pack(config)
+	configs[name], err = envoyconf.Pack(config)
 	return err
 }
 
@@ -245,4 +246,22 @@ func (t *translation) instantiates(filter *anypb.Any) bool {
 		return true
 	}
 	return false
+}
+
+// keepCase adapts header mutations to an Envoy that cannot convert a host to lower case.
+func (t *translation) keepCase(configs httpfilters.Configs, name string, filter *headersv3.HeaderMutationPerRoute) (err error) {
+	m := filter.GetMutations()
+	if len(m.GetFormatters()) == 0 {
+		return nil
+	}
+	t.lacks(FeatureLowerHost, false)
+	m.Formatters = nil
+	for _, mutation := range slices.Concat(m.GetRequestMutations(), m.GetResponseMutations()) {
+		if httpfilters.ConvertsCase(mutation) {
+			h := mutation.GetAppend().GetHeader()
+			h.Value = strings.Replace(h.GetValue(), httpfilters.ToLower, "", 1)
+		}
+	}
+	configs[name], err = envoyconf.Pack(filter)
+	return err
 }

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 )
 
 // GatewayListeners is the function of that name for the Envoys of the dialect.
@@ -69,7 +70,7 @@ func (d Dialect) Listener(r *Resource, err error) (*Resource, error) {
 	}
 	marks := Marks{Security: digest(slices.Compact(append(security, packetChecks(&m)...)))}
 	if isOfGateway(r.Name) {
-		marks.Holds = digest([]string{deterministic(m.GetAddress())})
+		marks.Holds = digest([]string{envoyconf.Deterministic(m.GetAddress())})
 	}
 	out = out.marked(Listener, marks).naming(r.Secrets)
 	out.Missing = missing
@@ -80,7 +81,7 @@ func (d Dialect) Listener(r *Resource, err error) (*Resource, error) {
 // chain translates the transport of a filter chain in place, and returns what it demands of clients.
 func (d Dialect) chain(listener string, chain *listenerv3.FilterChain) (checks []string, err error) {
 	if match := chain.GetFilterChainMatch(); len(match.GetSourcePrefixRanges())+len(match.GetDirectSourcePrefixRanges()) > 0 || len(chain.GetFilters()) == 0 {
-		checks = append(checks, deterministic(match))
+		checks = append(checks, envoyconf.Deterministic(match))
 	}
 	if chain.GetTransportSocket() == nil {
 		return checks, nil
@@ -101,15 +102,15 @@ func (d Dialect) transport(listener string, socket *corev3.TransportSocket) (che
 		context = quic.GetDownstreamTlsContext()
 	}
 	if ca := context.GetCommonTlsContext().GetValidationContext(); ca != nil {
-		checks = append(checks, deterministic(ca)+deterministic(context.GetRequireClientCertificate()))
+		checks = append(checks, envoyconf.Deterministic(ca)+envoyconf.Deterministic(context.GetRequireClientCertificate()))
 	}
 	if versions := context.GetCommonTlsContext().GetTlsParams(); versions != nil {
-		checks = append(checks, deterministic(versions))
+		checks = append(checks, envoyconf.Deterministic(versions))
 	}
 	if !d.NamedSecrets {
 		context.CommonTlsContext.TlsCertificateSdsSecretConfigs = slotReferences(listener)
 	}
-	packed, err := pack(config)
+	packed, err := envoyconf.Pack(config)
 	socket.ConfigType = &corev3.TransportSocket_TypedConfig{TypedConfig: packed}
 	return checks, err
 }
@@ -119,7 +120,7 @@ func packetChecks(m *listenerv3.Listener) (checks []string) {
 	for _, f := range m.GetListenerFilters() {
 		var proxy udpv3.UdpProxyConfig
 		if f.GetTypedConfig().UnmarshalTo(&proxy) == nil && proxy.GetMatcher().GetOnNoMatch() == nil {
-			checks = append(checks, deterministic(proxy.GetMatcher()))
+			checks = append(checks, envoyconf.Deterministic(proxy.GetMatcher()))
 		}
 	}
 	return checks
@@ -163,7 +164,7 @@ func needsStringFunctions(log *pb.AccessLog) bool {
 
 // networkFilter translates a network filter in place, and returns the features that it left out.
 func (d Dialect) networkFilter(f *listenerv3.Filter) (missing Features, err error) {
-	if d.Minor == 0 && d.Paths == (AllowedPaths{}) {
+	if d.Minor == 0 && d.Paths == (envoyconf.AllowedPaths{}) {
 		return 0, nil
 	}
 	config, err := f.GetTypedConfig().UnmarshalNew()
@@ -180,7 +181,7 @@ func (d Dialect) networkFilter(f *listenerv3.Filter) (missing Features, err erro
 	if d.Minor != 0 && slices.ContainsFunc(*loggers, callsStringFunctions) {
 		*loggers, missing = slices.DeleteFunc(*loggers, callsStringFunctions), FeatureLogText
 	}
-	packed, err := pack(config)
+	packed, err := envoyconf.Pack(config)
 	f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: packed}
 	return missing, err
 }

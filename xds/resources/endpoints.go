@@ -12,13 +12,14 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"supercluster/registry/plan"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
 // EnvoyEndpoints returns the endpoints of a cluster for Envoy. Draining and unhealthy ones are included with their
 // status, so that Envoy ends their connections gracefully.
 func EnvoyEndpoints(e *ir.Endpoints) (*Resource, error) {
-	a := newAssignment(EnvoyName(e.Name))
+	a := newAssignment(envoyconf.EnvoyName(e.Name))
 	a.checked = e.Checked
 	a.tiers(e.Tiers, a.locality)
 	for _, i := range inactiveEndpoints(e) {

@@ -10,6 +10,8 @@ import (
 	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -102,7 +104,7 @@ func (known knownRoutes) keepAccepted(routes []*routev3.Route) {
 		case old != nil:
 			routes[n] = old
 		case r.GetRoute().GetRegexRewrite() != nil, r.GetRedirect().GetRegexRewrite() != nil,
-			slices.ContainsFunc(configsOf(r), func(c filterConfigs) bool { return len(c) > 0 }):
+			slices.ContainsFunc(configsOf(r), func(c httpfilters.Configs) bool { return len(c) > 0 }):
 			closeRoute(r)
 		}
 	}
@@ -132,7 +134,7 @@ func (known knownRoutes) skipExpressions(routes []*routev3.Route) (kept []*route
 }
 
 func closeRoute(r *routev3.Route) {
-	r.Action, r.TypedPerFilterConfig = answering(statusUnavailable, closedBody), nil
+	r.Action, r.TypedPerFilterConfig = answering(envoyconf.StatusUnavailable, closedBody), nil
 }
 
 // isBarrier reports whether a route only exists to keep requests from later ones.
@@ -151,11 +153,11 @@ func hasExpression(m *routev3.RouteMatch) bool {
 
 func isSecurityFilter(name string) bool {
 	chain, _, _ := strings.Cut(name, "-")
-	return chain == accessName || chain == wafName
+	return chain == httpfilters.AccessName || chain == httpfilters.WAFName
 }
 
 // securityFilters returns the encoded access and waf filters among some configurations.
-func securityFilters(configs filterConfigs) (all []string) {
+func securityFilters(configs httpfilters.Configs) (all []string) {
 	if len(configs) == 0 {
 		return nil
 	}
@@ -190,7 +192,7 @@ func checksOf(r *routev3.Route) (all [][]string) {
 // passedAt returns the checks that a request passes, for each way in which a route forwards it.
 func passedAt(r *routev3.Route) [][]string {
 	switch all := checksOf(r); {
-	case r.GetRoute() == nil && r.GetTypedPerFilterConfig()[fileServerName] == nil:
+	case r.GetRoute() == nil && r.GetTypedPerFilterConfig()[httpfilters.FileServerName] == nil:
 		return nil
 	case len(all) == 0:
 		return [][]string{nil}
@@ -203,7 +205,7 @@ func passedAt(r *routev3.Route) [][]string {
 
 // protectionOf returns the requests that a route takes and the checks that it makes, to compare.
 func protectionOf(r *routev3.Route, checks [][]string) []string {
-	parts := []string{deterministic(r.GetMatch())}
+	parts := []string{envoyconf.Deterministic(r.GetMatch())}
 	for _, some := range checks {
 		parts = append(append(parts, some...), "")
 	}
@@ -242,10 +244,4 @@ func encodeHost(vh *routev3.VirtualHost) (*Resource, error) {
 		}
 	}
 	return r.marked(VirtualHost, Marks{Security: digest(parts)}), nil
-}
-
-// deterministic returns the bytes of a message that was validated before.
-func deterministic(m proto.Message) string {
-	b, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m)
-	return string(b)
 }

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/httpfilters"
 )
 
 // The supported minor versions of Envoy 1.x. Newer ones get the configuration of NewestEnvoy.
@@ -97,15 +98,15 @@ func FeaturesOf(record proto.Message) Features {
 	case *pb.Access:
 		return FeatureSecurity | when(registry.ProxyVerifies(p.GetJwt()), FeatureTokens)
 	case *pb.Route:
-		return when(usesHost(p.GetRewrite().GetHostTemplate(), p.GetRedirect().GetUrl()), FeatureLowerHost)
+		return when(httpfilters.UsesHost(p.GetRewrite().GetHostTemplate(), p.GetRedirect().GetUrl()), FeatureLowerHost)
 	case *pb.Waf:
 		return FeatureSecurity
 	case *pb.Limit:
 		rates := len(p.GetRates()) > 0
-		return when(rates && isGlobal(p), FeatureGlobalRates) | when(rates && !isGlobal(p), FeatureRetryAfter) | when(p.GetBandwidth() != nil, FeatureBandwidth)
+		return when(rates && httpfilters.IsGlobal(p), FeatureGlobalRates) | when(rates && !httpfilters.IsGlobal(p), FeatureRetryAfter) | when(p.GetBandwidth() != nil, FeatureBandwidth)
 	case *pb.Transform:
-		templates := slices.Concat(headerTemplates(p.GetRequest().GetHeaders()), headerTemplates(p.GetResponse().GetHeaders()))
-		return when(p.GetMaxBodySize() > 0, FeatureCallSize) | when(usesHost(templates...), FeatureLowerHost)
+		templates := slices.Concat(httpfilters.HeaderTemplates(p.GetRequest().GetHeaders()), httpfilters.HeaderTemplates(p.GetResponse().GetHeaders()))
+		return when(p.GetMaxBodySize() > 0, FeatureCallSize) | when(httpfilters.UsesHost(templates...), FeatureLowerHost)
 	case *pb.Telemetry:
 		return when(needsStringFunctions(p.GetAccessLog()), FeatureLogText)
 	case *pb.Gateway:

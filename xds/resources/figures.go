@@ -3,7 +3,8 @@ package resources
 import (
 	"strings"
 
-	"supercluster/xds/ir"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/naming"
 )
 
 // Figure is what a stat of Envoy counts.
@@ -63,7 +64,7 @@ func ParseFigure(stat string) (of string, route bool, f Figure, ok bool) {
 	of = strings.TrimSuffix(rest[:end], ".outlier_detection")
 	switch scope {
 	case "cluster":
-		return of, false, f, ok && of != serverClusterName && !strings.Contains(of, ".")
+		return of, false, f, ok && of != envoyconf.ServerClusterName && !strings.Contains(of, ".")
 	case "vhost":
 		const mark = ".route."
 		at := strings.LastIndex(of, mark) // a host may have it, too
@@ -90,10 +91,10 @@ func ParseSent(stat string) (Figure, bool) {
 // ParseService reads who a figure of a service is of. What goes to its instances in one region counts for the service.
 func ParseService(of string) (service, namespace, port string, ok bool) {
 	name, _, _ := strings.Cut(strings.ReplaceAll(of, "/", "."), "@")
-	if name == EnvoyName(serverClusterName) {
-		name = serverClusterName
+	if name == envoyconf.EnvoyName(envoyconf.ServerClusterName) {
+		name = envoyconf.ServerClusterName
 	}
-	return ir.ParseName(name)
+	return naming.ParseName(name)
 }
 
 // sendFigures makes an Envoy send its figures to the servers. It has hundreds of stats for each service and host, and a sink gets all that it
@@ -115,7 +116,7 @@ func sendFigures(bootstrap object) {
 	bootstrap["stats_sinks"] = []any{object{"name": "envoy.stat_sinks.metrics_service", "typed_config": object{
 		"@type":                     "type.googleapis.com/envoy.config.metrics.v3.MetricsServiceConfig",
 		"transport_api_version":     "V3",
-		"grpc_service":              object{"envoy_grpc": object{"cluster_name": serverClusterName}},
+		"grpc_service":              object{"envoy_grpc": object{"cluster_name": envoyconf.ServerClusterName}},
 		"report_counters_as_deltas": true,
 		"histogram_emit_mode":       "HISTOGRAM",
 	}}}

@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -90,7 +91,7 @@ func (w gatewayListener) address() *corev3.Address {
 
 // tcp returns the listener, which is one of UDP for that protocol.
 func (w gatewayListener) tcp() (*Resource, error) {
-	m := &listenerv3.Listener{Name: w.name, Address: w.address(), PerConnectionBufferLimitBytes: wrapperspb.UInt32(bufferLimit)}
+	m := &listenerv3.Listener{Name: w.name, Address: w.address(), PerConnectionBufferLimitBytes: wrapperspb.UInt32(envoyconf.BufferLimit)}
 	if err := cmp.Or(w.fill(m), w.acceptProxyProtocol(m)); err != nil {
 		return nil, fmt.Errorf("listener %q: %w", w.name, err)
 	}
@@ -120,7 +121,7 @@ func (w gatewayListener) fill(m *listenerv3.Listener) (err error) {
 	if err != nil || protocol == pb.ListenerProtocol_LISTENER_PROTOCOL_TCP || protocol == pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP {
 		return err
 	}
-	inspector, err := pack(&tlsinspectorv3.TlsInspector{})
+	inspector, err := envoyconf.Pack(&tlsinspectorv3.TlsInspector{})
 	m.ListenerFilters = []*listenerv3.ListenerFilter{{
 		Name: "envoy.filters.listener.tls_inspector", ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: inspector},
 	}}
@@ -167,6 +168,6 @@ func (w gatewayListener) http(codec hcmv3.HttpConnectionManager_CodecType) (*lis
 }
 
 func networkFilter(name string, config proto.Message) (*listenerv3.Filter, error) {
-	packed, err := pack(config)
+	packed, err := envoyconf.Pack(config)
 	return &listenerv3.Filter{Name: name, ConfigType: &listenerv3.Filter_TypedConfig{TypedConfig: packed}}, err
 }

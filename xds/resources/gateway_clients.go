@@ -20,6 +20,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/valid"
+	"supercluster/xds/cidr"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -64,12 +66,12 @@ func (w gatewayListener) httpChains(codec hcmv3.HttpConnectionManager_CodecType,
 	admitted := ir.Forwarding{}.On(w.listener)
 	groups := []ir.Forwarding{admitted}
 	if ir.ClientHeaderOf(w.listener) != "" {
-		trusted, others := admitted.Split(ir.Networks(w.listener.GetTrustedNetworks()))
+		trusted, others := admitted.Split(cidr.Networks(w.listener.GetTrustedNetworks()))
 		groups = []ir.Forwarding{others, trusted}
 	}
 	quic := codec == hcmv3.HttpConnectionManager_HTTP3
 	if quic && !slices.ContainsFunc(groups, func(f ir.Forwarding) bool { return !f.Restricted || len(f.Exact().Clients) > 0 }) {
-		groups = []ir.Forwarding{{Restricted: true, Clients: ir.Networks([]string{ir.NoAddress})}}
+		groups = []ir.Forwarding{{Restricted: true, Clients: cidr.Networks([]string{ir.NoAddress})}}
 	}
 	var taken []netip.Prefix
 	for n, clients := range slices.Backward(groups) {
@@ -106,7 +108,7 @@ func (w gatewayListener) acceptProxyProtocol(m *listenerv3.Listener) error {
 	if !w.listener.GetProxyProtocol() {
 		return nil
 	}
-	if peers := cidrRanges(ir.Networks(w.listener.GetTrustedNetworks())); len(peers) > 0 {
+	if peers := cidrRanges(cidr.Networks(w.listener.GetTrustedNetworks())); len(peers) > 0 {
 		for _, chain := range m.GetFilterChains() {
 			if chain.GetFilterChainMatch() == nil {
 				chain.FilterChainMatch = &listenerv3.FilterChainMatch{}
@@ -114,7 +116,7 @@ func (w gatewayListener) acceptProxyProtocol(m *listenerv3.Listener) error {
 			chain.FilterChainMatch.DirectSourcePrefixRanges = peers
 		}
 	}
-	config, err := pack(&proxyprotocolv3.ProxyProtocol{})
+	config, err := envoyconf.Pack(&proxyprotocolv3.ProxyProtocol{})
 	m.ListenerFilters = slices.Insert(m.GetListenerFilters(), 0, &listenerv3.ListenerFilter{
 		Name: "envoy.filters.listener.proxy_protocol", ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: config},
 	})
@@ -144,7 +146,7 @@ func (w gatewayListener) tuneRequests(m *hcmv3.HttpConnectionManager) error {
 
 // edgeHeaders are the headers that Envoy replaces or removes only while it uses the address of the connection.
 var edgeHeaders = []string{
-	requestID, "x-envoy-decorator-operation", "x-envoy-downstream-service-cluster", "x-envoy-downstream-service-node",
+	envoyconf.RequestID, "x-envoy-decorator-operation", "x-envoy-downstream-service-cluster", "x-envoy-downstream-service-node",
 	"x-envoy-original-path", "x-envoy-original-host",
 }
 
@@ -155,7 +157,7 @@ func (w gatewayListener) trustPeer(m *hcmv3.HttpConnectionManager) error {
 		early.Mutations = append(early.Mutations, &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: name}})
 	}
 	var detection proto.Message
-	name, trusted := "xff", ir.Networks(w.listener.GetTrustedNetworks())
+	name, trusted := "xff", cidr.Networks(w.listener.GetTrustedNetworks())
 	if header := ir.ClientHeaderOf(w.listener); header == ir.ForwardedFor {
 		detection = &xffv3.XffConfig{XffTrustedCidrs: &xffv3.XffTrustedCidrs{Cidrs: cidrRanges(trusted)}, SkipXffAppend: wrapperspb.Bool(false)}
 		early.Mutations = append(early.Mutations, setHeader(clientHeader, trustTag(trusted)+"%REQ("+header+")%,"+peerAddress))
@@ -165,9 +167,9 @@ func (w gatewayListener) trustPeer(m *hcmv3.HttpConnectionManager) error {
 		appendPeer.GetAppend().AppendAction = corev3.HeaderValueOption_APPEND_IF_EXISTS_OR_ADD
 		early.Mutations = append(early.Mutations, setHeader(clientHeader, peerAddress), setHeader(clientHeader, "%REQ("+header+")%"), appendPeer)
 	}
-	detect, err1 := pack(detection)
-	before, err2 := pack(&early)
-	after, err3 := pack(&headerv3.HeaderMutation{Mutations: &headerv3.Mutations{RequestMutations: []*mutationv3.HeaderMutation{setHeader(clientHeader, peerAddress)}}})
+	detect, err1 := envoyconf.Pack(detection)
+	before, err2 := envoyconf.Pack(&early)
+	after, err3 := envoyconf.Pack(&headerv3.HeaderMutation{Mutations: &headerv3.Mutations{RequestMutations: []*mutationv3.HeaderMutation{setHeader(clientHeader, peerAddress)}}})
 	m.UseRemoteAddress = wrapperspb.Bool(false)
 	m.OriginalIpDetectionExtensions = []*corev3.TypedExtensionConfig{{Name: "envoy.http.original_ip_detection." + name, TypedConfig: detect}}
 	m.EarlyHeaderMutationExtensions = append(m.EarlyHeaderMutationExtensions,

@@ -18,6 +18,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -90,7 +92,7 @@ func endureConnections(m *tcpv3.TcpProxy, p *pb.Resilience) {
 func hashesSource(p *pb.Resilience) bool { return p.GetBalance().GetHash().GetSource() }
 
 func (w gatewayListener) cluster(f *pb.Forward) string {
-	return EnvoyName(w.observed.Forwarding[f.GetService()].Cluster(f, w.gateway.GetNamespace()))
+	return envoyconf.EnvoyName(w.observed.Forwarding[f.GetService()].Cluster(f, w.gateway.GetNamespace()))
 }
 
 func (w gatewayListener) udp(m *listenerv3.Listener) error {
@@ -107,7 +109,7 @@ func (w gatewayListener) udp(m *listenerv3.Listener) error {
 	if hashesSource(policies.Resilience) {
 		proxy.HashPolicies = []*udpv3.UdpProxyConfig_HashPolicy{{PolicySpecifier: &udpv3.UdpProxyConfig_HashPolicy_SourceIp{SourceIp: true}}}
 	}
-	filter, err := pack(proxy)
+	filter, err := envoyconf.Pack(proxy)
 	m.Address.GetSocketAddress().Protocol = corev3.SocketAddress_UDP
 	m.ListenerFilters = []*listenerv3.ListenerFilter{{
 		Name: "envoy.filters.udp_listener.udp_proxy", ConfigType: &listenerv3.ListenerFilter_TypedConfig{TypedConfig: filter},
@@ -117,7 +119,7 @@ func (w gatewayListener) udp(m *listenerv3.Listener) error {
 
 // packetRoutes sends the packets of admitted clients to a cluster. Envoy drops the others.
 func packetRoutes(cluster string, f ir.Forwarding) (*xdsmatcherv3.Matcher, error) {
-	to, err := pack(&udpv3.Route{Cluster: cluster})
+	to, err := envoyconf.Pack(&udpv3.Route{Cluster: cluster})
 	route := &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
 		Action: &xdscorev3.TypedExtensionConfig{Name: "route", TypedConfig: to},
 	}}
@@ -127,11 +129,11 @@ func packetRoutes(cluster string, f ir.Forwarding) (*xdsmatcherv3.Matcher, error
 	case len(f.Clients) == 0:
 		return &xdsmatcherv3.Matcher{}, nil
 	}
-	source, err := extension("source", &networkv3.SourceIPInput{})
+	source, err := httpfilters.Extension("source", &networkv3.SourceIPInput{})
 	if err != nil {
 		return nil, err
 	}
-	clients, err := extension("clients", &ipv3.Ip{CidrRanges: clientRanges(f), StatPrefix: "clients"})
+	clients, err := httpfilters.Extension("clients", &ipv3.Ip{CidrRanges: clientRanges(f), StatPrefix: "clients"})
 	admitted := &xdsmatcherv3.Matcher_MatcherList_Predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
 		SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
 			Input: source, Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_CustomMatch{CustomMatch: clients},

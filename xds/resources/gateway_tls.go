@@ -14,11 +14,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 )
 
 // serverTLS returns the transport socket that ends TLS.
 func (w gatewayListener) serverTLS(alpn ...string) (*corev3.TransportSocket, error) {
-	packed, err := pack(w.tlsContext(alpn...))
+	packed, err := envoyconf.Pack(w.tlsContext(alpn...))
 	return &corev3.TransportSocket{
 		Name: "envoy.transport_sockets.tls", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: packed},
 	}, err
@@ -42,7 +43,7 @@ func (w gatewayListener) tlsContext(alpn ...string) *tlsv3.DownstreamTlsContext 
 // quic returns the listener for HTTP/3, which is on the UDP port of the same number.
 func (w gatewayListener) quic() (*Resource, error) {
 	name := w.name + http3Suffix
-	socket, err := pack(&quicv3.QuicDownstreamTransport{DownstreamTlsContext: w.tlsContext("h3")})
+	socket, err := envoyconf.Pack(&quicv3.QuicDownstreamTransport{DownstreamTlsContext: w.tlsContext("h3")})
 	if err != nil {
 		return nil, fmt.Errorf("listener %q: %w", name, err)
 	}
@@ -68,7 +69,7 @@ func (w gatewayListener) quic() (*Resource, error) {
 
 // announceHTTP3 adds the header by which clients learn of HTTP/3 to every answer.
 func announceHTTP3(m *hcmv3.HttpConnectionManager, port uint32) error {
-	packed, err := pack(&headerv3.HeaderMutation{Mutations: &headerv3.Mutations{ResponseMutations: []*mutationv3.HeaderMutation{{
+	packed, err := envoyconf.Pack(&headerv3.HeaderMutation{Mutations: &headerv3.Mutations{ResponseMutations: []*mutationv3.HeaderMutation{{
 		Action: &mutationv3.HeaderMutation_Append{Append: &corev3.HeaderValueOption{
 			Header:       &corev3.HeaderValue{Key: "alt-svc", Value: fmt.Sprintf(`h3=":%d"; ma=86400`, port)},
 			AppendAction: corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD,
@@ -77,28 +78,6 @@ func announceHTTP3(m *hcmv3.HttpConnectionManager, port uint32) error {
 	announce := &hcmv3.HttpFilter{Name: "alt-svc", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: packed}}
 	m.HttpFilters = append([]*hcmv3.HttpFilter{announce}, m.HttpFilters...)
 	return err
-}
-
-const redirectName = "redirect"
-
-// redirectScript removes the port from the host if a redirect changes the scheme. Envoy removes only
-// 80 and 443, and would send TLS to any other plain port. Its settings can remove the port for a
-// whole listener, but not for a route.
-const redirectScript = `function envoy_on_request(handle)
-  local headers = handle:headers()
-  if (headers:get("x-forwarded-proto") or ""):lower() ~= handle:filterContext():get("scheme") then
-    headers:replace(":authority", (headers:get(":authority"):gsub(":%d*$", "")))
-  end
-end
-`
-
-// dropPort enables redirectScript for an entry that redirects to a scheme without naming a host or port.
-func dropPort(out *routev3.Route) error {
-	to := out.GetRedirect()
-	if to.GetSchemeRedirect() == "" || to.GetHostRedirect() != "" || to.GetPortRedirect() != 0 {
-		return nil
-	}
-	return enableScript(out, redirectName, map[string]any{"scheme": to.GetSchemeRedirect()})
 }
 
 // redirectToHTTPS makes a listener send every request to the first https listener of the gateway.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"supercluster/registry"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -29,7 +30,7 @@ func NewHostWriter(role ir.Role, namespace string) (*HostWriter, error) {
 func (d Dialect) HostWriter(role ir.Role, namespace string) (*HostWriter, error) {
 	w := &HostWriter{routes: RouteName(role, namespace), dialect: d}
 	if role != ir.RoleSidecar {
-		w.untrusted = spellings(registry.IdentityHeaders())
+		w.untrusted = httpfilters.HeaderSpellings(registry.IdentityHeaders())
 	}
 	var err error
 	if w.retry, err = newRetries(false); err != nil {

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -26,21 +28,17 @@ const (
 	// edgeFlushTimeout is how long a client may take to receive the rest of a response that Envoy has completely
 	// buffered.
 	edgeFlushTimeout = 5 * time.Minute
-	bufferLimit      = 1 << 20
 
 	// Limits of one client's HTTP/2 connection at an edge. Calls beyond the maximum of streams wait in the client
-	// without an error, so it allows for many long-lived streams. The window bounds what Envoy buffers for each
-	// stream, and what a client sends per round trip: 20 Mbit/s at 100 ms.
+	// without an error, so it allows for many long-lived streams. envoyconf.StreamWindow bounds what Envoy buffers
+	// for each stream, and what a client sends per round trip: 20 Mbit/s at 100 ms.
 	maxStreams       = 1_000
-	streamWindow     = 256 << 10
 	connectionWindow = 4 << 20
 
 	// hostlessName is the host of HTTP/1.0 requests without one. Only routes for all hosts match it.
 	hostlessName = "host.invalid"
 
-	routerName = "envoy.filters.http.router"
-	hcmName    = "envoy.filters.network.http_connection_manager"
-	serverName = "supercluster"
+	hcmName = "envoy.filters.network.http_connection_manager"
 )
 
 // clientKeepalive detects dead clients after two minutes. It also keeps idle connections in the tables of load
@@ -73,14 +71,14 @@ func envoyListener(role ir.Role, namespace string, listen netip.AddrPort, hops u
 	if err := o.observe(manager); err != nil {
 		return nil, fmt.Errorf("listener %q: %w", name, err)
 	}
-	filter, err := pack(manager)
+	filter, err := envoyconf.Pack(manager)
 	if err != nil {
 		return nil, err
 	}
 	m := &listenerv3.Listener{
 		Name:                          name,
 		Address:                       socketAddress(listen),
-		PerConnectionBufferLimitBytes: wrapperspb.UInt32(bufferLimit),
+		PerConnectionBufferLimitBytes: wrapperspb.UInt32(envoyconf.BufferLimit),
 		TcpKeepalive:                  clientKeepalive(),
 		FilterChains: []*listenerv3.FilterChain{{Filters: []*listenerv3.Filter{{
 			Name:       hcmName,
@@ -109,7 +107,7 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 	m.Http2ProtocolOptions = &corev3.Http2ProtocolOptions{AllowConnect: true} // WebSockets over HTTP/2
 	m.RequestHeadersTimeout = durationpb.New(headersTimeout)
 	m.StreamIdleTimeout = durationpb.New(0)
-	m.ServerName = serverName
+	m.ServerName = envoyconf.ServerName
 	m.AddProxyProtocolConnectionState = wrapperspb.Bool(false) // costs each request 1 %, for endpoints that want the PROXY protocol
 	m.UpgradeConfigs = []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}}
 	if role == ir.RoleSidecar {
@@ -120,7 +118,7 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 	m.StreamIdleTimeout = durationpb.New(edgeIdleTimeout)
 	m.StreamFlushTimeout = durationpb.New(edgeFlushTimeout)
 	m.Http2ProtocolOptions.MaxConcurrentStreams = wrapperspb.UInt32(maxStreams)
-	m.Http2ProtocolOptions.InitialStreamWindowSize = wrapperspb.UInt32(streamWindow)
+	m.Http2ProtocolOptions.InitialStreamWindowSize = wrapperspb.UInt32(envoyconf.StreamWindow)
 	m.Http2ProtocolOptions.InitialConnectionWindowSize = wrapperspb.UInt32(connectionWindow)
 	return m, nil
 }
@@ -144,7 +142,7 @@ func GRPCListener(c ir.Cluster) (*Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	api, err := pack(manager)
+	api, err := envoyconf.Pack(manager)
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +155,7 @@ func GRPCListener(c ir.Cluster) (*Resource, error) {
 // managerFor returns the common part of all connection managers; stats is empty for gRPC clients.
 func managerFor(stats, route string) (*hcmv3.HttpConnectionManager, error) {
 	grpc := stats == ""
-	filters, err := listenerFilters(grpc)
+	filters, err := httpfilters.ListenerFilters(grpc)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 )
 
 // logField is what Envoy writes for a field of an access log.
@@ -16,10 +17,7 @@ type logField struct {
 }
 
 // What a client asked for. Where a route rewrites it, Envoy keeps it in headers, which it takes from no client.
-const (
-	clientPath = "('x-envoy-original-path' in request.headers ? request.headers['x-envoy-original-path'] : request.path).split('?')[0]"
-	clientHost = "('x-envoy-original-host' in request.headers ? request.headers['x-envoy-original-host'] : request.host)"
-)
+const clientPath = "('x-envoy-original-path' in request.headers ? request.headers['x-envoy-original-path'] : request.path).split('?')[0]"
 
 var logFields = map[string]logField{
 	"time":        {"%START_TIME(%Y-%m-%dT%H:%M:%S.%3fZ)%", ""},
@@ -27,7 +25,7 @@ var logFields = map[string]logField{
 	"path":        {"%PATH(NQ:ORIG_OR_PATH)%", clientPath},
 	"query":       {"%CEL(request.query)%", "request.query"},
 	"protocol":    {"%PROTOCOL%", ""},
-	"host":        {"%REQ(X-ENVOY-ORIGINAL-HOST?:AUTHORITY)%", clientHost},
+	"host":        {"%REQ(X-ENVOY-ORIGINAL-HOST?:AUTHORITY)%", envoyconf.ClientHost},
 	"status":      {"%RESPONSE_CODE%", ""},
 	"grpc_status": {"%GRPC_STATUS%", ""}, // of gRPC calls only
 	"flags":       {"%RESPONSE_FLAGS%", ""},

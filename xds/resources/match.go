@@ -1,15 +1,14 @@
 package resources
 
 import (
-	"maps"
 	"regexp"
-	"slices"
 	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -23,15 +22,19 @@ func match(r ir.Route) *routev3.RouteMatch {
 	m := matchPath(r)
 	when := r.Rule.GetMatch()
 	if methods := when.GetMethods(); len(methods) > 0 {
-		m.Headers = append(m.Headers, header(methodName, oneOf(methods)))
+		m.Headers = append(m.Headers, envoyconf.Header(methodName, oneOf(methods)))
 	}
-	eachSorted(when.GetHeaders(), func(name, value string) { m.Headers = append(m.Headers, header(name, exactly(value))) })
-	eachSorted(when.GetHeaderPatterns(), func(name, value string) { m.Headers = append(m.Headers, header(name, pattern(value))) })
-	eachSorted(when.GetQuery(), func(name, value string) {
-		m.QueryParameters = append(m.QueryParameters, parameter(name, exactly(value)))
+	envoyconf.EachSorted(when.GetHeaders(), func(name, value string) {
+		m.Headers = append(m.Headers, envoyconf.Header(name, envoyconf.Exactly(value)))
 	})
-	eachSorted(when.GetQueryPatterns(), func(name, value string) {
-		m.QueryParameters = append(m.QueryParameters, parameter(name, pattern(value)))
+	envoyconf.EachSorted(when.GetHeaderPatterns(), func(name, value string) {
+		m.Headers = append(m.Headers, envoyconf.Header(name, envoyconf.Pattern(value)))
+	})
+	envoyconf.EachSorted(when.GetQuery(), func(name, value string) {
+		m.QueryParameters = append(m.QueryParameters, parameter(name, envoyconf.Exactly(value)))
+	})
+	envoyconf.EachSorted(when.GetQueryPatterns(), func(name, value string) {
+		m.QueryParameters = append(m.QueryParameters, parameter(name, envoyconf.Pattern(value)))
 	})
 	return m
 }
@@ -54,25 +57,6 @@ func separated(r ir.Route) bool {
 	return r.Compare == ir.ComparePrefix && r.Whole && !strings.HasSuffix(r.Prefix, "/")
 }
 
-func eachSorted(values map[string]string, do func(name, value string)) {
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		do(name, values[name])
-	}
-}
-
-func exactly(value string) *matcherv3.StringMatcher {
-	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: value}}
-}
-
-// pattern matches whole values with a regular expression.
-func pattern(regex string) *matcherv3.StringMatcher {
-	return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: regex}}}
-}
-
-func header(name string, value *matcherv3.StringMatcher) *routev3.HeaderMatcher {
-	return &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: value}}
-}
-
 func parameter(name string, value *matcherv3.StringMatcher) *routev3.QueryParameterMatcher {
 	return &routev3.QueryParameterMatcher{
 		Name: name, QueryParameterMatchSpecifier: &routev3.QueryParameterMatcher_StringMatch{StringMatch: value},
@@ -87,13 +71,13 @@ func prefix(p string) *routev3.RouteMatch {
 // oneOf matches any of some values.
 func oneOf(values []string) *matcherv3.StringMatcher {
 	if len(values) == 1 {
-		return exactly(values[0])
+		return envoyconf.Exactly(values[0])
 	}
 	quoted := make([]string, len(values))
 	for n, v := range values {
 		quoted[n] = regexp.QuoteMeta(v)
 	}
-	return pattern(strings.Join(quoted, "|"))
+	return envoyconf.Pattern(strings.Join(quoted, "|"))
 }
 
 // unsafe returns a copy of a match without safeMethods. An expression would say it in one matcher, and take Envoy 26 µs for each route
@@ -101,7 +85,7 @@ func oneOf(values []string) *matcherv3.StringMatcher {
 func unsafe(m *routev3.RouteMatch) *routev3.RouteMatch {
 	match := proto.CloneOf(m)
 	for _, method := range safeMethods {
-		not := header(methodName, exactly(method))
+		not := envoyconf.Header(methodName, envoyconf.Exactly(method))
 		not.InvertMatch = true
 		match.Headers = append(match.Headers, not)
 	}

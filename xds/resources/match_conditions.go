@@ -13,6 +13,8 @@ import (
 
 	"supercluster/registry/policy"
 	regexes "supercluster/registry/policy/pattern"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -57,7 +59,7 @@ func onListeners(m *routev3.RouteMatch, names []string) {
 func completeEntries(entries []*routev3.Route, r ir.Route) (all []*routev3.Route, err error) {
 	conditions := sharedConditions(r)
 	for _, entry := range entries {
-		if err := addEdits(entry, r); err != nil {
+		if err := httpfilters.AddEdits(entry, r); err != nil {
 			return nil, err
 		}
 		onListeners(entry.GetMatch(), r.Rule.GetListeners())
@@ -70,19 +72,19 @@ func completeEntries(entries []*routev3.Route, r ir.Route) (all []*routev3.Route
 func sharedConditions(r ir.Route) (all []*routev3.HeaderMatcher) {
 	m := r.Rule.GetMatch()
 	if p := m.GetHostPattern(); p != "" {
-		all = append(all, header(":authority", pattern(regexes.Host(p))))
+		all = append(all, envoyconf.Header(":authority", envoyconf.Pattern(regexes.Host(p))))
 	}
 	if len(m.GetClients()) > 0 {
 		all = append(all, fromClients(r, m.GetClients()))
 	}
 	for _, p := range m.GetExcept().GetPaths() {
-		all = append(all, unless(":path", pattern(regexes.Path(p))))
+		all = append(all, unless(":path", envoyconf.Pattern(regexes.Path(p))))
 	}
 	for _, p := range m.GetExcept().GetHostPatterns() {
-		all = append(all, unless(":authority", pattern(regexes.Host(p))))
+		all = append(all, unless(":authority", envoyconf.Pattern(regexes.Host(p))))
 	}
 	if clients := m.GetExcept().GetClients(); len(clients) > 0 {
-		all = append(all, unless(clientHeader, pattern(clientPattern(r, clients))))
+		all = append(all, unless(clientHeader, envoyconf.Pattern(clientPattern(r, clients))))
 	}
 	return all
 }
@@ -94,7 +96,7 @@ func exceptMethods(entry *routev3.Route, r ir.Route) (all []*routev3.HeaderMatch
 		name = "access-control-request-method"
 	}
 	for _, method := range r.Rule.GetMatch().GetExcept().GetMethods() {
-		all = append(all, unless(name, exactly(method)))
+		all = append(all, unless(name, envoyconf.Exactly(method)))
 	}
 	return all
 }
@@ -103,11 +105,11 @@ func exceptMethods(entry *routev3.Route, r ir.Route) (all []*routev3.HeaderMatch
 // that matches the empty value needs one entry for a missing header and one for other values.
 func exceptHeaders(entry *routev3.Route, patterns map[string]string) []*routev3.Route {
 	all := []*routev3.Route{entry}
-	eachSorted(patterns, func(name, regex string) {
+	envoyconf.EachSorted(patterns, func(name, regex string) {
 		missing := &routev3.HeaderMatcher{Name: name, HeaderMatchSpecifier: &routev3.HeaderMatcher_PresentMatch{}}
 		var more []*routev3.Route
 		for _, e := range all {
-			condition := unless(name, pattern(regex))
+			condition := unless(name, envoyconf.Pattern(regex))
 			if regex == ".*" {
 				condition = missing
 			} else if policy.MatchesEmpty(regex) {
@@ -124,7 +126,7 @@ func exceptHeaders(entry *routev3.Route, patterns map[string]string) []*routev3.
 
 // unless holds if a header does not match. A missing header counts as empty.
 func unless(name string, value *matcherv3.StringMatcher) *routev3.HeaderMatcher {
-	not := header(name, value)
+	not := envoyconf.Header(name, value)
 	not.InvertMatch, not.TreatMissingHeaderAsEmpty = true, true
 	return not
 }

@@ -10,6 +10,8 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
 	regexes "supercluster/registry/policy/pattern"
+	"supercluster/xds/cidr"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -30,7 +32,7 @@ func clientPattern(r ir.Route, clients []string) string {
 	all := []string{regexes.Networks(clients)}
 	for _, trusted := range r.Trusted {
 		proxies := `(?:\s*,\s*` + addressIn(trusted) + ")*"
-		inside, others := ir.Forwarding{Restricted: true, Clients: ir.Networks(clients)}.Split(trusted)
+		inside, others := ir.Forwarding{Restricted: true, Clients: cidr.Networks(clients)}.Split(trusted)
 		if others.Denied = trusted; len(others.Exact().Clients) > 0 {
 			all = append(all, trustTag(trusted)+`(?:\C*,)?\s*`+addressIn(others.Exact().Clients)+proxies) // a client's own entries need not be UTF-8
 		}
@@ -54,7 +56,7 @@ func addressIn(networks []netip.Prefix) string {
 
 // fromClients matches the requests of clients in some networks.
 func fromClients(r ir.Route, clients []string) *routev3.HeaderMatcher {
-	return header(clientHeader, pattern(clientPattern(r, clients)))
+	return envoyconf.Header(clientHeader, envoyconf.Pattern(clientPattern(r, clients)))
 }
 
 // setHeader replaces a header, unless the value turns out to be empty.

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -53,7 +54,7 @@ func (usual retries) behindSidecars() retries {
 		p.RetriableHeaders = []*routev3.HeaderMatcher{failure}
 		return p
 	}
-	unreached := &routev3.HeaderMatcher{Name: FailureHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: exactly(failedToConnect)}}
+	unreached := &routev3.HeaderMatcher{Name: FailureHeader, HeaderMatchSpecifier: &routev3.HeaderMatcher_StringMatch{StringMatch: envoyconf.Exactly(failedToConnect)}}
 	return retries{any: extend(usual.any, unreached), safe: extend(usual.safe, anyFailure())}
 }
 

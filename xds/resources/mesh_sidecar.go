@@ -19,12 +19,14 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/plan"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 )
 
 // Upstream is a local TCP port of a sidecar that leads to a service.
 type Upstream struct {
-	// Cluster is the name of a service's port; see ir.Name.
+	// Cluster is the name of a service's port; see naming.Name.
 	Cluster string
 	Listen  netip.AddrPort
 }
@@ -51,7 +53,7 @@ func ParseUpstream(field, text, namespace string) (Upstream, error) {
 		listen = "127.0.0.1:" + listen
 	}
 	addr, err := ParseListen(field, listen)
-	return Upstream{Cluster: ir.Name(parts[0], namespace, parts[2]), Listen: addr}, err
+	return Upstream{Cluster: naming.Name(parts[0], namespace, parts[2]), Listen: addr}, err
 }
 
 // InstanceCluster returns the cluster through which a sidecar reaches a port of its own instance. That
@@ -91,7 +93,7 @@ func InboundManager(route string) (*hcmv3.HttpConnectionManager, error) {
 func TCPListener(name string, listen netip.AddrPort, direction corev3.TrafficDirection) *listenerv3.Listener {
 	return &listenerv3.Listener{
 		Name: name, Address: socketAddress(listen), TrafficDirection: direction,
-		PerConnectionBufferLimitBytes: wrapperspb.UInt32(bufferLimit), TcpKeepalive: clientKeepalive(),
+		PerConnectionBufferLimitBytes: wrapperspb.UInt32(envoyconf.BufferLimit), TcpKeepalive: clientKeepalive(),
 	}
 }
 
@@ -104,7 +106,7 @@ func UpstreamChain(cluster string, policies ir.Forwarding) (*listenerv3.FilterCh
 	} else if policies.Restricted {
 		return chain, nil
 	}
-	proxy := &tcpv3.TcpProxy{StatPrefix: "upstream", ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: EnvoyName(cluster)}}
+	proxy := &tcpv3.TcpProxy{StatPrefix: "upstream", ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: envoyconf.EnvoyName(cluster)}}
 	endureConnections(proxy, policies.Resilience)
 	proxy.IdleTimeout = cmp.Or(proxy.GetIdleTimeout(), durationpb.New(0))
 	filter, err := networkFilter("envoy.filters.network.tcp_proxy", proxy)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"supercluster/registry/workload"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -36,7 +37,7 @@ func MeshRoots(trust *workload.Trust) (*Resource, error) {
 			Name: d.Name, TrustBundle: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: d.Roots}},
 		})
 	}
-	packed, err := pack(config)
+	packed, err := envoyconf.Pack(config)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +53,7 @@ func meshTLS(ids, protocols []string) *tlsv3.CommonTlsContext {
 	expected := &tlsv3.CertificateValidationContext{}
 	for _, id := range ids {
 		expected.MatchTypedSubjectAltNames = append(expected.MatchTypedSubjectAltNames,
-			&tlsv3.SubjectAltNameMatcher{SanType: tlsv3.SubjectAltNameMatcher_URI, Matcher: exactly(id)})
+			&tlsv3.SubjectAltNameMatcher{SanType: tlsv3.SubjectAltNameMatcher_URI, Matcher: envoyconf.Exactly(id)})
 	}
 	return &tlsv3.CommonTlsContext{
 		TlsParams:                      &tlsv3.TlsParameters{TlsMinimumProtocolVersion: tlsv3.TlsParameters_TLSv1_2, TlsMaximumProtocolVersion: tlsv3.TlsParameters_TLSv1_3},
@@ -66,7 +67,7 @@ func meshTLS(ids, protocols []string) *tlsv3.CommonTlsContext {
 }
 
 func tlsSocket(context proto.Message) (*corev3.TransportSocket, error) {
-	options, err := pack(context)
+	options, err := envoyconf.Pack(context)
 	return &corev3.TransportSocket{Name: "envoy.transport_sockets.tls", ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: options}}, err
 }
 

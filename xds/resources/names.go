@@ -5,31 +5,8 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
-	"supercluster/registry"
 	"supercluster/xds/ir"
 )
-
-// serverClusterName is the name of the cluster of the SuperCluster servers in every Envoy's bootstrap. It must never
-// change, since bootstraps are files that live as long as their Envoys.
-const serverClusterName = "supercluster"
-
-// EnvoyName returns the name of a cluster in Envoy. It equals the name for gRPC clients, except for a service that is
-// named like serverClusterName. Envoy never replaces a cluster of its bootstrap, so requests for that service would
-// reach the servers. Its name gets the namespace appended, which no other cluster has.
-func EnvoyName(cluster string) string {
-	if cluster == serverClusterName {
-		return cluster + "." + registry.DefaultNamespace
-	}
-	return cluster
-}
-
-// ClusterName is the reverse of EnvoyName.
-func ClusterName(envoy string) string {
-	if envoy == EnvoyName(serverClusterName) {
-		return serverClusterName
-	}
-	return envoy
-}
 
 // RouteName returns the name of an Envoy's route configuration. There is one for each namespace and role. Servers of the
 // first release have one without the suffix, which contains the virtual hosts. Since the names differ, an Envoy that comes

@@ -6,16 +6,12 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/anypb"
 )
 
 // These are the parts from which other packages build resources.
 
 // Encode validates and encodes a resource.
 func Encode(t Type, name string, m proto.Message) (*Resource, error) { return encode(t, name, m) }
-
-// Pack validates and encodes the message of an extension.
-func Pack(m proto.Message) (*anypb.Any, error) { return pack(m) }
 
 // NetworkFilter returns a network filter with its configuration.
 func NetworkFilter(name string, config proto.Message) (*listenerv3.Filter, error) {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -167,7 +168,7 @@ func admit(options *httpv3.HttpProtocolOptions, p *pb.Resilience) error {
 		}},
 		{"envoy.filters.http.upstream_codec", &codecv3.UpstreamCodec{}}, // must be the last
 	} {
-		packed, err := pack(f.config)
+		packed, err := envoyconf.Pack(f.config)
 		if err != nil {
 			return err
 		}
@@ -218,7 +219,7 @@ func tryGRPC(action *routev3.RouteAction, r ir.Route) {
 		action.MaxStreamDuration = &routev3.RouteAction_MaxStreamDuration{MaxStreamDuration: total}
 	}
 	retry := r.Policies.Resilience.GetRetry()
-	attempts := uint32(maxTries)
+	attempts := uint32(envoyconf.MaxTries)
 	if retry != nil && retry.Attempts != nil {
 		attempts = retry.GetAttempts()
 	}

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"supercluster/xds/envoyconf"
 )
 
 // Type is a resource type. The types are in the order in which clients need them.
@@ -98,11 +100,9 @@ const (
 	fieldAnyValue        = 2
 )
 
-type validated interface{ ValidateAll() error }
-
 // encode validates and encodes a message.
 func encode(t Type, name string, m proto.Message) (*Resource, error) {
-	if v, ok := m.(validated); ok {
+	if v, ok := m.(envoyconf.Validated); ok {
 		if err := v.ValidateAll(); err != nil {
 			return nil, fmt.Errorf("%s %q: %w", t, name, err)
 		}

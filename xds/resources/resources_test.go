@@ -2,6 +2,7 @@ package resources
 
 import (
 	"bytes"
+	"encoding/json"
 	"flag"
 	"net/netip"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -20,6 +22,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/plan"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -197,14 +200,38 @@ func message(t testing.TB, r *Resource) proto.Message {
 	return m
 }
 
+// quotedScript returns the script of a listener's filter as a JSON string.
+func quotedScript(t testing.TB, name string) []byte {
+	t.Helper()
+	filters, err := httpfilters.ListenerFilters(false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := &luav3.Lua{}
+	for _, f := range filters {
+		if f.GetName() == name {
+			if err := f.GetTypedConfig().UnmarshalTo(script); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(script.GetDefaultSourceCode().GetInlineString()); err != nil {
+		t.Fatal(err)
+	}
+	return bytes.TrimSpace(b.Bytes())
+}
+
 func toYAML(t testing.TB, m proto.Message) []byte {
 	t.Helper()
 	text, err := protojson.MarshalOptions{UseProtoNames: true}.Marshal(m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text = bytes.ReplaceAll(text, []byte(asJSON(transformScript)), []byte(`"-- transform.lua"`)) // once is enough
-	text = bytes.ReplaceAll(text, []byte(asJSON(contentFilter(AllowedPaths{}).GetDefaultSourceCode().GetInlineString())), []byte(`"-- content/*.lua"`))
+	text = bytes.ReplaceAll(text, quotedScript(t, httpfilters.LuaName), []byte(`"-- transform.lua"`)) // once is enough
+	text = bytes.ReplaceAll(text, quotedScript(t, httpfilters.ContentName), []byte(`"-- content/*.lua"`))
 	text, err = yaml.JSONToYAML(text)
 	if err != nil {
 		t.Fatal(err)

@@ -8,26 +8,17 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	previousv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/host/previous_hosts/v3"
 	prioritiesv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/retry/priority/previous_priorities/v3"
-	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
+	"supercluster/xds/wording"
 )
 
-const (
-	statusUnavailable = 503
-	// Retries go to another endpoint. They happen only if the request cannot have been processed, and never because
-	// of a response. Safe methods are also retried when the connection to the endpoint breaks.
-	retryOn     = "connect-failure,refused-stream,reset-before-request"
-	retryOnSafe = retryOn + ",reset"
-	// The first retry stays in the region that the plan chose, the second goes to another region.
-	maxTries          = 2
-	hostAttempts      = 5
-	previousHostsName = "envoy.retry_host_predicates.previous_hosts"
-	prioritiesName    = "envoy.retry_priorities.previous_priorities"
-)
+const prioritiesName = "envoy.retry_priorities.previous_priorities"
 
 // virtualHost returns the routes of a host.
 func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*routev3.VirtualHost, error) {
@@ -53,7 +44,7 @@ func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*r
 		vh.Routes = append(vh.Routes, entries...)
 	}
 	vh.Routes = append(vh.Routes, last...)
-	return vh, limitHost(vh, host)
+	return vh, httpfilters.LimitHost(vh, host)
 }
 
 // routeEntries returns the entries of a route in matching order.
@@ -63,21 +54,21 @@ func routeEntries(r ir.Route, retry retries, has func(cluster string) bool) ([]*
 		// Each backend has the merged transform. Envoy would apply the route's in addition.
 		r.Policies.Transform, r.Policies.ExtProc = nil, ""
 	}
-	if err := enable(out, r); err != nil {
+	if err := httpfilters.Enable(out, r); err != nil {
 		return nil, err
 	}
 	observeRoute(out, r)
 	if out.GetRoute() == nil {
-		if err := dropPort(out); err != nil {
+		if err := httpfilters.DropPort(out); err != nil {
 			return nil, err
 		}
-		return directEntries(out, r)
+		return httpfilters.DirectEntries(out, r)
 	}
 	var all []*routev3.Route
 	for _, entry := range retry.entries(out, r) {
 		all = append(append(all, firstVisit(entry)...), entry)
 	}
-	return append(all, preflights(out, r)...), nil
+	return append(all, httpfilters.Preflights(out, r)...), nil
 }
 
 // route returns the entry of a route.
@@ -91,7 +82,7 @@ func route(r ir.Route, has func(string) bool) *routev3.Route {
 	case r.Rule.GetFiles() != nil && r.Rule.GetService() == "":
 		out.Action = answering(404, "") // the file server responds first
 	case len(r.Backends) == 0 && (r.Cluster == "" || !has(r.Cluster)):
-		out.Action = answering(statusUnavailable, "no service "+r.Target+"\n")
+		out.Action = answering(envoyconf.StatusUnavailable, "no service "+r.Target+"\n")
 	default:
 		out.Action = &routev3.Route_Route{Route: forward(r, has)}
 	}
@@ -102,7 +93,7 @@ func route(r ir.Route, has func(string) bool) *routev3.Route {
 func forward(r ir.Route, has func(string) bool) *routev3.RouteAction {
 	limits := limits(r)
 	action := &routev3.RouteAction{
-		ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: EnvoyName(r.Cluster)},
+		ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: envoyconf.EnvoyName(r.Cluster)},
 		Timeout:          durationpb.New(limits.GetTotal().AsDuration()), // 0 is none: the client limits the time of its request
 		IdleTimeout:      limits.GetIdle(),
 		HashPolicy:       hashed(r.Hashes()),
@@ -111,7 +102,7 @@ func forward(r ir.Route, has func(string) bool) *routev3.RouteAction {
 		all := &routev3.WeightedCluster{}
 		for _, b := range r.Backends {
 			all.Clusters = append(all.Clusters, &routev3.WeightedCluster_ClusterWeight{
-				Name: EnvoyName(b.Target), Weight: wrapperspb.UInt32(b.Weight), // Envoy answers 503 for a cluster that it lacks
+				Name: envoyconf.EnvoyName(b.Target), Weight: wrapperspb.UInt32(b.Weight), // Envoy answers 503 for a cluster that it lacks
 			})
 		}
 		if len(action.GetHashPolicy()) > 0 {
@@ -121,7 +112,7 @@ func forward(r ir.Route, has func(string) bool) *routev3.RouteAction {
 	}
 	if to := r.Mirror; to.Cluster != "" && has(to.Cluster) {
 		action.RequestMirrorPolicies = []*routev3.RouteAction_RequestMirrorPolicy{{
-			Cluster: EnvoyName(to.Cluster), RuntimeFraction: &corev3.RuntimeFractionalPercent{DefaultValue: percentage(r.Rule.GetMirror().Percent)},
+			Cluster: envoyconf.EnvoyName(to.Cluster), RuntimeFraction: &corev3.RuntimeFractionalPercent{DefaultValue: httpfilters.Percentage(r.Rule.GetMirror().Percent)},
 			DisableShadowHostSuffixAppend: r.Rule.GetMirror().GetKeepHost(),
 		}}
 	}
@@ -137,31 +128,31 @@ type retries struct {
 }
 
 func newRetries(tiered bool) (r retries, err error) {
-	if r.any, err = retryPolicy(retryOn, tiered); err == nil {
-		r.safe, err = retryPolicy(retryOnSafe, tiered)
+	if r.any, err = retryPolicy(envoyconf.RetryOn, tiered); err == nil {
+		r.safe, err = retryPolicy(envoyconf.RetryOnSafe, tiered)
 	}
 	return r, err
 }
 
 func retryPolicy(on string, tiered bool) (*routev3.RetryPolicy, error) {
-	previous, err := pack(&previousv3.PreviousHostsPredicate{})
+	previous, err := envoyconf.Pack(&previousv3.PreviousHostsPredicate{})
 	if err != nil {
 		return nil, err
 	}
 	p := &routev3.RetryPolicy{
 		RetryOn:    on,
-		NumRetries: wrapperspb.UInt32(maxTries),
+		NumRetries: wrapperspb.UInt32(envoyconf.MaxTries),
 		RetryHostPredicate: []*routev3.RetryPolicy_RetryHostPredicate{{
-			Name:       previousHostsName,
+			Name:       envoyconf.PreviousHostsName,
 			ConfigType: &routev3.RetryPolicy_RetryHostPredicate_TypedConfig{TypedConfig: previous},
 		}},
-		HostSelectionRetryMaxAttempts: hostAttempts,
+		HostSelectionRetryMaxAttempts: envoyconf.HostAttempts,
 	}
 	if !tiered {
 		return p, nil
 	}
 	// Envoy validates this message anew for each request, which is 3 % of what one costs: so only where there are several priorities.
-	priorities, err := pack(&prioritiesv3.PreviousPrioritiesConfig{UpdateFrequency: maxTries})
+	priorities, err := envoyconf.Pack(&prioritiesv3.PreviousPrioritiesConfig{UpdateFrequency: envoyconf.MaxTries})
 	p.RetryPriority = &routev3.RetryPolicy_RetryPriority{
 		Name:       prioritiesName,
 		ConfigType: &routev3.RetryPolicy_RetryPriority_TypedConfig{TypedConfig: priorities},
@@ -190,35 +181,22 @@ func unmatchedEntries(host ir.Host) (first, last []*routev3.Route, err error) {
 // guard such an entry, so a script sees only the response.
 func withoutRoute(out *routev3.Route, t *pb.Transform) ([]*routev3.Route, error) {
 	r := ir.Route{Policies: ir.Policies{Transform: &pb.Transform{Response: t.GetResponse(), Cors: t.GetCors(), ErrorPages: t.GetErrorPages()}}}
-	if err := enable(out, r); err != nil {
+	if err := httpfilters.Enable(out, r); err != nil {
 		return nil, err
 	}
 	if t.GetLua() != "" {
-		if err := enableScript(out, luaName, map[string]any{"response_lua": t.GetLua()}); err != nil {
+		if err := httpfilters.EnableScript(out, httpfilters.LuaName, map[string]any{"response_lua": t.GetLua()}); err != nil {
 			return nil, err
 		}
 	}
-	return directEntries(out, r)
-}
-
-// enableScript enables a Lua filter of the listener for an entry.
-func enableScript(out *routev3.Route, filter string, context map[string]any) error {
-	config, err := scriptContext(context)
-	if err != nil {
-		return err
-	}
-	if out.TypedPerFilterConfig == nil {
-		out.TypedPerFilterConfig = map[string]*anypb.Any{}
-	}
-	out.TypedPerFilterConfig[filter], err = pack(config)
-	return err
+	return httpfilters.DirectEntries(out, r)
 }
 
 // GRPCRoutes returns the route configuration for a gRPC client's target, which is the name of a cluster.
 func GRPCRoutes(c ir.Cluster, routes []ir.Route) (*Resource, error) {
 	vh := &routev3.VirtualHost{Name: c.Name, Domains: []string{"*"}}
 	for _, r := range routes {
-		if !ir.ForGRPC(r.Rule) {
+		if !wording.ForGRPC(r.Rule) {
 			continue
 		}
 		out, err := callRoute(r)
@@ -239,7 +217,7 @@ func callRoute(r ir.Route) (out *routev3.Route, err error) {
 	if len(r.Backends) > 0 {
 		all := &routev3.WeightedCluster{}
 		for _, b := range r.Backends {
-			filters, err := enabled(b.Policies, true)
+			filters, err := httpfilters.Enabled(b.Policies, true)
 			if err != nil {
 				return nil, err
 			}
@@ -250,6 +228,6 @@ func callRoute(r ir.Route) (out *routev3.Route, err error) {
 		action.ClusterSpecifier = &routev3.RouteAction_WeightedClusters{WeightedClusters: all}
 	}
 	tryGRPC(action, r)
-	out.TypedPerFilterConfig, err = enabled(r.Policies, true)
+	out.TypedPerFilterConfig, err = httpfilters.Enabled(r.Policies, true)
 	return out, err
 }

@@ -6,6 +6,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -20,7 +21,7 @@ func pathGuard(host ir.Host) (all []*routev3.Route) {
 		m.PathSpecifier = &routev3.RouteMatch_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: s.Pattern}}
 		if s.Word != "" { // Envoy compares headers before the path
 			contains := &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: s.Word}}
-			m.Headers = slices.Insert(m.Headers, 0, header(":path", contains))
+			m.Headers = slices.Insert(m.Headers, 0, envoyconf.Header(":path", contains))
 		}
 		for _, r := range s.Of {
 			m.Headers = append(m.Headers, otherPaths(r)...)
@@ -36,7 +37,7 @@ func otherPaths(r ir.Route) (all []*routev3.HeaderMatcher) {
 	begins := func(text string) *matcherv3.StringMatcher {
 		return &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: text}}
 	}
-	matched := []*matcherv3.StringMatcher{exactly(r.Prefix), begins(r.Prefix + "?")} // the header has the query
+	matched := []*matcherv3.StringMatcher{envoyconf.Exactly(r.Prefix), begins(r.Prefix + "?")} // the header has the query
 	switch {
 	case separated(r):
 		matched = append(matched, begins(r.Prefix+"/"))
@@ -44,7 +45,7 @@ func otherPaths(r ir.Route) (all []*routev3.HeaderMatcher) {
 		matched = []*matcherv3.StringMatcher{begins(r.Prefix)}
 	}
 	for _, m := range matched {
-		not := header(":path", m)
+		not := envoyconf.Header(":path", m)
 		not.InvertMatch = true
 		all = append(all, not)
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 )
 
 // hashed returns the hash policies of a route: headers, then cookies, then the client's address.
@@ -56,7 +57,6 @@ func byHeader(name string) *routev3.RouteAction_HashPolicy {
 }
 
 const (
-	requestID = "x-request-id"
 	// randomPart matches the start of a UUID. Tracing changes a later digit after routing.
 	randomPart       = "[0-9a-f]{8}-[0-9a-f]{4}"
 	randomPartLength = 13
@@ -69,14 +69,14 @@ func firstVisit(entry *routev3.Route) []*routev3.Route {
 	if len(entry.GetRoute().GetWeightedClusters().GetClusters()) < 2 {
 		return nil
 	}
-	conditions := []*routev3.HeaderMatcher{header(requestID, pattern(randomPart+"-[-0-9a-f]+"))}
+	conditions := []*routev3.HeaderMatcher{envoyconf.Header(envoyconf.RequestID, envoyconf.Pattern(randomPart+"-[-0-9a-f]+"))}
 	for _, policy := range entry.GetRoute().GetHashPolicy() {
 		conditions = append(conditions, lacking(policy)...)
 		cookie := policy.GetCookie()
 		if cookie.GetTtl() == nil {
 			continue
 		}
-		first, byID := proto.CloneOf(entry), byHeader(requestID)
+		first, byID := proto.CloneOf(entry), byHeader(envoyconf.RequestID)
 		byID.GetHeader().RegexRewrite = substitute("^("+randomPart+").*", `\1`)
 		first.GetRoute().HashPolicy = []*routev3.RouteAction_HashPolicy{byID}
 		first.Match.Headers = append(first.Match.Headers, conditions...)
@@ -97,7 +97,7 @@ func lacking(policy *routev3.RouteAction_HashPolicy) (all []*routev3.HeaderMatch
 		values = append(values, &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Contains{Contains: separator + name}})
 	}
 	for _, value := range values {
-		not := header("cookie", value)
+		not := envoyconf.Header("cookie", value)
 		not.InvertMatch, not.TreatMissingHeaderAsEmpty = true, true
 		all = append(all, not)
 	}
@@ -106,7 +106,7 @@ func lacking(policy *routev3.RouteAction_HashPolicy) (all []*routev3.HeaderMatch
 
 // setCookie sets a cookie to the start of the request ID, with the attributes that Envoy uses.
 func setCookie(c *routev3.RouteAction_HashPolicy_Cookie) *corev3.HeaderValueOption {
-	value := fmt.Sprintf(`%s="%%REQ(%s):%d%%"`, strings.ReplaceAll(c.GetName(), "%", "%%"), requestID, randomPartLength)
+	value := fmt.Sprintf(`%s="%%REQ(%s):%d%%"`, strings.ReplaceAll(c.GetName(), "%", "%%"), envoyconf.RequestID, randomPartLength)
 	if seconds := c.GetTtl().GetSeconds(); seconds > 0 {
 		value += fmt.Sprintf("; Max-Age=%d", seconds)
 	}

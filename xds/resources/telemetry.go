@@ -21,6 +21,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -67,7 +69,7 @@ func (o Observed) Collectors() []string {
 		all = append(all, ir.Collectors(&pb.Telemetry{AccessLog: s.Log})...)
 	}
 	for n := range all {
-		all[n] = EnvoyName(all[n])
+		all[n] = envoyconf.EnvoyName(all[n])
 	}
 	return all
 }
@@ -98,22 +100,22 @@ func (o Observed) tenantTag() *tracingv3.CustomTag {
 	}
 	return &tracingv3.CustomTag{Tag: "tenant", Type: &tracingv3.CustomTag_Metadata_{Metadata: &tracingv3.CustomTag_Metadata{
 		Kind:        &metadatav3.MetadataKind{Kind: &metadatav3.MetadataKind_Route_{Route: &metadatav3.MetadataKind_Route{}}},
-		MetadataKey: metadataKey(ownerMetadata, "tenant"), DefaultValue: o.Tenant,
+		MetadataKey: httpfilters.MetadataKey(ownerMetadata, "tenant"), DefaultValue: o.Tenant,
 	}}}
 }
 
 // observe makes a listener log and trace requests.
 func (o Observed) observe(m *hcmv3.HttpConnectionManager) (err error) {
-	releaseServerHeader(m, o.Unmatched)
+	httpfilters.ReleaseServerHeader(m, o.Unmatched)
 	if m.AccessLog, err = o.requestLoggers(); err != nil || o.GetTracing().GetService() == "" {
 		return err
 	}
-	provider, err := pack(&tracev3.OpenTelemetryConfig{GrpcService: collector(o.GetTracing().GetService()), ServiceName: o.Source})
+	provider, err := envoyconf.Pack(&tracev3.OpenTelemetryConfig{GrpcService: collector(o.GetTracing().GetService()), ServiceName: o.Source})
 	if err != nil {
 		return err
 	}
 	// Without this Envoy writes its decision into the id of a request, which the program behind a sidecar may have chosen.
-	ids, err := pack(&uuidv3.UuidRequestIdConfig{PackTraceReason: wrapperspb.Bool(false)})
+	ids, err := envoyconf.Pack(&uuidv3.UuidRequestIdConfig{PackTraceReason: wrapperspb.Bool(false)})
 	m.RequestIdExtension = &hcmv3.RequestIDExtension{TypedConfig: ids}
 	m.Tracing = &hcmv3.HttpConnectionManager_Tracing{
 		ClientSampling:    &typev3.Percent{}, // a header of Envoy's own that clients could set
@@ -137,7 +139,7 @@ func (o Observed) observe(m *hcmv3.HttpConnectionManager) (err error) {
 
 // untraced takes headers away that clients from outside could send and Envoy writes into spans as they are.
 func untraced() ([]*corev3.TypedExtensionConfig, error) {
-	packed, err := pack(&earlyv3.HeaderMutation{Mutations: []*mutationv3.HeaderMutation{
+	packed, err := envoyconf.Pack(&earlyv3.HeaderMutation{Mutations: []*mutationv3.HeaderMutation{
 		{Action: &mutationv3.HeaderMutation_Remove{Remove: "tracestate"}}, {Action: &mutationv3.HeaderMutation_Remove{Remove: "x-client-trace-id"}},
 	}})
 	return []*corev3.TypedExtensionConfig{{Name: "envoy.http.early_header_mutation.header_mutation", TypedConfig: packed}}, err
@@ -153,7 +155,7 @@ func share(t *pb.Tracing) float64 {
 func collector(cluster string) *corev3.GrpcService {
 	return &corev3.GrpcService{
 		Timeout:         durationpb.New(collectorTimeout),
-		TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: EnvoyName(cluster)}},
+		TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: envoyconf.EnvoyName(cluster)}},
 	}
 }
 
@@ -181,5 +183,5 @@ func observeRoute(out *routev3.Route, r ir.Route) {
 	if percent == nil {
 		percent = proto.Float64(0)
 	}
-	out.Tracing = &routev3.Tracing{ClientSampling: percentage(proto.Float64(0)), RandomSampling: percentage(percent)}
+	out.Tracing = &routev3.Tracing{ClientSampling: httpfilters.Percentage(proto.Float64(0)), RandomSampling: httpfilters.Percentage(percent)}
 }

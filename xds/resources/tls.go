@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -31,7 +32,7 @@ func backendTLS(c ir.Cluster, certificate []*Resource) (*corev3.TransportSocket,
 	if !c.TLS.GetInsecureSkipVerify() {
 		common.ValidationContextType = &tlsv3.CommonTlsContext_ValidationContext{ValidationContext: verification(c.TLS)}
 	}
-	options, err := pack(&tlsv3.UpstreamTlsContext{CommonTlsContext: common, Sni: sniOf(c.TLS)})
+	options, err := envoyconf.Pack(&tlsv3.UpstreamTlsContext{CommonTlsContext: common, Sni: sniOf(c.TLS)})
 	if err != nil {
 		return nil, err
 	}

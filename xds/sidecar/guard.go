@@ -13,7 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/intention"
-	"supercluster/xds/resources"
+	"supercluster/xds/envoyconf"
 )
 
 // rbacFilter is the name of the filter that enforces intentions on requests, and the namespace of its
@@ -39,7 +39,7 @@ const (
 // GuardRequests adds the filter that enforces intentions. It denies everything unless the virtual host
 // has rules. gRPC servers accept it, too.
 func GuardRequests(m *hcmv3.HttpConnectionManager) error {
-	config, err := resources.Pack(&httprbacv3.RBAC{Rules: &rbacv3.RBAC{}})
+	config, err := envoyconf.Pack(&httprbacv3.RBAC{Rules: &rbacv3.RBAC{}})
 	m.HttpFilters = append(m.HttpFilters, &hcmv3.HttpFilter{Name: rbacFilter, ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: config}})
 	return err
 }
@@ -56,7 +56,7 @@ func GuardHost(p intention.Policy, host *routev3.VirtualHost) error {
 
 func requestRules(p intention.Policy) (*anypb.Any, error) {
 	rules := p.Effective()
-	return resources.Pack(&httprbacv3.RBACPerRoute{Rbac: &httprbacv3.RBAC{Rules: denied(p, rules), ShadowRules: audited(p, rules)}})
+	return envoyconf.Pack(&httprbacv3.RBACPerRoute{Rbac: &httprbacv3.RBAC{Rules: denied(p, rules), ShadowRules: audited(p, rules)}})
 }
 
 // Guards are the parts that enforce a policy and are the same for all instances of a service. Each is

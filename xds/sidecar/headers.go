@@ -10,7 +10,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"supercluster/xds/resources"
+	"supercluster/xds/envoyconf"
 )
 
 // callerHeader tells the application the verified caller. Envoy sets it, or removes it from plaintext.
@@ -38,7 +38,7 @@ func lookalikes(header string) []string {
 // address is appended to x-forwarded-for, and x-forwarded-proto is http.
 func distrustCaller(m *hcmv3.HttpConnectionManager) error {
 	m.UseRemoteAddress, m.PreserveExternalRequestId = wrapperspb.Bool(true), true
-	config, err := resources.Pack(&earlyv3.HeaderMutation{Mutations: []*mutationrulesv3.HeaderMutation{{
+	config, err := envoyconf.Pack(&earlyv3.HeaderMutation{Mutations: []*mutationrulesv3.HeaderMutation{{
 		Action: &mutationrulesv3.HeaderMutation_RemoveOnMatch_{RemoveOnMatch: &mutationrulesv3.HeaderMutation_RemoveOnMatch{
 			KeyMatcher: &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_SafeRegex{SafeRegex: &matcherv3.RegexMatcher{Regex: proxyHeaders}}},
 		}},

@@ -26,6 +26,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/intention"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -82,7 +83,7 @@ func Build(i *Instance) (Inbound, error) {
 		guarded.Guards = NewGuards(i.Policy)
 		i = &guarded
 	}
-	inspector, err := resources.Pack(&inspectorv3.TlsInspector{})
+	inspector, err := envoyconf.Pack(&inspectorv3.TlsInspector{})
 	if err != nil {
 		return out, err
 	}
@@ -198,7 +199,7 @@ func (i *Instance) filters(p Port, mutual bool) ([]*listenerv3.Filter, []string,
 	m.AddProxyProtocolConnectionState = wrapperspb.Bool(i.ProxyProtocol != pb.ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED)
 	m.ForwardClientCertDetails = hcmv3.HttpConnectionManager_SANITIZE_SET
 	m.SetCurrentClientCertDetails = &hcmv3.HttpConnectionManager_SetCurrentClientCertDetails{Uri: true}
-	router, err := resources.Pack(&routerv3.Router{SuppressEnvoyHeaders: true})
+	router, err := envoyconf.Pack(&routerv3.Router{SuppressEnvoyHeaders: true})
 	err = errors.Join(err, GuardRequests(m), observeRequests(i, p, m))
 	m.HttpFilters = append(m.HttpFilters, &hcmv3.HttpFilter{Name: "envoy.filters.http.router", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: router}})
 	filter, failed := resources.NetworkFilter("envoy.filters.network.http_connection_manager", m)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -38,7 +39,7 @@ const (
 // the server name of a connection, so it stays the same when services change.
 func MeshGatewayListener(namespace string, listen netip.AddrPort) (*resources.Resource, error) {
 	const prefix = "mesh_gateway"
-	inspector, err1 := resources.Pack(&inspectorv3.TlsInspector{})
+	inspector, err1 := envoyconf.Pack(&inspectorv3.TlsInspector{})
 	limit, err2 := resources.NetworkFilter("envoy.filters.network.connection_limit", &limitv3.ConnectionLimit{
 		StatPrefix: prefix, MaxConnections: wrapperspb.UInt64(gatewayConnections),
 	})

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"supercluster/xds/resources"
+	"supercluster/xds/envoyconf"
 )
 
 // What Envoy's RBAC filters record about a call; see rbacFilter. The network filter records a denial
@@ -117,7 +117,7 @@ func (i *Instance) line(o Outcome, filter logFilter, more map[string]string) (*a
 }
 
 func logger(name string, filter logFilter, config proto.Message) (*accesslogv3.AccessLog, error) {
-	packed, err := resources.Pack(config)
+	packed, err := envoyconf.Pack(config)
 	return &accesslogv3.AccessLog{Name: name, Filter: filter, ConfigType: &accesslogv3.AccessLog_TypedConfig{TypedConfig: packed}}, err
 }
 

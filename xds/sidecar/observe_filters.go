@@ -9,7 +9,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"supercluster/xds/resources"
+	"supercluster/xds/envoyconf"
 )
 
 // logFilter selects the calls that an access logger sees.
@@ -49,7 +49,7 @@ func resultIs(filter, key, result string) logFilter {
 
 // expressionFilter selects by a CEL expression. It is too slow to run for each request.
 func expressionFilter(text string) (logFilter, error) {
-	config, err := resources.Pack(&celv3.ExpressionFilter{Expression: text})
+	config, err := envoyconf.Pack(&celv3.ExpressionFilter{Expression: text})
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{ExtensionFilter: &accesslogv3.ExtensionFilter{
 		Name: "envoy.access_loggers.extension_filters.cel", ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: config},
 	}}}, err

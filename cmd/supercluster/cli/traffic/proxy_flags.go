@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -98,7 +99,7 @@ func (b *bootstrapFlags) checkAllowedPaths() (err error) {
 			return fault.Field(flag, "%v", err)
 		}
 	}
-	_, err = resources.ParseAllowedPaths(flag, dirs)
+	_, err = envoyconf.ParseAllowedPaths(flag, dirs)
 	return err
 }
 

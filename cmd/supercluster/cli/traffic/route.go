@@ -9,7 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/xds/ir"
+	"supercluster/xds/wording"
 )
 
 // RouteCommand returns the `route` command.
@@ -65,7 +65,7 @@ func routeListCommand(a *cli.App) *cobra.Command {
 			return first.GetHeader(), cli.PrintList(a, all, func(t *cli.Table) {
 				t.Header = []string{"ROUTE", "HOSTS", "PREFIX", "SERVICE", "PORT", "REVISION"}
 				for _, r := range all {
-					t.Add(r.GetName(), strings.Join(r.GetHosts(), ","), ir.Matched(r), goesTo(r), cli.OrDash(r.GetPort()), fmt.Sprint(cli.HomeRevision(r)))
+					t.Add(r.GetName(), strings.Join(r.GetHosts(), ","), wording.Matched(r), goesTo(r), cli.OrDash(r.GetPort()), fmt.Sprint(cli.HomeRevision(r)))
 				}
 			})
 		})
@@ -78,7 +78,7 @@ func goesTo(r *pb.Route) string {
 	if r.GetService() != "" {
 		return r.GetService()
 	}
-	return ir.GoesTo(r)
+	return wording.GoesTo(r)
 }
 
 func routeDeleteCommand(a *cli.App) *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
-	"supercluster/xds/ir"
+	"supercluster/xds/naming"
 )
 
 // TrafficCommand returns the `traffic` command.
@@ -68,7 +68,7 @@ func trafficTable(t *cli.Table, by pb.TrafficBy, all []*pb.Traffic) {
 	for _, x := range all {
 		name := x.GetName()
 		if by != pb.TrafficBy_TRAFFIC_BY_PROXY {
-			name = ir.Name(name, x.GetNamespace(), x.GetPort())
+			name = naming.Name(name, x.GetNamespace(), x.GetPort())
 		}
 		cells := []string{
 			name, x.GetTenant(), fmt.Sprintf("%.1f", x.GetRequestsPerSecond()), fmt.Sprintf("%.1f%%", x.GetErrorPercent()),

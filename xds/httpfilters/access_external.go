@@ -1,0 +1,50 @@
+package httpfilters
+
+import (
+	_ "embed"
+	"fmt"
+	"strconv"
+	"strings"
+
+	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
+	"supercluster/xds/envoyconf"
+)
+
+//go:embed access_external.lua
+var externalScript string
+
+// externalFilters returns the filters that ask the external service of the policy at position n.
+func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto.Message {
+	if !x.GetAccept_2Xx() && x.GetLoginUrl() == "" {
+		return []proto.Message{authorizing(x, cluster)}
+	}
+	// A script cannot evaluate templates, so it receives their values in request headers.
+	const login = policy.ScratchHeaderPrefix + "login"
+	evaluate := &headersv3.Mutations{}
+	evaluate.RequestMutations = append(evaluate.RequestMutations, writing(login, beforeRewrite.format(x.GetLoginUrl()), overwrite, true))
+	var extra []string
+	envoyconf.EachSorted(x.GetHeaders(), func(name, text string) {
+		scratch := policy.ScratchHeaderPrefix + "auth-" + strconv.Itoa(len(extra))
+		evaluate.RequestMutations = append(evaluate.RequestMutations, writing(scratch, beforeRewrite.format(text), overwrite, true))
+		extra = append(extra, fmt.Sprintf("[%q] = %q", name, scratch))
+	})
+	// Header names, paths and cluster names are printable ASCII, which Go and Lua quote alike.
+	settings := fmt.Sprintf("local settings = {cluster = %q, path = %q, timeout = %d, accept_2xx = %t, fail_open = %t, redirects = %t, login = %q, "+
+		"max_body = %d, metadata = %q, send = %s, take = %s, headers = {%s}}\n",
+		envoyconf.EnvoyName(cluster), x.GetPath(), x.GetTimeout().AsDuration().Milliseconds(), x.GetAccept_2Xx(), x.GetOnError() == pb.OnError_ON_ERROR_ALLOW,
+		x.GetLoginUrl() != "", login, maxRefusal, "supercluster.external-"+strconv.Itoa(n),
+		luaList(append(sentHeaders(x), "authorization")), luaList(x.GetTake()), strings.Join(extra, ", "))
+	return []proto.Message{&headersv3.HeaderMutation{Mutations: evaluate}, scriptFilter(settings + externalScript)}
+}
+
+func luaList(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = strconv.Quote(name)
+	}
+	return "{" + strings.Join(quoted, ", ") + "}"
+}

@@ -1,0 +1,163 @@
+package httpfilters
+
+import (
+	_ "embed"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+
+	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
+	regexes "supercluster/registry/policy/pattern"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/ir"
+)
+
+// editScript changes queries and replaces text in headers. An entry that needs it runs it in place of
+// redirectScript, whose work it also does.
+//
+//go:embed edit.lua
+var editScript string
+
+const (
+	foundHeader        = policy.ScratchHeaderPrefix + "found"
+	locationHostHeader = policy.ScratchHeaderPrefix + "location-host"
+)
+
+// entryEdit is what an entry needs for the parts of a rewrite or redirect that Envoy's router lacks.
+type entryEdit struct {
+	first   []*mutationv3.HeaderMutation // request mutations before those of the transform
+	context map[string]any               // for editScript
+}
+
+// AddEdits gives an entry of a route its templates, query changes and header replacements.
+func AddEdits(entry *routev3.Route, r ir.Route) error {
+	e := entryEdit{context: map[string]any{}}
+	switch {
+	case entry.GetRedirect() != nil && r.Rule.GetRedirect() != nil:
+		e.redirect(entry, r)
+	case entry.GetRoute() != nil:
+		e.rewrite(entry.GetRoute(), r.Rule.GetRewrite())
+	}
+	if err := e.addMutations(entry); err != nil {
+		return err
+	}
+	backends := entry.GetRoute().GetWeightedClusters().GetClusters()
+	for _, c := range backends {
+		// A preflight entry has only one of the backends.
+		at := slices.IndexFunc(r.Backends, func(b ir.Backend) bool { return envoyconf.EnvoyName(b.Target) == c.GetName() })
+		if context := maps.Clone(e.context); at >= 0 && replacementContext(context, r.Backends[at].Policies.Transform) {
+			if err := runEditScript(&c.TypedPerFilterConfig, context); err != nil {
+				return err
+			}
+		}
+	}
+	if len(backends) == 0 && entry.GetRoute() != nil {
+		replacementContext(e.context, r.Policies.Transform)
+	}
+	if len(e.context) == 0 {
+		return nil
+	}
+	return runEditScript(&entry.TypedPerFilterConfig, e.context)
+}
+
+func (e *entryEdit) rewrite(action *routev3.RouteAction, to *pb.Rewrite) {
+	if text := to.GetHostTemplate(); text != "" {
+		scope := templateScope{"request.host", originalURI, "request.host"}
+		if UsesHost(text) {
+			// The router removes headers before it rewrites the host, but it overwrites this one afterwards.
+			e.first, scope.lowerAuthority = append(e.first, lowerHost(originalHost, scope.authority)), requestHeader(originalHost)
+		}
+		if format := scope.format(text); format != "" {
+			action.HostRewriteSpecifier = &routev3.RouteAction_HostRewrite{HostRewrite: format}
+		}
+	}
+	if e.substitute(to.GetRegex(), to.GetSubstitution()) {
+		action.RegexRewrite = nil
+	}
+	if to.GetDropQuery() {
+		e.context["drop_query"] = true
+	}
+}
+
+func (e *entryEdit) redirect(entry *routev3.Route, r ir.Route) {
+	to, action := r.Rule.GetRedirect(), entry.GetRedirect()
+	dropsPort := entry.GetTypedPerFilterConfig()[redirectName] != nil
+	if dropsPort && len(HeaderTemplates(r.Policies.Transform.GetResponse().GetHeaders())) > 0 {
+		e.first = append(e.first, writing(originalHost, "%REQ(:authority)%", overwrite, true))
+	}
+	switch {
+	case to.GetUrl() != "":
+		scope := beforeRewrite
+		if UsesHost(to.GetUrl()) {
+			e.first, scope.lowerAuthority = append(e.first, lowerHost(locationHostHeader, scope.authority)), requestHeader(locationHostHeader)
+		}
+		entry.ResponseHeadersToAdd = append(entry.ResponseHeadersToAdd, writing("location", scope.format(ir.LocationTemplate(to.GetUrl())), overwrite, true).GetAppend())
+	case e.substitute(to.GetRegex(), to.GetSubstitution()):
+		action.PathRewriteSpecifier, action.StripQuery = nil, false
+		e.context["drop_query"] = to.GetDropQuery()
+		if dropsPort {
+			e.context["scheme"] = to.GetScheme()
+		}
+	}
+}
+
+// substitute makes editScript apply a substitution that has a query, and reports whether this is one.
+// The router would append the query of the request after a second `?`.
+func (e *entryEdit) substitute(regex, substitution string) bool {
+	if !ir.AddsQuery(regex, substitution) {
+		return false
+	}
+	compact, _ := regexes.Compact(regex)
+	groups := ""
+	if re, err := regexp.Compile(regex); err == nil {
+		for n := range min(re.NumSubexp(), 9) + 1 {
+			groups += `\` + strconv.Itoa(n) + " "
+		}
+	}
+	// A normalized path has no spaces. The brackets keep the outer ones from being trimmed.
+	found := celOperator(extract("request.url_path", `^(\C*?)(?:`+compact+`)`, `\1 `)).String() + celOperator(extract("request.url_path", compact, groups)).String()
+	e.first = append(e.first, writing(foundHeader, "["+found+"]", overwrite, true))
+	e.context["found"], e.context["substitution"] = foundHeader, ir.ASCIIPath(substitution)
+	return true
+}
+
+func (e *entryEdit) addMutations(entry *routev3.Route) (err error) {
+	if len(e.first) == 0 {
+		return nil
+	}
+	filter := &headersv3.HeaderMutationPerRoute{Mutations: &headersv3.Mutations{}}
+	if packed := entry.GetTypedPerFilterConfig()[headersName]; packed != nil {
+		if err := packed.UnmarshalTo(filter); err != nil {
+			return err
+		}
+	}
+	filter.Mutations.RequestMutations = slices.Concat(e.first, filter.GetMutations().GetRequestMutations())
+	enableStringFunctions(filter.GetMutations())
+	if entry.TypedPerFilterConfig == nil {
+		entry.TypedPerFilterConfig = Configs{}
+	}
+	entry.TypedPerFilterConfig[headersName], err = envoyconf.Pack(filter)
+	return err
+}
+
+func runEditScript(configs *Configs, context map[string]any) error {
+	settings, err := structpb.NewStruct(context)
+	if err != nil {
+		return err
+	}
+	if *configs == nil {
+		*configs = Configs{}
+	}
+	source := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: editScript}}
+	(*configs)[redirectName], err = envoyconf.Pack(&luav3.LuaPerRoute{Override: &luav3.LuaPerRoute_SourceCode{SourceCode: source}, FilterContext: settings})
+	return err
+}
