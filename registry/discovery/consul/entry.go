@@ -18,15 +18,17 @@ var zoneKeys = []string{"zone", "availability-zone", "availability_zone"}
 // entry has the fields of wire.ServiceEntry that are imported.
 type entry struct {
 	Node struct {
-		Node, Address string
-		Meta          map[string]string
-		Locality      wire.Locality
+		listedNode
+		Address  string
+		Meta     map[string]string
+		Locality wire.Locality
 	}
 	Service struct {
 		definition
-		Kind     string
-		Ports    []wire.ServicePort
-		Locality wire.Locality
+		ModifyIndex uint64
+		Kind        string
+		Ports       []wire.ServicePort
+		Locality    wire.Locality
 	}
 	Checks []check
 }

@@ -23,9 +23,9 @@ type fakeConsul struct {
 	instances map[string]*wire.ServiceEntry
 	nodeMeta  map[string]string
 	// hidden is the path of a list that the token may not read.
-	hidden        string
-	silent        bool
-	reads, writes int
+	hidden                string
+	silent                bool
+	reads, probes, writes int
 }
 
 func newFakeConsul() *fakeConsul {
@@ -51,6 +51,9 @@ func (f *fakeConsul) put(s wire.Service, status string) {
 	f.change(func() {
 		if before := f.instances[s.ID]; before == nil || before.Service.Port != s.Port {
 			f.raise("/services")
+			s.ModifyIndex = f.index
+		} else {
+			s.ModifyIndex = before.Service.ModifyIndex
 		}
 		f.raise(s.Service, "/checks")
 		c := &wire.Check{Node: "n", CheckID: checkPrefix + s.ID, Status: status, ServiceName: s.Service, Indexes: wire.Indexes{ModifyIndex: f.index}}
@@ -98,6 +101,7 @@ func (f *fakeConsul) read(r *http.Request) (body any, index uint64) {
 	path := strings.TrimPrefix(r.URL.Path, "/v1/")
 	name := path[strings.LastIndex(path, "/")+1:]
 	if strings.HasPrefix(path, "health/service/") && r.URL.Query().Has("node-meta") {
+		f.probes++
 		return nil, f.indexes[name]
 	}
 	names, services := map[string][]string{"consul": {}}, map[string]*wire.Service{}
@@ -118,12 +122,14 @@ func (f *fakeConsul) read(r *http.Request) (body any, index uint64) {
 	case path == servicesPath:
 		return names, f.indexes["/services"]
 	case path == nodesPath:
-		return []wire.Node{{}}, 0
+		return []wire.Node{{Node: "n"}}, 0
 	case strings.HasPrefix(path, "health/service/"):
 		f.reads++
 		return entries, f.indexes[name]
 	case strings.HasPrefix(path, "health/"):
 		return checks, f.indexes["/checks"]
+	case path == "catalog/node/n":
+		return map[string]any{"Node": wire.Node{Node: "n"}, "Services": services}, 1
 	case f.nodeMeta == nil:
 		return nil, 1
 	}

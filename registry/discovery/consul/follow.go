@@ -24,15 +24,16 @@ const (
 	// probeSpacing limits the rate at which the indexes of services are compared, on average.
 	probeSpacing = 250 * time.Microsecond
 	probeBatch   = 64
+	// maxRest bounds the pause after reading the nodes, which otherwise lasts as long as the reads did.
+	maxRest = 100 * time.Millisecond
 	// reloadEvery bounds the delay of a change that raises no index, such as that of an ACL policy.
 	reloadEvery = 5 * time.Minute
 )
 
 type (
 	serviceList = list[map[string][]string]
-	// nodeList only counts the nodes.
-	nodeList  = list[[]struct{}]
-	checkList = list[[]check]
+	nodeList    = list[[]listedNode]
+	checkList   = list[[]check]
 )
 
 // follower is the state of one call of Follow. Only the goroutine of run changes it.
@@ -41,8 +42,8 @@ type follower struct {
 	client *client
 	sink   discovery.Sink
 
-	listed    serviceList
-	nodeIndex uint64
+	listed serviceList
+	nodes  nodeList
 	// failing has the last list of checks for each status other than passing.
 	failing map[string]checkList
 	// services has the selected services.
@@ -53,6 +54,8 @@ type follower struct {
 	unchecked  []string
 	sweep      <-chan time.Time
 	nextReload time.Time
+	// restUntil is the earliest start of the next sweep.
+	restUntil time.Time
 }
 
 func newFollower(p *provider, c *client, sink discovery.Sink) *follower {
@@ -72,7 +75,7 @@ func (f *follower) run(ctx context.Context) error {
 		return err
 	}
 	services, nodes, critical, warning := make(chan serviceList), make(chan nodeList), make(chan checkList), make(chan checkList)
-	from := [...]uint64{f.listed.index, f.nodeIndex, f.failing[wire.Critical].index, f.failing[wire.Warning].index}
+	from := [...]uint64{f.listed.index, f.nodes.index, f.failing[wire.Critical].index, f.failing[wire.Warning].index}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return watchList(ctx, f.client, servicesPath, from[0], services) })
 	group.Go(func() error { return watchList(ctx, f.client, nodesPath, from[1], nodes) })
@@ -147,7 +150,7 @@ func (f *follower) reload(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	f.listed, f.nodeIndex, f.nextReload = listed, nodes.index, time.Now().Add(reloadEvery)
+	f.listed, f.nodes, f.nextReload = listed, nodes, time.Now().Add(reloadEvery)
 	f.services, f.endpoints = map[string]*service{}, 0
 	groups := map[string][]discovery.Endpoint{}
 	err = f.refresh(ctx, names, false, func(name string, endpoints []discovery.Endpoint) {
@@ -212,10 +215,10 @@ func (f *follower) onNodes(nodes nodeList) error {
 	if len(nodes.items) == 0 {
 		return errHidden("node")
 	}
-	if nodes.index != f.nodeIndex {
-		f.nodeIndex = nodes.index
+	if nodes.index != f.nodes.index {
 		f.scheduleSweep()
 	}
+	f.nodes = nodes
 	return nil
 }
 
@@ -257,12 +260,15 @@ func (f *follower) scheduleSweep() {
 	}
 	byIndex := func(a, b string) int { return cmp.Compare(others[b].index, others[a].index) }
 	if f.unchecked = append(f.unchecked, slices.SortedFunc(maps.Keys(others), byIndex)...); f.sweep == nil {
-		f.sweep = time.After(0)
+		f.sweep = time.After(time.Until(f.restUntil))
 	}
 }
 
 // compareIndexes reads those of the next services that have changed. It takes few, so that checks need not wait.
 func (f *follower) compareIndexes(ctx context.Context) error {
+	if f.hasFewNodes() {
+		return f.compareNodes(ctx)
+	}
 	n := min(len(f.unchecked), probeBatch)
 	names := slices.DeleteFunc(slices.Clone(f.unchecked[:n]), func(name string) bool { return f.services[name] == nil })
 	if f.unchecked, f.sweep = f.unchecked[n:], nil; len(f.unchecked) > 0 {

@@ -3,7 +3,8 @@
 //
 // Each service is a group. Consul limits the connections of a client, so the provider does not block on each
 // service. It blocks on four lists: the services, the nodes, and the critical and warning checks. The checks name
-// the services that they affect. After another change, the provider compares the index of each service.
+// the services that they affect. After another change, the provider compares the index of each service, or
+// reads each node if there are far fewer nodes than services.
 //
 // Calls of Follow must not overlap, and neither must calls of Register.
 package consul

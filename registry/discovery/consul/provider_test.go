@@ -43,9 +43,9 @@ func TestFollow_UsesFewConnectionsAndReadsOnlyWhatChanged(t *testing.T) {
 		f.put(wire.Service{Service: "s1", ID: "s1", Port: 80}, wire.Critical)
 		r.Expect(append(want[2:], "s0/s0@n 10.0.0.1:81 PASSING", "s1/s1@n 10.0.0.1:80 CRITICAL")...)
 		time.Sleep(3 * waitTime)
-		f.change(func() { // the comparison of indexes may find the failed check before the list of checks does
-			if f.reads > 303 || len(r.Dialed()) > 50 {
-				t.Errorf("made %d reads with %d connections", f.reads, len(r.Dialed()))
+		f.change(func() {
+			if f.reads > 303 || f.probes > 0 || len(r.Dialed()) > 50 {
+				t.Errorf("made %d reads and %d probes with %d connections", f.reads, f.probes, len(r.Dialed()))
 			}
 		})
 	})
@@ -55,8 +55,13 @@ func TestFollow_RandomChanges(t *testing.T) {
 	for seed := range uint64(10) {
 		bubble.Test(t, func(t *testing.T) {
 			r, f, p := setUp(t, &pb.ConsulDiscovery{})
-			r.Follow(p)
 			random, want := rand.New(rand.NewPCG(seed, 0)), map[string]string{}
+			for i := range seed / 7 * (probeBatch + 1) { // with this many services, the provider compares the nodes
+				name := fmt.Sprint("idle", i)
+				f.put(wire.Service{Service: name, ID: name, Port: 80}, wire.Passing)
+				want[name] = name + "/" + name + "@n 10.0.0.1:80 PASSING"
+			}
+			r.Follow(p)
 			for range 15 {
 				for range 1 + random.IntN(6) {
 					n := random.IntN(6)

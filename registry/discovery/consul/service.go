@@ -23,6 +23,8 @@ type service struct {
 	index     uint64
 	endpoints int
 	nodes     []string
+	// fingerprint also covers the instances that are not imported.
+	fingerprint uint64
 	// failing has the checks that are not passing.
 	failing []check
 	problem string
@@ -104,8 +106,11 @@ func (f *follower) readService(ctx context.Context, name string) (*service, []di
 	s := &service{index: index, empty: len(entries) == 0}
 	var imported []*entry
 	for i := range entries {
-		// Consul ignores the case of a name in a query, but lists each spelling.
-		if e := &entries[i]; e.Service.Service == name && e.isImported(f.spec.GetTags()) {
+		e := &entries[i]
+		if e.Service.Service != name { // Consul ignores the case of a name in a query, but lists each spelling
+			continue
+		}
+		if s.fingerprint += fingerprint(e.Node.listedNode, e.Service.ID, e.Service.ModifyIndex); e.isImported(f.spec.GetTags()) {
 			imported, s.nodes = append(imported, e), append(s.nodes, e.Node.Node)
 			for _, c := range e.Checks {
 				if c.Status != wire.Passing {
