@@ -18,20 +18,23 @@ import (
 type consulSource struct {
 	*session
 	address, token string
+	dns            string
 	client         *http.Client
 	process        *procs.Process
 }
 
-func startConsulSource(s *session) source {
-	ports, err := procs.FreePorts(3)
+func startConsulSource(s *session) source { return startConsul(s) }
+
+func startConsul(s *session) *consulSource {
+	ports, err := procs.FreePorts(4)
 	s.check(err)
-	c := &consulSource{session: s, address: fmt.Sprint("http://127.0.0.1:", ports[0]), token: rand.Text()}
+	c := &consulSource{session: s, address: fmt.Sprint("http://127.0.0.1:", ports[0]), dns: fmt.Sprint("127.0.0.1:", ports[3]), token: rand.Text()}
 	c.client = &http.Client{Transport: &http.Transport{}}
 	s.Cleanup(c.client.CloseIdleConnections)
 	config, err := json.Marshal(object{
 		"server": true, "bootstrap": true, "node_name": "server", "data_dir": "consul-data", "bind_addr": "127.0.0.1", "log_level": "warn",
 		"disable_update_check": true, "performance": object{"raft_multiplier": 1},
-		"ports": object{"http": ports[0], "server": ports[1], "serf_lan": ports[2], "serf_wan": -1, "dns": -1},
+		"ports": object{"http": ports[0], "server": ports[1], "serf_lan": ports[2], "serf_wan": -1, "dns": ports[3]},
 		"acl":   object{"enabled": true, "default_policy": "deny", "tokens": object{"master": c.token, "agent": c.token}},
 	})
 	s.check(err)

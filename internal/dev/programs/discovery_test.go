@@ -55,7 +55,7 @@ func TestThirdParty_Discovery(t *testing.T) {
 	for _, s := range sources {
 		all = append(all, program{name: s.name, tenant: strings.ToLower(s.name), test: func(session *session) { testDiscovery(session, s.start(session)) }})
 	}
-	testPrograms(t, all...)
+	testPrograms(t, append(all, program{name: "DNS", tenant: "dns", test: testDNSDiscovery})...)
 }
 
 func testDiscovery(s *session, from source) {

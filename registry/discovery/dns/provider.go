@@ -51,6 +51,8 @@ type provider struct {
 	spec      *pb.DNSDiscovery
 	env       discovery.Environment
 	questions []question
+	// hasTCP has the servers that have responded over TCP.
+	hasTCP sync.Map
 }
 
 // New returns the provider of a resource with `dns`. It is a discovery.Factory.
@@ -84,7 +86,7 @@ type result struct {
 
 // Follow implements discovery.Provider.
 func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
-	r, err := newResolver(p.spec.GetServers(), p.env.Dial)
+	r, err := newResolver(p.spec.GetServers(), p.env.Dial, &p.hasTCP)
 	if err != nil {
 		return err
 	}

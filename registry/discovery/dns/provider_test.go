@@ -35,6 +35,8 @@ type zone struct {
 	referral bool
 	// cuts makes the server cut UDP responses in the middle of a record, without setting the TC flag.
 	cuts bool
+	// trims makes it omit the records beyond the 40th instead, and noTCP makes it close TCP connections.
+	trims, noTCP bool
 }
 
 func (z *zone) check(err error) {
@@ -107,7 +109,13 @@ func (z *zone) ServeDNS(w dns.ResponseWriter, req *dns.Msg) {
 	if rcode := max(z.rcodes["*"], z.rcodes[dns.TypeToString[q.Qtype]+" "+q.Name]); rcode != 0 || z.referral {
 		m = new(dns.Msg).SetRcode(req, rcode)
 	}
-	if w.LocalAddr().Network() == "udp" {
+	switch udp := w.LocalAddr().Network() == "udp"; {
+	case !udp && z.noTCP:
+		_ = w.Close()
+		return
+	case udp && z.trims:
+		m.Answer = m.Answer[:min(len(m.Answer), 40)]
+	case udp:
 		if packed, _ := m.Pack(); z.cuts && len(packed) > dns.MinMsgSize {
 			_, _ = w.Write(packed[:dns.MinMsgSize-1])
 			return
@@ -238,6 +246,22 @@ func TestLargeAnswerUsesTCP(t *testing.T) {
 		f := follow(t, `names {name: "web.test" port: 80}`, z.address)
 		f.await("all records", func() bool { return strings.Count(f.endpoints(), "web ") == len(records) })
 	}
+}
+
+func TestTrimmedAnswerUsesTCP(t *testing.T) {
+	var records []string
+	for i := range 50 {
+		records = append(records, fmt.Sprint("web.test. A 10.0.0.", i+1))
+	}
+	z := newZone(t, records...)
+	z.change(func() { z.trims, z.noTCP = true, true })
+	f := follow(t, `names {name: "web.test" port: 80}`, z.address)
+	has := func(n int) bool { return strings.Count(f.endpoints(), "web ") == n }
+	f.await("the records that UDP returns", func() bool { return has(40) })
+	z.change(func() { z.noTCP = false })
+	f.await("all records", func() bool { return has(50) })
+	z.change(func() { z.noTCP = true })
+	f.await("an outage that removes nothing", func() bool { return f.err != nil && has(50) })
 }
 
 func TestOutages(t *testing.T) {

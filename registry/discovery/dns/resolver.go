@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +22,9 @@ const (
 	queryTimeout = 2 * time.Second
 	// udpSize is the largest response that is requested over UDP. It avoids fragmentation.
 	udpSize = 1232
+	// fullSize is the size from which a UDP response may be incomplete. Some servers, such as Consul, omit the
+	// records that do not fit without setting the TC flag.
+	fullSize = udpSize / 2
 	// maxAliases bounds a chain of CNAME records.
 	maxAliases = 8
 	// negativeTTL is the longest time for which a name is taken to have no records.
@@ -33,11 +37,12 @@ type dialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 type resolver struct {
 	servers []string
 	dial    dialFunc
+	hasTCP  *sync.Map
 	// silent has the time at which each server last failed to respond, in Unix nanoseconds.
 	silent []atomic.Int64
 }
 
-func newResolver(servers []string, dial dialFunc) (*resolver, error) {
+func newResolver(servers []string, dial dialFunc, hasTCP *sync.Map) (*resolver, error) {
 	if len(servers) == 0 {
 		host, err := dns.ClientConfigFromFile(resolvConf)
 		if err != nil || len(host.Servers) == 0 {
@@ -45,7 +50,7 @@ func newResolver(servers []string, dial dialFunc) (*resolver, error) {
 		}
 		servers = host.Servers
 	}
-	r := &resolver{dial: dial, silent: make([]atomic.Int64, len(servers))}
+	r := &resolver{dial: dial, hasTCP: hasTCP, silent: make([]atomic.Int64, len(servers))}
 	for _, server := range servers {
 		to, _ := discoveryspec.DNSServer(server) // an invalid one fails when it is dialed
 		r.servers = append(r.servers, to.String())
@@ -131,14 +136,21 @@ func unusable(m *dns.Msg) error {
 	return nil
 }
 
-// query asks one server over UDP, and again over TCP if the response does not fit.
+// query asks one server over UDP, and again over TCP if the response may be incomplete.
 func (r *resolver) query(ctx context.Context, server, name string, kind uint16) (*dns.Msg, error) {
 	m, err := r.exchange(ctx, "udp", server, new(dns.Msg).SetQuestion(name, kind).SetEdns0(udpSize, false))
 	// A response that was cut may not parse. FORMERR is how a server without EDNS responds.
-	if m != nil && (err != nil || m.Truncated || m.Rcode == dns.RcodeFormatError) {
-		return r.exchange(ctx, "tcp", server, new(dns.Msg).SetQuestion(name, kind))
+	needsTCP := m != nil && (err != nil || m.Truncated || m.Rcode == dns.RcodeFormatError)
+	if m == nil || !needsTCP && m.Len() < fullSize {
+		return m, err
 	}
-	return m, err
+	whole, err := r.exchange(ctx, "tcp", server, new(dns.Msg).SetQuestion(name, kind))
+	if err == nil {
+		r.hasTCP.Store(server, true)
+	} else if _, worked := r.hasTCP.Load(server); !worked && !needsTCP { // the server may be reachable only over UDP
+		return m, nil
+	}
+	return whole, err
 }
 
 func (r *resolver) exchange(ctx context.Context, network, server string, q *dns.Msg) (*dns.Msg, error) {
