@@ -51,20 +51,21 @@ type access struct {
 func newAccess(cfg *Config, v *registry.View, spec *pb.Discovery, tenantBound bool) *access {
 	a := &access{cfg: cfg, spec: spec, tenantBound: tenantBound, secrets: map[string]*pb.SecretValue{}}
 	a.ref = registry.RefTo(record.KindDiscovery, spec.GetTenant(), spec.GetNamespace(), spec.GetName())
-	a.revisions = a.secretRevisions(v)
+	a.revisions = secretRevisions(v, a.ref.NamespaceKey, spec)
 	return a
 }
 
-func (a *access) secretRevisions(v *registry.View) (all []uint64) {
-	for _, name := range discoveryspec.Secrets(a.spec) {
-		all = append(all, v.WrittenAt(registry.Ref{NamespaceKey: a.ref.NamespaceKey, Kind: record.KindSecret, Name: name}))
+func secretRevisions(v *registry.View, in registry.NamespaceKey, spec *pb.Discovery) (all []uint64) {
+	for _, name := range discoveryspec.Secrets(spec) {
+		all = append(all, v.WrittenAt(registry.Ref{NamespaceKey: in, Kind: record.KindSecret, Name: name}))
 	}
 	return all
 }
 
 // serves reports whether the provider has the given settings and the secrets of a view.
 func (a *access) serves(v *registry.View, spec *pb.Discovery, tenantBound bool) bool {
-	return a.tenantBound == tenantBound && (a.spec == spec || proto.Equal(a.spec, spec)) && slices.Equal(a.revisions, a.secretRevisions(v))
+	return a.tenantBound == tenantBound && (a.spec == spec || proto.Equal(a.spec, spec)) &&
+		slices.Equal(a.revisions, secretRevisions(v, a.ref.NamespaceKey, spec))
 }
 
 // use calls fn with the provider. A panic becomes an error, so that a source cannot stop the leader.

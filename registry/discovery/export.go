@@ -26,6 +26,8 @@ const (
 	exportTimeout = 5 * time.Minute
 	// unregisterFor is how long a source may fail before the registrations in it are abandoned.
 	unregisterFor = time.Hour
+	// maxDeleted bounds the deleted resources of a tenant that wait for their source, since no quota counts them.
+	maxDeleted = 16
 )
 
 // exportMemo has the settings with which instances were registered in a source. It is stored before the
@@ -33,8 +35,8 @@ const (
 type exportMemo struct {
 	Spec        []byte `json:"spec"`
 	TenantBound bool   `json:"tenant_bound,omitzero"`
-	// Namespace has the numeric IDs of the tenant and the namespace, whose names can be used again.
-	Namespace [2]uint32 `json:"namespace"`
+	// Secrets has the revisions of the secrets. A later value is not meant for a source that is no longer in use.
+	Secrets []uint64 `json:"secrets,omitempty"`
 }
 
 // exporter registers this region's own instances in the source of a worker. It has its own goroutine
@@ -125,7 +127,7 @@ func (x *exporter) step(ctx context.Context) error {
 		return err
 	}
 	if x.useSettings(v, d.Message, d.TenantBound); x.sentAt.IsZero() {
-		if err := x.remember(ctx, v, d); err != nil {
+		if err := x.remember(ctx, d); err != nil {
 			return err
 		}
 	}
@@ -147,18 +149,13 @@ func (x *exporter) useSettings(v *registry.View, spec *pb.Discovery, tenantBound
 	}
 }
 
-func (x *exporter) namespaceIDs(v *registry.View) [2]uint32 {
-	tenant, namespace, _ := v.NamespaceIDs(x.worker.ref.Tenant, x.worker.ref.Namespace)
-	return [2]uint32{tenant, namespace}
-}
-
-func (x *exporter) remember(ctx context.Context, v *registry.View, d *registry.DiscoveryView) error {
+func (x *exporter) remember(ctx context.Context, d *registry.DiscoveryView) error {
 	spec, err := proto.MarshalOptions{Deterministic: true}.Marshal(d.Message)
 	if err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot encode the discovery resource")
 	}
-	memo := &exportMemo{spec, d.TenantBound, x.namespaceIDs(v)}
-	if old := x.stored; old != nil && bytes.Equal(old.Spec, spec) && old.TenantBound == memo.TenantBound && old.Namespace == memo.Namespace {
+	memo := &exportMemo{spec, d.TenantBound, x.access.revisions}
+	if old := x.stored; old != nil && bytes.Equal(old.Spec, spec) && old.TenantBound == memo.TenantBound && slices.Equal(old.Secrets, memo.Secrets) {
 		return nil
 	}
 	if err := x.worker.storeMemo(ctx, x.worker.ref, exportPart, memo); err != nil {
@@ -176,6 +173,8 @@ func (x *exporter) unregister(ctx context.Context, v *registry.View, d *registry
 	old, now := &pb.Discovery{}, d.Message.GetConsul()
 	err := proto.Unmarshal(x.stored.Spec, old)
 	was, registers := old.GetConsul(), len(now.GetRegister()) > 0
+	// A source that is gone must not keep the resource from registering in its new one.
+	retries := !registers
 	same := was.GetAddress() == now.GetAddress() && was.GetDatacenter() == now.GetDatacenter() && was.GetNamespace() == now.GetNamespace()
 	switch {
 	case err != nil:
@@ -185,15 +184,15 @@ func (x *exporter) unregister(ctx context.Context, v *registry.View, d *registry
 	case same: // the resource may have newer credentials
 		x.useSettings(v, d.Message, d.TenantBound)
 		err = x.send(ctx, nil)
-	case len(discoveryspec.Secrets(old)) > 0 && x.stored.Namespace != x.namespaceIDs(v):
-		err = fault.New(fault.NotFound, "the namespace of the credentials was deleted")
+	case !slices.Equal(x.stored.Secrets, secretRevisions(v, x.worker.ref.NamespaceKey, old)):
+		retries, err = false, fault.New(fault.Conflict, "its credentials have changed since it was last in use")
 	default:
 		x.useSettings(v, old, x.stored.TenantBound)
 		err = x.send(ctx, nil)
 	}
 	if err != nil {
-		// A source that is gone must not keep the resource from registering in its new one.
-		if x.failingSince = cmp.Or(x.failingSince, time.Now()); ctx.Err() != nil || !registers && time.Since(x.failingSince) < unregisterFor {
+		retries = retries && (d.Message != nil || x.worker.deleted(v, x.worker.ref.Tenant) <= maxDeleted)
+		if x.failingSince = cmp.Or(x.failingSince, time.Now()); ctx.Err() != nil || retries && time.Since(x.failingSince) < unregisterFor {
 			return err
 		}
 		x.worker.log.Warn("cannot unregister the instances from the previous source; remove them there", "address", was.GetAddress(), "error", x.describe(err))

@@ -224,10 +224,12 @@ type fakeSource struct {
 	token  string // that a provider must have, if any
 	// registered has what was registered at each address.
 	registered map[string][]Endpoint
+	// tokens has the last token with which that was done.
+	tokens map[string]string
 }
 
 func (n *node) source(name string) *fakeSource {
-	s, _ := n.sources.LoadOrStore(name, &fakeSource{groups: map[string][]Endpoint{}, registered: map[string][]Endpoint{}})
+	s, _ := n.sources.LoadOrStore(name, &fakeSource{groups: map[string][]Endpoint{}, registered: map[string][]Endpoint{}, tokens: map[string]string{}})
 	return s.(*fakeSource)
 }
 
@@ -293,6 +295,12 @@ func (s *fakeSource) registeredAt(address string) string {
 	return strings.Join(all, ", ")
 }
 
+func (s *fakeSource) tokenAt(address string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tokens[address]
+}
+
 type fakeProvider struct {
 	source *fakeSource
 	spec   *pb.Discovery
@@ -321,12 +329,14 @@ func (p *fakeProvider) Follow(ctx context.Context, sink Sink) error {
 	return errors.New("connection lost")
 }
 
-func (p *fakeProvider) Register(_ context.Context, instances []Endpoint) error {
+func (p *fakeProvider) Register(ctx context.Context, instances []Endpoint) error {
+	token, _ := p.env.Secret(ctx, p.spec.GetConsul().GetTokenSecret())
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
 	if p.source.down {
 		return errors.New("refused")
 	}
 	p.source.registered[p.spec.GetConsul().GetAddress()] = instances
+	p.source.tokens[p.spec.GetConsul().GetAddress()] = string(token)
 	return nil
 }

@@ -158,6 +158,16 @@ func (t *term) allWorkers() []*worker {
 	return slices.Collect(maps.Values(t.workers))
 }
 
+// deleted counts the deleted resources of a tenant that still have registrations in their source.
+func (t *term) deleted(v *registry.View, tenant string) (n int) {
+	for _, w := range t.allWorkers() {
+		if _, exists := v.Discovery(w.ref.NamespaceKey, w.ref.Name); !exists && w.ref.Tenant == tenant && w.exporter.active.Load() {
+			n++
+		}
+	}
+	return n
+}
+
 // viewBox holds the newest view for a worker, and the services that differ from the one it took last.
 type viewBox struct {
 	mu       sync.Mutex
