@@ -55,6 +55,8 @@ func TestEnvoy_ExternalAuthorizationWithLogin(t *testing.T) {
 			http.Error(w, "banned", http.StatusForbidden)
 		case "fail":
 			w.WriteHeader(http.StatusInternalServerError)
+		case "switch":
+			w.WriteHeader(http.StatusSwitchingProtocols)
 		case "hang":
 			<-q.Context().Done()
 		default:
@@ -87,6 +89,7 @@ func TestEnvoy_ExternalAuthorizationWithLogin(t *testing.T) {
 	}
 	e.wants("202 allows", "200 cookie=accepted x-user=/auth[/any] []", "/any", "cookie: accepted")
 	e.wants("202 does not allow", "202", "/login", "cookie: accepted")
+	e.wants("an informational status", "503", "/any", "cookie: switch")
 	e.wants("no login page", "401", "/any")
 	res, _ := e.exchange("GET", "/login/a?b", "", "x-supercluster-scratch-login: https://evil.example")
 	if got := fmt.Sprint(res.StatusCode, res.Header["Location"]); got != "302 [https://id.example/?next=/login/a?b]" {

@@ -77,6 +77,10 @@ func testContent(t *testing.T, version string) {
 		{"cache keys", testCacheKeys},
 		{"cache and policies", testCachePolicies},
 		{"cache bound", testCacheBound},
+		{"hidden files", testHiddenFiles},
+		{"large templates", testLargeTemplates},
+		{"cache with edits", testCacheWithEdits},
+		{"error pages with limits", testErrorPagesWithLimits},
 		{"error pages", testErrorPages},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -42,7 +42,7 @@ func testErrorPages(t *testing.T, s *contentSite) {
 	}}})
 	s.sync(t)
 	const page = `{"error":1}`
-	s.expect(t, "GET /dead", "503 100% sorry", "<content-type: text/html", "<x-frame-options: DENY", "<x-supercluster-response: ")
+	s.expect(t, "GET /dead", "503 100% sorry", "<content-type: text/html", "<x-frame-options: DENY", "<x-supercluster-scratch-response: ")
 	s.expect(t, "HEAD /dead", "503", "<content-length: 10")
 	s.expect(t, "GET /absent", "503 100% sorry")
 	s.expect(t, "GET /bare", "404 "+page, "<content-type: application/json")
@@ -50,12 +50,12 @@ func testErrorPages(t *testing.T, s *contentSite) {
 	s.expect(t, "GET /no-route", "404 "+page)
 	s.expect(t, "GET /pages/none", "404 "+page)
 	s.expect(t, "GET /worded", "404 own")
-	s.expect(t, "GET /failing?status=503", "503 1", "<x-supercluster-response: ")
+	s.expect(t, "GET /failing?status=503", "503 1", "<x-supercluster-scratch-response: ")
 	s.expect(t, "GET /masked", "200 welcome")
 	if res, body := s.exchange("POST", "/failing", "ab"); res.StatusCode != 413 || body != page {
 		t.Errorf("a large body: %d %s", res.StatusCode, body)
 	}
-	s.expect(t, "GET /caught", "200 1", "<x-supercluster-location-1: ")
+	s.expect(t, "GET /caught", "200 1", "<x-supercluster-scratch-location-1: ")
 	s.expect(t, "GET /caught?status=500&content-encoding=br&etag=1&retry-after=5", "503 caught", "<content-encoding: ", "<etag: ", "<retry-after: 5")
 	s.expect(t, "GET /caught?status=500&size=3000000", "503 caught")
 	s.expect(t, "GET /caught/a?status=401", "302", "<location: https://login.example/?next=/caught/a")

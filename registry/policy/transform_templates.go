@@ -11,11 +11,15 @@ import (
 	"supercluster/registry/valid"
 )
 
-const maxReplacements = 16
+const (
+	maxReplacements = 16
+	// maxHeaderVariables bounds how often the templates of a change copy what a client has sent.
+	maxHeaderVariables = 128
+)
 
 // ScratchHeaderPrefix starts the names of the headers in which a proxy keeps intermediate values. It
 // removes them before it sends the message.
-const ScratchHeaderPrefix = "x-supercluster-scratch-"
+const ScratchHeaderPrefix = template.ScratchHeaderPrefix
 
 // HasHeaderTemplates reports whether a transform uses header changes that require feature level 6.
 func HasHeaderTemplates(t *pb.Transform) bool {
@@ -40,6 +44,7 @@ func normalHeaderTemplates(field string, h *pb.HeaderChange, response bool) erro
 	if response {
 		check = template.CheckResponse
 	}
+	variables := 0
 	for _, part := range []struct {
 		name             string
 		values, literals map[string]string
@@ -52,7 +57,11 @@ func normalHeaderTemplates(field string, h *pb.HeaderChange, response bool) erro
 			if err := check(at, part.values[name], maxHeaderValue); err != nil {
 				return err
 			}
+			variables += len(template.Read(part.values[name]).Variables())
 		}
+	}
+	if variables > maxHeaderVariables {
+		return fault.Field(field, "has %d variables in set_template and add_template, the limit is %d", variables, maxHeaderVariables)
 	}
 	if err := normalReplacements(field+".replace", h.GetReplace()); err != nil {
 		return err

@@ -6,12 +6,15 @@ import (
 	"strconv"
 	"strings"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
+	"supercluster/xds/ir"
 )
 
 //go:embed access_external.lua
@@ -25,7 +28,7 @@ func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto
 	// A script cannot evaluate templates, so it receives their values in request headers.
 	const login = policy.ScratchHeaderPrefix + "login"
 	evaluate := &headersv3.Mutations{}
-	evaluate.RequestMutations = append(evaluate.RequestMutations, writing(login, beforeRewrite.format(x.GetLoginUrl()), overwrite, true))
+	evaluate.RequestMutations = append(evaluate.RequestMutations, writing(login, beforeRewrite.format(ir.LocationTemplate(x.GetLoginUrl())), overwrite, true))
 	var extra []string
 	envoyconf.EachSorted(x.GetHeaders(), func(name, text string) {
 		scratch := policy.ScratchHeaderPrefix + "auth-" + strconv.Itoa(len(extra))
@@ -38,7 +41,20 @@ func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto
 		envoyconf.EnvoyName(cluster), x.GetPath(), x.GetTimeout().AsDuration().Milliseconds(), x.GetAccept_2Xx(), x.GetOnError() == pb.OnError_ON_ERROR_ALLOW,
 		x.GetLoginUrl() != "", login, maxRefusal, "supercluster.external-"+strconv.Itoa(n),
 		luaList(append(sentHeaders(x), "authorization")), luaList(x.GetTake()), strings.Join(extra, ", "))
-	return []proto.Message{&headersv3.HeaderMutation{Mutations: evaluate}, scriptFilter(settings + externalScript)}
+	script := scriptFilter(settings + externalScript)
+	script.SharedVmId = "external" // or each entry of each route would have an interpreter for each thread
+	return []proto.Message{&headersv3.HeaderMutation{Mutations: evaluate}, script}
+}
+
+// UnshareScripts adapts the scripts of a chain to an Envoy that cannot share their interpreters.
+func UnshareScripts(filters []*corev3.TypedExtensionConfig) (err error) {
+	for _, f := range filters {
+		if script := new(luav3.Lua); err == nil && f.GetTypedConfig().UnmarshalTo(script) == nil {
+			script.SharedVmId = ""
+			f.TypedConfig, err = envoyconf.Pack(script)
+		}
+	}
+	return err
 }
 
 func luaList(names []string) string {

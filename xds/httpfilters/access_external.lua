@@ -51,7 +51,7 @@ local function ask(handle)
   local status = tonumber(response[":status"])
   if status == 200 or settings.accept_2xx and status > 200 and status < 300 then
     return allow(handle, response)
-  elseif status >= 500 then
+  elseif status < 200 or status >= 500 then -- respond would fail with such a status
     return not settings.fail_open and {[":status"] = "503"} or nil
   elseif status == 401 and settings.redirects then
     return {[":status"] = "302", location = login, ["set-cookie"] = response["set-cookie"]}
@@ -69,8 +69,8 @@ function envoy_on_request(handle)
     handle:logErr("external authorization failed: " .. tostring(refusal))
     refusal, body = {[":status"] = "503"}, nil
   end
-  if refusal then
-    handle:respond(refusal, body)
+  if refusal and not pcall(handle.respond, handle, refusal, body) then
+    handle:respond({[":status"] = "503"})
   end
 end
 

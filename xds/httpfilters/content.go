@@ -64,6 +64,9 @@ func contentOf(p ir.Policies) (proto.Message, error) {
 	if limit := p.Transform.GetMaxBodySize(); limit > 0 && p.Content.Buffers {
 		context["max_body_size"] = limit
 	}
+	if status := limitStatus(p); status != 0 {
+		context["limit_status"] = fmt.Sprint(status)
+	}
 	if len(context) == 0 {
 		return nil, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
 	"supercluster/xds/ir"
 )
 
@@ -16,20 +17,20 @@ import (
 // headers, which content/errors.lua removes again.
 const (
 	errorFactsName = ContentName + ".facts"
-	factsHeader    = "x-supercluster-response"
-	locationHeader = "x-supercluster-location-" // followed by the number of the redirect, from 1
+	factsHeader    = policy.ScratchHeaderPrefix + "response"
+	locationHeader = policy.ScratchHeaderPrefix + "location-" // followed by the number of the redirect, from 1
 )
 
-// errorFactsOf returns the filter that describes each response for the error pages of a route.
+// errorFactsOf returns the filter that describes each response for the error pages and the limits of a route.
 func errorFactsOf(p ir.Policies) (proto.Message, error) {
 	pages := p.Transform.GetErrorPages()
-	if len(pages) == 0 {
+	if len(pages) == 0 && limitStatus(p) == 0 {
 		return nil, nil
 	}
 	all := []*mutationv3.HeaderMutation{writing(factsHeader, "%REQ(:method)% %RESPONSE_CODE_DETAILS%", overwrite, true)}
 	for _, page := range pages {
 		if page.GetRedirect() != "" {
-			all = append(all, writing(locationHeader+strconv.Itoa(len(all)), templateFormat(page.GetRedirect()), overwrite, true))
+			all = append(all, writing(locationHeader+strconv.Itoa(len(all)), templateFormat(ir.LocationTemplate(page.GetRedirect())), overwrite, true))
 		}
 	}
 	return &headersv3.HeaderMutationPerRoute{Mutations: &headersv3.Mutations{ResponseMutations: all}}, nil

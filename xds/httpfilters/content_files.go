@@ -52,7 +52,7 @@ func filesContext(c *ir.Content) map[string]any {
 	prefix, _ := url.PathUnescape(f.GetStripPrefix()) // the registry has checked it
 	context := map[string]any{
 		"strip_prefix": prefix, "file": f.GetFile(), "fallback": f.GetFallback(), "default_type": f.GetDefaultContentType(),
-		"forward": c.Forwards, "fallback_guarded": c.Guarded.Fallback,
+		"forward": c.Forwards, "fallback_guarded": c.Guarded.Fallback, "one_spelling": c.OneSpelling && f.GetFile() == "",
 	}
 	maps.DeleteFunc(context, func(_ string, v any) bool { return v == "" || v == false })
 	context["root"] = strings.TrimSuffix(f.GetRoot(), "/")

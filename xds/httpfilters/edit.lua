@@ -1,6 +1,7 @@
 -- The edits that no filter of Envoy makes: replacements in header values, and changes to the query. The settings of a route are in its
 -- filter context. Values of templates and of regular expressions arrive in scratch headers, which this script removes.
 local namespace = "supercluster.request"
+local max_text = 16 * 1024 -- of a replacement, which is copied into each value of its header
 
 local function take(headers, name)
   local value = headers:get(name)
@@ -81,7 +82,7 @@ function envoy_on_request(handle)
   if context:get("substitution") or context:get("drop_query") then change_query(handle, headers, context) end
   if not rules then return end
   local texts = {}
-  for _, rule in ipairs(rules) do texts[rule.with] = take(headers, rule.with) end
+  for _, rule in ipairs(rules) do texts[rule.with] = take(headers, rule.with):sub(1, max_text) end
   handle:streamInfo():dynamicMetadata():set(namespace, "texts", texts)
   replace(headers, rules, false, texts)
 end

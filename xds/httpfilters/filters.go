@@ -44,7 +44,7 @@ var httpFilters = append(compressFilters(), []httpFilter{
 	{extProcName, &compositev3.Composite{}, extProcOf, false},
 	{headersName, &headersv3.HeaderMutation{}, headersOf, false},
 	{faultName, &faultv3.HTTPFault{}, faultOf, true},
-	{redirectName, scriptFilter(redirectScript), nil, false},
+	{redirectName, scriptFilter(editScript), nil, false},
 	{ContentName, ContentFilter(envoyconf.AllowedPaths{}), contentOf, false},
 	{errorFactsName, &headersv3.HeaderMutation{}, errorFactsOf, false},
 	{FileServerName, nil, fileServerOf, false}, // see allowFiles

@@ -28,12 +28,12 @@ import (
 
 const quotaName = "quota"
 
-// quotaOf returns the filters for the status of local rates, and for global rates, connections and bandwidth.
+// quotaOf returns the filters for global rates, connections and bandwidth.
 func quotaOf(p ir.Policies) (proto.Message, error) {
 	if p.Limit == nil {
 		return nil, nil
 	}
-	return chained(quotaName, slices.Concat(statusFilters(p), globalRates(p), connectionLimits(p), bandwidths(p.Limit)))
+	return chained(quotaName, slices.Concat(globalRates(p), connectionLimits(p), bandwidths(p.Limit)))
 }
 
 // chained returns what makes a filter_chain filter run some filters; nil for none. A chain in a composite filter would not do: after one

@@ -8,11 +8,8 @@ import (
 	"strconv"
 
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
-	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
-	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry/policy"
@@ -21,8 +18,8 @@ import (
 	"supercluster/xds/ir"
 )
 
-// editScript changes queries and replaces text in headers. An entry that needs it runs it in place of
-// redirectScript, whose work it also does.
+// editScript changes queries and replaces text in headers. It belongs to the listener, because a script
+// of a route costs an interpreter for each entry and thread.
 //
 //go:embed edit.lua
 var editScript string
@@ -150,14 +147,13 @@ func (e *entryEdit) addMutations(entry *routev3.Route) (err error) {
 }
 
 func runEditScript(configs *Configs, context map[string]any) error {
-	settings, err := structpb.NewStruct(context)
+	settings, err := scriptContext(context)
 	if err != nil {
 		return err
 	}
 	if *configs == nil {
 		*configs = Configs{}
 	}
-	source := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: editScript}}
-	(*configs)[redirectName], err = envoyconf.Pack(&luav3.LuaPerRoute{Override: &luav3.LuaPerRoute_SourceCode{SourceCode: source}, FilterContext: settings})
+	(*configs)[redirectName], err = envoyconf.Pack(settings)
 	return err
 }

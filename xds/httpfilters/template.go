@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"supercluster/registry/policy/template"
@@ -58,6 +59,15 @@ func (o operator) String() string {
 	return "%" + o.Command + "(" + o.Param + ")%"
 }
 
+// bounded is String for at most 64 KiB of the value. No client can send more, but templates can read the headers
+// that earlier ones have written, and each could multiply their size.
+func (o operator) bounded() string {
+	if !slices.Contains([]string{"CEL", "COALESCE", "REQ"}, o.Command) {
+		return o.String()
+	}
+	return strings.TrimSuffix(o.String(), "%") + ":65536%"
+}
+
 func celOperator(expression string) operator { return operator{"CEL", expression} }
 
 // fixedOperators are the variables that do not depend on the scope.
@@ -90,11 +100,11 @@ func (s templateScope) format(text string) string {
 		case len(p.Variables) == 0:
 			b.WriteString(strings.ReplaceAll(p.Text, "%", "%%"))
 		case len(p.Variables) > 1:
-			b.WriteString(s.firstOf(p.Variables).String())
+			b.WriteString(s.firstOf(p.Variables).bounded())
 		case p.Variables[0].Name == "forwarded_for":
-			b.WriteString(celOperator(earlierHops).String() + fixedOperators["peer_ip"].String())
+			b.WriteString(celOperator(earlierHops).bounded() + fixedOperators["peer_ip"].String())
 		default:
-			b.WriteString(s.operator(p.Variables[0]).String())
+			b.WriteString(s.operator(p.Variables[0]).bounded())
 		}
 	}
 	return b.String()

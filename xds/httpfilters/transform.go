@@ -1,6 +1,7 @@
 package httpfilters
 
 import (
+	"cmp"
 	"slices"
 
 	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
@@ -15,10 +16,15 @@ const headersName = "envoy.filters.http.header_mutation"
 
 // headersOf returns the filter that changes headers.
 func headersOf(p ir.Policies) (proto.Message, error) {
-	if filter := headerFilter(p.Transform); filter != nil {
-		return filter, nil
+	filter := headerFilter(p.Transform)
+	if before, after := cacheMutations(p); len(before)+len(after) > 0 {
+		filter = cmp.Or(filter, &headersv3.HeaderMutationPerRoute{Mutations: &headersv3.Mutations{}})
+		filter.Mutations.RequestMutations = slices.Concat(before, filter.GetMutations().GetRequestMutations(), after)
 	}
-	return nil, nil
+	if filter == nil {
+		return nil, nil
+	}
+	return filter, nil
 }
 
 // headerFilter returns the header changes of a transform, or nil if it has none.

@@ -12,7 +12,7 @@ import (
 	"supercluster/registry/policy"
 )
 
-// Replacements in headers need editScript, for which Envoy keeps an interpreter per route and thread.
+// Replacements in headers need editScript, which is slower than a header mutation.
 // The most common kind, the start of a URL in a response, is a header mutation instead.
 
 // urlHeaders are the response headers that have a single URL.

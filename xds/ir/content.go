@@ -20,6 +20,10 @@ type Content struct {
 	// Forwards is set if requests without a file go to a service.
 	Forwards bool
 	Guarded  GuardedFiles
+	// OneSpelling is set if another spelling of a file's path could avoid a route or an access rule.
+	OneSpelling bool
+	// HostTemplate is that of the route's rewrite, which follows the cache.
+	HostTemplate string
 	// CacheScope separates the cached responses of a route or backend from all others.
 	CacheScope string
 	// KeepAnswer is set if the route has an answer with a body, which no error page replaces.
@@ -42,6 +46,27 @@ func (r Route) ServedFiles() *pb.Files {
 		return nil
 	}
 	return r.Rule.GetFiles()
+}
+
+var (
+	// escapableText and escapableRegex find the characters that clients can spell in several ways, and that
+	// Envoy does not normalize.
+	escapableText  = regexp.MustCompile(`[^\w/.~-]`)
+	escapableRegex = regexp.MustCompile(`[@,;=&!'%]|(?:^|[^?]):|\\[$+()*\[\]x]|\[[$+()*]|[^[:ascii:]]`)
+)
+
+// HasEscapablePath reports whether the match of a route depends on how a client escapes the path.
+func (r Route) HasEscapablePath() bool {
+	m := r.Rule.GetMatch()
+	return r.Compare != CompareRegex && escapableText.MatchString(r.Prefix) ||
+		escapableRegex.MatchString(m.GetRegex()) || slices.ContainsFunc(m.GetExcept().GetPaths(), escapableRegex.MatchString)
+}
+
+// DeniesEscapablePath is HasEscapablePath for the deny rules of a route.
+func (r Route) DeniesEscapablePath() bool {
+	return slices.ContainsFunc(r.Policies.Access.GetLevels(), func(level *pb.Access) bool {
+		return slices.ContainsFunc(level.GetDeny(), func(rule *pb.AccessRule) bool { return slices.ContainsFunc(rule.GetPaths(), escapableText.MatchString) })
+	})
 }
 
 // IndexOf returns the index files of a route with files.

@@ -190,6 +190,9 @@ func (t *translation) filter(configs httpfilters.Configs, name string) error {
 
 func (t *translation) chain(configs httpfilters.Configs, name string, chain *chainv3.FilterChain) (err error) {
 	chain.Filters = slices.DeleteFunc(chain.Filters, func(f *corev3.TypedExtensionConfig) bool { return !t.instantiates(f.GetTypedConfig()) })
+	if err := httpfilters.UnshareScripts(chain.GetFilters()); err != nil {
+		return err
+	}
 	switch {
 	case len(chain.GetFilters()) == 0:
 	case !t.before(39):

@@ -45,9 +45,10 @@ func (d Dialect) withContent(h ir.Host) (_ ir.Host, missing Features) {
 			guards = append(guards, n)
 		}
 	}
-	routes := slices.Clone(h.Routes)
+	routes, escapable := slices.Clone(h.Routes), false
 	for n := range routes {
 		r := &routes[n]
+		escapable = escapable || r.HasEscapablePath()
 		c := &ir.Content{Files: r.ServedFiles(), Buffers: d.before(40), KeepAnswer: r.Rule.GetAnswer().GetBody() != ""}
 		if c.Files != nil && !d.Paths.Allows(c.Files.GetRoot()) {
 			*r, c.Files = r.Refusing("the proxy was not started with --allow-path for the directory of this route"), nil
@@ -55,6 +56,7 @@ func (d Dialect) withContent(h ir.Host) (_ ir.Host, missing Features) {
 		}
 		if c.Files != nil {
 			c.Forwards, c.Guarded, c.Index = r.Rule.GetService() != "", h.GuardedFiles(n, guards), ir.IndexOf(r.Rule)
+			c.OneSpelling = escapable || r.DeniesEscapablePath()
 		}
 		missing |= d.setContent(&r.Policies, *c, r.Rule, r.Target, r.Protocol)
 		r.Backends = slices.Clone(r.Backends)
@@ -70,7 +72,7 @@ func (d Dialect) withContent(h ir.Host) (_ ir.Host, missing Features) {
 // setContent sets the Content of the policies for one destination of a route.
 func (d Dialect) setContent(p *ir.Policies, c ir.Content, rule *pb.Route, target string, protocol pb.Protocol) (missing Features) {
 	if p.Transform.GetCache().GetEnabled() {
-		c.CacheScope = cacheScope(rule, target, *p)
+		c.CacheScope, c.HostTemplate = cacheScope(rule, target, *p), rule.GetRewrite().GetHostTemplate()
 	}
 	p.Content = &c
 	if d.deniesPages(p.Transform) {

@@ -232,6 +232,7 @@ func toYAML(t testing.TB, m proto.Message) []byte {
 	}
 	text = bytes.ReplaceAll(text, quotedScript(t, httpfilters.LuaName), []byte(`"-- transform.lua"`)) // once is enough
 	text = bytes.ReplaceAll(text, quotedScript(t, httpfilters.ContentName), []byte(`"-- content/*.lua"`))
+	text = bytes.ReplaceAll(text, quotedScript(t, "redirect"), []byte(`"-- edit.lua"`))
 	text, err = yaml.JSONToYAML(text)
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,18 @@ import (
 // MaxVariables is the maximum number of variables in a template.
 const MaxVariables = 16
 
+// ScratchHeaderPrefix starts the names of the headers in which a proxy keeps the results of templates. No
+// template can read them, or a few templates could multiply a value until the proxy has no memory left.
+const ScratchHeaderPrefix = "x-supercluster-scratch-"
+
+// Envoy accepts 16 KiB for the translation of a template. A percent sign takes two bytes there, and a
+// variable at most variableSize, plus keySize for each byte of its key.
+const (
+	maxTranslation = 16000
+	variableSize   = 500
+	keySize        = 5
+)
+
 // The names of the variables that have a key, as in `header.user-agent`.
 const (
 	Header         = "header"
@@ -124,6 +136,9 @@ func parseVariable(s string) (Variable, error) {
 		if key = strings.ToLower(key); !headerKey.MatchString(key) {
 			return Variable{}, fmt.Errorf("has the variable %s, which needs a header name of up to 128 letters, digits and `-_.`, as in `%s.x-user`", valid.Quote(s), name)
 		}
+		if strings.HasPrefix(key, ScratchHeaderPrefix) {
+			return Variable{}, fmt.Errorf("has the variable %s, whose header is reserved for the proxy", valid.Quote(s))
+		}
 		if name == Header && key == "host" {
 			return Variable{Name: "authority"}, nil
 		}
@@ -175,9 +190,17 @@ func CheckResponse(field, s string, limit int) error {
 	if err := valid.Line(field, s, limit); err != nil {
 		return err
 	}
-	if _, err := Parse(s); err != nil {
+	t, err := Parse(s)
+	if err != nil {
 		return fault.Field(field, "%s", err.Error()).
 			WithHint("write `$$` for a dollar sign; the variables are header.NAME, response_header.NAME, cookie.NAME, query.NAME, %s", strings.Join(Names(), ", "))
+	}
+	room, text := maxTranslation, t.Expand(func(Variable) string { return "" })
+	for _, v := range t.Variables() {
+		room -= variableSize + keySize*min(len(v.Key), 64) // only header names are longer, and need no escapes
+	}
+	if size := len(text) + strings.Count(text, "%"); size > room {
+		return fault.Field(field, "has %d bytes of text, but its variables leave room for %d", size, room).WithHint("shorten it; a percent sign counts twice")
 	}
 	return nil
 }

@@ -62,3 +62,15 @@ func TestEscape_RoundTrips(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckResponse_BoundsTheCostForProxies(t *testing.T) {
+	for text, want := range map[string]string{
+		"${header.X-SuperCluster-Scratch-0}":                                                   "reserved for the proxy",
+		"${host|response_header.x-supercluster-scratch-0}":                                     "reserved for the proxy",
+		strings.Repeat("%", 1441) + strings.Repeat("${query."+strings.Repeat(".", 64)+"}", 16): "leave room for 2880",
+	} {
+		if err := CheckResponse("f", text, 4096); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.60s: %v", text, err)
+		}
+	}
+}

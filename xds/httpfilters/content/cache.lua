@@ -48,6 +48,7 @@ local function variant_key(key, names, request)
   local parts, headers = {key}, parse(request)
   for name in names:gmatch("[^%s,]+") do
     parts[#parts + 1] = headers[name] and name .. " " .. table.concat(headers[name], ",") or name
+    headers[name] = nil -- a repeated name must not multiply the size of the key
   end
   return table.concat(parts, "\n")
 end
@@ -66,18 +67,26 @@ local function hit(request, entry, from, age)
   return headers, entry:sub(last + 2)
 end
 
+-- take removes a header that cacheMutations has written, and returns its value.
+local function take(request, name)
+  local value = request:get("x-supercluster-scratch-cache-" .. name)
+  request:remove("x-supercluster-scratch-cache-" .. name)
+  return value or ""
+end
+
 -- request returns the headers and body of a stored response, if there is one.
 function cache.request(handle, route)
   local request = handle:headers()
-  local method = request:get(":method")
+  local method, bypassed, new_host = request:get(":method"), take(request, "bypass") == "true", take(request, "key")
   http.remember(handle, "cache", "BYPASS")
-  if method ~= "GET" and method ~= "HEAD" or (request:get("content-length") or "0") ~= "0" or
+  if bypassed or method ~= "GET" and method ~= "HEAD" or (request:get("content-length") or "0") ~= "0" or
     has_any(request, bypassing) or has_any(request, route.bypass or {}) then
     return
   end
   local key = table.concat({
     request:get("x-forwarded-proto") or "", (request:get(":authority") or ""):lower(), request:get("x-forwarded-host") or "",
-    request:get("x-forwarded-client-cert") and "certified" or "", request:get(":path") or "",
+    request:get("x-forwarded-client-cert") and "certified" or "", request:get(":path") or "", request:get("x-envoy-original-path") or "",
+    handle:streamInfo():filterState():get("supercluster.listener") or "", new_host,
   }, "\n")
   local entry, text = store.get(route.scope .. key), nil
   if entry and entry:sub(1, 5) == "vary " then

@@ -3,7 +3,7 @@
 local errors = {}
 
 local max_file = 250 * 1024 -- less than the smallest buffer of a stream
-local facts_header, location_header = "x-supercluster-response", "x-supercluster-location-"
+local facts_header, location_header = "x-supercluster-scratch-response", "x-supercluster-scratch-location-"
 local of_old_body = {
   "accept-ranges", "content-digest", "content-disposition", "content-encoding", "content-language", "content-md5", "content-range",
   "content-type", "digest", "etag", "last-modified", "repr-digest", "transfer-encoding",
@@ -39,11 +39,15 @@ local function replace(handle, page, body, location, head)
   end
 end
 
--- response reports whether it replaced a response.
+-- response sets the status of a limit, and then reports whether a page has replaced the response. route is nil without pages.
 function errors.response(handle, route, state)
   local headers, locations = handle:headers(), {}
   local method, details = (headers:get(facts_header) or ""):match("^(%S*) ?(.*)$")
   headers:remove(facts_header)
+  if details == "local_rate_limited" and headers:get(":status") == "429" then -- a gRPC call keeps its code
+    headers:replace(":status", handle:filterContext():get("limit_status") or "429")
+  end
+  if not route then return false end
   for n = 1, route.redirects do
     locations[n] = headers:get(location_header .. n)
     headers:remove(location_header .. n)

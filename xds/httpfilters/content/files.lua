@@ -10,13 +10,21 @@ local function file_name(path)
   return name
 end
 
+-- respelled returns the spelling of a path that routes and access rules are certain to match, if the path has another.
+local function respelled(path)
+  local name = file_name(path)
+  local plain = name and name:gsub('[ "#%%<>^`{|}\128-\255]', function(c) return ("%%%02X"):format(c:byte()) end)
+  return plain ~= path and plain or nil
+end
+
 -- below_root returns the name of a file within the root, with a leading slash, or nil.
 local function below_root(name, prefix)
   if not name then return nil end
   if name .. "/" == prefix then return "" end
   if name:sub(1, #prefix) ~= prefix then return nil end
   name = name:sub(#prefix + 1)
-  if name:sub(1, 1) ~= "/" then name = "/" .. name end
+  if prefix:sub(-1) == "/" then name = "/" .. name end
+  if name:sub(1, 1) ~= "/" then return nil end -- /assetsprivate would avoid a route for /assets/private
   return not (name .. "/"):find("/%.%.?/") and name or nil
 end
 
@@ -125,6 +133,8 @@ function files.request(handle, route)
   if route.forward and (not reads or request:get("upgrade")) then return false end
   if not reads and method ~= "POST" then return not_allowed() end
   local file, status = requested(route, path)
+  local plain = route.one_spelling and (file or not route.forward) and respelled(path)
+  if plain then return true, {[":status"] = "301", location = plain .. query} end
   if status == 301 then return true, {[":status"] = "301", location = path .. "/" .. query} end
   if not file and route.forward then return false end
   if not file and route.fallback then

@@ -29,7 +29,7 @@ end
 function envoy_on_response(handle)
   local context, state = handle:filterContext(), http.recall(handle)
   local replaced, cached = context:get("errors"), context:get("cache")
-  if replaced and errors.response(handle, replaced, state) then return end
+  if errors.response(handle, replaced, state) then return end
   if state.file then return files.response(handle:headers(), state.file) end
   if cached then cache.response(handle, cached, state) end
 end

@@ -198,13 +198,7 @@ filter_chains:
           '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
           clear_route_cache: false
           default_source_code:
-            inline_string: |
-              function envoy_on_request(handle)
-                local headers = handle:headers()
-                if (headers:get("x-forwarded-proto") or ""):lower() ~= handle:filterContext():get("scheme") then
-                  headers:replace(":authority", (headers:get(":authority"):gsub(":%d*$", "")))
-                end
-              end
+            inline_string: -- edit.lua
       - disabled: true
         name: content
         typed_config:
