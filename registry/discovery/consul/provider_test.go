@@ -16,6 +16,7 @@ import (
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testdiscovery"
 	"supercluster/registry/discovery"
+	"supercluster/registry/discovery/httpsource"
 )
 
 func setUp(t *testing.T, spec *pb.ConsulDiscovery) (*testdiscovery.Rig, *fakeConsul, discovery.Provider) {
@@ -216,5 +217,17 @@ func TestRegister(t *testing.T) {
 		if err := register(); err == nil || !strings.Contains(err.Error(), "did not register") {
 			t.Errorf("got %v for a node of someone else", err)
 		}
+	})
+}
+
+// Each element of a list takes far more memory than the three bytes that it can have in a response.
+func TestFollow_RejectsAResponseWithTooManyElements(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := testdiscovery.New(t)
+		r.Serve(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Consul-Index", "1")
+			fmt.Fprint(w, `[{"Node": "\"]\\"},`, strings.Repeat("{},", httpsource.MaxElements), "{}]")
+		}), nil)
+		r.Fails(r.Follow(r.Provider(New, &pb.Discovery{Consul: &pb.ConsulDiscovery{Address: "http://consul.test"}})), "list elements")
 	})
 }
