@@ -25,6 +25,7 @@ func TestLoginWarnings(t *testing.T) {
 		"a route for all paths":      {target: route, prefix: "/"},
 		"another route":              {target: route, prefix: "/app", other: &pb.Route{Service: "web"}, want: `matches route "other"`},
 		"a more specific route":      {target: route, prefix: "/", other: &pb.Route{Prefix: "/oauth2", Service: "web"}, want: `matches route "other"`},
+		"one with a priority":        {target: route, prefix: "/", other: &pb.Route{Prefix: "/oauth2", Priority: 5, Service: "web"}, want: `matches route "other"`},
 		"one for another method":     {target: route, prefix: "/", other: &pb.Route{Prefix: "/oauth2", Match: &pb.RouteMatch{Methods: []string{"POST"}}, Service: "web"}},
 		"the same service":           {target: service, prefix: "/app", other: &pb.Route{Service: "web"}},
 		"that for all hosts":         {target: service, prefix: "/app", other: &pb.Route{Hosts: []string{"*"}, Service: "web"}},

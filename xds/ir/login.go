@@ -3,6 +3,7 @@ package ir
 import (
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -91,7 +92,7 @@ func (v Overlaps) LoginWarnings(view *registry.View, r *pb.Route) (all []string)
 	return Bounded(all)
 }
 
-// above returns the routes of a host whose prefix contains the path of r.
+// above returns the routes of a host whose prefix contains the path of r, whatever their priority.
 func (v Overlaps) above(host string, r *pb.Route) (all []*pb.Route) {
 	path := wantedRoutes(r)[0].Prefix
 	prefixes := []string{"/", path}
@@ -100,10 +101,14 @@ func (v Overlaps) above(host string, r *pb.Route) (all []*pb.Route) {
 			prefixes = append(prefixes, path[:end], path[:end+1])
 		}
 	}
-	for _, prefix := range prefixes {
-		if same := v.withPath(host, Route{Compare: ComparePrefix, Prefix: prefix}); len(same) > 0 {
-			all = append(all, same[0].Rule, same[len(same)-1].Rule)
+	for rest := v[host]; len(rest) > 0; { // once for each priority, by which the routes are sorted first
+		first := rest[0]
+		for _, prefix := range prefixes {
+			if same := v.withPath(host, Route{Compare: ComparePrefix, Prefix: prefix, Rule: first.Rule}); len(same) > 0 {
+				all = append(all, same[0].Rule, same[len(same)-1].Rule)
+			}
 		}
+		rest = rest[sort.Search(len(rest), func(n int) bool { return rest[n].priority() != first.priority() }):]
 	}
 	return all
 }
