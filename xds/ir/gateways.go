@@ -130,6 +130,9 @@ func Forwards(g *pb.Gateway) []string {
 // ForwardedFor is the header in which proxies list the addresses that a request has passed.
 const ForwardedFor = "x-forwarded-for"
 
+// NoClientHeader is the client_ip_header of a listener whose trusted networks state only the scheme.
+const NoClientHeader = "none"
+
 // ClientHeaderOf returns the header in which the trusted networks of a listener state the client's address, or "".
 func ClientHeaderOf(l *pb.GatewayListener) string {
 	if len(l.GetTrustedNetworks()) == 0 || l.GetProxyProtocol() {

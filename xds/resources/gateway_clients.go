@@ -153,7 +153,11 @@ var edgeHeaders = []string{
 // trustPeer makes a connection manager take the client's address from a header.
 func (w gatewayListener) trustPeer(m *hcmv3.HttpConnectionManager) error {
 	var early earlyv3.HeaderMutation
-	for _, name := range edgeHeaders {
+	removed := edgeHeaders
+	if ir.ClientHeaderOf(w.listener) == ir.NoClientHeader { // without the header, the client is the peer
+		removed = append(slices.Clip(removed), ir.NoClientHeader)
+	}
+	for _, name := range removed {
 		early.Mutations = append(early.Mutations, &mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: name}})
 	}
 	var detection proto.Message
