@@ -92,7 +92,7 @@ func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
 	case kind == "cookie":
 		return c.forkCookie(w, field, t)
 	case name == "header.x-forwarded-for" || name == "header.x-request-id": // the gateway changes them
-	case name == "header.x-forwarded-proto" && !c.keepsProto && slices.ContainsFunc(w.listeners, func(l *listener) bool { return l.realIP == "" }):
+	case name == "header.x-forwarded-proto" && slices.ContainsFunc(w.listeners, func(l *listener) bool { return !l.trustsProto() }):
 		n.Manual("The gateway replaces X-Forwarded-Proto unless it trusts the sender. Set `trusted_networks` on the listener to the addresses of your load balancer.")
 		fallthrough
 	case kind == "header":

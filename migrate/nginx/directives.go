@@ -91,7 +91,8 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 		reset_timedout_connection chunked_transfer_encoding subrequest_output_buffer_size preread_buffer_size ssl_buffer_size zone
 		http2_body_preread_size http2_chunk_size http2_max_concurrent_streams http2_max_field_size http2_max_header_size http2_max_requests
 		http2_recv_buffer_size http3_max_concurrent_streams http3_stream_buffer_size quic_retry quic_gso quic_host_key slice
-		proxy_force_ranges max_ranges mp4_buffer_size mp4_max_buffer_size proxy_ignore_client_abort proxy_half_close`,
+		proxy_force_ranges max_ranges mp4_buffer_size mp4_max_buffer_size proxy_ignore_client_abort proxy_half_close
+		ssl_dyn_rec_enable http2_pool_size http2_streams_index_size quic_active_connection_id_limit`,
 	{conversion.NotNeeded, "The gateway streams requests and responses."}:                  "proxy_buffering proxy_request_buffering",
 	{conversion.NotNeeded, "The gateway uses HTTP/1.1 and reuses connections."}:            "proxy_http_version keepalive keepalive_requests keepalive_time keepalive_min_timeout keepalive_disable",
 	{conversion.NotNeeded, "Listeners accept HTTP/2. `listen ... quic` enables HTTP/3."}:   "http2 http3",
@@ -123,7 +124,7 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 		ssl_conf_command proxy_ssl_ciphers proxy_ssl_protocols proxy_ssl_conf_command grpc_ssl_ciphers grpc_ssl_protocols`,
 	{conversion.Different, "The gateway accepts certificate chains of any length."}:     "ssl_verify_depth proxy_ssl_verify_depth grpc_ssl_verify_depth",
 	{conversion.Different, "The gateway does not staple OCSP responses."}:               "ssl_stapling",
-	{conversion.Different, "The gateway does not look for compressed copies of files."}: "gzip_static brotli_static",
+	{conversion.Different, "The gateway does not look for compressed copies of files."}: "gzip_static brotli_static zstd_static",
 	{conversion.Different, "The gateway does not decompress responses."}:                "gunzip gunzip_buffers",
 	{conversion.Different, "The gateway decides itself which validators a file gets."}:  "etag if_modified_since",
 	{conversion.Different, "The gateway passes on all headers except `server`."}:        "proxy_pass_header grpc_pass_header",

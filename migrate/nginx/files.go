@@ -46,13 +46,36 @@ func (r *request) filesAt(uri value) (*pb.Files, error) {
 			uri = nil
 		default:
 			if rest, ok := r.trim(uri, prefix); ok {
-				uri = rest
+				return r.filesAtAlias(n, directory, rest)
 			} else if _, isConstant := uri.constant(); !isConstant {
 				return nil, errors.New("the prefix of the location cannot be removed from the rewritten path")
 			}
 		}
 	}
 	return r.filesIn(directory, uri)
+}
+
+// fileName matches the names that are taken to be files, not directories.
+var fileName = regexp.MustCompile(`(?i)\.(?:html?|txt|json|ya?ml|xml|ico|png|jpe?g|gif|svg|pdf|js|css|webmanifest)$`)
+
+// filesAtAlias maps the rest of a path after the prefix of its location. The root is the alias itself, not a
+// parent of it, so that the proxy need not be allowed to read more.
+func (r *request) filesAtAlias(n *node, alias, rest value) (*pb.Files, error) {
+	name, isConstant := alias.constant()
+	if !isConstant || len(rest) != 1 || !rest[0].isTail() || rest[0].of.lead == "/" {
+		return r.filesIn(alias, rest)
+	}
+	switch prefix := rest[0].of.lead; {
+	case !fileName.MatchString(name):
+		if !strings.HasSuffix(name, "/") && !strings.HasSuffix(prefix, "/") {
+			r.result.Default("An `alias` without a final slash is taken to be a directory, and serves no files beside it whose names start the same.")
+		}
+		return &pb.Files{Root: path.Clean(name), StripPrefix: prefix}, nil
+	case strings.HasSuffix(name, prefix) && name != prefix:
+		return r.filesIn(alias, rest)
+	}
+	n.Differs("The alias is taken to be a file, which longer paths in the location receive too.")
+	return r.filesIn(alias, nil)
 }
 
 func (r *request) filesIn(directory, uri value) (*pb.Files, error) {
@@ -152,10 +175,21 @@ func (r *request) checkIndex(n *node, name string) {
 			return
 		}
 	}
-	target := *r
-	target.path = text(directory + name)
-	found, _, _ := target.locate(r.server)
-	if found == nil || found.node == r.block.within("location") {
+	// other returns the location of a path, unless it is this one.
+	other := func(path string) *location {
+		target := *r
+		target.path = text(path)
+		if found, _, _ := target.locate(r.server); found != nil && found.node != r.block.within("location") {
+			return found
+		}
+		return nil
+	}
+	found := other(directory + name)
+	if found == nil {
+		return
+	}
+	// A location that takes the directories too leaves this one no request for an index.
+	if other(directory) == found && other(directory+"a/") == found && !r.internal {
 		return
 	}
 	r.compareLocations(n, found.node)

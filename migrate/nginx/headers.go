@@ -150,8 +150,8 @@ func (r *request) proxyResponse(pass *node, module string, d destination) {
 	first := ""
 	for _, attribute := range []string{"Path", "Domain"} {
 		for _, n := range r.block.inherited("proxy_cookie_" + strings.ToLower(attribute)) {
-			if len(n.args) == 1 {
-				n.Converted() // off
+			if len(n.args) == 1 || n.arg(0) == n.arg(1) && len(r.block.inherited(n.name)) == 1 {
+				n.Converted() // it changes nothing
 				continue
 			}
 			if first != "" && first != attribute {
@@ -198,6 +198,17 @@ func (r *request) rewriteLocations(pass *node, d destination) {
 // replace converts a rule that replaces the start of a header, or of an attribute in it.
 func (r *request) replace(n *node, header, attribute string, to value) {
 	find, isConstant := r.expand(n, n.arg(0)).constant()
+	// An expression for a fixed start and the rest can be converted if the replacement ends with that rest.
+	if source, isRegex := strings.CutPrefix(n.arg(0), "~^"); isRegex {
+		start, endsWithGroup := strings.CutSuffix(strings.TrimSuffix(source, "$"), "(.*)")
+		lead, isLiteral := literalText(start)
+		if with, ok := strings.CutSuffix(n.arg(1), "$1"); ok && endsWithGroup && isLiteral && lead != "" && with != "" && !strings.Contains(with, "$1") {
+			find, isConstant, to = lead, true, r.expand(n, with)
+			if attribute == "" {
+				to = r.absolute(to)
+			}
+		}
+	}
 	if !isConstant || strings.HasPrefix(find, "~") {
 		n.Manual("The gateway replaces only fixed text in headers. List the texts in `replace` of a transform policy.")
 		return
@@ -303,6 +314,11 @@ func (r *request) moreHeaders(h *pb.HeaderChange, block *node) {
 func (r *request) expires(h *pb.HeaderChange) {
 	n := r.block.setting("expires")
 	if n == nil {
+		return
+	}
+	if m := r.definition(r.server, "variable", strings.TrimPrefix(n.last(), "$")); m.arg(0) == "$sent_http_content_type" && n.last() == m.last() {
+		n.Differs("The gateway cannot choose a lifetime by content type, so it adds neither Expires nor Cache-Control. Set `cache-control` in a transform policy for each kind of path.")
+		m.Differs("`expires` does not use it.")
 		return
 	}
 	setting, _ := r.expand(n, n.last()).constant()

@@ -139,7 +139,6 @@ var groupName = regexp.MustCompile(`\(\?P?[<'](\w+)[>']`)
 
 // define collects the names that directives define.
 func (c *converter) define(root *node) {
-	readsProto, readsAddress := false, false
 	root.contains(func(n *node) bool {
 		key := definitionKey{scope: n.parent, kind: n.name}
 		switch n.name {
@@ -165,19 +164,9 @@ func (c *converter) define(root *node) {
 				c.defined[strings.ToLower(m[1])] = true
 			}
 		}
-		readsProto = readsProto || n.name != "log_format" && strings.Contains(strings.ToLower(text), "http_x_forwarded_proto")
-		switch n.name {
-		case "allow", "deny":
-			readsAddress = readsAddress || n.arg(0) != "all"
-		case "geo", "ip_hash", "set_real_ip_from", "limit_req", "limit_conn":
-			readsAddress = true
-		case "if", "map", "hash", "set":
-			readsAddress = readsAddress || strings.Contains(text, "remote_addr")
-		}
+		c.keepsProto = c.keepsProto || n.name != "log_format" && strings.Contains(strings.ToLower(text), "http_x_forwarded_proto")
 		return false
 	})
-	// A listener that trusts the header also trusts X-Forwarded-For, so no rule may depend on the address.
-	c.keepsProto = readsProto && !readsAddress
 }
 
 // spend accounts for work, and reports whether the import can go on.

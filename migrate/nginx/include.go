@@ -3,6 +3,7 @@ package nginx
 import (
 	"errors"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +19,9 @@ var stockFiles = map[string]string{
 	"proxy_params": `proxy_set_header Host $http_host; proxy_set_header X-Real-IP $remote_addr;
 		proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for; proxy_set_header X-Forwarded-Proto $scheme;`,
 }
+
+// accessRules matches the paths of included files that probably restrict access.
+var accessRules = regexp.MustCompile(`(?i)(?:\b|_)(?:(?:allow|deny|block|black|white)-?(?:list|ips?)s?|allow(?:ed)?|deny|blocked|acls?|auth|access|security|waf)(?:\b|_)`)
 
 // missing is the name of the node that stands for directives that could not be read.
 const missing = "(missing)"
@@ -126,6 +130,8 @@ func (l *loader) include(into, n *node, depth int) error {
 		n.Converted()
 	case environmentName.MatchString(name):
 		lack(into, n, "The path contains an environment variable that is not set. Pass its value with --env.")
+	case isGlob(name) && accessRules.MatchString(name):
+		lack(into, n, "No file matches the pattern, whose name suggests access rules. Import again with --root, or remove the directive.")
 	case isGlob(name):
 		n.NotNeeded("No file matches the pattern. If files do on the NGINX host, import again with --root.")
 		into.adopt(n)

@@ -31,6 +31,9 @@ func (l *listener) isHTTP() bool {
 	return l.isSecure() || l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP
 }
 
+// trustsProto reports whether the listener passes on the X-Forwarded-Proto header of some peers.
+func (l *listener) trustsProto() bool { return l.realIP != "" || len(l.GetTrustedNetworks()) > 0 }
+
 func (l *listener) scheme() string {
 	if l.isSecure() {
 		return "https"
@@ -182,9 +185,9 @@ func (c *converter) configureHTTP(l *listener) {
 		l.Http3 = false
 		l.from[0].Differs("A listener with the PROXY protocol does not serve HTTP/3.")
 	}
-	if c.keepsProto {
-		l.TrustedHops = 1
-		c.result.Default("The configuration reads X-Forwarded-Proto, so the listeners trust one hop. Set `trusted_networks` instead before you add rules for client addresses.")
+	if c.keepsProto && l.realIP == "" && l.GetPort() != 0 && !l.GetProxyProtocol() {
+		l.TrustedNetworks, l.ClientIpHeader = []string{"0.0.0.0/0", "::/0"}, "none"
+		c.result.Default("The configuration reads X-Forwarded-Proto, so every peer can set that header, as in NGINX. With `client_ip_header: none`, no peer can choose its address.")
 	}
 }
 

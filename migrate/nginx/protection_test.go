@@ -107,18 +107,14 @@ func TestImport_RemovesAHeaderThatItCannotSet(t *testing.T) {
 	}
 }
 
-func TestImport_TrustsForwardedProtoOnlyWithoutAddressRules(t *testing.T) {
-	const redirect = "if ($http_x_forwarded_proto = http) { return 301 https://$host$request_uri; }"
-	for rule, hops := range map[string]uint32{"": 1, "allow 10.0.0.1; deny all;": 0} {
-		r := convert(t, "server { "+redirect+rule+" location / { proxy_set_header X-Real-IP $remote_addr; proxy_pass http://app; } }")
-		address := documents[*pb.Transform](r)[0].GetRequest().GetHeaders().GetSetTemplate()["x-real-ip"]
-		if got := documents[*pb.Gateway](r)[0].GetListeners()[0].GetTrustedHops(); got != hops || (address == "${peer_ip}") != (hops == 1) {
-			t.Errorf("with %q, the listener trusts %d hops and X-Real-IP is %s", rule, got, address)
-		}
-		if hops == 0 {
-			r.wantNote("if", conversion.Manual, "trusted_networks")
-		}
+func TestImport_TrustsForwardedProtoButNoAddress(t *testing.T) {
+	const rules = "if ($http_x_forwarded_proto = http) { return 301 https://$host$request_uri; } allow 10.0.0.1; deny all; location / { proxy_pass http://app; }"
+	r := convert(t, "server { "+rules+" }")
+	r.wantManual()
+	if l := documents[*pb.Gateway](r)[0].GetListeners()[0]; l.GetTrustedHops() != 0 || l.GetClientIpHeader() != "none" {
+		t.Errorf("the listener is %v", l)
 	}
+	convert(t, "server { listen 80 proxy_protocol; "+rules+" }").wantNote("if", conversion.Manual, "trusted_networks")
 }
 
 func TestImport_ClosesADirectoryWhoseIndexIsGuarded(t *testing.T) {

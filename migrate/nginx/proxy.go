@@ -67,6 +67,12 @@ func (d destination) defaultPort() uint32 {
 // proxy ends the request with proxy_pass or grpc_pass.
 func (r *request) proxy(n *node) {
 	module := strings.TrimSuffix(n.name, "pass")
+	if url, isConstant := r.expand(n, n.arg(0)).constant(); isConstant && strings.Contains(n.arg(0), "$") && r.role == fromClient &&
+		slices.Contains([]string{"", "http://", "https://"}, url) {
+		r.comment = "NGINX fails these requests too, because the address of the service is empty."
+		r.answer(500)
+		return
+	}
 	d, err := r.destination(n)
 	route := &pb.Route{}
 	if err == nil {

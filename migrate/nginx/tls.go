@@ -28,6 +28,7 @@ func (c *converter) configureTLS(l *listener, servers []*node) {
 			case !c.spend(1) || seen[n.arg(0)] && n.Verdict != "":
 			case i >= len(keys):
 				n.Manual("The certificate has no ssl_certificate_key. Add both to the listener.")
+			case c.mapCertificates(l, n, keys[i], seen):
 			case strings.ContainsAny(n.arg(0)+keys[i].arg(0), "$:") || len(l.GetCertificates()) == 256:
 				n.Manual("A listener has up to 256 certificates in fixed files. List them in the gateway, which selects one by server name.")
 			default:
@@ -47,6 +48,42 @@ func (c *converter) configureTLS(l *listener, servers []*node) {
 		l.from[0].Manual("The listener has no usable certificate. Write a certificate resource named %s.", l.GetName())
 	}
 	c.verifyClients(l, servers)
+}
+
+// mapCertificates adds the certificates that two maps select by server name, and reports whether it could.
+func (c *converter) mapCertificates(l *listener, certificate, key *node, seen map[string]bool) bool {
+	mapOf := func(n *node) *node {
+		m := c.definition(n, "variable", strings.TrimPrefix(n.arg(0), "$"))
+		if m.arg(0) != "$ssl_server_name" || m.last() != n.arg(0) || m.own(missing) != nil || len(m.children)+len(l.GetCertificates()) > 256 {
+			return nil
+		}
+		return m
+	}
+	certificates, keys := mapOf(certificate), mapOf(key)
+	if certificates == nil || keys == nil {
+		return false
+	}
+	var all []*pb.ServedCertificate
+	for _, entry := range slices.Concat(certificates.byName["default"], certificates.children) {
+		file, keyFile := entry.arg(0), keys.own(entry.name).arg(0)
+		if c.spend(1); file == "" {
+			continue
+		}
+		if !path.IsAbs(file) || !path.IsAbs(keyFile) || strings.Contains(file+keyFile, "$") {
+			return false
+		}
+		all = append(all, &pb.ServedCertificate{Certificate: path.Clean(file), Key: path.Clean(keyFile)})
+	}
+	for _, served := range all {
+		if !seen[served.GetCertificate()] {
+			l.Certificates, l.from = append(l.Certificates, served), append(l.from, certificate)
+		}
+		seen[served.GetCertificate()] = true
+	}
+	for _, n := range []*node{certificate, key, certificates, keys} {
+		n.Differs("The gateway selects a certificate by the names in it, not by the map.")
+	}
+	return len(all) > 0
 }
 
 func judgeProtocols(n *node, l *listener, isDefault bool) {

@@ -14,6 +14,8 @@ import (
 // noFile matches the first argument of `try_files /nonexistent @name`, which is written to jump to a location.
 var noFile = regexp.MustCompile(`(?i)^(?:/dev/null|/?_*(?:non-?existent|does_?not_?exist|dummy|nofile|null).*|_|)$`)
 
+var indexName = regexp.MustCompile(`^\w[\w.-]{0,254}$`)
+
 func (r *request) tryFiles(n *node) {
 	r.use(n)
 	files, err := r.candidates(n)
@@ -23,7 +25,17 @@ func (r *request) tryFiles(n *node) {
 	}
 	status, isStatus := parseStatus(strings.TrimPrefix(n.last(), "="))
 	isStatus = isStatus && strings.HasPrefix(n.last(), "=")
+	index, isBelow := strings.CutPrefix(n.last(), "$uri/")
 	switch {
+	case isBelow && indexName.MatchString(index) && !scriptName.MatchString(index) && r.tried == nil && r.path.name() == "path" &&
+		files != nil && files.GetFile()+files.GetFallback() == "" && len(files.GetIndex()) < 8:
+		// NGINX would append the name again and again to the path of a missing file.
+		n.Differs("A missing file receives status 404, not 500, and a directory without a final slash is redirected.")
+		r.checkIndex(n, index)
+		if !slices.Contains(files.GetIndex(), index) {
+			files.Index = append(files.Index, index)
+		}
+		r.finish(&pb.Route{Files: files})
 	case files == nil && isStatus:
 		r.fail(status)
 	case files == nil:
@@ -75,6 +87,8 @@ func (r *request) candidates(n *node) (*pb.Files, error) {
 			files, base = next, v
 		case err == nil && isConstant && files.GetFile()+files.GetFallback() == "" && next.GetRoot() == files.GetRoot():
 			files.Fallback = name
+		case isConstant && files.GetFallback() != "":
+			n.Differs("%s is assumed to exist, so the files after it are not tried.", files.GetFallback())
 		case files == nil && len(n.args) == 2:
 			return nil, err
 		default:

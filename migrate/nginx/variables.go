@@ -34,7 +34,8 @@ var templateNames = map[string]string{
 
 // diagnostics are the variables that only describe the work of NGINX itself.
 var diagnostics = strings.Fields(`msec request_time time_local date_gmt date_local pid nginx_version connection connection_requests
-	upstream_response_time upstream_connect_time upstream_header_time upstream_status request_length ssl_session_id ssl_early_data`)
+	upstream_response_time upstream_connect_time upstream_header_time upstream_status request_length ssl_session_id ssl_early_data
+	status http2 http3 ssl_session_reused`)
 
 var builtIn = regexp.MustCompile(`^(?:(?:http|arg|cookie|sent_http|upstream|ssl|proxy_protocol|fastcgi|request|server|remote|document)_[a-z0-9_]+|` +
 	`uri|args|is_args|query_string|scheme|https|http2|http3|request|status|proxy_host|proxy_port|realpath_root|invalid_referer|` +
@@ -91,9 +92,7 @@ func (r *request) lookup(n *node, written string, depth int) value {
 	if v, ok := r.headerVariable(n, name, written); ok {
 		return v
 	}
-	if template := templateNames[name]; template == "client_ip" && r.keepsProto {
-		return variable("peer_ip")
-	} else if template != "" {
+	if template := templateNames[name]; template != "" {
 		return variable(template)
 	}
 	if r.assigned[name] {
@@ -104,7 +103,7 @@ func (r *request) lookup(n *node, written string, depth int) value {
 
 // scheme returns the value of $scheme, which never depends on a header.
 func (r *request) scheme() value {
-	if !r.keepsProto && !slices.ContainsFunc(r.when.listeners, func(l *listener) bool { return l.realIP != "" }) {
+	if !slices.ContainsFunc(r.when.listeners, (*listener).trustsProto) {
 		return variable("scheme")
 	}
 	if r.arrivesAt((*listener).isSecure) {
@@ -166,7 +165,7 @@ func (r *request) headerVariable(n *node, name, written string) (value, bool) {
 	case name == "http_x_request_id":
 		n.Differs("The gateway has already replaced X-Request-Id with an ID of its own.")
 	case name == "http_x_forwarded_proto":
-		n.Differs("The gateway sets X-Forwarded-Proto to the scheme of the connection, unless a trusted proxy has sent it.")
+		n.Differs("The gateway sets X-Forwarded-Proto to the scheme of the connection, unless a trusted peer has sent it, so it is never empty.")
 	case strings.HasPrefix(name, "cookie_"):
 		return variable("cookie." + written[len("cookie_"):]), true
 	case strings.HasPrefix(name, "arg_"):

@@ -214,6 +214,11 @@ server {
     location / { try_files $uri $uri/ /index.html; }
     location /assets/ { alias @DIR@/build/; expires max; add_header Cache-Control public; }
     location ~ ^/download/(.+\.css)$ { alias @DIR@/build/$1; }
+    location /media { alias @DIR@/media; }
+    location /humans.txt { alias @DIR@/build/people.txt; }
+    location /manual/ { try_files $uri $uri/start.html; }
+    location /moved { proxy_redirect ~^http://app\.internal/(.*)$ /moved/$1; proxy_pass http://127.0.0.1:@B1@; }
+    location /none { set $target ""; proxy_pass http://$target; }
     location = /robots.txt { alias @DIR@/build/robots; }
     location /app/ { try_files $uri @app; }
     location /old/ { if (!-f $request_filename) { proxy_pass http://127.0.0.1:@B2@; } }
@@ -267,7 +272,7 @@ func TestNginx_Content(t *testing.T) {
 	t.Parallel()
 	p := start(t, "nginx", scenario{config: nginxContent, manual: 2, files: map[string]string{
 		"www/index.html": "app shell", "www/app/a.css": "a", "www/old/a.css": "a", "www/docs/start.html": "start", "www/php/index.php": "<?php secret",
-		"build/b.css": "b", "build/robots": "robots",
+		"build/b.css": "b", "build/robots": "robots", "build/people.txt": "people", "media/m.css": "m", "www/manual/start.html": "manual",
 	}})
 	file := func(body string) observation { return observation{"status": "200", "body": body, "backend": ""} }
 	p.cases("Files",
@@ -280,6 +285,11 @@ func TestNginx_Content(t *testing.T) {
 		request{path: "/assets/../build/b.css", want: file("app shell")},
 		request{path: "/download/b.css", want: file("b")},
 		request{path: "/robots.txt", want: file("robots")},
+		request{path: "/media/m.css", want: file("m")},
+		request{path: "/humans.txt", want: file("people")},
+		request{path: "/manual/", want: file("manual")},
+		request{path: "/moved", headers: []string{"Echo-Header: Location: http://app.internal/y"}, want: observation{"response.location": "http://a.test:@P1@/moved/y"}},
+		request{path: "/none", want: refused("500")},
 		request{path: "/app/a.css", want: file("a")},
 		request{path: "/app/users?x=1", want: reaches("B1", "/app/users?x=1")},
 		request{path: "/old/a.css", want: file("a")},
