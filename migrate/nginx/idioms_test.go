@@ -60,3 +60,9 @@ func TestImport_StatesWhatItLeavesOut(t *testing.T) {
 	r.wantNote("try_files", conversion.Different, "/index.html is assumed to exist")
 	convert(t, "location / { proxy_redirect ~^http://(.*):81/ http://$1/; proxy_pass http://app; }").wantManual("proxy_redirect")
 }
+
+func TestImport_KeepsTheRoutesOfAListenerWithoutCertificate(t *testing.T) {
+	r := convert(t, "server { listen 443 ssl; location / { proxy_pass http://app; } }")
+	r.wantManual("listen")
+	r.wantRoutes("app")
+}

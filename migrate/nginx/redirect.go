@@ -3,6 +3,7 @@ package nginx
 import (
 	"errors"
 	"net"
+	"regexp/syntax"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +57,9 @@ func (r *request) absolute(target value) value {
 func (c *converter) startsPath(p part) bool {
 	if p.kind != groupPart {
 		return p.is("path")
+	}
+	if parts := sequence(p.of.tree); len(parts) > 1 && parts[0].Op == syntax.OpBeginText && parts[1].Op == syntax.OpCapture && parts[1].Cap == p.group {
+		return true // the group is the start of the path
 	}
 	group := c.image(value{p})
 	paths, _ := c.compile("^(?:/.*)?$", false, false)

@@ -44,8 +44,9 @@ func (c *converter) configureTLS(l *listener, servers []*node) {
 		}
 	}
 	if len(l.GetCertificates()) == 0 {
-		l.Certificates = []*pb.ServedCertificate{{Certificate: l.GetName()}}
-		l.from[0].Manual("The listener has no usable certificate. Write a certificate resource named %s.", l.GetName())
+		file := configurationDirectories[0] + l.GetName()
+		l.Certificates = []*pb.ServedCertificate{{Certificate: file + ".pem", Key: file + ".key"}}
+		l.from[0].Manual("The listener has no usable certificate, so it refers to %s.pem and %s.key. Correct `certificates` in the gateway.", file, file)
 	}
 	c.verifyClients(l, servers)
 }

@@ -43,6 +43,7 @@ server {
     server_name moved.test;
     if ($moved) { return 301 $moved; }
     rewrite ^/user/(\d+)/(\w+)$ /profile?id=$1&tab=$2 last;
+    rewrite ^(.+)/index\.html$ $1 permanent;
     rewrite ^/v1/(.*)$ /v2/$1;
     rewrite ^/blog/(.*)$ https://blog.test/posts/$1 permanent;
     location / { proxy_pass http://127.0.0.1:@B1@; }
@@ -122,6 +123,7 @@ func TestNginx_Rules(t *testing.T) {
 		request{host: "moved.test", path: "/old-a?x=1", want: movedTo("301", "http://moved.test:@P1@/new-a")},
 		request{host: "moved.test", path: "/old-b/c", want: movedTo("301", "http://moved.test:@P1@/new-b/c")},
 		request{host: "moved.test", path: "/user/7/posts?x=1", want: reaches("B1", "/profile?id=7&tab=posts&x=1")},
+		request{host: "moved.test:@P1@", path: "/a/b/index.html?x=1", want: movedTo("301", "http://moved.test:@P1@/a/b?x=1")},
 		request{host: "moved.test", path: "/v1/a", want: reaches("B1", "/v2/a")},
 		request{host: "moved.test", path: "/v1/a.json", want: reaches("B2", "/v2/a.json")},
 		request{host: "moved.test", path: "/v1/admin/a", want: refused("403")},
