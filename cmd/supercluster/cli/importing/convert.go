@@ -21,7 +21,8 @@ import (
 const convertHelp = `
 
 The YAML files are written to --out, which must be a new or empty directory. No server is contacted. --tenant and
---namespace are written into the documents; without them, "supercluster apply" decides.
+--namespace are written into the documents; without them, "supercluster apply" decides. Use a separate namespace for
+each configuration.
 
 The report is printed to the standard output. It has a verdict for every directive: converted, converted with a
 difference, not needed, or manual. Routes whose security rules cannot be converted reject all requests.

@@ -71,6 +71,7 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 	if err != nil {
 		return err
 	}
+	r.warnOfEarlierImports(ctx)
 	if r.diff {
 		if err := showChanges(ctx, r.a, r.c, all); err != nil {
 			return err
