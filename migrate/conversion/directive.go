@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Position is a line of a source file.
@@ -40,6 +41,20 @@ type Directive struct {
 	Text    string   `json:"directive"`
 	Verdict Verdict  `json:"verdict"`
 	Notes   []string `json:"notes,omitempty"`
+}
+
+// Note returns the notes as one text. Sentences are separated by a space, and phrases by a semicolon.
+func (d *Directive) Note() string {
+	var b strings.Builder
+	for i, note := range d.Notes {
+		if i > 0 && strings.HasSuffix(d.Notes[i-1], ".") {
+			b.WriteString(" ")
+		} else if i > 0 {
+			b.WriteString("; ")
+		}
+		b.WriteString(note)
+	}
+	return b.String()
 }
 
 // maxNotes bounds the notes of a directive that thousands of blocks inherit.

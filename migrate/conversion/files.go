@@ -57,7 +57,7 @@ func (r *Result) Files(scope document.Scope) ([]*File, error) {
 		group := groupOf(m)
 		f := current[group]
 		if f == nil || f.documents == maxFileDocuments || len(f.Data) > maxFileSize {
-			f = &File{Name: group + ".yaml", Private: group == "credentials"}
+			f = &File{Name: group + ".yaml", Private: r.HasSecrets || group == "credentials"}
 			if parts[group]++; parts[group] > 1 {
 				f.Name = fmt.Sprintf("%s-%d.yaml", group, parts[group])
 			}

@@ -107,7 +107,7 @@ func (r *Report) Markdown() []byte {
 		heading := fmt.Sprintf("\n## %s%s\n\n| Line | Directive | Note |\n|---|---|---|\n", strings.ToUpper(v.Words()[:1]), v.Words()[1:])
 		for _, d := range r.Directives {
 			if d.Verdict == v {
-				fmt.Fprintf(&b, "%s| %s | %s | %s |\n", heading, markdownText(d.String()), markdownText(d.Short()), markdownText(strings.Join(d.Notes, "; ")))
+				fmt.Fprintf(&b, "%s| %s | %s | %s |\n", heading, markdownText(d.String()), markdownText(d.Short()), markdownText(d.Note()))
 				heading = ""
 			}
 		}

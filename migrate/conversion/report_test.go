@@ -43,3 +43,10 @@ func TestName(t *testing.T) {
 		}
 	}
 }
+
+func TestDirective_JoinsItsNotes(t *testing.T) {
+	d := Directive{Notes: []string{"One sentence.", "a phrase", "another"}}
+	if got, want := d.Note(), "One sentence. a phrase; another"; got != want {
+		t.Errorf("the note is %q, want %q", got, want)
+	}
+}

@@ -37,6 +37,8 @@ type Result struct {
 	Defaults []string
 	// Paths are the directories that the proxy's operator has to allow for files and sockets.
 	Paths []string
+	// HasSecrets is set if the source has passwords or keys that any document may contain.
+	HasSecrets bool
 
 	names map[string]int
 }

@@ -57,6 +57,9 @@ func (r *request) guard() bool {
 		policy.Deny = append(policy.Deny, &pb.AccessRule{Clients: clients})
 	}
 	r.guardedBy = with(r.guardedBy, rules.from...)
+	if len(allow)+len(deny) > 0 && (basic != nil || external != nil) {
+		rules.from[len(rules.from)-1].Differs("A refused address without valid credentials can receive status 401 instead of 403.")
+	}
 	if basic != nil {
 		r.basic(basic, policy)
 	}

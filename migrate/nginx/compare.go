@@ -139,15 +139,15 @@ func (c *converter) forkCookie(w condition, name string, t comparison) []branch 
 	wanted, isEmpty := "", slices.Equal(t.texts, []string{""})
 	switch {
 	case isEmpty:
-		wanted = "[^;]+"
+		wanted = "[^; ][^;]*"
 	case t.regex == isTrue:
-		wanted = "(?:[^0;]|[^;]{2,})"
+		wanted = "(?:[^0; ]|[^; ][^;]+)"
 	case t.texts == nil || slices.Contains(t.texts, ""):
 		return w.always(undecided)
 	default:
 		wanted = strings.TrimSuffix(strings.TrimPrefix(t.source(), "^"), "$")
 	}
-	p, err := c.compile(`^(?:.*; *)?(?i:`+regexp.QuoteMeta(name)+")="+wanted+"(?:;.*)?$", t.fold, false)
+	p, err := c.compile(`^(?:.*; *)?(?i:`+regexp.QuoteMeta(name)+") *= *"+wanted+"(?:;.*)?$", t.fold, false)
 	if err != nil {
 		return w.always(undecided)
 	}

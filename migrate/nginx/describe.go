@@ -35,6 +35,9 @@ func describe(words []string) (text string, secret bool) {
 		case strings.ContainsAny(word, "@= "):
 			shown = secretValue.ReplaceAllString(word, "${1}${3}${5}"+hidden+"${2}")
 		}
+		if words[0] == "if" && i == len(words)-1 && strings.HasSuffix(word, ")") && !strings.HasSuffix(shown, ")") {
+			shown += ")"
+		}
 		secret = secret || shown != word
 		hide = hide || namesSecret(words, i)
 		if len(shown) > maxText {

@@ -127,6 +127,11 @@ func (r *request) page(n *node) *pb.ErrorPage {
 	case sub.closedBy == nil && files.GetFile() != "" && sub.route.GetService() == "":
 		page.File = files.GetRoot() + files.GetFile()
 		page.ContentType = sub.pageType(page.GetFile())
+		for _, header := range ownHeaders(sub.block, r.block) {
+			if header.parent == sub.block {
+				header.Differs("It does not apply to error pages, which get the headers of the location that failed.")
+			}
+		}
 	case answer.GetBody() != "":
 		page.Body, page.ContentType, status = answer.GetBody(), sub.answerType(answer.GetBody()), answer.GetStatus()
 		if page.GetContentType() == "" {

@@ -175,6 +175,7 @@ func (r *request) checkIndex(n *node, name string) {
 			return
 		}
 	}
+	directory = r.rewritten(directory)
 	// other returns the location of a path, unless it is this one.
 	other := func(path string) *location {
 		target := *r
@@ -192,7 +193,9 @@ func (r *request) checkIndex(n *node, name string) {
 	if other(directory) == found && other(directory+"a/") == found && !r.internal {
 		return
 	}
-	r.compareLocations(n, found.node)
+	if name != r.followedIndex {
+		r.loseHeaders(n, found.node, "index files")
+	}
 	handler := r.levelOf(found.node).handler
 	switch {
 	case handler != nil && runsCode(handler), slices.ContainsFunc(found.children, func(rule *node) bool {
@@ -220,18 +223,10 @@ func (r *request) hasScripts() bool {
 	return r.server.contains(runsCode)
 }
 
-// compareLocations reports the settings of another location that NGINX would apply to a file.
-func (r *request) compareLocations(n, other *node) {
-	for _, name := range []string{"add_header", "expires"} {
-		if r.block.holder(name) != other.holder(name) {
-			n.Differs("The response has the headers of this location, not those of the location at %s.", other.Position)
-		}
-	}
-}
-
 // describeFiles adds the index files and the content types.
 func (r *request) describeFiles(files *pb.Files, hasIndex bool) {
 	if files.GetFile() == "" && hasIndex && r.matchesDirectories() {
+		r.indexHeaders()
 		files.Index = r.indexes()
 	}
 	r.result.Default("For static files, the redirect from /dir to /dir/ has a relative Location, and a directory without an index gets the fallback file.")
@@ -241,19 +236,7 @@ func (r *request) describeFiles(files *pb.Files, hasIndex bool) {
 	if t := r.defaultType(); t != "application/octet-stream" {
 		files.DefaultContentType = t
 	}
-	for _, types := range r.block.inherited("types") {
-		if types.Converted(); len(types.children) > 32 || len(types.children) == 0 {
-			types.Differs("The gateway uses its built-in types, which include those of the stock mime.types. Add others to `content_types`.")
-			continue
-		}
-		for _, entry := range types.children {
-			for _, extension := range entry.args {
-				if mediaType.MatchString(entry.name) && extensionName.MatchString(extension) {
-					put(&files.ContentTypes, strings.ToLower(extension), entry.name)
-				}
-			}
-		}
-	}
+	r.contentTypes(files)
 	for extension, t := range textTypes {
 		if t = cmp.Or(files.GetContentTypes()[extension], t); r.withCharset(t) != t {
 			put(&files.ContentTypes, extension, r.withCharset(t))

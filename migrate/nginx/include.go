@@ -101,6 +101,9 @@ func (l *loader) add(into *node, statements []*statement, depth int) error {
 			s.entry = l.result.Directive(s.at, text)
 		}
 		n.Directive, n.secret = s.entry, s.secret
+		if n.secret || n.name == "map" && slices.ContainsFunc(n.args, secretName.MatchString) {
+			l.result.HasSecrets = true
+		}
 		if err := checkShape(n, into); err != nil {
 			return err
 		}

@@ -110,3 +110,16 @@ func (r *request) zone(n *node, name string) (zone *node, key []string, applies 
 	}
 	return zone, slices.Compact(key), len(v) > 0
 }
+
+// countHostsTogether leaves out the names of a default server with a rate limit if no other server would take them.
+// Each host of a route has its own counters, so a client could otherwise double its rate with another Host header.
+func (c *converter) countHostsTogether(s *site) {
+	if s.pattern != nil || !slices.Contains(s.hosts, "*") || !slices.ContainsFunc(s.leaves, func(l *leaf) bool { return len(l.limits) > 0 }) {
+		return
+	}
+	competes := func(o *site) bool {
+		return o != s && slices.ContainsFunc(o.hosts, isWildcard) &&
+			slices.ContainsFunc(o.listeners, func(l *listener) bool { return slices.Contains(s.listeners, l) })
+	}
+	s.anyHost = !slices.ContainsFunc(c.sites, competes) && !slices.ContainsFunc(s.leaves, func(l *leaf) bool { return !slices.Equal(l.when.hosts, s.hosts) })
+}

@@ -97,6 +97,7 @@ func (c *converter) addLocation(l *level, n *node, static []location) []location
 		path = ""
 	case "~", "~*":
 		if loc.pattern, err = c.compile(path, modifier == "~*", true); err == nil {
+			noteBackslash(n)
 			l.regexes.list = append(l.regexes.list, loc)
 			return static
 		}
@@ -125,7 +126,7 @@ func restricts(n *node) bool {
 	case "return":
 		return n.arg(0) >= "400" && n.arg(0) < "600"
 	}
-	return runsCode(n) || mayRestrict(n) && n.arg(0) != "off"
+	return runsCode(n) || (mayRestrict(n) || misspelledRule(n.name) != "") && n.arg(0) != "off"
 }
 
 func (c *converter) sortLocations(l *level, static []location) {
@@ -244,7 +245,10 @@ func (r *request) search() {
 	case found.addsSlash:
 		r.redirect(found.node, 301, text(found.pattern.lead+"/"), r.query)
 	default:
-		r.reached[found.node] = true
+		// A rewrite to `/$1` can reach every location, so it does not explain an internal one with files.
+		if head, rest := r.path.head(); head != "/" || len(rest) == 0 || r.levelOf(found.node).handler != nil {
+			r.reached[found.node] = true
+		}
 		r.limitExcept(found.own("limit_except"))
 	}
 }
@@ -262,17 +266,4 @@ func (r *request) limitExcept(n *node) {
 		r.use(n)
 		r.enter(n)
 	}
-}
-
-// judgeInternal reports the internal locations that only a service can send requests to.
-func (c *converter) judgeInternal(server *node) {
-	server.contains(func(n *node) bool {
-		if n.name != "internal" || n.parent.name != "location" || c.reached[n.parent] {
-			return false
-		}
-		if modifier, path := locationPath(n.parent); modifier != "=" && !strings.HasPrefix(path, "@") && n.parent.own("return") == nil {
-			n.Manual("No rule leads to this location, and the gateway ignores X-Accel-Redirect. Make the service send these responses itself.")
-		}
-		return false
-	})
 }

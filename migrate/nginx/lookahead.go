@@ -98,10 +98,18 @@ func widen(source string) string {
 	for i := 0; i < len(all); i++ {
 		switch t := all[i]; {
 		case t == "(?!" || t == "(?=" || t == "(?<!" || t == "(?<=":
+			start := i
 			if i = groupEnd(all, i); i < 0 {
 				return ""
 			}
-			b.WriteString("(?:)")
+			before, isAnchored := strings.CutPrefix(b.String(), "^")
+			_, isLiteral := literalText(before)
+			if i+1 < len(all) && strings.ContainsAny(all[i+1][:1], "*+?{") {
+				b.WriteString("(?:)") // for the repetition to apply to
+			} else if t == "(?=" && isAnchored && isLiteral && !scan(source, false).alternates {
+				// Every match starts with the text of the lookahead.
+				return b.String() + "(?:" + widen(strings.Join(all[start+1:i], "")) + ")"
+			}
 		case t == "(?>":
 			b.WriteString("(?:")
 		case len(t) == 2 && t[0] == '\\' && t[1] >= '1' && t[1] <= '9':

@@ -78,6 +78,11 @@ func (c *converter) translate(key patternKey) (*pattern, error) {
 		if e, ok := errors.AsType[*syntax.Error](err); ok {
 			err = errors.New(e.Code.String())
 		}
+		if slices.ContainsFunc(tokens(source), func(t string) bool { return t == "(?<=" || t == "(?<!" }) {
+			err = errors.New("it has a lookbehind")
+		} else if slices.ContainsFunc(tokens(source), func(t string) bool { return t == "(?=" || t == "(?!" }) {
+			err = errors.New("it has a lookahead")
+		}
 		return nil, fmt.Errorf("it is not RE2: %w", err)
 	}
 	p := &pattern{tree: tree, names: plain.names}

@@ -146,6 +146,7 @@ func (c *converter) writeTransforms(leaves []*leaf) {
 		}
 		byService[l.route.GetService()] = append(byService[l.route.GetService()], l)
 	}
+	c.hideAccelHeaders(shared, leaves)
 	c.addPolicy("transform", shared, gatewayTarget(), from)
 	isShared := map[string]bool{}
 	for _, l := range leaves {
@@ -257,7 +258,7 @@ func (c *converter) writeLimits(leaves []*leaf, onlyHTTP bool) {
 				n.Differs("Each route counts its own requests, whereas the locations of a zone share its counters in NGINX.")
 			}
 			if hosts := g.leaves[i].route.GetHosts(); len(g.policy.GetRates()) > 0 && (len(hosts) > 1 || hosts[0] != g.leaves[0].route.GetHosts()[0]) {
-				n.Differs("Each host in `hosts` counts its own requests.")
+				n.Differs("Each host in `hosts` counts its own requests, so a client has the full rate for each of them, including `*`.")
 			}
 		}
 	}

@@ -37,6 +37,12 @@ type request struct {
 	erred bool
 	// tried holds the files that were looked for before the request went on.
 	tried *attempt
+	// headersFrom is the location of an index or fallback file, if its response headers apply instead of those of block.
+	headersFrom *node
+	// followedIndex is the index file whose locations have been compared with this one.
+	followedIndex string
+	// rewrites are the rules that have changed the path.
+	rewrites []*node
 
 	// closedBy is a rule that may reject the request and cannot be converted.
 	closedBy  *node
@@ -62,13 +68,14 @@ type outcome struct {
 	// The directives behind the route, its transform, and its access policy.
 	from, shapedBy, guardedBy []*node
 	comment                   string
+	// closes is set if the route stands in for a rule that was not converted.
+	closes bool
 }
 
 // A leaf is the end of a branch.
 type leaf struct {
 	when condition
 	outcome
-	closes bool
 }
 
 // A trail records the choices within one step, so that the step can be repeated for each branch.
@@ -169,7 +176,8 @@ func (c *converter) explore(r request, leaves []*leaf) []*leaf {
 
 func closing(w condition, rule *node) *leaf {
 	rule.Manual("Until then, a route responds with status 403 to the requests that it may apply to.")
-	return &leaf{when: w, closes: true, outcome: outcome{
+	return &leaf{when: w, outcome: outcome{
+		closes:  true,
 		route:   &pb.Route{Answer: &pb.Answer{Status: 403}},
 		from:    []*node{rule},
 		comment: "This route is closed because a rule that may restrict access was not converted. Delete it once you have replaced the rule.",
@@ -271,6 +279,7 @@ func (r *request) jump(n *node, target string) {
 func (r *request) follow(n *node, target string, why role) *request {
 	sub := *r
 	sub.outcome, sub.role, sub.tried, sub.erred, sub.closedBy, sub.hops = outcome{}, why, nil, true, nil, 0
+	sub.rewrites = nil
 	for sub.jump(n, target); sub.route == nil; sub.step() {
 		if !r.spend(1) {
 			sub.answer(500)

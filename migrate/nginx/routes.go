@@ -24,6 +24,7 @@ func (c *converter) write() {
 	var leaves []*leaf
 	for _, s := range c.sites {
 		c.at = cmp.Or(s.server.Position, c.at)
+		c.countHostsTogether(s)
 		for _, l := range s.leaves {
 			leaves = append(leaves, c.finishRoute(s, l)...)
 		}
@@ -32,6 +33,7 @@ func (c *converter) write() {
 	if c.err != nil {
 		return
 	}
+	c.noteDefaults(leaves)
 	c.writeGateway()
 	c.result.Documents = append(c.result.Documents, c.backends...)
 	for _, l := range leaves {
@@ -95,7 +97,11 @@ func (c *converter) finishRoute(s *site, l *leaf) []*leaf {
 	l.route.Name, l.route.Hosts = "x", l.when.hosts[:1]
 	c.check(l)
 	var all []*leaf
-	for hosts := range slices.Chunk(l.when.hosts, maxHosts) {
+	names := l.when.hosts
+	if s.anyHost {
+		names = []string{"*"}
+	}
+	for hosts := range slices.Chunk(names, maxHosts) {
 		if len(all) > 0 {
 			if c.routes++; !c.allowRoutes(0) {
 				break
@@ -188,7 +194,8 @@ func (c *converter) normalizeSlashes(s *site) {
 	for _, l := range s.listeners {
 		if byPath {
 			l.NormalizeSlashes = true
-			c.result.Default("Listeners with `normalize_slashes` match paths as NGINX does, but services also receive them with `%%2F` decoded and slashes merged.")
+			c.result.Default("Listeners with `normalize_slashes` match paths as NGINX does, but services and redirects also receive them with `%%2F` decoded and slashes merged.")
+			c.result.Default("Listeners with `normalize_slashes` also turn `%%5C` into a slash, which NGINX does not. Routes, services and redirects all see that path.")
 		}
 	}
 }

@@ -92,6 +92,14 @@ func (r *request) rewrite(n *node) {
 		return
 	}
 	r.use(n)
+	if _, isConstant := r.path.constant(); !isConstant && !redirects {
+		if slices.Contains(r.rewrites, n) {
+			n.Differs("The rule is applied once. A request whose new path it would rewrite again receives status 404.")
+			r.answer(404)
+			return
+		}
+		r.rewrites = with(r.rewrites, n)
+	}
 	r.groups = nil
 	r.capture(r.patternFor(t, r.path), r.path)
 	path, query, _ := r.expand(n, replacement).cutQuery()

@@ -17,7 +17,10 @@ func (r *request) shape() {
 	if r.transform == nil {
 		r.transform = &pb.Transform{}
 	}
+	block := r.block
+	r.block = cmp.Or(r.headersFrom, block)
 	r.responseHeaders()
+	r.block = block
 	r.transform.MaxBodySize = r.bodyLimit()
 	r.transform.Compress = r.compression()
 	if answer := r.route.GetAnswer(); r.route.GetRedirect() == nil && (answer == nil || answer.GetStatus() >= 400) {
@@ -83,6 +86,10 @@ func (r *request) cache() *pb.Cache {
 	}
 	r.shapeWith(n)
 	n.Differs("Each proxy caches responses of up to 2 MiB in memory. Requests with Authorization or Range bypass the cache.")
+	n.Differs("X-Accel-Expires prevents caching if it is 0. Its other values are ignored.")
+	if r.access.GetExternal() != nil || r.access.GetBasic() != nil {
+		n.Differs("Responses for authenticated users are cached only if their Cache-Control has `public` or `s-maxage`.")
+	}
 	out := &pb.Cache{Enabled: proto.Bool(true)}
 	for _, rule := range slices.Concat(r.block.inherited("proxy_cache_bypass"), r.block.inherited("proxy_no_cache"), r.block.inherited("proxy_cache_key")) {
 		if !bypass(out, rule) {

@@ -20,6 +20,8 @@ type site struct {
 	// rank orders the sites with patterns. NGINX tries the highest first.
 	rank   int
 	leaves []*leaf
+	// anyHost is set if the routes have only the host `*`, which covers the names too.
+	anyHost bool
 }
 
 func serverNames(server *node) []string {

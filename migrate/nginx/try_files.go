@@ -115,6 +115,11 @@ func (r *request) afterFiles(fallback *pb.Route) *pb.Route {
 		if t.block.holder("add_header") != r.block.holder("add_header") || t.block.holder("expires") != r.block.holder("expires") {
 			t.by.Differs("Files get the same response headers as the service, not those of this location.")
 		}
+		r.loseHeaders(t.by, t.block, "the files that are tried before a service")
+		if r.headersFrom != nil { // the path may be one of the service
+			r.loseHeaders(t.by, r.headersFrom, "index files")
+			r.headersFrom = nil
+		}
 		t.by.Differs("All methods except GET and HEAD go to the service, even if a file exists.")
 		fallback.Files = files
 		return fallback
@@ -128,7 +133,7 @@ func (r *request) afterFiles(fallback *pb.Route) *pb.Route {
 	case fallback.GetFiles().GetFile() != "" && files.GetFile() == "/"+name:
 	case fallback.GetFiles().GetFile() != "" && isBelow && files.GetFile() == "":
 		files.Fallback = "/" + name
-		r.compareLocations(t.by, reached)
+		r.fallbackHeaders(t.by, reached)
 	case status == 404:
 	case status >= 400 && status != notConverted:
 		t.by.Differs("A request for a missing file receives status 404, not %d.", status)

@@ -49,6 +49,9 @@ func judgeForeign(n *node) {
 		}
 	case len(n.args) == 1 && n.arg(0) == "off":
 		n.NotNeeded("It turns off a feature that the gateway does not have.")
+	case misspelledRule(n.name) != "":
+		n.Manual("This directive is unknown, and may be a misspelling of `%s`. Correct it and import again.", misspelledRule(n.name))
+		n.parent.barrier = n
 	case mayRestrict(n):
 		n.Manual("This directive may restrict access and has no equivalent. Write an access or waf policy instead.")
 		n.parent.barrier = n
@@ -114,4 +117,28 @@ func reject(n *node, err error) {
 		return
 	}
 	n.Manual("The gateway does not accept the result (%s). Write this setting by hand.", secretValue.ReplaceAllString(err.Error(), hidden))
+}
+
+// ruleNames are the directives without which a route could be more open.
+var ruleNames = strings.Fields(`allow deny internal satisfy limit_except limit_req limit_conn auth_basic auth_basic_user_file auth_request
+	ssl_verify_client valid_referers return include location`)
+
+// misspelledRule returns the rule that an unknown name differs from by its case or by one typo, or "".
+func misspelledRule(name string) string {
+	if _, known := converted[name]; known {
+		return ""
+	}
+	for _, rule := range ruleNames {
+		a, b := strings.ToLower(name), rule
+		for a != "" && b != "" && a[0] == b[0] {
+			a, b = a[1:], b[1:]
+		}
+		for a != "" && b != "" && a[len(a)-1] == b[len(b)-1] {
+			a, b = a[:len(a)-1], b[:len(b)-1]
+		}
+		if len(a) <= 1 && len(b) <= 1 || len(a) == 2 && len(b) == 2 && a[0] == b[1] && a[1] == b[0] {
+			return rule
+		}
+	}
+	return ""
 }

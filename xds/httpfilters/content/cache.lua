@@ -112,6 +112,7 @@ local function lifetime(headers, route, private, now)
     control[name] = control[name] or tonumber(value) or 0
   end
   if control["no-store"] or control["no-cache"] or control.private or headers:get("set-cookie") then return 0 end
+  if headers:get("x-accel-expires") == "0" then return 0 end -- services that were written for NGINX rely on it
   if private and not control.public and not control["s-maxage"] then return 0 end
   local seconds, listed = control["s-maxage"] or control["max-age"], route.statuses[status]
   if not seconds and headers:get("expires") then

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/haproxy"
 	"supercluster/migrate/nginx"
+	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
 
@@ -124,7 +126,7 @@ func convertCommand(a *cli.App, convert importer, cmd *cobra.Command) *cobra.Com
 		if *format == "markdown" {
 			err = a.PrintText(report.Markdown())
 		} else {
-			err = a.PrintPlain(report, verdictTable(report, *out, gatewayOf(result)))
+			err = a.PrintPlain(report, verdictTable(report, *out, gatewayOf(result), needsAuthServer(result)))
 		}
 		if err == nil && report.Summary.Manual > 0 {
 			return cli.Exit(fault.Conflict)
@@ -166,17 +168,25 @@ func gatewayOf(r *conversion.Result) string {
 	return ""
 }
 
+// needsAuthServer reports whether an access policy of an import depends on `supercluster auth`.
+func needsAuthServer(r *conversion.Result) bool {
+	return slices.ContainsFunc(r.Documents, func(d *conversion.Document) bool {
+		access, ok := d.Message.(*pb.Access)
+		return ok && policy.NeedsAuthService(access)
+	})
+}
+
 // maxColumn is the width of the directives in a table, in characters.
 const maxColumn = 48
 
-func verdictTable(r *conversion.Report, directory, gateway string) *cli.Table {
+func verdictTable(r *conversion.Report, directory, gateway string, needsAuth bool) *cli.Table {
 	t := &cli.Table{Header: []string{"LINE", "DIRECTIVE", "VERDICT", "NOTE"}}
 	for _, d := range r.Directives {
 		text := []rune(d.Short())
 		if len(text) > maxColumn {
 			text = append(text[:maxColumn-3], []rune("...")...)
 		}
-		t.Add(d.String(), string(text), d.Verdict.Words(), strings.Join(d.Notes, "; "))
+		t.Add(d.String(), string(text), d.Verdict.Words(), d.Note())
 	}
 	if len(r.Defaults) > 0 {
 		t.Note("\nDifferences in defaults:")
@@ -190,6 +200,9 @@ func verdictTable(r *conversion.Report, directory, gateway string) *cli.Table {
 		return t
 	}
 	t.Note("Wrote %s to %s. Next steps:\n  supercluster apply -f %s", strings.Join(r.Files, ", "), directory, shellWord(directory))
+	if needsAuth {
+		t.Note("  supercluster auth   # verifies the credentials of access policies; see docs/traffic/auth-server.md")
+	}
 	if gateway != "" {
 		var allow strings.Builder
 		for _, path := range r.AllowPaths {

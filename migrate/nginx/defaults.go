@@ -1,0 +1,41 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+)
+
+// noteDefaults states how the gateway treats unusual requests on the kinds of routes that the import has.
+func (c *converter) noteDefaults(leaves []*leaf) {
+	if !slices.ContainsFunc(c.listeners, (*listener).isHTTP) {
+		return
+	}
+	c.result.Default("TRACE requests are routed like others. NGINX responds to them with status 405.")
+	c.result.Default("A path or query with bytes that are not ASCII receives status 400, unless they are percent-encoded.")
+	c.result.Default("The gateway accepts an invalid escape such as `%%zz`, and reads `/../x` as `/x`. NGINX responds to both with status 400.")
+	c.result.Default("An Upgrade header for anything but WebSockets, h2c or TLS receives status 403.")
+	for _, l := range leaves {
+		if forwards(l.route) {
+			c.result.Default("Services receive headers with unusual names, such as X.Dot, which NGINX drops. Envoy adds x-envoy-* headers to requests and responses.")
+		}
+		if l.route.GetFiles() != nil {
+			c.result.Default("A directory without an index file receives status 403, or the fallback. `try_files $uri =404` responds with 404 in NGINX.")
+			c.result.Default("If /dir and /dir/ are in different locations, the first can receive its fallback where NGINX redirects to the second.")
+		}
+		for _, k := range l.when.constraints {
+			switch {
+			case k.subject == "header.cookie":
+				c.result.Default("If a request has several cookies with one name, a condition holds if any of them meets it. NGINX tests the first.")
+			case strings.HasPrefix(k.subject, "header.") && !strings.HasPrefix(k.subject, "header.:"):
+				c.result.Default("A repeated header is compared as one value with commas, which an exact value does not match. Before 1.23, NGINX compares the first.")
+			}
+		}
+	}
+}
+
+// noteBackslash states that an expression for one path segment does not match a segment with an encoded backslash.
+func noteBackslash(location *node) {
+	if _, source := locationPath(location); strings.Contains(source, "[^/") && location.contains(restricts) {
+		location.Differs("The gateway turns `%%5C` into a slash, so `[^/]` does not match it. Such a request is routed and forwarded with the slash, and this location may not apply.")
+	}
+}
