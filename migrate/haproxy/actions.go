@@ -166,6 +166,9 @@ func (c *converter) scanRules(lines []*line) {
 				c.changedAtRuntime[x.arg(0)] = true
 			case "unset-var":
 			default:
+				for _, rest := range strings.Split(word, "capture.req.hdr(")[1:] {
+					c.readVariables[capturePrefix+rest[:strings.IndexByte(rest+")", ')')]] = true
+				}
 				for _, rest := range strings.Split(word, "var(")[1:] {
 					c.readVariables[rest[:strings.IndexAny(rest+")", ",)")]] = true
 				}

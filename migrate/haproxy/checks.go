@@ -27,11 +27,8 @@ func (c *converter) checkOf(p *proxy, servers []*server) (*pb.ProxyCheck, []*lin
 		return nil, nil
 	}
 	first, o := servers[at], servers[at].options
-	if name, _, other := strings.Cut(o["track"].value, "/"); other && c.backends[name] != nil && len(c.backends[name].servers) > 0 {
-		p, o = c.backends[name], c.backends[name].servers[0].options
-		if kind = p.settings["check type"]; o.has("port") && !first.options.has("port") {
-			first.line.Manual("The tracked server is checked on another port. Set `proxy_check.port`, and the port in each instance.")
-		}
+	if other, tracked := c.trackedBy(p, first); tracked != nil {
+		p, o, kind = other, tracked.options, other.settings["check type"]
 	}
 	out := &pb.ProxyCheck{Type: pb.CheckType_CHECK_TYPE_TCP, Rise: min(o.number("rise", 0), 100), Fall: min(o.number("fall", 0), 100)}
 	from := []*line{cmp.Or(kind, first.line), first.line, p.settings["timeout check"]}
@@ -42,8 +39,8 @@ func (c *converter) checkOf(p *proxy, servers []*server) (*pb.ProxyCheck, []*lin
 		out.Timeout = durationpb.New(min(max(d, time.Millisecond), time.Hour))
 	}
 	for _, s := range servers {
-		if slices.ContainsFunc([]string{"inter", "rise", "fall"}, func(name string) bool { return s.options[name].value != o[name].value }) ||
-			!s.options.has("check") {
+		if slices.ContainsFunc([]string{"inter", "rise", "fall"}, func(name string) bool { return s.options[name].value != first.options[name].value }) ||
+			!s.options.has("check") && !s.options.has("track") {
 			s.line.Differs("The service has one check, so the instance is checked like %s.", first.name)
 		}
 		if s.options.has("port") && s.options.number("port", 0) != uint32(s.address.port) && !s.options.has("addr") {
@@ -53,23 +50,48 @@ func (c *converter) checkOf(p *proxy, servers []*server) (*pb.ProxyCheck, []*lin
 			out.CloseConnections = new(true)
 		}
 	}
-	if o.has("ssl") && o.has("port") && !o.has("check-ssl") && !o.has("addr") {
+	connect := connectStep(p)
+	secure := o.has("check-ssl") || o.has("ssl") && !o.has("port") && !o.has("addr")
+	if connect != nil && !slices.Contains(connect.words, "default") {
+		secure = slices.Contains(connect.words, "ssl")
+	}
+	if first.options.has("ssl") && !secure {
 		out.Plaintext = new(true)
 	}
 	c.result.Default("An instance with a check receives traffic after its first check has passed. HAProxy assumes that a server is up when it starts.")
-	if elsewhere := o.has("addr") && o["addr"].value != first.address.host; elsewhere || o.has("check-ssl") && !o.has("ssl") {
-		for _, l := range slices.Concat(from[:2], p.nearest("http-check"), p.nearest("tcp-check")) {
-			if l.Differs("The check only opens a TCP connection to the instance."); l == first.line && (elsewhere || out.GetPort() != "") {
-				l.Manual("A proxy cannot check another address, or use TLS only for the check. Add such a check to the instance's `checks`.")
-			}
-		}
-		return out, from
+	steps := slices.Concat(p.nearest("http-check"), p.nearest("tcp-check"))
+	pr := &probe{ProxyCheck: out, selects: selectsRole(p, servers, appended(steps, kind))}
+	elsewhere := o.has("addr") && o["addr"].value != first.address.host || connect != nil && slices.Contains(connect.words, "addr")
+	if !elsewhere && (!secure || first.options.has("ssl")) {
+		return out, append(from, pr.fill(p, kind)...)
 	}
-	return out, append(from, probeOf(out, p, kind)...)
+	for _, l := range slices.Concat(from[:2], steps) {
+		l.Differs(noteOnlyConnects)
+	}
+	if pr.selects && (elsewhere || kind != nil && out.GetPort() != "") {
+		first.line.Manual("A proxy cannot check another address, or use TLS only for the check. Add such a check to the instance's `checks`.")
+	}
+	return out, from
 }
 
-// probeOf sets what a check sends and expects.
-func probeOf(out *pb.ProxyCheck, p *proxy, kind *line) []*line {
+const noteOnlyConnects = "The check only opens a TCP connection to the instance."
+
+// probe is a check under construction.
+type probe struct {
+	*pb.ProxyCheck
+	// selects is set if the check might pick servers by their role, so that a weaker one would misroute requests.
+	selects bool
+}
+
+// omit reports a part of a check that the proxy cannot perform.
+func (out *probe) omit(l *line, difference, step string) {
+	if l.Differs("%s", difference); out.selects {
+		l.Manual("%s It might select servers by their role. %s", difference, step)
+	}
+}
+
+// fill sets what a check sends and expects.
+func (out *probe) fill(p *proxy, kind *line) []*line {
 	name := "tcp-check"
 	if kind != nil {
 		name = kind.word(1)
@@ -82,14 +104,14 @@ func probeOf(out *pb.ProxyCheck, p *proxy, kind *line) []*line {
 	case "redis-check":
 		out.Send, out.ExpectBody = "PING\r\n", "+PONG"
 	case "external-check":
-		kind.Manual("The gateway runs no commands, and only opens a connection. Run the command beside the instance, and report to a `ttl` check.")
+		out.omit(kind, "The check only opens a connection, and runs no command.", "Run the command beside the instance, and report to a `ttl` check.")
 	default:
 		kind.Differs("The check only opens a TCP connection, and does not speak the protocol.")
 	}
 	return nil
 }
 
-func httpProbe(out *pb.ProxyCheck, kind *line, steps []*line) []*line {
+func httpProbe(out *probe, kind *line, steps []*line) []*line {
 	out.Type, out.Method, out.ExpectStatus = pb.CheckType_CHECK_TYPE_HTTP, "OPTIONS", []string{"200-399"}
 	header := func(name, value string) {
 		if name = strings.ToLower(strings.TrimSpace(name)); name == "host" {
@@ -108,7 +130,7 @@ func httpProbe(out *pb.ProxyCheck, kind *line, steps []*line) []*line {
 			out.Host = kind.word(5)
 		}
 	}
-	for _, l := range steps {
+	for _, l := range firstExchange(out, steps) {
 		switch l.word(1) {
 		case "send":
 			out.Method, out.Path = cmp.Or(strings.ToUpper(optionValue(l.words, "meth")), out.GetMethod()), cmp.Or(optionValue(l.words, "uri"), out.GetPath())
@@ -116,11 +138,14 @@ func httpProbe(out *pb.ProxyCheck, kind *line, steps []*line) []*line {
 				if word == "hdr" {
 					header(l.word(i+1), l.word(i+2))
 				} else if strings.HasPrefix(word, "body") || word == "uri-lf" {
-					l.Manual("A proxy's check has a constant path and no body. Add such a check to the instance's `checks`.")
+					out.omit(l, noteOnlyConnects, "Add a check with this body or path to the instance's `checks`.")
+					return out.onlyConnect(kind, steps)
 				}
 			}
 		case "expect":
-			expect(out, l)
+			if !expect(out, l) {
+				out.omit(l, "The check does not test this, only the status and one literal text.", stepExpect)
+			}
 		default:
 			otherStep(l)
 		}
@@ -133,11 +158,34 @@ func httpProbe(out *pb.ProxyCheck, kind *line, steps []*line) []*line {
 	return steps
 }
 
+// onlyConnect gives up a request that would fail without the part that the proxy cannot send.
+func (out *probe) onlyConnect(kind *line, steps []*line) []*line {
+	out.Type, out.Method, out.Path, out.Host, out.Headers = pb.CheckType_CHECK_TYPE_TCP, "", "", "", nil
+	out.Send, out.ExpectBody, out.ExpectStatus = "", "", nil
+	for _, d := range directivesOf(appended(steps, kind)...) {
+		d.Differs(noteOnlyConnects)
+	}
+	return steps
+}
+
+// firstExchange returns the steps before the second `connect`, and reports the others.
+func firstExchange(out *probe, steps []*line) []*line {
+	started := false
+	for i, l := range steps {
+		if l.word(1) == "connect" && started {
+			for _, later := range steps[i:] {
+				out.omit(later, "The check ends after its first connection.", "Add the other steps to the instance's `checks`.")
+			}
+			return steps[:i]
+		}
+		started = started || slices.Contains([]string{"connect", "send", "send-binary", "expect"}, l.word(1))
+	}
+	return steps
+}
+
 func otherStep(l *line) {
 	switch {
-	case l.word(1) == "comment" || l.word(1) == "connect" && len(l.words) == 2:
-	case l.word(1) == "connect" && optionValue(l.words, "port") != "":
-		l.Manual("The check uses one port. Set `proxy_check.port`, and the port in each instance.")
+	case l.word(1) == "comment" || l.word(1) == "connect":
 	case l.word(1) == "disable-on-404":
 		l.Differs("Status 404 makes the instance unhealthy, also for sticky sessions.")
 	default:
@@ -157,13 +205,22 @@ func expectation(l *line) (method, pattern string, negated bool) {
 	method, pattern = wordAt(words, 0), wordAt(words, 1)
 	if word, ok := literalOf(strings.TrimPrefix(pattern, "^")); ok && method == "rstring" {
 		method, pattern = "string", word
+	} else if text, ok := decodeText(pattern); ok && method == "binary" {
+		method, pattern = "string", text
 	}
 	return method, pattern, negated
 }
 
-const noteExpect = "A proxy's check tests the status and one literal text. Set `expect_status` and `expect_body` in `proxy_check`."
+// decodeText returns the text that hexadecimal digits stand for, and false if they are not text.
+func decodeText(digits string) (string, bool) {
+	data, err := hex.DecodeString(digits)
+	return string(data), err == nil && utf8.Valid(data)
+}
 
-func expect(out *pb.ProxyCheck, l *line) {
+const stepExpect = "Set `expect_status` or `expect_body` in `proxy_check`."
+
+// expect converts an `http-check expect`, and reports whether it could.
+func expect(out *probe, l *line) bool {
 	method, pattern, negated := expectation(l)
 	var accepts func(status int) bool
 	if in, ok := parseIntegers(strings.Split(pattern, ",")); method == "status" && ok {
@@ -174,10 +231,9 @@ func expect(out *pb.ProxyCheck, l *line) {
 		if out.ExpectBody = pattern; slices.Equal(out.GetExpectStatus(), []string{"200-399"}) {
 			out.ExpectStatus = []string{"200-599"}
 		}
-		return
+		return true
 	} else {
-		l.Manual(noteExpect)
-		return
+		return false
 	}
 	out.ExpectStatus = nil
 	for status := 200; status < 600; status++ {
@@ -188,27 +244,32 @@ func expect(out *pb.ProxyCheck, l *line) {
 			out.ExpectStatus = append(out.ExpectStatus, strings.TrimSuffix(fmt.Sprint(start, "-", status), fmt.Sprint("-", start)))
 		}
 	}
+	return true
 }
 
 // tcpProbe sends all steps at once, and expects the most telling reply.
-func tcpProbe(out *pb.ProxyCheck, steps []*line) []*line {
+func tcpProbe(out *probe, steps []*line) []*line {
 	trivial := func(text string) bool {
 		return text == "" || strings.HasSuffix(text, "OK") || strings.HasSuffix(text, "PONG")
 	}
-	for _, l := range steps {
+	for _, l := range firstExchange(out, steps) {
 		l.Differs("The check sends all its text at once, and waits for one reply: the last that is not OK or PONG.")
 		switch l.word(1) {
 		case "send":
 			out.Send += l.word(2)
-		case "send-binary":
-			if data, err := hex.DecodeString(l.word(2)); err == nil && utf8.Valid(data) {
-				out.Send += string(data)
-			} else {
-				l.Manual("A proxy's check sends only text. Use a check that opens a connection, or an HTTP check.")
+		case "send-binary", "send-lf", "send-binary-lf":
+			text, ok := decodeText(l.word(2))
+			if l.word(1) == "send-lf" {
+				text, ok = l.word(2), !strings.Contains(l.word(2), "%")
 			}
+			if !ok {
+				out.omit(l, noteOnlyConnects, "A proxy's check sends only constant text, so use an HTTP check.")
+				return out.onlyConnect(nil, steps)
+			}
+			out.Send += text
 		case "expect":
 			if method, pattern, negated := expectation(l); method != "string" || negated {
-				l.Manual(noteExpect)
+				out.omit(l, "The check does not test this, only one literal text.", stepExpect)
 			} else if !trivial(pattern) || trivial(out.GetExpectBody()) {
 				out.ExpectBody = pattern
 			}

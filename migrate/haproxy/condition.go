@@ -67,6 +67,9 @@ func (c *converter) parseCondition(p *proxy, l *line, words []string) *condition
 	if len(words) == 0 {
 		return nil
 	}
+	if len(words) == 1 { // HAProxy takes an empty condition for false
+		words = []string{words[0], "FALSE"}
+	}
 	alternatives, err := splitCondition(words[1:])
 	if err != nil {
 		return conditionOf(p, &test{lines: []*line{l}, err: err})
@@ -87,6 +90,13 @@ func (c *converter) parseCondition(p *proxy, l *line, words []string) *condition
 
 func conditionOf(p *proxy, t *test) *condition {
 	return &condition{proxy: p, alternatives: [][]operand{{{acl: &acl{[]*test{t}}}}}}
+}
+
+// tests reports whether one of the tests of a condition has a property. The condition can be nil.
+func (c *condition) tests(has func(t *test) bool) bool {
+	return c != nil && slices.ContainsFunc(c.alternatives, func(operands []operand) bool {
+		return slices.ContainsFunc(operands, func(o operand) bool { return slices.ContainsFunc(o.acl.tests, has) })
+	})
 }
 
 // scope evaluates the condition and the values of a rule in a state.
@@ -118,6 +128,9 @@ func (sc *scope) terms(c *condition) []match {
 	}
 	result := when(c.unless)
 	for _, operands := range c.alternatives {
+		if !c.unless && slices.ContainsFunc(operands, func(o operand) bool { return sc.excludesListeners(c.proxy, o) }) {
+			continue
+		}
 		part := when(!c.unless)
 		for _, o := range operands {
 			part = sc.combine(part, sc.aclTerms(c.proxy, o.acl, o.negated != c.unless), !c.unless)
@@ -125,6 +138,16 @@ func (sc *scope) terms(c *condition) []match {
 		result = sc.combine(result, part, c.unless)
 	}
 	return result
+}
+
+// excludesListeners reports whether an operand is false on all listeners of the state. The other
+// operands of its alternative then need no conversion.
+func (sc *scope) excludesListeners(p *proxy, o operand) bool {
+	if slices.ContainsFunc(o.acl.tests, func(t *test) bool { return t.sample.name != "ssl_fc" && t.sample.name != "dst_port" }) {
+		return false
+	}
+	trial := &scope{walk: sc.walk, state: sc.state, line: sc.line, widen: true}
+	return !slices.ContainsFunc(trial.aclTerms(p, o.acl, o.negated), func(m match) bool { return m.listeners&sc.state.match.listeners != 0 })
 }
 
 // combine returns the conjunction of two lists of alternatives, or else their disjunction.
@@ -219,7 +242,9 @@ func (sc *scope) testTerms(p *proxy, t *test, negated bool) ([]match, error) {
 }
 
 // responseSamples lists the samples that have the same value in a response as in its request.
-var responseSamples = []string{"always_true", "always_false", "str", "int", "bool", "env", "fe_name", "src", "ssl_fc", "ssl_fc_sni", "dst", "dst_port", "so_name", "method"}
+var responseSamples = []string{
+	"always_true", "always_false", "str", "int", "bool", "env", "fe_name", "src", "ssl_fc", "ssl_fc_sni", "dst", "dst_port", "so_name", "method", "capture.req.uri",
+}
 
 // localized turns tests of the request as it is in a state into tests of the client's request.
 func (sc *scope) localized(terms []match, s *state, negated bool) ([]match, error) {

@@ -222,6 +222,8 @@ func (k criterion) countTerms() ([]match, error) {
 	switch {
 	case ok && name == "host": // the gateway rejects other counts
 		return when(in.has(1)), nil
+	case ok && name == "content-length" && in.has(0) == in.has(1): // both proxies reject or merge repeated values
+		return when(in.has(0)), nil
 	case !ok || !in.uniformFrom(1) || name == "" || name == "x-forwarded-for":
 		return nil, errors.New("routes cannot count the values of a header")
 	case in.has(0) == in.has(1):

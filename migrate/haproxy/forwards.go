@@ -54,6 +54,42 @@ func (w *walk) serverNameTerms(k criterion) ([]match, bool, error) {
 	return terms, true, err
 }
 
+var errHandshake = errors.New("a listener cannot tell TLS from other protocols, only one server name from another; test req.ssl_sni, or use separate ports")
+
+// guardHandshakes makes a test for a TLS handshake fail to convert where it alone decides what becomes
+// of a connection. Elsewhere the importer takes it for true.
+func (p *proxy) guardHandshakes(key string, rules []*rule) {
+	named := func(name string) func(o operand) bool {
+		return func(o operand) bool {
+			return slices.ContainsFunc(o.acl.tests, func(t *test) bool { return t.sample.name == name })
+		}
+	}
+	hello, serverName := named("req.ssl_hello_type"), named("req.ssl_sni")
+	laterRefusal := false
+	for i, r := range slices.Backward(rules) {
+		decides := true
+		switch fallback := p.settings["default_backend"]; {
+		case key == "use_backend":
+			decides = i < len(rules)-1 || p.isBackend() || fallback != nil && fallback.word(1) != r.line.word(1)
+		case r.line.word(2) == "accept":
+			decides = laterRefusal
+		}
+		if laterRefusal = laterRefusal || r.role == refusing; r.condition == nil || !decides {
+			continue
+		}
+		for _, operands := range r.condition.alternatives {
+			if slices.ContainsFunc(operands, func(o operand) bool { return !o.negated && serverName(o) }) {
+				continue
+			}
+			for j, o := range operands {
+				if hello(o) {
+					operands[j].acl = &acl{[]*test{{lines: []*line{r.line}, err: errHandshake}}}
+				}
+			}
+		}
+	}
+}
+
 // outcome returns the service for a server name on a listener, and the clients that reach it. others
 // are the routes that send other clients elsewhere.
 func (w *walk) outcome(l *listener, name string) (to *service, allowed *netipx.IPSet, others []*route) {

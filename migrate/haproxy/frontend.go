@@ -42,7 +42,7 @@ func (c *converter) convertFrontend(p *proxy) {
 		return
 	}
 	p.used = true
-	start := state{match: everything, variables: c.initialVariables}
+	start := state{match: everything, variables: w.withCaptures(c.initialVariables)}
 	start.match.listeners = 0
 	for _, l := range w.listeners {
 		start.match.listeners |= l.bit
@@ -226,10 +226,14 @@ func (w *walk) monitorRules() []*rule {
 	}
 	var failures []*rule
 	for _, fail := range w.frontend.lists["monitor fail"] {
-		failures = append(failures, &rule{
-			line: fail, condition: w.parseCondition(w.frontend, fail, fail.words[conditionAt(fail.words):]),
-			do: func(sc *scope) { sc.respond(sc.errorPage(503), "monitor") },
-		})
+		c := w.parseCondition(w.frontend, fail, fail.words[conditionAt(fail.words):])
+		if c.tests(func(t *test) bool {
+			return slices.Contains([]string{"nbsrv", "srv_is_up", "stopping", "connslots", "queue"}, t.sample.name)
+		}) {
+			fail.Differs("The path responds with 200 whatever the state of the instances.")
+			continue
+		}
+		failures = append(failures, &rule{line: fail, condition: c, do: func(sc *scope) { sc.respond(sc.errorPage(503), "monitor") }})
 	}
 	t := &test{sample: parseSample("path"), values: []string{l.word(1)}}
 	return []*rule{{line: l, condition: conditionOf(w.frontend, t), do: func(sc *scope) {
@@ -243,6 +247,10 @@ func (w *walk) monitorRules() []*rule {
 // servers becomes a service with backup instances.
 func (w *walk) switchRules() []*rule {
 	rules, l := w.stage(w.frontend, "use_backend"), w.frontend.settings["default_backend"]
+	for n := len(rules); n > 0 && l != nil && rules[n-1].line.word(1) == l.word(1); n-- {
+		rules[n-1].line.NotNeeded("The default backend is the same, so the rule changes nothing.")
+		rules = rules[:n-1]
+	}
 	if len(rules) == 0 || l == nil {
 		return rules
 	}

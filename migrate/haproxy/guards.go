@@ -98,6 +98,9 @@ func (sc *scope) guardedTerms(g *guard, negated bool) ([]match, error) {
 				t = other
 			}
 		}
+		if t == nil && counter == "src" {
+			t = sc.trackedClients[sc.frontend]
+		}
 		if t == nil || t.key == "" || t.period == nil {
 			return nil, errors.New("the rule does not follow a track-sc of `src` or a header, in a table that stores http_req_rate; write a limit policy")
 		}
@@ -134,6 +137,9 @@ func (c *converter) trackingRule(p *proxy, l *line, action sample, args []string
 	if t.period == nil {
 		l.NotNeeded("The rules that read the counter have their own verdicts.")
 		return nil
+	}
+	if t.key == "client" && conditionAt(l.words) == len(l.words) {
+		c.trackedClients[p] = t
 	}
 	counter := cmp.Or(strings.TrimPrefix(action.name, "track-sc"), action.arg(0))
 	return &rule{continues: true, role: cleansing, do: func(sc *scope) {

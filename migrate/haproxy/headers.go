@@ -126,10 +126,15 @@ func (sc *scope) setHeader(c headerChange, format string, response bool) {
 	var err error
 	c.value, err = sc.template(format)
 	if err == nil && c.name != "host" {
-		if _, known := sc.checked[c.value]; !known {
-			sc.checked[c.value] = checkTransform(&pb.Transform{Request: &pb.MessageChange{Headers: &pb.HeaderChange{SetTemplate: map[string]string{"a": c.value}}}})
+		key := fmt.Sprint(response, c.value)
+		if _, known := sc.checked[key]; !known {
+			t := &pb.Transform{Request: &pb.MessageChange{Headers: &pb.HeaderChange{SetTemplate: map[string]string{"a": c.value}}}}
+			if response {
+				t.Request, t.Response = nil, t.GetRequest()
+			}
+			sc.checked[key] = checkTransform(t)
 		}
-		err = sc.checked[c.value]
+		err = sc.checked[key]
 	}
 	forwarded := !response && c.name == "x-forwarded-for"
 	switch _, isConstant := constant(c.value); {

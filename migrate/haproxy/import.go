@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"supercluster/internal/fault"
 	"supercluster/migrate/conversion"
@@ -29,8 +30,13 @@ type converter struct {
 	// tables has the stick tables by name, and checked the results of checking templates.
 	tables  map[string]*line
 	checked map[string]error
+	// trackedClients has the sections that count all requests by client, which src_http_req_rate reads even before the rule.
+	trackedClients map[*proxy]*tracking
 	// inListeners has the rules that became settings of listeners.
 	inListeners map[*line]bool
+
+	// computesBackends is set if a rule builds the name of a backend, so that any backend can be in use.
+	computesBackends bool
 
 	hasBind    bool
 	bound      []*listener
@@ -68,12 +74,15 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 		return nil, invalidAt(conversion.Position{File: files[0], Line: 1}, "the configuration has no directives")
 	}
 	c := &converter{
-		config: config{global: map[string]*line{}, backends: map[string]*proxy{}, defaults: map[string]*proxy{}, sections: map[string]*section{}},
+		config: config{
+			global: map[string]*line{}, backends: map[string]*proxy{}, defaults: map[string]*proxy{}, sections: map[string]*section{},
+			stored: map[string]storedCertificate{},
+		},
 		result: r.result, env: r.env, current: r.lines[0],
 		files:         &includes{root: o.Root, directory: filepath.Dir(files[0]), room: maxInput, texts: map[string]string{}},
 		readVariables: map[string]bool{}, changedAtRuntime: map[string]bool{}, initialVariables: map[string]*variable{}, tables: map[string]*line{},
 		checked: map[string]error{}, inListeners: map[*line]bool{}, services: map[serviceKey]*service{}, discovered: map[string]bool{},
-		consumers: map[string]consumer{},
+		consumers: map[string]consumer{}, trackedClients: map[*proxy]*tracking{},
 	}
 	if err := c.parse(r.lines); err != nil {
 		return nil, err
@@ -107,12 +116,25 @@ func (c *converter) convert() {
 		if !p.used && len(p.servers) > 0 && !p.needsPort() && p.settings["disabled"] == nil && !c.exhausted() {
 			c.current = p.servers[0].line
 			c.serviceOf(serviceKey{backend: p, http: p.isHTTP() || p.parent == nil && p.settings["mode"] == nil})
+			if len(c.bound) > 0 && !p.isFrontend() && !c.computesBackends {
+				p.excuse()
+			}
 		}
 	}
 	c.addPolicies()
 	c.addGateway()
 	if len(c.result.Documents) > conversion.MaxDocuments && c.stopped == nil {
 		c.stopped = invalidAt(c.current.Position, "the import results in more than %d documents", conversion.MaxDocuments).WithHint(hintSplit)
+	}
+}
+
+// excuse turns the manual steps of a backend that no frontend uses into differences.
+func (p *proxy) excuse() {
+	for _, l := range p.own {
+		if notes := l.Notes; l.Verdict == conversion.Manual {
+			l.Verdict, l.Notes = "", nil
+			l.Differs("No frontend uses the backend. Before you route requests to its service, note: %s", strings.Join(notes, " "))
+		}
 	}
 }
 
@@ -184,11 +206,13 @@ func (c *converter) finishVerdicts(lines []*line) {
 		case l.Verdict != "":
 		case kind == "resolvers":
 			l.Differs("Host names are resolved by the resolvers of the proxy's host, or by a discovery resource for SRV records and other ports than 53.")
+		case kind == "crt-store":
+			l.NotNeeded("No listener or server uses the certificate.")
 		case kind == "peers":
 			l.NotNeeded("The proxies share no tables: they hash for affinity, and count rates separately.")
 		case slices.Contains([]string{"mailers", "ring", "traces", "log-profile", "fcgi-app"}, kind):
 			l.NotNeeded("The directives that use this section have their own verdicts.")
-		case slices.Contains([]string{"program", "log-forward", "crt-store", "acme", "healthcheck"}, kind):
+		case slices.Contains([]string{"program", "log-forward", "acme", "healthcheck"}, kind):
 			l.Manual("The gateway has no equivalent of this section. Run or configure it separately.")
 		case l.word(0) == "stats":
 			l.NotNeeded(noteStatistics)

@@ -10,7 +10,7 @@ import (
 // repeatable lists the keys of the directives whose lines add up.
 var repeatable = strings.Split("acl,bind,block,http-request,http-response,http-after-response,tcp-request connection,tcp-request session,"+
 	"tcp-request content,tcp-response content,redirect,use_backend,use-server,request filter,reqadd,response filter,rspadd,http-check,tcp-check,"+
-	"errors,stats,stick,monitor fail,compression,log", ",")
+	"errors,stats,stick,monitor fail,compression,log,ssl-f-use", ",")
 
 // single lists the keys of the directives whose last line counts.
 var single = strings.Split("mode,balance,cookie,appsession,default_backend,disabled,enabled,dispatch,retries,retry-on,monitor-uri,stick-table,"+
@@ -22,7 +22,7 @@ var aliases = map[string]string{
 	"contimeout": "timeout connect", "clitimeout": "timeout client", "srvtimeout": "timeout server", "timeout contimeout": "timeout connect",
 	"timeout clitimeout": "timeout client", "timeout srvtimeout": "timeout server", "redispatch": "option redispatch", "redisp": "option redispatch",
 	"server-template": "server", "errorfile": "errors", "errorfiles": "errors", "errorloc": "errors", "errorloc302": "errors", "errorloc303": "errors",
-	"http-error": "errors", "option httpchk": "check type", "option tcp-check": "check type", "option mysql-check": "check type",
+	"http-error": "errors", "crt": "ssl-f-use", "option httpchk": "check type", "option tcp-check": "check type", "option mysql-check": "check type",
 	"option pgsql-check": "check type", "option redis-check": "check type", "option smtpchk": "check type", "option ldap-check": "check type",
 	"option ssl-hello-chk": "check type", "option spop-check": "check type", "option external-check": "check type",
 }
@@ -100,6 +100,7 @@ const (
 	noteCiphers     = "The gateway uses Envoy's ciphers and curves, with TLS 1.2 and 1.3."
 	noteLogs        = "It only affects HAProxy's log. The gateway's access log is set in a telemetry policy."
 	noteStatistics  = "The gateway has no statistics page. Use `supercluster traffic`, the web UI or Envoy's admin port."
+	noteResolution  = "The proxy resolves host names continuously, with the resolvers of its host, and uses every address."
 	noteTuning      = "It tunes HAProxy's sockets and buffers, and does not affect routing."
 	noteProcess     = "It configures the HAProxy process. Envoy's process is set up where it is started."
 )
@@ -123,6 +124,7 @@ var proxyKeywords = tableOf(
 		differs, "The gateway keeps connections alive and reuses them, instead of closing them after each response.",
 		"option httpclose,option http-server-close,option forceclose,option http-tunnel",
 	},
+	fixed{differs, "The gateway keeps connections alive by the Connection header, and removes Proxy-Connection.", "option http-use-proxy-header"},
 	fixed{differs, noteConnections, "maxconn"},
 	fixed{differs, "The gateway uses its own time-out: see docs/traffic/resilience.md.", "timeout *"},
 	fixed{differs, "The gateway always hashes consistently, with its own function.", "hash-type,hash-balance-factor,hash-preserve-affinity"},
@@ -135,7 +137,7 @@ var proxyKeywords = tableOf(
 	fixed{differs, "The operating system chooses the source address of connections to instances.", "source"},
 	fixed{
 		manual, "The gateway is not a forward or transparent proxy. Keep HAProxy for this traffic.",
-		"option http_proxy,option http-use-proxy-header,option transparent,transparent",
+		"option http_proxy,option transparent,transparent",
 	},
 	fixed{manual, "Move the work of the filter to a waf policy, or to `external` in an access policy.", "filter"},
 	fixed{manual, "The gateway does not speak FastCGI. Put an HTTP server in front of the application.", "use-fcgi-app"},
@@ -146,7 +148,6 @@ var proxyKeywords = tableOf(
 		"option checkcache,option http-restrict-req-hdr-names",
 	},
 	fixed{manual, "Add a route that matches these `clients` and has an `answer`.", "monitor-net"},
-	fixed{manual, "Add the certificate to the `certificates` of the listener.", "crt,ssl-f-use"},
 )
 
 // judgeProxyKeyword gives a directive of a proxy its fixed verdict, and reports whether there is one.

@@ -1,11 +1,9 @@
 package haproxy
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -134,96 +132,4 @@ func (w *walk) addListener(l *line, a address, port int, o options, implied bool
 	}
 	w.bound, w.listeners = append(w.bound, own), append(w.listeners, own)
 	return own
-}
-
-func (w *walk) terminateTLS(own *listener, o options) {
-	l := own.line
-	own.Protocol = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS
-	for i, word := range l.words {
-		var files []string
-		switch word {
-		case "crt", "default-crt":
-			files = w.certificateFiles(l, l.word(i+1))
-		case "crt-list":
-			entries, err := w.entries(l, l.word(i+1))
-			if err != nil {
-				l.Manual("%s.", sentence(err))
-			}
-			for _, entry := range entries {
-				if files = append(files, strings.Fields(entry)[0]); strings.Contains(entry, "verify required") {
-					own.closed = errors.New("a listener verifies the clients of all its certificates or of none; use separate listeners")
-				} else if strings.ContainsAny(entry, " \t") {
-					l.Differs("The gateway selects a certificate by the names in it, and ignores the options in the list.")
-				}
-			}
-		}
-		for _, file := range files {
-			certificate, key := w.keyPair(l, file)
-			own.Certificates = append(own.Certificates, &pb.ServedCertificate{Certificate: certificate, Key: key})
-		}
-	}
-	if len(own.GetCertificates()) == 0 {
-		l.Manual("No certificate was found. Replace the placeholder in the listener's `certificates`.")
-		own.Certificates = []*pb.ServedCertificate{{Certificate: "/etc/envoy/tls.pem", Key: "/etc/envoy/tls.pem"}}
-	}
-	words := l.words
-	if global := w.global["ssl-default-bind-options"]; global != nil {
-		words = slices.Concat(words, global.words)
-	}
-	if optionValue(words, "ssl-min-ver") == "TLSv1.3" || slices.Contains(words, "force-tlsv13") || slices.Contains(words, "no-tlsv12") {
-		own.MinTlsVersion = "1.3"
-	}
-	if verify := o["verify"].value; verify == "required" || verify == "optional" {
-		ca, err := w.files.read(l, w.based("ca-base", cmp.Or(o["ca-file"].value, o["ca-verify-file"].value)))
-		if err == nil {
-			own.Clients = &pb.ClientCertificates{Ca: ca, Optional: verify == "optional"}
-		}
-		if o.has("crl-file") {
-			err = errors.New("the gateway has no revocation lists; use short-lived client certificates")
-		}
-		own.closed = cmp.Or(own.closed, err)
-	}
-}
-
-// based returns a path under the directory of `crt-base` or `ca-base`.
-func (c *converter) based(directive, file string) string {
-	if l := c.global[directive]; l != nil && !path.IsAbs(file) {
-		l.Converted()
-		return path.Join(l.word(1), file)
-	}
-	return file
-}
-
-// certificateFiles returns a certificate file, or those of a directory.
-func (c *converter) certificateFiles(l *line, name string) (files []string) {
-	name = c.based("crt-base", name)
-	entries, err := os.ReadDir(c.files.locate(name))
-	if _, missing := os.Stat(c.files.locate(name)); err != nil && (missing == nil || path.Ext(name) != "" && path.Ext(name) != ".d" && !strings.HasSuffix(name, "/")) {
-		return []string{name}
-	}
-	for _, entry := range entries {
-		if !entry.IsDir() && entry.Name()[0] != '.' && !slices.Contains([]string{".key", ".issuer", ".ocsp", ".sctl"}, path.Ext(entry.Name())) {
-			files = append(files, path.Join(name, entry.Name()))
-		}
-	}
-	if len(files) == 0 {
-		l.Manual("The certificates in %s cannot be listed. Copy the directory to this machine, or use --root.", name)
-	}
-	return files
-}
-
-// keyPair returns the paths of a certificate and its key on the proxy's host.
-func (c *converter) keyPair(l *line, name string) (certificate, key string) {
-	name = c.based("crt-base", name)
-	key = name
-	for _, other := range []string{strings.TrimSuffix(name, path.Ext(name)) + ".key", name + ".key"} {
-		if _, err := os.Stat(c.files.locate(other)); err == nil {
-			key = other
-		}
-	}
-	if !path.IsAbs(name) {
-		l.Differs("The gateway needs absolute paths, so it reads %s from /etc/haproxy.", name)
-		return path.Join("/etc/haproxy", name), path.Join("/etc/haproxy", key)
-	}
-	return path.Clean(name), path.Clean(key)
 }

@@ -139,6 +139,12 @@ func balanceOf(p *proxy, servers []*server, http bool) (*pb.Balance, []*line) {
 		}
 	}
 	for _, l := range p.lists["stick"] {
+		if l == p.pinned() {
+			for _, d := range directivesOf(l, p.settings["stick-table"]) {
+				d.Differs("The first server receives all traffic, and the others are its backups, in order. New connections return to it when it recovers.")
+			}
+			continue
+		}
 		if table := p.settings["stick-table"]; table != nil {
 			table.Differs(noteHash)
 		}
@@ -172,6 +178,15 @@ func balanceOf(p *proxy, servers []*server, http bool) (*pb.Balance, []*line) {
 		return nil, nil
 	}
 	return out, from
+}
+
+// pinned returns the `stick on` line that keeps all clients on one server, or nil.
+func (p *proxy) pinned() *line {
+	if all := p.lists["stick"]; len(all) == 1 && len(all[0].words) == 3 && all[0].word(1) == "on" &&
+		slices.Contains([]string{"dst", "dst_port", "int", "str", "always_true", "be_id", "be_name"}, parseSample(all[0].word(2)).name) {
+		return all[0]
+	}
+	return nil
 }
 
 func ownCookie(l *line, name string, http bool) *pb.Hash {
@@ -252,7 +267,7 @@ func compressionOf(backend, frontend *proxy) (*pb.Compress, []*line) {
 				if strings.HasSuffix(name, "/") {
 					name += "*"
 				}
-				if name = strings.TrimRight(name, ",;"); strings.Contains(name, "/") {
+				if name, _, _ = strings.Cut(strings.TrimRight(name, ","), ";"); strings.Contains(name, "/") && !slices.Contains(out.GetTypes(), name) {
 					out.Types = append(out.Types, name)
 				}
 			}

@@ -84,6 +84,8 @@ type config struct {
 	defaults map[string]*proxy
 	// sections has the other sections by kind and name, such as `userlist admins`.
 	sections map[string]*section
+	// stored has the certificates of the `crt-store` sections, by the names that refer to them.
+	stored map[string]storedCertificate
 }
 
 func (c *converter) parse(lines []*line) error {
@@ -115,7 +117,11 @@ func (c *converter) parse(lines []*line) error {
 				defaults = p
 			}
 		default:
-			c.sections[kind+" "+name] = &section{head: head, lines: body}
+			if c.sections[kind+" "+name] = (&section{head: head, lines: body}); kind == "crt-store" {
+				c.parseStore(head, body)
+			} else if kind == "program" {
+				judgeProgram(head, body)
+			}
 		}
 	}
 	return c.stopped
@@ -162,7 +168,7 @@ func (c *converter) parseProxy(p, defaults *proxy, body []*line) error {
 	if err := c.inherit(p, defaults); err != nil {
 		return err
 	}
-	p.own = body
+	p.own = slices.Clip(body)
 	for _, l := range body {
 		if err := checkSyntax(l); err != nil {
 			return err
@@ -202,6 +208,15 @@ func (c *converter) parseProxy(p, defaults *proxy, body []*line) error {
 	return nil
 }
 
+// judgeProgram judges a `program` section that only manages HAProxy.
+func judgeProgram(head *line, body []*line) {
+	if slices.ContainsFunc(body, func(l *line) bool { return l.word(0) == "command" && strings.HasSuffix(l.word(1), "dataplaneapi") }) {
+		for _, l := range appended(body, head) {
+			l.NotNeeded("The Data Plane API configures HAProxy. Use the `supercluster` command or the API.")
+		}
+	}
+}
+
 // checkSyntax rejects a line that no version of HAProxy accepts.
 func checkSyntax(l *line) error {
 	if len(l.unset) > 0 || strings.Contains(l.Text, "{{") || strings.Contains(l.Text, "<%") {
@@ -219,7 +234,7 @@ func checkSyntax(l *line) error {
 			return invalidAt(l.Position, "%s requires a time, such as 500ms or 30s", key)
 		}
 	}
-	if at := conditionAt(l.words); at < len(l.words) && key != "acl" && slices.Contains(repeatable, key) {
+	if at := conditionAt(l.words); at < len(l.words)-1 && key != "acl" && slices.Contains(repeatable, key) {
 		if _, err := splitCondition(l.words[at+1:]); err != nil {
 			return invalidAt(l.Position, "%v", err)
 		}

@@ -41,7 +41,7 @@ var serverWords = tableOf(
 		"tcp-ut=,shard=,cc=,ktls=,idle-ping=,check-reuse-pool,check-pool-conn-name=,stick,renegotiate,npn=,sni-auto,check-sni-auto,agent-send=," +
 		"agent-inter=,agent-addr=,agent-port=,strict-maxconn,log-bufsize=,log-proto=,quic-cc-algo="},
 	fixed{differs, noteCiphers, "ciphers=,ciphersuites=,curves=,sigalgs=,client-sigalgs=,ssl-min-ver=,ssl-max-ver=,force-*,no-sslv3,no-tlsv1*"},
-	fixed{differs, "The proxy resolves host names continuously, and uses every address.", "init-addr=,resolve-opts=,resolve-prefer=,resolve-net="},
+	fixed{differs, noteResolution, "init-addr=,resolve-opts=,resolve-prefer=,resolve-net="},
 	fixed{differs, "The check runs at one interval, and an instance is unhealthy until its first check passes.", "fastinter=,downinter=,init-state="},
 	fixed{differs, "The check uses the server name and the protocol of the service.", "check-sni=,check-alpn=,check-proto="},
 	fixed{differs, "Requests wait in one queue for the whole service.", "maxqueue=,minconn="},

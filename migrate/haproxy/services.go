@@ -49,7 +49,7 @@ func (c *converter) serviceOf(key serviceKey) *service {
 	if !key.http {
 		out.Protocol = pb.Protocol_PROTOCOL_TCP
 	}
-	servers = c.connectTo(out, servers)
+	servers = c.withCheckPorts(p, c.connectTo(out, p, servers))
 	policy := c.resilienceOf(p, servers, key.http)
 	out.FailClosed = policy.message.GetProxyCheck() != nil
 	c.add(out, p.head)
@@ -61,14 +61,15 @@ func (c *converter) serviceOf(key serviceKey) *service {
 }
 
 // connectTo sets how the proxy connects to a service, and returns the servers that agree with it.
-func (c *converter) connectTo(out *pb.Service, servers []*server) (kept []*server) {
+func (c *converter) connectTo(out *pb.Service, p *proxy, servers []*server) (kept []*server) {
 	var first *pb.Service
+	host := p.constantHost()
 	for _, s := range servers {
 		if s.err != nil {
 			s.line.Manual("%s.", sentence(s.err))
 			continue
 		}
-		own := &pb.Service{Tls: c.backendTLS(s)}
+		own := &pb.Service{Tls: c.backendTLS(s, host)}
 		for name, o := range s.options {
 			o.line.Converted()
 			if strings.HasPrefix(name, "send-proxy-v2") {
@@ -106,7 +107,19 @@ func (c *converter) connectTo(out *pb.Service, servers []*server) (kept []*serve
 
 var systemCAs = regexp.MustCompile(`^@system-ca$|(?:^|/)(?:ca-certificates\.crt|ca-bundle\.(?:crt|pem|trust\.crt)|tls-ca-bundle\.pem)$|^/etc/ssl/(?:cert\.pem|certs/?)$`)
 
-func (c *converter) backendTLS(s *server) *pb.BackendTLS {
+// constantHost returns the Host header that a backend gives to all its requests, or "".
+func (p *proxy) constantHost() (host string) {
+	for _, l := range p.lists["http-request"] {
+		if strings.EqualFold(l.word(2), "host") {
+			if host = ""; l.word(1) == "set-header" && len(l.words) == 4 && !strings.ContainsAny(l.word(3), "%:") {
+				host = l.word(3)
+			}
+		}
+	}
+	return host
+}
+
+func (c *converter) backendTLS(s *server, host string) *pb.BackendTLS {
 	o := s.options
 	if !o.has("ssl") {
 		return nil
@@ -114,6 +127,8 @@ func (c *converter) backendTLS(s *server) *pb.BackendTLS {
 	out := &pb.BackendTLS{}
 	if sni := parseSample(o["sni"].value); sni.name == "str" && len(sni.converters) == 0 {
 		out.Sni = sni.arg(0)
+	} else if sni.header() == "host" && host != "" && !slices.ContainsFunc(sni.converters, func(c call) bool { return c.name != "lower" && !c.dropsPort() }) {
+		out.Sni = host
 	} else if o.has("sni") {
 		o["sni"].line.Manual("The server name of a service is constant. Set `tls.sni` in the service, with one service for each name.")
 	} else {
@@ -142,7 +157,7 @@ func (c *converter) backendTLS(s *server) *pb.BackendTLS {
 func (c *converter) addInstances(name string, key serviceKey, servers []*server, checkPort string) {
 	weighted := slices.ContainsFunc(servers, func(s *server) bool { return s.options.number("weight", 1) > 1 })
 	balance := key.backend.settings["balance"]
-	inOrder := balance != nil && balance.word(1) == "first" && len(servers) > 0 && !servers[0].options.has("maxconn")
+	inOrder := balance != nil && balance.word(1) == "first" && len(servers) > 0 && !servers[0].options.has("maxconn") || key.backend.pinned() != nil
 	backups, seen := uint32(0), map[string]bool{}
 	for i, s := range servers {
 		s.line.Converted()
@@ -203,7 +218,7 @@ func (c *converter) placeInstance(out *pb.Instance, s *server) bool {
 		c.spend(len(resolvers.lines))
 	}
 	if !custom {
-		s.line.Differs("The proxy resolves the name continuously, with the resolvers of its host, and uses every address.")
+		s.line.Differs(noteResolution)
 		return true
 	}
 	s.line.Differs("A discovery resource follows the name. The SuperCluster servers send the queries, and the options of single instances do not apply.")

@@ -30,6 +30,7 @@ func (c *converter) stage(p *proxy, key string) []*rule {
 		rules = append(rules, r)
 	}
 	loginFirst(rules)
+	p.guardHandshakes(key, rules[len(c.stage(p.parent, key)):])
 	if p.stages == nil {
 		p.stages = map[string][]*rule{}
 	}
@@ -120,7 +121,7 @@ func (c *converter) switchRule(p *proxy, l *line, name string) *rule {
 		l.Manual("%s.", sentence(errors.New(unsetNote(l))))
 		return nil
 	}
-	if !strings.Contains(name, "%") {
+	if c.computesBackends = c.computesBackends || strings.Contains(name, "%"); !strings.Contains(name, "%") {
 		backend := c.backendNamed(l, name)
 		r := &rule{do: func(sc *scope) { sc.useBackend(backend) }}
 		if backend.protects() {

@@ -92,10 +92,12 @@ type variable struct {
 
 // dereference replaces a variable with its sample. It reports false if the variable has no known value.
 func (s *state) dereference(x sample) (sample, *state, bool) {
-	if x.name != "var" {
+	v := s.variables[x.arg(0)]
+	if captured := s.variables[capturePrefix+x.arg(0)]; x.name == "capture.req.hdr" && captured != nil {
+		v = captured
+	} else if x.name != "var" {
 		return x, s, true
 	}
-	v := s.variables[x.arg(0)]
 	if v == nil || v.state == nil {
 		return x, s, false
 	}

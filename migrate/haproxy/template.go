@@ -9,7 +9,7 @@ import (
 // tags maps the tags of log-format strings to the samples with the same value.
 var tags = map[string]string{
 	"ci": "src", "cp": "src_port", "fi": "dst", "fp": "dst_port", "H": "hostname", "HM": "method", "HP": "path", "HPO": "path", "HU": "url",
-	"ID": "unique-id", "sslv": "ssl_fc_protocol", "sslc": "ssl_fc_cipher", "f": "fe_name", "b": "be_name",
+	"ID": "unique-id", "sslv": "ssl_fc_protocol", "sslc": "ssl_fc_cipher", "f": "fe_name", "b": "be_name", "s": "srv_name",
 }
 
 // variables maps the samples that no rule changes to the variables of templates.
@@ -29,7 +29,7 @@ func constant(template string) (string, bool) {
 // template converts a log-format string.
 func (sc *scope) template(format string) (string, error) {
 	var b strings.Builder
-	for _, p := range parseFormat(format) {
+	for _, p := range parseFormat(strings.ReplaceAll(format, "%si:%sp", "%[upstream_address]")) {
 		value := literal(p.literal)
 		if p.literal == "" {
 			expression := p.sample
@@ -97,6 +97,12 @@ func (sc *scope) fetch(c call, s *state) (string, bool) {
 		return literal(sc.frontend.name), true
 	case "be_name":
 		return literal(s.backendName()), s.backend != nil
+	case "upstream_address":
+		return "${upstream_address}", s.service != nil
+	case "srv_name":
+		return sc.serverName(s)
+	case "ssl_fc":
+		return sc.secure()
 	case "res.hdr":
 		return "${response_header." + name + "}", s.responding && !changes(s.response, name)
 	}
@@ -104,6 +110,33 @@ func (sc *scope) fetch(c call, s *state) (string, bool) {
 		return "", false
 	}
 	return requestValue(c, s)
+}
+
+// serverName returns the template that stands for the name of the server that responded.
+func (sc *scope) serverName(s *state) (string, bool) {
+	switch {
+	case s.service == nil:
+		return "", false
+	case s.server != nil:
+		return literal(s.server.name), true
+	case len(s.backend.servers) == 1 && s.backend.servers[0].line.word(0) == "server":
+		return literal(s.backend.servers[0].name), true
+	}
+	sc.line.Differs("Clients see the address and port of the instance instead of its name.")
+	return "${upstream_address}", true
+}
+
+// secure returns the value of ssl_fc if it is the same for all listeners of the state.
+func (sc *scope) secure() (value string, known bool) {
+	for _, l := range sc.listeners {
+		if own := map[bool]string{true: "1", false: "0"}[l.secure]; l.bit&sc.state.match.listeners != 0 {
+			if value != "" && value != own {
+				return "", false
+			}
+			value = own
+		}
+	}
+	return value, value != ""
 }
 
 // requestValue returns the template for a part of the request that rules can change.

@@ -141,17 +141,7 @@ func (w *walk) step(s *state, at *frame) {
 
 // readsPath reports whether the condition of a rule tests the path.
 func (r *rule) readsPath() bool {
-	if r.condition == nil {
-		return false
-	}
-	for _, operands := range r.condition.alternatives {
-		for _, o := range operands {
-			if slices.ContainsFunc(o.acl.tests, func(t *test) bool { return slices.Contains([]string{"path", "url", "base"}, t.sample.name) }) {
-				return true
-			}
-		}
-	}
-	return false
+	return r.condition.tests(func(t *test) bool { return slices.Contains([]string{"path", "url", "base"}, t.sample.name) })
 }
 
 func (w *walk) branch(sc *scope, at *frame, branches []match) {
