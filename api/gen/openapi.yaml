@@ -5682,7 +5682,8 @@ components:
                     items:
                         $ref: '#/components/schemas/AccessRule'
                     description: |-
-                        Rules for requests that are rejected with status 403, even if `allow` matches them.
+                        Rules for requests that are rejected with status 403, even if `allow` matches them. They can contain
+                         only `methods`, `paths` and `clients`.
                          Limit: at most 32 entries.
             description: |-
                 An access policy authenticates and authorizes requests. A request must present one of the
@@ -6595,7 +6596,7 @@ components:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
-                        How long a response without Cache-Control and Expires headers is cached.
+                        How long a response is cached if its Cache-Control and Expires headers state no lifetime.
                          Default: such a response is not cached.
                          Limit: 1s to 8760h (1 year).
                 statuses:
@@ -7320,6 +7321,7 @@ components:
                     type: string
                     description: |-
                         The name of a secret in this namespace that holds an ACL token.
+                         Use `NAME#FIELD` for a secret with several fields.
                          Limit: at most 512 characters.
                 tls:
                     allOf:
@@ -8060,6 +8062,7 @@ components:
                     type: string
                     description: |-
                         The name of a secret in this namespace that holds a client certificate and its key in PEM format.
+                         Use `NAME#FIELD` for a secret with several fields.
                          Limit: at most 512 characters.
             description: TLS settings for the connection to a source.
         DoctorFinding:
@@ -8180,7 +8183,7 @@ components:
                     type: string
                     description: |-
                         The absolute path of a file with the new body, in a directory that the proxy's operator allows.
-                         Limit: at most 1,024 characters.
+                         Limit: at most 1,024 characters. The file can have up to 250 KiB.
                 redirect:
                     type: string
                     description: |-
@@ -8232,6 +8235,7 @@ components:
                     type: string
                     description: |-
                         The name of a secret in this namespace that holds the password.
+                         Use `NAME#FIELD` for a secret with several fields.
                          Limit: at most 512 characters.
                 tls:
                     allOf:
@@ -8458,6 +8462,9 @@ components:
                     type: object
                     additionalProperties:
                         type: string
+                    description: |-
+                        The request headers. The keys `:listener` and `:client` give the gateway listener and the client's
+                         IP address instead.
                 read:
                     $ref: '#/components/schemas/ReadOptions'
                 gateway:
@@ -8854,13 +8861,13 @@ components:
                         type: string
                     description: |-
                         The names of the files that are tried, in order, when the request is for a directory.
-                         Default: `[index.html]`.
+                         Default: `[index.html]`, or none if the route has a `service`.
                          Limit: at most 8 entries of up to 255 characters.
                 fallback:
                     type: string
                     description: |-
                         The file, relative to `root`, that is served with status 200 when the requested file does not
-                         exist. Single-page applications use `/index.html`.
+                         exist. Single-page applications use `/index.html`. Cannot be combined with `service`.
                          Default: respond with status 404.
                          Limit: at most 1,024 characters.
                 file:
@@ -9321,8 +9328,7 @@ components:
                 port:
                     type: integer
                     description: |-
-                        The port number.
-                         Required.
+                        The port number. Must be set unless `address` is a Unix socket.
                          Limit: 1 to 65535.
                     format: uint32
                 protocol:
@@ -9381,7 +9387,7 @@ components:
                     type: boolean
                     description: |-
                         Requires each connection to start with a PROXY protocol header of version 1 or 2, and takes the
-                         client's address from it. Not valid for `udp`.
+                         client's address from it. Not valid for `udp` or with `http3`.
                          Default: `false`.
                 trusted_networks:
                     type: array
@@ -9429,8 +9435,8 @@ components:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                     description: |-
-                        Closes a connection that has been idle for this long. `0s` disables the timeout.
-                         Default: `1h`, or `1m` for `udp`.
+                        Closes a connection that has been idle for this long. `0s` disables the timeout, except for `udp`.
+                         Default: `10m` for `http` and `https`, `1m` for `udp`, and otherwise `1h`.
                          Limit: 0s, or 1s to 720h (30 days).
                 min_tls_version:
                     type: string
@@ -9906,7 +9912,8 @@ components:
                 header:
                     type: string
                     description: |-
-                        The name of the request header to hash.
+                        The name of the request header to hash. `:path` is the path with its query string, and
+                         `:authority` is the host.
                          Limit: at most 128 characters.
                 cookie:
                     type: string
@@ -9958,7 +9965,7 @@ components:
                         type: string
                     description: |-
                         Like `set`, but each value is a template with variables, such as `${client_ip}`. A header whose
-                         value comes out empty is removed.
+                         value comes out empty is removed. The server also lists these request headers in `remove`.
                          Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
                 add_template:
                     type: object
@@ -10911,6 +10918,7 @@ components:
                     type: string
                     description: |-
                         The name of a secret in this namespace that holds a bearer token.
+                         Use `NAME#FIELD` for a secret with several fields.
                          Limit: at most 512 characters.
                 tls:
                     allOf:
@@ -10920,7 +10928,7 @@ components:
                     type: boolean
                     description: |-
                         Uses the cluster in which the servers run, and the service account of their pods. The servers must
-                         allow this with `discovery.in_cluster`.
+                         allow this with `discovery.in-cluster`, and the writer needs a region-wide credential.
                          Default: `false`.
                 namespaces:
                     type: array
@@ -11092,7 +11100,8 @@ components:
                 status:
                     type: integer
                     description: |-
-                        The status of the response to a request that exceeds a rate. Only valid with `scope: local`.
+                        The status of the response to a request that exceeds a rate. The most specific policy that sets it
+                         decides for all local rates. Only valid with `rates` and `scope: local`.
                          Default: `429`.
                          Limit: 400 to 599.
                     format: uint32
@@ -12464,7 +12473,7 @@ components:
                     description: |-
                         The request method. Only valid for `http`.
                          Default: `GET`.
-                         Limit: at most 32 characters.
+                         Limit: `GET`, `HEAD`, `POST`, `PUT`, `DELETE`, `OPTIONS`, `TRACE` or `PATCH`.
                 host:
                     type: string
                     description: |-
@@ -12534,7 +12543,7 @@ components:
                 close_connections:
                     type: boolean
                     description: |-
-                        Closes the open connections to an instance when it becomes unhealthy.
+                        Closes the TCP sessions to an instance when it fails this check or is ejected.
                          Default: `false`.
                 plaintext:
                     type: boolean
@@ -13140,7 +13149,8 @@ components:
                 substitution:
                     type: string
                     description: |-
-                        The replacement for matches of `regex`. `\1` to `\9` refer to capture groups.
+                        The replacement for matches of `regex`. `\1` to `\9` refer to capture groups. Query parameters
+                         after a `?` are placed before those of the request.
                          Limit: at most 1,024 characters.
                 url:
                     type: string
@@ -14150,7 +14160,7 @@ components:
                         The path prefix to match. It starts with `/` and matches whole segments: `/api` matches `/api`
                          and `/api/v1`, but not `/apiary`. A prefix that ends with a punctuation character other than a
                          slash also matches inside a segment: `/img-` matches `/img-1.png`. Cannot be combined with
-                         `match.path` or `match.regex`.
+                         `match.starts_with`, `match.path` or `match.regex`.
                          Default: `/`.
                          Limit: at most 1,024 characters.
                 service:
@@ -14323,7 +14333,8 @@ components:
                         type: string
                     description: |-
                         Matches the entire value of each header against an RE2 regular expression. Use `.*` to require
-                         only that the header is present.
+                         only that the header is present. The name `:path` stands for the path with its query string, and
+                         `:authority` for the host with its port.
                          Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
                 query:
                     type: object
@@ -16182,7 +16193,7 @@ components:
                     items:
                         $ref: '#/components/schemas/ErrorPage'
                     description: |-
-                        Replacements for error responses. The first entry that lists the status applies.
+                        Replacements for error responses. The first entry that applies to a response is used.
                          Limit: at most 32 entries.
             description: |-
                 A transform policy modifies requests and responses. At least one setting must be present. A

@@ -80,7 +80,8 @@ type Access struct {
 	// Rolls out a new version of the policy in stages.
 	// Default: all proxies receive it at once.
 	Rollout *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
-	// Rules for requests that are rejected with status 403, even if `allow` matches them.
+	// Rules for requests that are rejected with status 403, even if `allow` matches them. They can contain
+	// only `methods`, `paths` and `clients`.
 	// Limit: at most 32 entries.
 	Deny          []*AccessRule `protobuf:"bytes,12,rep,name=deny,proto3" json:"deny,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -289,6 +289,7 @@ type DiscoveryTLS struct {
 	// Limit: at most 253 characters.
 	ServerName string `protobuf:"bytes,2,opt,name=server_name,json=serverName,proto3" json:"server_name,omitempty"`
 	// The name of a secret in this namespace that holds a client certificate and its key in PEM format.
+	// Use `NAME#FIELD` for a secret with several fields.
 	// Limit: at most 512 characters.
 	ClientSecret  string `protobuf:"bytes,3,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -353,12 +354,13 @@ type KubernetesDiscovery struct {
 	// Limit: at most 2,048 characters.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	// The name of a secret in this namespace that holds a bearer token.
+	// Use `NAME#FIELD` for a secret with several fields.
 	// Limit: at most 512 characters.
 	TokenSecret string `protobuf:"bytes,2,opt,name=token_secret,json=tokenSecret,proto3" json:"token_secret,omitempty"`
 	// TLS settings for an `https` address.
 	Tls *DiscoveryTLS `protobuf:"bytes,3,opt,name=tls,proto3" json:"tls,omitempty"`
 	// Uses the cluster in which the servers run, and the service account of their pods. The servers must
-	// allow this with `discovery.in_cluster`.
+	// allow this with `discovery.in-cluster`, and the writer needs a region-wide credential.
 	// Default: `false`.
 	InCluster bool `protobuf:"varint,4,opt,name=in_cluster,json=inCluster,proto3" json:"in_cluster,omitempty"`
 	// The Kubernetes namespaces to follow.
@@ -463,6 +465,7 @@ type ConsulDiscovery struct {
 	// Limit: at most 2,048 characters.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
 	// The name of a secret in this namespace that holds an ACL token.
+	// Use `NAME#FIELD` for a secret with several fields.
 	// Limit: at most 512 characters.
 	TokenSecret string `protobuf:"bytes,2,opt,name=token_secret,json=tokenSecret,proto3" json:"token_secret,omitempty"`
 	// TLS settings for an `https` address.
@@ -581,6 +584,7 @@ type EtcdDiscovery struct {
 	// Limit: at most 253 characters.
 	Username string `protobuf:"bytes,3,opt,name=username,proto3" json:"username,omitempty"`
 	// The name of a secret in this namespace that holds the password.
+	// Use `NAME#FIELD` for a secret with several fields.
 	// Limit: at most 512 characters.
 	PasswordSecret string `protobuf:"bytes,4,opt,name=password_secret,json=passwordSecret,proto3" json:"password_secret,omitempty"`
 	// TLS settings for `https` endpoints.

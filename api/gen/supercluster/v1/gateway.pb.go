@@ -325,8 +325,7 @@ type GatewayListener struct {
 	// Required.
 	// Limit: a DNS label of at most 63 characters.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The port number.
-	// Required.
+	// The port number. Must be set unless `address` is a Unix socket.
 	// Limit: 1 to 65535.
 	Port uint32 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
 	// The protocol that clients use.
@@ -360,7 +359,7 @@ type GatewayListener struct {
 	// Limit: at most 16.
 	TrustedHops uint32 `protobuf:"varint,10,opt,name=trusted_hops,json=trustedHops,proto3" json:"trusted_hops,omitempty"`
 	// Requires each connection to start with a PROXY protocol header of version 1 or 2, and takes the
-	// client's address from it. Not valid for `udp`.
+	// client's address from it. Not valid for `udp` or with `http3`.
 	// Default: `false`.
 	ProxyProtocol bool `protobuf:"varint,11,opt,name=proxy_protocol,json=proxyProtocol,proto3" json:"proxy_protocol,omitempty"`
 	// The IP addresses or CIDR ranges of the proxies in front of this listener. Only they can state the
@@ -387,8 +386,8 @@ type GatewayListener struct {
 	// Removes request headers whose names contain an underscore. Only valid for `http` and `https`.
 	// Default: `false`.
 	DropUnderscoreHeaders bool `protobuf:"varint,17,opt,name=drop_underscore_headers,json=dropUnderscoreHeaders,proto3" json:"drop_underscore_headers,omitempty"`
-	// Closes a connection that has been idle for this long. `0s` disables the timeout.
-	// Default: `1h`, or `1m` for `udp`.
+	// Closes a connection that has been idle for this long. `0s` disables the timeout, except for `udp`.
+	// Default: `10m` for `http` and `https`, `1m` for `udp`, and otherwise `1h`.
 	// Limit: 0s, or 1s to 720h (30 days).
 	IdleTimeout *durationpb.Duration `protobuf:"bytes,18,opt,name=idle_timeout,json=idleTimeout,proto3" json:"idle_timeout,omitempty"`
 	// The lowest accepted TLS version. Only valid for `https` and `tls`.

@@ -139,7 +139,8 @@ type Limit struct {
 	// Rolls out a new version of the policy in stages.
 	// Default: all proxies receive it at once.
 	Rollout *Rollout `protobuf:"bytes,30,opt,name=rollout,proto3" json:"rollout,omitempty"`
-	// The status of the response to a request that exceeds a rate. Only valid with `scope: local`.
+	// The status of the response to a request that exceeds a rate. The most specific policy that sets it
+	// decides for all local rates. Only valid with `rates` and `scope: local`.
 	// Default: `429`.
 	// Limit: 400 to 599.
 	Status        uint32 `protobuf:"varint,13,opt,name=status,proto3" json:"status,omitempty"`

@@ -3657,7 +3657,9 @@ type ExplainRouteRequest struct {
 	Path string `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
 	// The HTTP method.
 	// Default: `GET`.
-	Method  string            `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
+	Method string `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
+	// The request headers. The keys `:listener` and `:client` give the gateway listener and the client's
+	// IP address instead.
 	Headers map[string]string `protobuf:"bytes,6,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Read    *ReadOptions      `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
 	// The gateway in the namespace through which the request arrives. If omitted, gateway policies

@@ -418,7 +418,7 @@ type ProxyCheck struct {
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// The request method. Only valid for `http`.
 	// Default: `GET`.
-	// Limit: at most 32 characters.
+	// Limit: `GET`, `HEAD`, `POST`, `PUT`, `DELETE`, `OPTIONS`, `TRACE` or `PATCH`.
 	Method string `protobuf:"bytes,3,opt,name=method,proto3" json:"method,omitempty"`
 	// The Host header. Only valid for `http`.
 	// Default: the name of the service.
@@ -458,7 +458,7 @@ type ProxyCheck struct {
 	// Default: `3`.
 	// Limit: at most 100.
 	Fall uint32 `protobuf:"varint,13,opt,name=fall,proto3" json:"fall,omitempty"`
-	// Closes the open connections to an instance when it becomes unhealthy.
+	// Closes the TCP sessions to an instance when it fails this check or is ejected.
 	// Default: `false`.
 	CloseConnections *bool `protobuf:"varint,14,opt,name=close_connections,json=closeConnections,proto3,oneof" json:"close_connections,omitempty"`
 	// Probes without TLS, although the service uses TLS.
@@ -686,7 +686,8 @@ func (x *Balance) GetZoneAware() bool {
 // `source` that a request has is used. At least one must be set.
 type Hash struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name of the request header to hash.
+	// The name of the request header to hash. `:path` is the path with its query string, and
+	// `:authority` is the host.
 	// Limit: at most 128 characters.
 	Header string `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	// The name of the cookie to hash.

@@ -2169,7 +2169,7 @@ type Route struct {
 	// The path prefix to match. It starts with `/` and matches whole segments: `/api` matches `/api`
 	// and `/api/v1`, but not `/apiary`. A prefix that ends with a punctuation character other than a
 	// slash also matches inside a segment: `/img-` matches `/img-1.png`. Cannot be combined with
-	// `match.path` or `match.regex`.
+	// `match.starts_with`, `match.path` or `match.regex`.
 	// Default: `/`.
 	// Limit: at most 1,024 characters.
 	Prefix string `protobuf:"bytes,5,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -3403,7 +3403,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x06health\x18\x02 \x01(\x0e2\x17.supercluster.v1.HealthR\x06health\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\x120\n" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"\xac\a\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"\xb4\a\n" +
 	"\x05Route\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -3426,7 +3426,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\bpriority\x18\x12 \x01(\x05B\x14\xbaH\x11\x1a\x0f\x18\xc0\x84=(\xc0\xfb\xc2\xff\xff\xff\xff\xff\xff\x01R\bpriority\x12.\n" +
 	"\tlisteners\x18\x13 \x03(\tB\x10\xbaH\r\x92\x01\n" +
 	"\x10@\"\x06r\x04\x10\x01\x18?R\tlisteners\x12,\n" +
-	"\x05files\x18\x14 \x01(\v2\x16.supercluster.v1.FilesR\x05filesJ\x06\b\xe8\a\x10\xe9\a\"\xa2\x03\n" +
+	"\x05files\x18\x14 \x01(\v2\x16.supercluster.v1.FilesR\x05filesJ\x06\b\xe8\a\x10\xe9\aJ\x06\b\xe9\a\x10\xea\a\"\xa2\x03\n" +
 	"\x06Config\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +

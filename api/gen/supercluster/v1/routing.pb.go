@@ -47,7 +47,8 @@ type RouteMatch struct {
 	// Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
 	Headers map[string]string `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Matches the entire value of each header against an RE2 regular expression. Use `.*` to require
-	// only that the header is present.
+	// only that the header is present. The name `:path` stands for the path with its query string, and
+	// `:authority` for the host with its port.
 	// Limit: at most 16 entries; names up to 128 bytes, values up to 1,024 bytes.
 	HeaderPatterns map[string]string `protobuf:"bytes,6,rep,name=header_patterns,json=headerPatterns,proto3" json:"header_patterns,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Matches query parameters with exactly these values, in the URL-encoded form that the client
@@ -514,7 +515,8 @@ type Redirect struct {
 	// combined with `path` or `prefix`.
 	// Limit: at most 1,024 characters and 1,000 compiled instructions.
 	Regex string `protobuf:"bytes,8,opt,name=regex,proto3" json:"regex,omitempty"`
-	// The replacement for matches of `regex`. `\1` to `\9` refer to capture groups.
+	// The replacement for matches of `regex`. `\1` to `\9` refer to capture groups. Query parameters
+	// after a `?` are placed before those of the request.
 	// Limit: at most 1,024 characters.
 	Substitution string `protobuf:"bytes,9,opt,name=substitution,proto3" json:"substitution,omitempty"`
 	// The entire Location header as a template, such as `https://${host}${uri}`. It can be combined only
@@ -638,11 +640,11 @@ type Files struct {
 	// Limit: at most 1,024 characters.
 	StripPrefix string `protobuf:"bytes,2,opt,name=strip_prefix,json=stripPrefix,proto3" json:"strip_prefix,omitempty"`
 	// The names of the files that are tried, in order, when the request is for a directory.
-	// Default: `[index.html]`.
+	// Default: `[index.html]`, or none if the route has a `service`.
 	// Limit: at most 8 entries of up to 255 characters.
 	Index []string `protobuf:"bytes,3,rep,name=index,proto3" json:"index,omitempty"`
 	// The file, relative to `root`, that is served with status 200 when the requested file does not
-	// exist. Single-page applications use `/index.html`.
+	// exist. Single-page applications use `/index.html`. Cannot be combined with `service`.
 	// Default: respond with status 404.
 	// Limit: at most 1,024 characters.
 	Fallback string `protobuf:"bytes,4,opt,name=fallback,proto3" json:"fallback,omitempty"`

@@ -245,7 +245,7 @@ type Transform struct {
 	MaxBodySize *uint64 `protobuf:"varint,11,opt,name=max_body_size,json=maxBodySize,proto3,oneof" json:"max_body_size,omitempty"`
 	// Caching of responses in each proxy.
 	Cache *Cache `protobuf:"bytes,12,opt,name=cache,proto3" json:"cache,omitempty"`
-	// Replacements for error responses. The first entry that lists the status applies.
+	// Replacements for error responses. The first entry that applies to a response is used.
 	// Limit: at most 32 entries.
 	ErrorPages    []*ErrorPage `protobuf:"bytes,13,rep,name=error_pages,json=errorPages,proto3" json:"error_pages,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -408,7 +408,7 @@ type Cache struct {
 	// Enables the cache.
 	// Default: `false`.
 	Enabled *bool `protobuf:"varint,1,opt,name=enabled,proto3,oneof" json:"enabled,omitempty"`
-	// How long a response without Cache-Control and Expires headers is cached.
+	// How long a response is cached if its Cache-Control and Expires headers state no lifetime.
 	// Default: such a response is not cached.
 	// Limit: 1s to 8760h (1 year).
 	Ttl *durationpb.Duration `protobuf:"bytes,2,opt,name=ttl,proto3" json:"ttl,omitempty"`
@@ -492,7 +492,7 @@ type ErrorPage struct {
 	// Limit: at most 16 KiB.
 	Body string `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
 	// The absolute path of a file with the new body, in a directory that the proxy's operator allows.
-	// Limit: at most 1,024 characters.
+	// Limit: at most 1,024 characters. The file can have up to 250 KiB.
 	File string `protobuf:"bytes,3,opt,name=file,proto3" json:"file,omitempty"`
 	// A URL to redirect to, as a template.
 	// Limit: at most 4,096 characters.
@@ -662,7 +662,7 @@ type HeaderChange struct {
 	// Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
 	Add map[string]string `protobuf:"bytes,3,rep,name=add,proto3" json:"add,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Like `set`, but each value is a template with variables, such as `${client_ip}`. A header whose
-	// value comes out empty is removed.
+	// value comes out empty is removed. The server also lists these request headers in `remove`.
 	// Limit: at most 64 entries; names up to 128 bytes, values up to 4,096 bytes.
 	SetTemplate map[string]string `protobuf:"bytes,4,rep,name=set_template,json=setTemplate,proto3" json:"set_template,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Like `add`, but each value is a template. An empty value is not added.
