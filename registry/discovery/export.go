@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -51,6 +52,8 @@ type exporter struct {
 	active     atomic.Bool
 	registered atomic.Uint32
 	failure    atomic.Pointer[string]
+	// refused has a problem for each service that the source does not accept.
+	refused atomic.Pointer[[]*pb.DiscoveryProblem]
 
 	stored       *exportMemo
 	access       *access
@@ -203,6 +206,7 @@ func (x *exporter) unregister(ctx context.Context, v *registry.View, d *registry
 	x.access.close()
 	x.stored, x.access, x.failingSince = nil, nil, time.Time{}
 	x.registered.Store(0)
+	x.refused.Store(nil)
 	return nil
 }
 
@@ -215,11 +219,26 @@ func (x *exporter) send(ctx context.Context, endpoints []Endpoint) error {
 		}
 		return fault.New(fault.Unsupported, "the provider cannot register instances")
 	})
+	refused, partial := errors.AsType[*RefusedError](err)
 	if err == nil {
-		x.sent, x.sentAt = endpoints, time.Now()
-		x.registered.Store(uint32(len(endpoints)))
+		refused = &RefusedError{}
+	} else if !partial {
+		return err
 	}
-	return err
+	x.sent, x.sentAt = endpoints, time.Now()
+	x.registered.Store(uint32(len(endpoints) - refused.Missing))
+	x.setRefused(refused.Reasons)
+	return nil
+}
+
+func (x *exporter) setRefused(reasons map[string]error) {
+	var all []*pb.DiscoveryProblem
+	for _, service := range slices.Sorted(maps.Keys(reasons)) {
+		all = append(all, &pb.DiscoveryProblem{Object: "service/" + service, Reason: "cannot be registered in the source: " + x.describe(reasons[service])})
+	}
+	if old := x.refused.Swap(&all); len(all) > 0 && (old == nil || len(*old) < len(all)) {
+		x.worker.log.Warn("the source refuses to register some services", "services", len(all), "first", all[0].GetObject(), "error", all[0].GetReason())
+	}
 }
 
 // exportable returns the instances of this region that match some patterns, by service and ID. It omits

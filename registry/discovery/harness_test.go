@@ -336,7 +336,11 @@ func (p *fakeProvider) Register(ctx context.Context, instances []Endpoint) error
 	if p.source.down {
 		return errors.New("refused")
 	}
-	p.source.registered[p.spec.GetConsul().GetAddress()] = instances
+	accepted := slices.DeleteFunc(instances, func(e Endpoint) bool { return e.Service == "forbidden" })
+	p.source.registered[p.spec.GetConsul().GetAddress()] = accepted
 	p.source.tokens[p.spec.GetConsul().GetAddress()] = string(token)
+	if missing := len(instances) - len(accepted); missing > 0 {
+		return &RefusedError{Reasons: map[string]error{"forbidden": errors.New("permission denied")}, Missing: missing}
+	}
 	return nil
 }

@@ -139,13 +139,27 @@ func (w *worker) reconcile(v *registry.View, now time.Time) {
 	if w.mayRemove() && !w.guard.holding() {
 		w.releaseAll()
 	}
+	for name := range shrunk {
+		w.reportHeld(name)
+	}
 }
 
-func (l *ledger) releaseAll() {
-	for k := range l.missing.all {
-		l.removals.add(k)
+// reportHeld lists a service as a problem while the guard holds some of its instances.
+func (w *worker) reportHeld(service string) {
+	problem := problemKey{heldBack, key{service: service}}
+	if held := len(w.missing.byService[service]); held > 0 {
+		w.problems.set(problem, "service/"+service,
+			fmt.Sprintf("the guard holds %d of its %d imported instances, which the source no longer has", held, len(w.owned.byService[service])))
+	} else {
+		w.problems.remove(problem)
 	}
-	l.missing = keySet{}
+}
+
+func (w *worker) releaseAll() {
+	for service := range w.missing.byService {
+		w.releaseMissing(service)
+		w.reportHeld(service)
+	}
 }
 
 func (l *ledger) releaseMissing(service string) {

@@ -16,7 +16,10 @@ const maxListed = 100
 type problemKind int
 
 const (
-	ofService problemKind = iota
+	heldBack problemKind = iota
+	unmatched
+	emptySource
+	ofService
 	tooLarge
 	ofProvider
 	ofInstance

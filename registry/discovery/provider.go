@@ -3,6 +3,7 @@ package discovery
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
 	"net"
 
@@ -62,7 +63,20 @@ type Endpoint struct {
 // Registrar is a provider that can also register our instances in its source.
 type Registrar interface {
 	// Register makes the instances that this provider has registered in the source equal to the given ones.
+	// It returns a *RefusedError if it has done so for all but some services.
 	Register(ctx context.Context, instances []Endpoint) error
+}
+
+// RefusedError reports the services whose instances the source does not accept.
+type RefusedError struct {
+	// Reasons has the error of each service.
+	Reasons map[string]error
+	// Missing is the number of instances that are not registered as a result.
+	Missing int
+}
+
+func (e *RefusedError) Error() string {
+	return fmt.Sprintf("the source refuses the instances of %d services", len(e.Reasons))
 }
 
 // Environment is what a provider may use to reach its source.

@@ -24,6 +24,8 @@ type source struct {
 	// dirty has the instances whose entries changed, and renamed the services whose names did.
 	dirty   set[key]
 	renamed set[string]
+	// checked is set once the patterns of `services` were compared with a complete state.
+	checked bool
 }
 
 // service holds the services of the source whose names map to one name here.

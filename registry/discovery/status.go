@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -30,12 +31,14 @@ type report struct {
 	problemCount              int
 	failure                   string
 	behindSince, lastChange   time.Time
+	lastContact               time.Time // of an earlier session
 }
 
 func (w *worker) publish() {
 	r := &report{
 		complete: w.link.complete, services: len(w.owned.byService), instances: w.owned.size, held: w.missing.size,
 		problems: w.problems.list(), problemCount: len(w.problems.all), behindSince: w.behindSince, lastChange: w.lastChange,
+		lastContact: w.lastContact,
 	}
 	if w.resource != nil {
 		r.spec = w.resource.Message
@@ -70,8 +73,12 @@ func (w *worker) status(now time.Time) *pb.DiscoveryStatus {
 	s.Services, s.Instances, s.Held = uint32(r.services), uint32(r.instances), uint32(r.held)
 	s.Problems, s.ProblemCount, s.LastChange = r.problems, uint32(r.problemCount), timestamp(r.lastChange)
 	s.Registered, s.Errors = w.exporter.registered.Load(), w.errors.Load()
+	if refused := w.exporter.refused.Load(); refused != nil {
+		all := slices.Concat(*refused, r.problems)
+		s.Problems, s.ProblemCount = all[:min(len(all), maxListed)], uint32(r.problemCount+len(*refused))
+	}
 	if r.inbox == nil {
-		s.State = statePaused
+		s.State, s.LastContact = statePaused, timestamp(r.lastContact)
 		return s
 	}
 	l, waitingSince := r.inbox.peek()
@@ -81,7 +88,7 @@ func (w *worker) status(now time.Time) *pb.DiscoveryStatus {
 	} else if l.failure != "" {
 		behind = l.contact
 	}
-	s.LastContact, s.Lag, s.Error = timestamp(l.contact), durationpb.New(max(now.Sub(behind), 0)), cmp.Or(l.failure, r.failure)
+	s.LastContact, s.Lag, s.Error = timestamp(cmp.Or(l.contact, r.lastContact)), durationpb.New(max(now.Sub(behind), 0)), cmp.Or(l.failure, r.failure)
 	if failure := w.exporter.failure.Load(); failure != nil && s.GetError() == "" {
 		s.Error = *failure
 	}

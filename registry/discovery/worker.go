@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -36,6 +37,8 @@ type worker struct {
 	storedGuard guardMemo
 	// behindSince is the time of the oldest change that is not written, or zero.
 	behindSince time.Time
+	// lastContact is when the source last responded to an earlier session.
+	lastContact time.Time
 }
 
 // confirmation is the result of a request to remove the held instances.
@@ -94,7 +97,9 @@ func (w *worker) step(ctx context.Context) (more bool) {
 	v, now := w.cfg.Views.View(), time.Now()
 	w.configure(ctx, v)
 	w.receive()
+	renamed := len(w.source.renamed) > 0
 	w.reconcile(v, now)
+	w.checkSelection(renamed)
 	if w.paused() {
 		return false
 	}
@@ -133,6 +138,10 @@ func (w *worker) configure(ctx context.Context, v *registry.View) {
 		w.guard.reset()
 	}
 	switch runs := d != nil && !w.paused(); {
+	case d != nil && (was == nil || was.CreateRevision != d.CreateRevision): // it inherits no figures from a deleted resource
+		w.endSession()
+		w.errors.Store(0)
+		w.lastContact, w.lastChange = time.Time{}, time.Time{}
 	case !runs && w.session == nil && (d == nil) == (was == nil):
 		return
 	case runs && w.session != nil && w.session.access.serves(v, d.Message, d.TenantBound):
@@ -153,7 +162,8 @@ func (w *worker) configure(ctx context.Context, v *registry.View) {
 func (w *worker) endSession() {
 	if w.session != nil {
 		w.session.stop()
-		w.session = nil
+		l, _ := w.session.inbox.peek()
+		w.session, w.lastContact = nil, cmp.Or(l.contact, w.lastContact)
 	}
 }
 

@@ -2,6 +2,7 @@ package consul
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -205,8 +206,9 @@ func TestRegister(t *testing.T) {
 		}
 		expect(3, 2)
 		b.Draining = true
-		if err := register(a, b, discovery.Endpoint{Service: "forbidden", Port: 80}); err == nil {
-			t.Error("a rejected instance is no error")
+		err := register(a, b, discovery.Endpoint{Service: "forbidden", ID: "a", Port: 80}, discovery.Endpoint{Service: "forbidden", ID: "b", Port: 80})
+		if refused, ok := errors.AsType[*discovery.RefusedError](err); !ok || len(refused.Reasons) != 1 || refused.Reasons["forbidden"] == nil || refused.Missing != 2 {
+			t.Errorf("got %#v for a service that is denied", err)
 		}
 		expect(4, 2)
 		if err := register(); err != nil {

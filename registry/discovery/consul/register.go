@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -92,26 +93,64 @@ func (r *registrar) reconcile(ctx context.Context, c *client, wanted map[string]
 	writes.SetLimit(concurrency)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	write := func(path string, body any) {
+	refused := refusals{reasons: map[string]error{}}
+	write := func(service string, isNew bool, path string, body any) {
 		writes.Go(func() error {
-			err := c.put(ctx, path, body)
-			if fault.Is(err, fault.Deadline) {
+			err := refused.denial(service)
+			if err == nil {
+				err = c.put(ctx, path, body)
+			}
+			switch {
+			case err == nil:
+				return nil
+			case fault.Is(err, fault.Denied), fault.Is(err, fault.Invalid):
+				refused.add(service, isNew, err)
+				return nil
+			case fault.Is(err, fault.Deadline):
 				stop()
 			}
-			return err
+			return fmt.Errorf("service %s: %w", service, err)
 		})
 	}
 	for id, want := range wanted {
-		if !want.equal(have[id]) {
-			write("catalog/register", r.body(want))
+		if old, exists := have[id]; !want.equal(old) {
+			write(want.service.Service, !exists, "catalog/register", r.body(want))
 		}
 	}
-	for id := range have {
+	for id, old := range have {
 		if _, ok := wanted[id]; !ok {
-			write("catalog/deregister", wire.Deregistration{Node: r.node, ServiceID: id})
+			write(old.service.Service, false, "catalog/deregister", wire.Deregistration{Node: r.node, ServiceID: id})
 		}
 	}
-	return writes.Wait()
+	if err := writes.Wait(); err != nil || len(refused.reasons) == 0 {
+		return err
+	}
+	return &discovery.RefusedError{Reasons: refused.reasons, Missing: refused.missing}
+}
+
+// refusals collects the writes that Consul has refused. It is safe for concurrent use.
+type refusals struct {
+	mu      sync.Mutex
+	reasons map[string]error // by service
+	missing int
+}
+
+// denial returns the error with which the ACL has denied a service, which applies to all of its instances.
+func (r *refusals) denial(service string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.reasons[service]; fault.Is(err, fault.Denied) {
+		return err
+	}
+	return nil
+}
+
+func (r *refusals) add(service string, isNew bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.reasons[service] = err; isNew {
+		r.missing++
+	}
 }
 
 func (c *client) put(ctx context.Context, path string, body any) error {

@@ -156,6 +156,7 @@ func (s *state) take(res result) error {
 	delete(s.failing, res.question)
 	s.known[group] = res.endpoints
 	s.sink.Problem(group, res.problem)
+	s.reportEmpty(res)
 	switch {
 	case !s.complete:
 		return s.report()
@@ -168,6 +169,21 @@ func (s *state) take(res result) error {
 		s.keepUnknown()
 	}
 	return nil
+}
+
+// reportEmpty reports a name without records. One with only A or only AAAA records has no problem.
+func (s *state) reportEmpty(res result) {
+	kinds, reason := []uint16{dns.TypeA, dns.TypeAAAA}, "has no A or AAAA records; check that the name is correct and fully qualified"
+	if res.kind == dns.TypeSRV {
+		kinds, reason = []uint16{dns.TypeSRV}, "has no SRV records; check the name, or set port to use its A and AAAA records"
+	}
+	q := res.question
+	for _, q.kind = range kinds {
+		if endpoints, answered := s.known[q.group()]; !answered || len(endpoints) > 0 || res.problem != "" {
+			reason = ""
+		}
+	}
+	s.sink.Problem(fmt.Sprintf("name/%s (%s)", q.name, q.service), reason)
 }
 
 // report reports the complete state once every question has been tried. It fails if the source is lost:

@@ -218,8 +218,10 @@ func TestAddresses(t *testing.T) {
 	f.await("answers in other orders, and no update", func() bool { return f.contacts > 20 && f.updates == 0 })
 	z.set("web.test. A 10.0.0.3")
 	f.want("web 10.0.0.3:80 p0 w0")
+	f.await("no problem", func() bool { return f.problems["name/web.test (web)"] == "" })
 	z.set() // NXDOMAIN
 	f.want("")
+	f.await("a problem", func() bool { return strings.Contains(f.problems["name/web.test (web)"], "no A or AAAA records") })
 }
 
 func TestSRV(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"supercluster/internal/fault"
+	"supercluster/registry/discovery/httpsource"
 )
 
 const (
@@ -30,9 +31,11 @@ const (
 // watch silently, even on a cluster that was restored, and buffers its events without a limit.
 type member struct {
 	*provider
-	host  string
-	conn  *grpc.ClientConn
-	token atomic.Pointer[string]
+	scheme, host string
+	conn         *grpc.ClientConn
+	token        atomic.Pointer[string]
+	// responded is set after the first successful call.
+	responded atomic.Bool
 }
 
 func (p *provider) connect(ctx context.Context, endpoint *url.URL) (*member, error) {
@@ -51,7 +54,7 @@ func (p *provider) connect(ctx context.Context, endpoint *url.URL) (*member, err
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "cannot connect to etcd at %s: %v", host, err)
 	}
-	return &member{provider: p, host: host, conn: conn}, nil
+	return &member{provider: p, scheme: endpoint.Scheme, host: host, conn: conn}, nil
 }
 
 // outgoing adds the token, and makes a member that has lost its leader fail instead of serving old data.
@@ -107,6 +110,7 @@ func (m *member) explain(err error) error {
 	s := status.Convert(err)
 	switch text := s.Message(); {
 	case err == nil:
+		m.responded.Store(true)
 		return nil
 	case is(err, rpctypes.ErrCompacted), is(err, rpctypes.ErrFutureRev):
 		return m.outdated()
@@ -120,7 +124,11 @@ func (m *member) explain(err error) error {
 	case s.Code() == codes.DeadlineExceeded:
 		return fault.New(fault.Unavailable, "etcd at %s did not respond in time", m.host)
 	default:
-		return fault.New(fault.Unavailable, "cannot read from etcd at %s: %.300s", m.host, text)
+		e := fault.New(fault.Unavailable, "cannot read from etcd at %s: %.300s", m.host, text)
+		if !m.responded.Load() {
+			e.Hint = httpsource.HandshakeHint(m.scheme, text)
+		}
+		return e
 	}
 }
 

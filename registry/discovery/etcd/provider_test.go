@@ -212,3 +212,18 @@ func TestParseValue_Random(t *testing.T) {
 		}
 	}
 }
+
+func TestFollow_NamesAWrongScheme(t *testing.T) {
+	for scheme, want := range map[string]string{"http": "use https://", "https": "use http://"} {
+		r := testdiscovery.New(t)
+		go func() { // like etcd, close a connection that starts with the wrong protocol
+			for conn, err := r.Listener().Accept(); err == nil; conn, err = r.Listener().Accept() {
+				for range map[string]int{"http": 2, "https": 1}[scheme] { // gRPC sends its preface and its settings
+					_, _ = conn.Read(make([]byte, 1<<16))
+				}
+				_ = conn.Close()
+			}
+		}()
+		r.Fails(r.Follow(r.Provider(New, &pb.Discovery{Etcd: &pb.EtcdDiscovery{Endpoints: []string{scheme + "://a.test"}}})), want)
+	}
+}

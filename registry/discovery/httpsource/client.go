@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -52,6 +53,8 @@ type Settings struct {
 type Client struct {
 	settings  Settings
 	transport *http.Transport
+	// responded is set after the first response, which shows that the scheme and the certificates are right.
+	responded atomic.Bool
 }
 
 // Request is a request to a source.
@@ -126,7 +129,7 @@ func (c *Client) Open(ctx context.Context, r Request) (*http.Response, error) {
 	if err != nil {
 		return nil, c.Explain(err)
 	}
-	if res.StatusCode == http.StatusOK {
+	if c.responded.Store(true); res.StatusCode == http.StatusOK {
 		return res, nil
 	}
 	defer func() { _ = res.Body.Close() }()
@@ -183,7 +186,11 @@ func (c *Client) Explain(err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return fault.New(fault.Deadline, "%s did not respond in time", c.name())
 	}
-	return fault.New(fault.Unavailable, "cannot reach %s: %.*s", c.name(), maxErrorText, err.Error())
+	e := fault.New(fault.Unavailable, "cannot reach %s: %.*s", c.name(), maxErrorText, err.Error())
+	if !c.responded.Load() {
+		e.Hint = HandshakeHint(c.settings.Address.Scheme, err.Error())
+	}
+	return e
 }
 
 // Unexpected returns the error for a response that is not in the format of the source.
@@ -205,6 +212,8 @@ func (c *Client) Rejection(status int, reason string) error {
 		kind, hint = fault.NotFound, "check the address"
 	case status/100 == 3:
 		kind, hint = fault.NotFound, "redirects are not followed; use the final address"
+	case status == http.StatusBadRequest && c.settings.Address.Scheme == "http" && (reason == "" || strings.Contains(reason, "HTTPS")):
+		kind, hint = fault.Invalid, useHTTPS
 	case status == http.StatusBadRequest:
 		kind = fault.Invalid
 	}

@@ -18,6 +18,8 @@ const maxObjects = 500_000
 type catalog struct {
 	qualify bool
 	env     discovery.Environment
+	// namespaces are those that the resource lists.
+	namespaces []string
 
 	mu sync.Mutex
 	*listing
@@ -30,6 +32,8 @@ type listing struct {
 	// serviceOf has the name of each group's service.
 	serviceOf map[string]string
 	objects   int
+	// inNamespace counts the slices of each namespace.
+	inNamespace map[string]int
 }
 
 // service has the slices that map to one name.
@@ -52,7 +56,7 @@ func newCatalog(qualify bool, env discovery.Environment) *catalog {
 }
 
 func (c *catalog) newListing() *listing {
-	return &listing{name: c.serviceName, services: map[string]*service{}, serviceOf: map[string]string{}}
+	return &listing{name: c.serviceName, services: map[string]*service{}, serviceOf: map[string]string{}, inNamespace: map[string]int{}}
 }
 
 // serviceName is empty for a slice that is not imported.
@@ -94,6 +98,18 @@ func (c *catalog) replace(next *listing, sink discovery.Sink) {
 	for group, problem := range problems {
 		sink.Problem(group, problem)
 	}
+	for _, namespace := range c.namespaces {
+		c.reportEmpty(namespace, sink)
+	}
+}
+
+// reportEmpty reports a listed namespace without slices. The API does not say whether it exists.
+func (c *catalog) reportEmpty(namespace string, sink discovery.Sink) {
+	reason := ""
+	if c.inNamespace[namespace] == 0 && slices.Contains(c.namespaces, namespace) {
+		reason = "has no EndpointSlices to import; check its name, selector and services"
+	}
+	sink.Problem("namespace/"+namespace, reason)
 }
 
 // update applies an event, and reports the groups that it affects.
@@ -117,6 +133,7 @@ func (c *catalog) update(slice *endpointSlice, deleted bool, sink discovery.Sink
 	if before != "" && before != after {
 		c.report(before, group, sink)
 	}
+	c.reportEmpty(slice.Metadata.Namespace, sink)
 	return nil
 }
 
@@ -152,6 +169,7 @@ func (l *listing) add(slice *endpointSlice) error {
 	}
 	l.services[name].slices[group], l.serviceOf[group] = new(*slice), name // the copy does not keep the rest of a page alive
 	l.objects += 1 + len(slice.Endpoints)
+	l.inNamespace[slice.Metadata.Namespace]++
 	return nil
 }
 
@@ -159,7 +177,9 @@ func (l *listing) add(slice *endpointSlice) error {
 func (l *listing) remove(group string) string {
 	name := l.serviceOf[group]
 	if name != "" {
-		l.objects -= 1 + len(l.services[name].slices[group].Endpoints)
+		slice := l.services[name].slices[group]
+		l.objects -= 1 + len(slice.Endpoints)
+		l.inNamespace[slice.Metadata.Namespace]--
 		delete(l.services[name].slices, group)
 		delete(l.serviceOf, group)
 	}

@@ -48,6 +48,7 @@ type provider struct {
 func New(spec *pb.Discovery, env discovery.Environment) (discovery.Provider, error) {
 	k := spec.GetKubernetes()
 	p := &provider{spec: k, env: env, accountDir: serviceAccountDir, catalog: newCatalog(k.GetQualifyNames(), env)}
+	p.catalog.namespaces = k.GetNamespaces()
 	if p.namespaces = slices.Compact(slices.Sorted(slices.Values(k.GetNamespaces()))); len(p.namespaces) == 0 {
 		p.namespaces = []string{""}
 	}

@@ -291,3 +291,19 @@ func TestCatalog_EventsEqualAList(t *testing.T) {
 		}
 	}
 }
+
+func TestCatalog_ReportsAnEmptyNamespace(t *testing.T) {
+	r := testdiscovery.New(t)
+	c := newCatalog(false, r.Environment())
+	c.namespaces = []string{"shop", "shpo"}
+	c.replace(c.newListing(), r)
+	slice := parseSlice(t, `{"metadata": {"name": "a", "namespace": "shop", "labels": {"kubernetes.io/service-name": "web"}}}`)
+	for _, deleted := range []bool{false, true} {
+		if err := c.update(slice, deleted, r); err != nil {
+			t.Fatal(err)
+		}
+		if got := r.Problems(); got["namespace/shpo"] == "" || (got["namespace/shop"] != "") != deleted {
+			t.Errorf("deleted %v: got the problems %v", deleted, got)
+		}
+	}
+}
