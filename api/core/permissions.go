@@ -102,18 +102,20 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 	return all
 }
 
+// onInstances returns the request for a verb on the instances with a prefix, in the namespace of a record.
+func onInstances(verb access.Verb, ref registry.Ref, prefix string) access.Request {
+	return access.Request{Verb: verb, Kind: access.KindInstance, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: prefix, Match: access.MatchPrefix}
+}
+
 // impliedByDiscovery returns the permissions for what a provider does on behalf of its writer.
 func impliedByDiscovery(ref registry.Ref, m *pb.Discovery) (all []access.Request) {
-	instances := func(verb access.Verb, prefix string) access.Request {
-		return access.Request{Verb: verb, Kind: access.KindInstance, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: prefix, Match: access.MatchPrefix}
-	}
-	all = append(all, instances(access.VerbPut, m.GetServicePrefix()), instances(access.VerbDelete, m.GetServicePrefix()))
+	all = append(all, onInstances(access.VerbPut, ref, m.GetServicePrefix()), onInstances(access.VerbDelete, ref, m.GetServicePrefix()))
 	for _, pattern := range m.GetConsul().GetRegister() {
 		prefix, _, wild := strings.Cut(pattern, "*")
 		if !wild {
 			prefix += "/"
 		}
-		all = append(all, instances(access.VerbList, prefix))
+		all = append(all, onInstances(access.VerbList, ref, prefix))
 	}
 	for _, name := range discoveryspec.Secrets(m) {
 		all = append(all, On(access.VerbReveal, record.KindSecret, ref.Tenant, ref.Namespace, name))
@@ -127,6 +129,11 @@ func impliedByDiscovery(ref registry.Ref, m *pb.Discovery) (all []access.Request
 // Replaced returns the permission that a verb on a record requires because of its stored version,
 // and false if there is none.
 func Replaced(v *registry.View, verb access.Verb, ref registry.Ref) (access.Request, bool) {
+	if ref.Kind == record.KindDiscovery && (verb == access.VerbPut || verb == access.VerbDelete) {
+		if d, ok := v.Discovery(ref.NamespaceKey, ref.Name); ok { // both can remove what it has imported
+			return onInstances(access.VerbDelete, ref, d.Message.GetServicePrefix()), true
+		}
+	}
 	return tenantWide(verb, ref), v.IsForTenant(ref)
 }
 
@@ -179,8 +186,12 @@ func MayRehearse(c *Caller, x registry.Item) error {
 }
 
 // dependsOnStored reports whether the caller's permission for a verb on a record depends on what is
-// stored under its name: it must not be a policy for the whole tenant.
+// stored under its name: it must not be a policy for the whole tenant, or a discovery resource whose
+// instances the caller may not delete.
 func dependsOnStored(c *Caller, verb access.Verb, ref registry.Ref) bool {
+	if ref.Kind == record.KindDiscovery {
+		return !c.Principal.Allows(onInstances(access.VerbDelete, ref, ""))
+	}
 	return ref.Namespace == registry.DefaultNamespace && registry.IsTrafficKind(ref.Kind) && !c.Principal.Allows(tenantWide(verb, ref))
 }
 

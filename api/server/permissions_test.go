@@ -176,7 +176,8 @@ func (w *world) sharedGateways(t *testing.T) {
 
 // No provider runs on this server, so nothing connects to these addresses.
 func (w *world) discovery(t *testing.T) {
-	const method, resource = "ResourceService/PutResource", `{"verbs":["put"],"kinds":["discovery"]}`
+	const method, resource = "ResourceService/PutResource", `{"verbs":["put","delete"],"kinds":["discovery"]}`
+	const remove, stored = "ResourceService/DeleteResource", `{` + inTenant + `,"kind":"discovery","name":"src"}`
 	source := func(fields string) string {
 		return `{"resource":{"discovery":{` + inTenant + `,"name":"src",` + fields + `}}}`
 	}
@@ -192,6 +193,11 @@ func (w *world) discovery(t *testing.T) {
 		step{"importer", method, consul(`,"token_secret":"acl#token"`), "denied", "reveal secret", ""},
 		step{"importer", method, consul(`,"register":["web"]`), "denied", "list instance", ""},
 		step{"only-discovery", "DiscoveryProviderService/ConfirmDiscoveryRemovals", `{` + inTenant + `,"name":"src"}`, "denied", "delete instance", ""},
+		step{"only-discovery", remove, stored, "denied", "delete instance", ""},
+		step{"importer", remove, stored, "ok", "", ""},
+		step{"admin", method, source(`"consul":{"address":"http://consul.invalid"}`), "ok", "", ""},
+		step{"importer", remove, stored, "denied", "delete instance", ""},
+		step{"importer", method, consul(""), "denied", "delete instance", ""},
 		step{"admin", method, source(`"consul":{"address":"http://localhost:8500"}`), "denied", "loopback", ""},
 		step{"admin", method, source(`"kubernetes":{"in_cluster":true}`), "denied", "put discovery", ""},
 		step{"root", method, source(`"kubernetes":{"in_cluster":true}`), "ok", "", ""},
