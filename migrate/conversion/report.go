@@ -20,6 +20,8 @@ type Report struct {
 	Directives []*Directive `json:"directives"`
 	// Defaults are the differences that come from implicit defaults.
 	Defaults []string `json:"default_differences"`
+	// Steps are what the user has to set up in addition to applying the files.
+	Steps []string `json:"next_steps,omitempty"`
 }
 
 // Summary counts the verdicts.
@@ -37,7 +39,7 @@ type Summary struct {
 // Report returns the report of an import. A directive without a verdict becomes a manual step.
 func (r *Result) Report(files []*File) *Report {
 	report := &Report{
-		Source: r.Source, Files: []string{}, AllowPaths: outermost(r.Paths),
+		Source: r.Source, Files: []string{}, AllowPaths: outermost(r.Paths), Steps: r.Steps,
 		Directives: append([]*Directive{}, r.Directives...), Defaults: append([]string{}, r.Defaults...),
 	}
 	for _, f := range files {
@@ -123,6 +125,7 @@ func (r *Report) Markdown() []byte {
 	list("Differences in defaults", r.Defaults)
 	list("Directories that the proxy must allow", r.AllowPaths)
 	list("Files", r.Files)
+	list("Next steps", r.Steps)
 	return []byte(b.String())
 }
 

@@ -39,6 +39,8 @@ type Result struct {
 	Paths []string
 	// HasSecrets is set if the source has passwords or keys that any document may contain.
 	HasSecrets bool
+	// Steps are what the user has to set up in addition to applying the documents.
+	Steps []string
 
 	names map[string]int
 }

@@ -2,6 +2,7 @@ package gatewayapi
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -43,10 +44,13 @@ func backendReferences(rule *field) []*field {
 func (im *importer) surveyBackends(routes []*object) {
 	namespaces := map[string]string{}
 	for _, route := range routes {
+		if len(im.placements[route].attachments) == 0 {
+			continue
+		}
 		for _, rule := range route.spec.get("rules").items() {
 			for _, f := range backendReferences(rule) {
 				to := referenceIn(f, "", "Service", route.namespace)
-				if to.group != "" || to.kind != "Service" || !im.permitted(route.reference, to) {
+				if to.group != "" || to.kind != "Service" || !im.permitted(route.reference, to) || f.get("weight").number(1) == 0 {
 					continue
 				}
 				s := im.services[to]
@@ -62,9 +66,28 @@ func (im *importer) surveyBackends(routes []*object) {
 			}
 		}
 	}
-	for to := range im.objects { // the provider would give the name to only one of them
-		if namespace, used := namespaces[to.name]; used && to.group == "" && to.kind == "Service" && namespace != to.namespace {
-			im.qualify = true
+}
+
+// describeProvider says how the discovery provider must be set up for the services to get their instances.
+func (im *importer) describeProvider() {
+	owners, followed := map[string]*service{}, map[string]bool{}
+	for _, s := range im.serviceOrder {
+		owners[s.name], followed[s.namespace] = s, true
+	}
+	settings := "namespaces: [" + strings.Join(slices.Sorted(maps.Keys(followed)), ", ") + "]"
+	if im.qualify {
+		im.Steps = append(im.Steps, "create a Kubernetes discovery resource with qualify_names: true and "+settings)
+		return
+	}
+	im.Steps = append(im.Steps, "create a Kubernetes discovery resource with "+settings)
+	for to, o := range im.objects { // the provider gives a name to only one Service
+		switch s := owners[to.name]; {
+		case s == nil || to.group != "" || to.kind != "Service" || to.namespace == s.namespace:
+		case followed[to.namespace]:
+			o.directive.Manual("no route uses it, but it could receive the requests for the %s; leave it out with the selector of the "+
+				"discovery provider, or import with --qualify-names and set qualify_names", s.reference)
+		default:
+			o.directive.Differs("no route uses it, but it has the name of the %s; the discovery provider must set %s", s.reference, settings)
 		}
 	}
 }
@@ -144,6 +167,7 @@ func (im *importer) resolve(r *rule, f *field) (name, port string) {
 	}
 	if name = to.name; im.qualify {
 		name += "-" + to.namespace
+		f.get("name").differs("the service is named %s, so the discovery provider must set qualify_names", name)
 	}
 	if len(s.ports()) > 1 {
 		port = declared.get("name").value()
@@ -269,9 +293,7 @@ func (im *importer) writeServices() {
 		return
 	}
 	im.Default("the services have no instances until a Kubernetes discovery provider imports them into the same namespace")
-	if im.qualify {
-		im.Default("services are named NAME-NAMESPACE, so the discovery provider must set qualify_names")
-	}
+	im.describeProvider()
 	im.Default("a request for a service without instances receives 503, also if the Service does not exist")
 	im.Default("a request that cannot have reached the service is retried twice, and there is no default request timeout")
 }

@@ -29,6 +29,13 @@ type importer struct {
 	// serviceOrder lists the services in the order of their first use.
 	serviceOrder []*service
 	entries      []*entry
+	placements   map[*object]placement // by route
+}
+
+// placement is the result of attach.
+type placement struct {
+	attachments []*attachment
+	certain     bool
 }
 
 // section is an object, or its listener, rule or port with a name.
@@ -37,8 +44,8 @@ type section struct {
 	part string
 }
 
-// Import converts the manifests in a file or a directory. Services keep their names, unless two in
-// different namespaces have the same name. No option applies to manifests.
+// Import converts the manifests in a file or a directory. Services keep their names, unless routes use
+// two with the same name. No option applies to manifests.
 func Import(file string, _ conversion.Options) (*conversion.Result, error) { return run(file, false) }
 
 // ImportQualified is like Import, but always names services NAME-NAMESPACE.
@@ -54,6 +61,7 @@ func run(file string, qualify bool) (*conversion.Result, error) {
 	im := &importer{
 		Result: &conversion.Result{Source: "gateway-api"}, qualify: qualify, objects: map[reference]*object{}, grants: map[string][]*object{},
 		guarded: map[section]bool{}, backendTLS: map[section]*object{}, gateways: map[reference]*gateway{}, services: map[reference]*service{},
+		placements: map[*object]placement{},
 	}
 	var gateways, routes []*object
 	for _, o := range r.objects {
@@ -75,6 +83,10 @@ func run(file string, qualify bool) (*conversion.Result, error) {
 		return nil, err
 	}
 	all := im.convertGateways(gateways)
+	for _, o := range routes {
+		attachments, certain := im.attach(o)
+		im.placements[o] = placement{attachments, certain}
+	}
 	im.surveyBackends(routes)
 	for _, o := range routes {
 		im.convertRoute(o)

@@ -120,7 +120,12 @@ var cases = []struct {
 	{name: "wrong grant", routes: "a [*] 500", manual: true, input: plain + foreign + manifest("ReferenceGrant", "g, namespace: b", fmt.Sprintf(grant, "db"))},
 	{name: "service port", routes: "a [*] web:admin", input: plain + route("a", toWeb) + ports},
 	{name: "unnamed ports", routes: "a [*] 500", manual: true, input: plain + route("a", "{backendRefs: [{name: web, port: 80}, {name: web, port: 81}]}")},
-	{name: "same name", routes: "a [*] web-default", output: "qualify_names", input: plain + route("a", toWeb) + manifest("Service", "web, namespace: b", "")},
+	{name: "same name, unused", routes: "a [*] web", output: "must set namespaces: [default]", input: plain + route("a", toWeb) + manifest("Service", "web, namespace: b", "")},
+	{name: "same name, route left out", routes: "a [*] web", input: plain + route("a", toWeb) + route("c, namespace: b", toWeb)},
+	{name: "same name, used", routes: "a [*] web-b; c [*] web-default", output: "qualify_names: true", input: plain + foreign + route("c", toWeb) +
+		manifest("ReferenceGrant", "g, namespace: b", fmt.Sprintf(grant, "web"))},
+	{name: "same name, namespace followed", routes: "a [*] web; c [*] db", manual: true, input: plain + foreign + route("c", "{backendRefs: [{name: db, port: 80}]}") +
+		manifest("ReferenceGrant", "g, namespace: b", fmt.Sprintf(grant, "web")) + manifest("Service", "web", "")},
 	{name: "unknown condition", routes: "a [*] 403", manual: true, input: plain + route("a", matching("cookie: a"))},
 	{name: "not RE2", routes: "a [*] 403", manual: true, output: "starts_with: /api", input: plain + route("a", matching("path: {type: RegularExpression, value: '/api/(?!a).*'}"))},
 	{name: "policy for a rule", routes: "a-x [*] 403; a-2 [*] web", manual: true, input: plain + route("a", "{name: x, "+web+"}, "+toWeb) +

@@ -46,7 +46,7 @@ func checkSize(routes []*object) error {
 }
 
 func (im *importer) convertRoute(o *object) {
-	attachments, certain := im.attach(o)
+	attachments, certain := im.placements[o].attachments, im.placements[o].certain
 	if len(attachments) == 0 {
 		if certain {
 			o.directive.Differs("no listener accepts the route, so it is left out")

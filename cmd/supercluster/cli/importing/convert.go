@@ -203,6 +203,9 @@ func verdictTable(r *conversion.Report, directory, gateway string, needsAuth boo
 	if needsAuth {
 		t.Note("  supercluster auth   # verifies the credentials of access policies; see docs/traffic/auth-server.md")
 	}
+	for _, step := range r.Steps {
+		t.Note("  # %s", step)
+	}
 	if gateway != "" {
 		var allow strings.Builder
 		for _, path := range r.AllowPaths {
