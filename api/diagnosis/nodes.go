@@ -100,3 +100,16 @@ func (s *Survey) files(c *Check) {
 	})
 	c.Pass("every node can open at least %.0f files", least)
 }
+
+// discovery has a finding only if a provider needs attention. It names none, because they belong to tenants.
+func (s *Survey) discovery(c *Check) {
+	const advice = "run `supercluster discovery status` in each namespace that has providers; see docs/guides/discovery.md"
+	for _, n := range s.Nodes { // only the leader has these metrics
+		if failing := n.total(discoveryFailing); failing > 0 {
+			c.Add(Warning, advice, "discovery providers that are failing: %.0f", failing)
+		}
+		if held := n.total(discoveryHeld); held > 0 {
+			c.Add(Warning, advice, "instances whose removal a discovery provider is holding back: %.0f", held)
+		}
+	}
+}

@@ -26,7 +26,7 @@ func Region(s *Survey) []Finding {
 	return slices.Concat(
 		Run("members", s.members), Run("ports", s.ports), Run("clock", s.clock), Run("disk room", s.room), Run("file limits", s.files),
 		Run("certificates", s.certificates), Run("secrets", s.secrets), Run("administrator", s.administrator),
-		Run("peers", s.peers), Run("backups", s.backups), Run("versions", s.versions))
+		Run("peers", s.peers), Run("backups", s.backups), Run("versions", s.versions), Run("discovery", s.discovery))
 }
 
 func (s *Survey) members(c *Check) {

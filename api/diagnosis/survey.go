@@ -63,6 +63,8 @@ const (
 	rbacInitialized     = "supercluster_rbac_initialized"
 	administratorExpiry = "supercluster_rbac_administrator_expiry_seconds"
 	rotationFailing     = "supercluster_secrets_rotation_failing"
+	discoveryFailing    = "supercluster_discovery_failing"
+	discoveryHeld       = "supercluster_discovery_held_instances"
 	meshRotationWait    = "supercluster_mesh_ca_rotation_wait_seconds"
 	meshUnconfirmed     = "supercluster_mesh_ca_unconfirmed"
 	meshRejectedPeers   = "supercluster_mesh_ca_rejected_peers"
@@ -70,7 +72,7 @@ const (
 
 var gauges = []string{
 	diskFree, diskReserve, maxFiles, openFiles, rbacInitialized, administratorExpiry, rotationFailing,
-	meshRotationWait, meshUnconfirmed, meshRejectedPeers,
+	meshRotationWait, meshUnconfirmed, meshRejectedPeers, discoveryFailing, discoveryHeld,
 }
 
 // gauge finds the first sample of a metric.
