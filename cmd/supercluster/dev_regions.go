@@ -134,7 +134,7 @@ func (d *devRegions) start(ctx, life context.Context, r *devRegion, fail context
 		defer close(ended)
 		err := serve(run, start{
 			config: r.config, dev: true, version: version, logs: d.logs, noAdmin: true, shape: d.shapeOf(r.number), probing: d.probingOf(r.number),
-			beside: d.addresses(), optionalPorts: r.ports.optional,
+			beside: d.addresses(), followable: d.followableBy(r), optionalPorts: r.ports.optional,
 			made:  func(p *process) { r.set(p) },
 			ready: func() { close(ready) },
 		})
@@ -164,6 +164,18 @@ func (d *devRegions) addresses() (all []string) {
 	for _, r := range d.all {
 		for _, l := range r.config.Listeners() {
 			all = append(all, l.Addr)
+		}
+	}
+	return all
+}
+
+// followableBy lists where the regions other than one listen, without the admin listener that they share.
+func (d *devRegions) followableBy(own *devRegion) (all []string) {
+	for _, r := range d.all {
+		for _, l := range r.config.Listeners() {
+			if r != own && l.Addr != r.config.Listen.Admin {
+				all = append(all, l.Addr)
+			}
 		}
 	}
 	return all

@@ -2,6 +2,10 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -30,11 +34,18 @@ func (p *process) makeDiscovery() (err error) {
 	c, t := p.config, p.telemetry
 	p.discovery, err = discovery.New(discovery.Config{
 		Region: p.region, Views: p.live, Factories: discoveryFactories, Secret: p.readProviderSecret,
-		Node: c.Node, Paused: c.Discovery.Paused, InCluster: c.Discovery.InCluster, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.health.IsServer,
+		Node: c.Node, Paused: c.Discovery.Paused, InCluster: c.Discovery.InCluster, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.isOwnServer,
 		Log: t.Log().With("part", "discovery"), Meter: t.Meter("discovery"),
 	})
 	p.region.Handle(discovery.Method, p.discovery.Handle)
 	return err
+}
+
+// isOwnServer reports whether a server of this region listens on an address. The other regions of `dev`
+// are exempt only on loopback, which the providers of tenants cannot reach.
+func (p *process) isOwnServer(to netip.AddrPort) bool {
+	samePort := func(address string) bool { return strings.HasSuffix(address, fmt.Sprint(":", to.Port())) }
+	return p.health.IsServer(to) && (!to.Addr().IsLoopback() || !slices.ContainsFunc(p.followable, samePort))
 }
 
 // readProviderSecret returns the credentials of a provider once the audit log has recorded their use.

@@ -75,6 +75,7 @@ func TestDiscovery_LeaderIsKilled(t *testing.T) {
 	await(`following +1 +5 +0 `, "discovery status")
 	records.Store(4)
 	await(`holding +1 +5 +1 (?s).*discovery confirm old`, "discovery status old")
+	await(`discovery provider is holding back: 1`, "doctor")
 
 	status := c.ok("node", "discovery status -o json")
 	leader := slices.IndexFunc(d.region.Nodes, func(node string) bool { return strings.Contains(status, `"`+node+`"`) })
@@ -85,4 +86,15 @@ func TestDiscovery_LeaderIsKilled(t *testing.T) {
 	c.ok("deleted", "discovery delete old")
 	await(`service "web" not found`, "service get web")
 	c.expect(false, "there is no discovery resource", "", "discovery status old")
+}
+
+func TestDiscovery_DevRegionsFollowOnlyEachOther(t *testing.T) {
+	d, err := newDevRegions(map[string][]string{}, 2, 0, 0, t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	own, other, got := d.all[0].config.Listen, d.all[1].config.Listen, d.followableBy(d.all[0])
+	if !slices.Contains(got, other.HTTP) || slices.Contains(got, own.HTTP) || slices.Contains(got, own.Admin) {
+		t.Errorf("dc1 may follow %v", got)
+	}
 }

@@ -63,6 +63,8 @@ type start struct {
 	optionalPorts [compatCount]bool
 	// beside are further addresses that this process listens on; only dev has some, those of its other regions.
 	beside []string
+	// followable are those of beside that discovery providers may follow: the other regions' addresses.
+	followable []string
 	// shape decides the fate of datagrams between regions; only dev has one.
 	shape shaper.Rule
 	// probing delays or refuses a probe of another region, and returns the delay; only dev has one.
