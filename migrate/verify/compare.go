@@ -105,6 +105,11 @@ func (o *Options) compare(r Request, old, gateway []response) (all []Difference)
 				b[name] = a[name]
 			}
 		}
+		for name := range b {
+			if !o.Strict && a[name] == "" && (name == "header retry-after" || strings.HasPrefix(name, "header x-ratelimit-")) {
+				delete(b, name) // the gateway's rate limits add them
+			}
+		}
 		olds, news = append(olds, a), append(news, b)
 		for _, name := range slices.Concat(slices.Collect(maps.Keys(a)), slices.Collect(maps.Keys(b))) {
 			names[name] = true

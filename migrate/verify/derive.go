@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -102,11 +103,26 @@ func (c *Configuration) serves(port int, route document) bool {
 	})
 }
 
+// namedHost returns the first host name in the routes of the listeners on a port, or "".
+func (c *Configuration) namedHost(port int) string {
+	for _, route := range c.routes {
+		for _, host := range route.Hosts {
+			if name := fmt.Sprint(host); ValidHost(name) && net.ParseIP(name) == nil && c.serves(port, route) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
 // Derive adds requests for the routes of the listeners on a port: first those that match each route,
 // so that a limit does not leave routes out, and then near misses.
 func (p *Plan) Derive(c *Configuration, port int) {
 	skipped := p.Skipped // derived requests overlap, which is of no interest
 	defer func() { skipped.OverLimit = p.Skipped.OverLimit; p.Skipped = skipped }()
+	if p.NeedsName {
+		p.Host = cmp.Or(c.namedHost(port), p.Host)
+	}
 	var matching []Request
 	hosts := map[string]bool{unknownHost: true}
 	for _, route := range c.routes {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +28,9 @@ const (
 	// maxStockPage is more than the size of the pages that NGINX and HAProxy generate.
 	maxStockPage = 1024
 )
+
+// wrongName is the reason for a certificate that is for other hosts.
+const wrongName = "certificate name does not match the host"
 
 // Proxy is the address of one of the two proxies.
 type Proxy struct {
@@ -140,6 +144,8 @@ func receive(ctx context.Context, conn io.Reader, method string, maxBody int64) 
 func failure(ctx context.Context, err error, otherwise string) string {
 	var untrusted *tls.CertificateVerificationError
 	switch {
+	case errors.As(err, new(x509.HostnameError)):
+		return wrongName
 	case errors.As(err, &untrusted):
 		return "certificate not trusted"
 	case ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded):

@@ -51,12 +51,14 @@ func (r Request) valid() bool {
 
 func (r Request) safe() bool { return r.Method == "GET" || r.Method == "HEAD" }
 
-// Plan collects distinct requests. Set the first three fields before adding any.
+// Plan collects distinct requests. Set the first four fields before adding any.
 type Plan struct {
 	// Methods are the methods that may be sent.
 	Methods []string
 	// Host is the host of requests whose source names none.
 	Host string
+	// NeedsName makes Derive replace Host with a host of the routes, since certificates rarely list addresses.
+	NeedsName bool
 	// Limit is the maximum number of requests.
 	Limit int
 

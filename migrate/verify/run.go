@@ -134,10 +134,21 @@ func Run(ctx context.Context, plan *Plan, o Options) (*Report, error) {
 	for side, p := range []Proxy{o.Old, o.New} {
 		if !r.answered[side] {
 			return nil, fault.New(fault.Unavailable, "%s at %s responded to no request: %s", sideNames[side], p.Address(), r.failure[side]).
-				WithHint("check whether the port expects http:// or https://; for a private certificate, specify --tls-ca or --tls-skip-verify")
+				WithHint("%s", hintFor(r.failure[side]))
 		}
 	}
 	return r.report, nil
+}
+
+// hintFor returns the advice for a proxy that responded to no request.
+func hintFor(failure string) string {
+	switch failure {
+	case wrongName:
+		return "specify a name from the certificate with --host"
+	case "certificate not trusted":
+		return "for a private certificate, specify --tls-ca or --tls-skip-verify"
+	}
+	return "check whether the port expects http:// or https://, and whether its listener requires the PROXY protocol, which this command does not send"
 }
 
 func (r *run) take() int {

@@ -225,9 +225,30 @@ func TestRun_TLSAndUnreachableProxies(t *testing.T) {
 	if report, err := Run(t.Context(), plan, o); err != nil || report.Summary.Same != 1 {
 		t.Errorf("%+v, %v", report, err)
 	}
+	if _, err := Run(t.Context(), planOf("other.test", "/"), o); err == nil || !strings.Contains(err.Error(), "name does not match") {
+		t.Errorf("another name: %v", err)
+	}
 	gateway.Close()
 	if _, err := Run(t.Context(), plan, o); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "the new gateway") {
 		t.Errorf("a closed port: %v", err)
+	}
+}
+
+func TestCompare_IgnoresTheLimitHeadersThatTheGatewayAdds(t *testing.T) {
+	plain := []response{{status: "200"}}
+	limited := []response{{status: "200", header: http.Header{"X-Ratelimit-Limit": {"1"}, "Retry-After": {"1"}}}}
+	if added, lost := new(Options).compare(Request{}, plain, limited), new(Options).compare(Request{}, limited, plain); len(added) != 0 || len(lost) != 2 {
+		t.Errorf("added: %v, lost: %v", added, lost)
+	}
+}
+
+func TestDerive_UsesANameForTLS(t *testing.T) {
+	c, p := &Configuration{}, newPlan()
+	must(t, c.Read("a.yaml", []byte("kind: route\nname: a\nhosts: ['*', a.test]\n")))
+	p.Host, p.NeedsName = "127.0.0.1", true
+	p.Derive(c, 443)
+	if all := strings.Join(sent(p), " "); strings.Contains(all, "127.0.0.1") || !strings.Contains(all, "a.test/") {
+		t.Error(all)
 	}
 }
 

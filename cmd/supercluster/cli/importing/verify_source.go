@@ -3,6 +3,7 @@ package importing
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,6 +43,7 @@ func (s *verifySource) define(cmd *cobra.Command) {
 func (s *verifySource) plan(a *cli.App, cmd *cobra.Command, old, gateway verify.Proxy) (*verify.Plan, error) {
 	address := old.Address()
 	plan := &verify.Plan{Methods: []string{"GET", "HEAD"}, Host: cmp.Or(s.host, address[:strings.LastIndex(address, ":")]), Limit: s.limit}
+	plan.NeedsName = s.host == "" && (old.TLS || gateway.TLS) && net.ParseIP(old.Host) != nil
 	for _, method := range s.methods {
 		if method = strings.ToUpper(method); !verify.ValidName(method) || method == "CONNECT" {
 			return nil, fault.Field("--method", "must be an HTTP method other than CONNECT")
