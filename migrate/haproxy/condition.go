@@ -216,10 +216,14 @@ func (sc *scope) testTerms(p *proxy, t *test, negated bool) ([]match, error) {
 	if s.responding && !slices.Contains(responseSamples, x.name) {
 		return nil, fmt.Errorf("a transform cannot test %s in a response", x.name)
 	}
-	key := variant{sc.frontend, fmt.Sprint(x), negated || sc.widen}
+	guards := sc.widen || sc.line != nil && (sc.line.word(1) == "allow" || sc.line.word(2) == "accept")
+	key := variant{sc.frontend, fmt.Sprint(x), negated || sc.widen, guards, guards && negated == sc.widen}
+	if x.name == "cook" || x.name == "hdr" && x.header() != "host" {
+		sc.result.Default("In tests of headers and cookies, a comma or semicolon within quotes separates values, unless the match admits the request.")
+	}
 	terms, known := t.terms[key]
 	if !known {
-		k, err := sc.criterionOf(t, x, key.strict)
+		k, err := sc.criterionOf(t, x, key)
 		if err == nil {
 			terms, err = sc.termsOf(k, p)
 		}

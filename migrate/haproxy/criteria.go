@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"supercluster/registry/policy"
 )
 
 // variant is what the conversion of a test depends on, besides the test.
@@ -13,6 +15,8 @@ type variant struct {
 	sample   string
 	// strict is set if a parameter must be found wherever it is in the query.
 	strict bool
+	// guards is set if the rule decides who has access, and admits if a match lets the request pass.
+	guards, admits bool
 }
 
 func when(condition bool) []match {
@@ -32,12 +36,12 @@ type criterion struct {
 	fold     bool
 	values   []string
 	portless bool
-	strict   bool
+	use      variant
 }
 
 // criterionOf applies the converters of a sample to the values of its test.
-func (w *walk) criterionOf(t *test, x sample, strict bool) (criterion, error) {
-	k := criterion{test: t, sample: x, method: t.method, fold: t.fold, values: t.values, strict: strict}
+func (w *walk) criterionOf(t *test, x sample, use variant) (criterion, error) {
+	k := criterion{test: t, sample: x, method: t.method, fold: t.fold, values: t.values, use: use}
 	for i, c := range slices.Backward(x.converters) {
 		switch method, isMap := mapMethod(c.name); {
 		case isMap && i == len(x.converters)-1:
@@ -70,6 +74,12 @@ func (w *walk) termsOf(k criterion, p *proxy) ([]match, error) {
 		return nil, fmt.Errorf("a TCP listener cannot match %s; use `mode http` and import again", k.sample.name)
 	}
 	name := strings.ToLower(k.sample.arg(0))
+	if slices.Contains([]string{"hdr", "fhdr", "hdr_cnt"}, k.sample.name) && replacedHeader(name) {
+		if k.use.guards || k.method != "found" && k.sample.name != "hdr_cnt" {
+			return nil, fmt.Errorf("the gateway replaces or removes %s before it matches routes; test another header", name)
+		}
+		k.differs("The test sees %s after the gateway has replaced or removed it.", name)
+	}
 	switch k.sample.name {
 	case "method":
 		if k.method != "" && k.method != "str" {
@@ -89,19 +99,34 @@ func (w *walk) termsOf(k criterion, p *proxy) ([]match, error) {
 	case "query":
 		return k.field(uriKey, form{before: `[^?]*\?`, any: "(?:.*)", separators: wholeValue.separators}, k.fold, k.values)
 	case "urlp":
-		if k.strict || name == "" {
+		if k.use.strict || name == "" {
 			return k.field(uriKey, parameterValue(k.sample.arg(0)), k.fold, k.values)
 		}
 		k.differs("Only the first value of the parameter is compared, as the client encoded it, and only `&` separates parameters.")
 		return k.field(queryKey+k.sample.arg(0), wholeValue, k.fold, k.values)
 	case "cook":
-		return k.field(headerKey+"cookie", cookieValue(k.sample.arg(0)), k.fold, k.values)
+		return k.field(headerKey+"cookie", k.list(cookieValue(k.sample.arg(0))), k.fold, k.values)
 	case "hdr_cnt", "cook_cnt":
 		return k.countTerms()
 	case "hdr", "fhdr":
 		return k.headerTerms(name, p)
 	}
 	return nil, unknown
+}
+
+// replacedHeader reports whether routes never see the value that a client sent in a header.
+func replacedHeader(name string) bool {
+	return name == "x-request-id" || name == "x-forwarded-client-cert" || strings.HasPrefix(name, "x-envoy-") ||
+		slices.Contains(policy.IdentityHeaders(), strings.ReplaceAll(name, "_", "-"))
+}
+
+// list returns the form for a test of a list. Routes see the lines of a header joined, so an open
+// quote in one line would hide the next. Quotes therefore count only where they keep a request out.
+func (k criterion) list(f form) form {
+	if k.use.admits && !strings.Contains(strings.Join(k.values, ""), `"`) {
+		return f.outsideQuotes()
+	}
+	return f
 }
 
 func (k criterion) field(key string, f form, fold bool, values []string) ([]match, error) {
@@ -149,7 +174,7 @@ func (k criterion) headerTerms(name string, p *proxy) ([]match, error) {
 	if k.method != "reg" { // HAProxy splits the header at commas
 		values = slices.DeleteFunc(slices.Clone(values), func(value string) bool { return strings.Contains(value, ",") })
 	}
-	return k.field(headerKey+name, listItem, k.fold, values)
+	return k.field(headerKey+name, k.list(listItem), k.fold, values)
 }
 
 func (k criterion) hostTerms(p *proxy) ([]match, error) {
@@ -217,7 +242,7 @@ func (k criterion) countTerms() ([]match, error) {
 	in, ok := parseIntegers(k.values)
 	name, f := strings.ToLower(k.sample.arg(0)), wholeValue
 	if k.sample.name == "cook_cnt" {
-		name, f = "cookie", cookieValue(k.sample.arg(0))
+		name, f = "cookie", k.list(cookieValue(k.sample.arg(0)))
 	}
 	switch {
 	case ok && name == "host": // the gateway rejects other counts

@@ -249,6 +249,7 @@ func (w *walk) addGuards(r *route, guards []enforced) bool {
 		case g.login:
 			l.Differs("`supercluster auth` must be running. A request without a password receives 401, the password of a user who is not allowed 403, " +
 				"and the service receives verified-consumer instead of Authorization.")
+			w.result.Default("Passwords are checked with bcrypt, which is slower than HAProxy's comparison of clear text.")
 			var names []string
 			for _, u := range g.users {
 				if name := w.consumerOf(u); name != "" && (access == nil || slices.Contains(allowed, name)) {
@@ -259,8 +260,8 @@ func (w *walk) addGuards(r *route, guards []enforced) bool {
 			access, allowed = &pb.Access{Basic: &pb.BasicAuth{Realm: g.rule.realm}, LiteralPaths: true}, distinct(names)
 			r.set(accessPart, access, from)
 		case g.rate != nil:
-			l.Differs("The limit is a token bucket in each proxy, for each host and for each target of the policy. Refused requests do not count. " +
-				"Responses have x-ratelimit headers, and refusals retry-after.")
+			l.Differs("The limit is a token bucket in each proxy, and the requests that it refuses do not count. Responses have x-ratelimit headers, and refusals retry-after.")
+			r.limits = append(r.limits, l)
 			for _, source := range g.from {
 				source.Converted()
 			}

@@ -288,6 +288,9 @@ func (c *converter) replaceRule(l *line, name, expression, format string, respon
 	if name == "host" && !response {
 		return replaceHostRule(change, expression, body, format)
 	}
+	if rest, ok := strings.CutPrefix(format, `\1;`); ok && response && name == "set-cookie" && (body == "(.*)" || body == "(.+)") && !strings.ContainsAny(rest, `\%`) {
+		return cookieAttributesRule(change, ";"+rest)
+	}
 	body, anywhere := strings.CutPrefix(body, "(.*)")
 	body, keepsRest := strings.CutSuffix(body, "(.*)")
 	find, isLiteral := literalOf(body)

@@ -228,6 +228,7 @@ func (c *converter) finishVerdicts(lines []*line) {
 			if l.unquoted && l.Verdict != conversion.NotNeeded {
 				l.Differs("A variable outside double quotes was expanded, as envsubst would. HAProxy does so only in addresses.")
 			}
+		case slices.ContainsFunc(l.Notes, func(note string) bool { return strings.Contains(note, "--env "+l.unset[0]+"=") }):
 		case l.Verdict != conversion.NotNeeded && !slices.Contains([]string{"log", "maxconn", "timeout", "nameserver"}, l.word(0)):
 			l.Manual("%s.", sentence(errors.New(unsetNote(l))))
 		}

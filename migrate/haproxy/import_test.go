@@ -94,7 +94,13 @@ func TestImport_Directives(t *testing.T) {
 		{web + `http-request deny if { req.fhdr(x-a) -m str "" } || { path /after }`, "path: /after", 0},
 		{web + "http-request deny if { src -f /missing.lst }", "web-closed", 1},
 		{web + "http-request deny if { path_reg ^/(?!public) }", "web-closed", 1},
-		{web + "http-request deny unless undefined", "web-closed", 1},
+		{"http-request deny unless undefined\nserver a b:1", "main-closed", 1},
+		{web + "http-requst deny if { path /a }", "web-closed", 1},
+		{"listen a\n bind :1\n tcp-request conection reject\n server a b:1", "service: closed", 1},
+		{web + "http-request deny if { hdr_sub(x-request-id) a }", "web-closed", 1},
+		{web + "http-request deny unless { hdr_cnt(x-forwarded-client-cert) 0 }", "web-closed", 1},
+		{web + "http-request set-header X-New 1 unless { hdr(x-request-id) -m found }", "x-new", 0},
+		{web + `http-response replace-header Set-Cookie (.*) "\1; Secure"`, "; Secure;", 1},
 		{web + "http-request lua.authorize", "web-closed", 1},
 		{web + "bind :443 ssl crt /a.pem verify required ca-file /missing.pem", "web-closed", 1},
 		{web + "http-request set-header X-User %[ssl_c_sha1,hex]", "x-user", 1},
@@ -114,12 +120,29 @@ func TestImport_Directives(t *testing.T) {
 	}
 }
 
+func TestImport_Notes(t *testing.T) {
+	const limit = "stick-table type ip store http_req_rate(1s)\n http-request track-sc0 src\n http-request deny if { sc_http_req_rate(0) gt 5 }\n"
+	for config, want := range map[string]string{
+		web + `http-request deny unless { src "${OFFICE}" }`: "OFFICE is not set",
+		web + "maxconn 3": "Nothing caps connections",
+		web + "http-request deny if { path /a }\n" + limit:  "All routes share one allowance",
+		web + "http-request allow if { path /a }\n" + limit: "Each route has its own allowance",
+	} {
+		result, _, _ := mustImport(t, config)
+		if notes := fmt.Sprint(result.Directives[len(result.Directives)-1].Notes); strings.Count(notes, want) != 1 {
+			t.Errorf("%s\nwant %q once, got %s", config, want, notes)
+		}
+	}
+}
+
 func TestImport_SyntaxErrorsNameTheLine(t *testing.T) {
 	for config, want := range map[string]string{
 		web + `acl a path "/x`:                 ":6: the quotation mark",
 		web + "bind":                           ":6: the directive is incomplete",
 		web + "timeout server soon":            ":6: timeout server requires a time",
 		web + "http-request deny if { path /x": ":6: the condition has a `{`",
+		web + "http-request deny if nope":      ":6: the section does not define the ACL",
+		web + "bind :99999":                    ":6: 99999 is not a port",
 		web + ".if 1":                          ":6: .if has no .endif",
 		web + "\nbackend web":                  ":7: the backend",
 		"\nhttp {":                             ":2: \"http\" is neither",

@@ -96,7 +96,7 @@ func (t fixedTable) find(keywords ...string) *fixed {
 }
 
 const (
-	noteConnections = "The gateway does not cap client connections. To cap them, add an overload_manager to Envoy's bootstrap."
+	noteConnections = "Nothing caps connections: the gateway accepts any number of them. For a cap on the whole proxy, add an overload_manager to Envoy's bootstrap."
 	noteCiphers     = "The gateway uses Envoy's ciphers and curves, with TLS 1.2 and 1.3."
 	noteLogs        = "It only affects HAProxy's log. The gateway's access log is set in a telemetry policy."
 	noteStatistics  = "The gateway has no statistics page. Use `supercluster traffic`, the web UI or Envoy's admin port."

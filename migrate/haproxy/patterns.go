@@ -22,16 +22,25 @@ type form struct {
 	before, after string
 	// any matches a part of the value, and separators lists what separates the labels for `dom`.
 	any, separators string
+	// unquoted, if set, matches any text that does not end within quotes.
+	unquoted string
 }
 
 var (
 	wholeValue = form{any: ".*", separators: `[./:?]`}
 	hostName   = form{any: ".*", separators: `\.`}
-	listItem   = form{before: `(?:.*, *)?`, after: `(?: *,.*)?`, any: ".*", separators: `[./:?]`}
+	listItem   = form{before: `(?:.*,\s*)?`, after: `(?:\s*,.*)?`, any: ".*", separators: `[./:?]`}
 )
 
 func cookieValue(name string) form {
-	return form{before: `(?:.*; *)?` + regexp.QuoteMeta(name) + `=`, after: `(?: *;.*)?`, any: `[^;]*`, separators: `[./:?]`}
+	return form{before: `(?:.*[;,]\s*)?` + regexp.QuoteMeta(name) + `\s*=\s*`, after: `(?:\s*[;,].*)?`, any: `[^;]*`, separators: `[./:?]`}
+}
+
+// outsideQuotes returns the form of a list in which, as in HAProxy, a separator within quotes is text.
+func (f form) outsideQuotes() form {
+	f.unquoted = `(?:[^"]|"(?:[^"\\]|\\.)*")*`
+	f.before, f.any = strings.Replace(f.before, ".*", f.unquoted, 1), strings.Replace(f.any, ";", ";,", 1)
+	return f
 }
 
 func parameterValue(name string) form {
@@ -42,7 +51,9 @@ func parameterValue(name string) form {
 func (f form) around(lead, trail string, fold bool, values []string) []string {
 	before, after := f.before+lead, trail+f.after
 	if lead == ".*" {
-		before = lead
+		if before = lead; trail != ".*" {
+			before = cmp.Or(f.unquoted, lead)
+		}
 	}
 	if trail == ".*" {
 		after = trail
@@ -119,6 +130,12 @@ func (f form) expressions(fold bool, values []string) *text {
 		if end {
 			trail = ""
 		}
+		if f.before != "" { // an anchor that is left, as in `^a$|^b$`, refers to one value
+			core = replaceAnchor(core, '$', f.after+"$")
+			if first := replaceAnchor(core, '^', "(?:)"); first != core {
+				t.patterns = append(t.patterns, f.around("", trail, fold || folded, []string{first})...)
+			}
+		}
 		switch word, ok := literalOf(core); {
 		case !ok || !start || fold || folded || f.before != "":
 			t.patterns = append(t.patterns, f.around(lead, trail, fold || folded, []string{cmp.Or(core, "(?:)")})...)
@@ -150,6 +167,25 @@ func anchors(expression string) (core string, start, end bool) {
 		return expression, false, false
 	}
 	return core, start, end
+}
+
+// replaceAnchor replaces each `^` or each `$` that is an anchor.
+func replaceAnchor(expression string, anchor byte, with string) string {
+	var out strings.Builder
+	class, escaped := false, false
+	for _, c := range []byte(expression) {
+		switch {
+		case escaped || c == '\\':
+			escaped = !escaped
+		case c == '[' || c == ']':
+			class = c == '['
+		case c == anchor && !class:
+			out.WriteString(with)
+			continue
+		}
+		out.WriteByte(c)
+	}
+	return out.String()
 }
 
 // cutUnescaped removes a suffix that no backslash escapes.

@@ -89,11 +89,12 @@ func (s *state) timeoutValue() string {
 	return s.timeout.word(3)
 }
 
-// shared reports whether routes have the same setting. Some settings have no effect on routes without a service.
+// shared reports whether routes have the same setting. Some settings have no effect on routes without a service,
+// and a limit can include the routes that refuse their requests anyway.
 func shared(routes []*route, kind int) (first part, same bool) {
 	found := false
 	for _, r := range routes {
-		if r.service == nil && kind <= cachePart {
+		if r.service == nil && (kind <= cachePart || kind == limitPart && r.limits == nil && r.action.GetAnswer().GetStatus() >= 400) {
 			continue
 		}
 		if !found {
@@ -105,6 +106,18 @@ func shared(routes []*route, kind int) (first part, same bool) {
 		}
 	}
 	return first, true
+}
+
+// noteAllowance states which requests a rate limit counts together.
+func (r *route) noteAllowance(kind int, note string) {
+	if kind != limitPart {
+		return
+	}
+	for _, l := range r.limits {
+		if l.Differs("%s", note); namedHosts(r.match) != nil {
+			l.Differs("Each host that a route names is counted separately.")
+		}
+	}
 }
 
 // addPolicies puts each setting on the gateway or on a service if all their routes share it, and otherwise on the routes.
@@ -134,6 +147,9 @@ func (c *converter) addPolicies() {
 	for kind := range partCount {
 		if p, same := shared(c.routes, kind); same {
 			put(p, pb.TargetKind_TARGET_KIND_GATEWAY, conversion.GatewayName)
+			for _, r := range c.routes {
+				r.noteAllowance(kind, "All routes share one allowance, also those that refuse requests.")
+			}
 			continue
 		}
 		placed := map[*service]bool{nil: false}
@@ -143,6 +159,11 @@ func (c *converter) addPolicies() {
 				if placed[r.service] = same; same {
 					put(p, pb.TargetKind_TARGET_KIND_SERVICE, r.service.name)
 				}
+			}
+			if placed[r.service] {
+				r.noteAllowance(kind, "Each service has its own allowance, so a client that uses several can send more requests than in HAProxy.")
+			} else {
+				r.noteAllowance(kind, "Each route has its own allowance, so a client that uses several can send more requests than in HAProxy.")
 			}
 			for _, name := range r.names {
 				if !placed[r.service] {

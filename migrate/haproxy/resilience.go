@@ -159,7 +159,7 @@ func balanceOf(p *proxy, servers []*server, http bool) (*pb.Balance, []*line) {
 		if !slices.Contains(l.words, "insert") {
 			name += "-instance"
 		}
-		if l.word(0) == "appsession" || slices.Contains(l.words, "dynamic") || slices.ContainsFunc(servers, func(s *server) bool { return s.options.has("cookie") }) {
+		if setsCookie(l, servers) {
 			out.Hash, from = ownCookie(l, name, http), append(from, l)
 		}
 	}
@@ -193,7 +193,7 @@ func ownCookie(l *line, name string, http bool) *pb.Hash {
 	if !http {
 		return nil
 	}
-	l.Differs("The gateway sets the session cookie %s with its own value and attributes, and the service receives it too. Existing sessions can move once.", name)
+	l.Differs("The gateway sets the session cookie %s with its own value, Path=/ and HttpOnly, and the service receives it too. Existing sessions can move once.", name)
 	return &pb.Hash{Cookie: name, Ttl: durationpb.New(0)}
 }
 

@@ -30,6 +30,8 @@ type route struct {
 	service *service
 	label   string
 	from    []*line
+	// limits are the rules whose rates apply to the route.
+	limits []*line
 	// closed marks a route that stands in for a rule that cannot be converted.
 	closed bool
 	// names are the names of its documents.
@@ -58,7 +60,7 @@ func (w *walk) emit(s *state) {
 		r.action.Answer = &pb.Answer{Status: s.answer.status, Body: s.answer.body, ContentType: s.answer.contentType}
 	}
 	r.from = s.from
-	if change, from := headerChanges(s.response); change != nil {
+	if change, from := headerChanges(s.withCookieAttributes()); change != nil {
 		r.set(responsePart, &pb.Transform{Response: change}, from)
 	}
 	if !w.addGuards(r, s.guards) {

@@ -177,6 +177,9 @@ func (c *converter) parseProxy(p, defaults *proxy, body []*line) error {
 		case key == "":
 			if !judgeProxyKeyword(l) {
 				l.Manual("The importer does not know this directive. Check its spelling, and whether the gateway needs an equivalent.")
+				if key := misspelledRule(l); key != "" {
+					p.lists[key] = append(p.lists[key], l)
+				}
 			}
 		case l.word(0) == "no" || l.word(0) == "default":
 			delete(p.settings, key)
@@ -193,6 +196,9 @@ func (c *converter) parseProxy(p, defaults *proxy, body []*line) error {
 		default:
 			p.settings[key] = l
 		}
+	}
+	if err := c.checkACLNames(p); err != nil {
+		return err
 	}
 	switch {
 	case p.kind == "defaults":
@@ -228,6 +234,9 @@ func checkSyntax(l *line) error {
 	key := keyOf(l)
 	if key == "mode" && !slices.Contains([]string{"http", "tcp", "health", "log", "spop"}, l.word(1)) {
 		return invalidAt(l.Position, "%q is not a mode; use http or tcp", l.word(1))
+	}
+	if err := checkPorts(l); err != nil {
+		return err
 	}
 	if strings.HasPrefix(key, "timeout ") && l.word(0) != "no" {
 		if _, ok := timeoutOf(l); !ok {

@@ -57,6 +57,9 @@ func nestedRule(r *rule, also *condition) *rule {
 
 // ruleOf converts the action of a line. It returns nil if the action needs no rule.
 func (c *converter) ruleOf(p *proxy, l *line, key string, words []string) *rule {
+	if keyOf(l) == "" {
+		return closing(errors.New("the line looks like a rule that restricts access"))
+	}
 	switch key {
 	case "redirect":
 		return c.redirectRule(l, words[1:], false)
