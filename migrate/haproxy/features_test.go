@@ -142,3 +142,24 @@ func TestImport_Features(t *testing.T) {
 		}
 	}
 }
+
+func TestImport_FilesWithPasswordsArePrivate(t *testing.T) {
+	for directive, private := range map[string]bool{
+		"option tcp-check\n tcp-check send AUTH\\ hunter2\\r\\n\n server b b:1 check":     true,
+		"option httpchk\n http-check send hdr Authorization hunter2\n server b b:1 check": true,
+		`http-request set-header Authorization "Bearer hunter2"`:                          true,
+		"acl known hdr(x-api-key) hunter2\n http-request deny unless known":               true,
+		"stats auth admin:hunter2": false,
+	} {
+		result, yaml, _ := mustImport(t, web+directive)
+		files, err := result.Files(document.Scope{})
+		if err != nil || strings.Contains(yaml, "hunter2") != private {
+			t.Fatalf("%s: %v\n%s", directive, err, yaml)
+		}
+		for _, f := range files {
+			if f.Private != private {
+				t.Errorf("%s: %s has Private = %t", directive, f.Name, f.Private)
+			}
+		}
+	}
+}

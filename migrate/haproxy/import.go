@@ -92,6 +92,7 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 		return nil, c.stopped
 	}
 	c.finishVerdicts(r.lines)
+	c.result.HasSecrets = slices.ContainsFunc(r.lines, (*line).exportsSecret)
 	return c.result, nil
 }
 

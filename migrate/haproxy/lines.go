@@ -215,6 +215,11 @@ func mentionsSecret(word string) bool {
 	})
 }
 
+// exportsSecret reports whether a secret of the line can be in a document other than a consumer.
+func (l *line) exportsSecret() bool {
+	return len(l.secrets) > 0 && l.Verdict != conversion.NotNeeded && l.word(0) != "user"
+}
+
 // hideSecrets removes the secrets of a line from its notes.
 func (l *line) hideSecrets() {
 	for _, secret := range l.secrets {
