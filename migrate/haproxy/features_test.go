@@ -110,9 +110,14 @@ func TestImport_Features(t *testing.T) {
 		"command for health":  {web + second + "option external-check\n external-check command /ping", "type: tcp", "", 0},
 		"command for a role":  {web + second + "option external-check\n external-check command /is-primary", "type: tcp", "", 1},
 		"binary check":        {tcp + "option tcp-check\n tcp-check send-binary ff\n tcp-check expect string f", "type: tcp", "expect_body", 1},
-		"TLS or SSH":          {hello + "use_backend tls if tls", "forward: - service: ssh", "", 1},
-		"only TLS":            {hello + "tcp-request content reject if !tls", "forward: - service: closed", "", 1},
-		"TLS with a name":     {hello + "tcp-request content accept if tls\n use_backend tls if tls { req.ssl_sni a.test }", `hosts: \[a.test\]`, "", 0},
+		"expression for a domain": {
+			hello + `use_backend tls if { req.ssl_sni -m reg ^(.+\.)?a\.test$ ^.*\.b\.test$ }`, `hosts: \[a.test, .\*.a.test., .\*.b.test.\]`, " b.test", 0,
+		},
+		"expression for a label":   {hello + `use_backend tls if { req.ssl_sni -m reg ^a\. }`, "service: ssh", "hosts", 1},
+		"accept without a refusal": {tcp + "tcp-request content accept if HTTP\n tcp-response content accept if { rep_ssl_hello_type 2 }", "service: db", "service: closed", 0},
+		"TLS or SSH":               {hello + "use_backend tls if tls", "forward: - service: ssh", "", 1},
+		"only TLS":                 {hello + "tcp-request content reject if !tls", "forward: - service: closed", "", 1},
+		"TLS with a name":          {hello + "tcp-request content accept if tls\n use_backend tls if tls { req.ssl_sni a.test }", `hosts: \[a.test\]`, "", 0},
 	} {
 		file := filepath.Join(root, "haproxy.cfg")
 		if err := os.WriteFile(file, []byte(c.config), 0o600); err != nil {

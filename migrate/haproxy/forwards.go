@@ -3,6 +3,7 @@ package haproxy
 import (
 	"cmp"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +11,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
+
+// domainPattern matches an expression for a name, for the names under it, or for both.
+var domainPattern = regexp.MustCompile(`^(?:\^|\^\(\.[+*]\\\.\)\?|\(\^\|\\\.\)|(?:\^?\.[+*])?\\\.)((?:[\w-]+\\\.)*[\w-]+)\$$`)
 
 // serverNameTerms converts the tests of a TLS handshake.
 func (w *walk) serverNameTerms(k criterion) ([]match, bool, error) {
@@ -40,6 +44,10 @@ func (w *walk) serverNameTerms(k criterion) ([]match, bool, error) {
 			if k.method == "dom" || !strings.HasPrefix(value, ".") {
 				k.differs("Only the name itself and the names under it match.")
 			}
+		}
+	case k.method == "reg" && !slices.ContainsFunc(k.values, func(value string) bool { return !domainPattern.MatchString(value) }):
+		for _, value := range k.values {
+			w.domains = append(w.domains, strings.ToLower(strings.ReplaceAll(domainPattern.FindStringSubmatch(value)[1], `\`, "")))
 		}
 	case k.method != "" && k.method != "str":
 		return nil, true, errors.New("a listener selects a service by a whole server name or by its domain; list the names")

@@ -29,8 +29,13 @@ func (c *converter) stage(p *proxy, key string) []*rule {
 		}
 		rules = append(rules, r)
 	}
+	inherited := len(c.stage(p.parent, key))
+	for n := len(rules); n > inherited && p.kind != "defaults" && strings.HasSuffix(key, " content") && rules[n-1].line.word(2) == "accept"; n-- {
+		rules[n-1].line.NotNeeded("No later rule refuses the connection.")
+		rules = rules[:n-1]
+	}
 	loginFirst(rules)
-	p.guardHandshakes(key, rules[len(c.stage(p.parent, key)):])
+	p.guardHandshakes(key, rules[inherited:])
 	if p.stages == nil {
 		p.stages = map[string][]*rule{}
 	}
