@@ -35,7 +35,7 @@ func authorityPEM(t *testing.T) string {
 func TestImport_Features(t *testing.T) {
 	root := t.TempDir()
 	for name, content := range map[string]string{
-		"ca.pem": authorityPEM(t), "sites.lst": "# sites\n/a.pem\n/b.pem [alpn h2] b.test\n", "mixed.lst": "/a.pem [verify\trequired]\n",
+		"ca.pem": authorityPEM(t), "sites.lst": "# sites\n/a.pem\n/b.pem [alpn h2] *.test !b.test\n/c.pem", "mixed.lst": "/a.pem [verify\trequired]\n",
 		"sorry.http": "HTTP/1.0 503 Unavailable\r\nContent-Type: text/plain\r\n\r\nsorry", "gone.http": "HTTP/1.0 502 Bad\r\n\r\ngone",
 	} {
 		if err := os.WriteFile(filepath.Join(root, name), []byte(content), 0o600); err != nil {
@@ -52,7 +52,7 @@ func TestImport_Features(t *testing.T) {
 		config, want, never string
 		manual              int
 	}{
-		"crt-list":               {web + "bind :443 ssl crt-list /sites.lst", "certificate: /a.pem key: /a.pem - certificate: /b.pem", "closed", 0},
+		"crt-list":               {web + "bind :443 ssl crt-list /sites.lst", "certificate: /a.pem key: /a.pem - certificate: /b.pem .*key: /c.pem ", "closed", 0},
 		"crt-list that verifies": {web + "bind :443 ssl crt-list /mixed.lst", `web-closed .*status: 403 .*listeners: \[web-443\]`, "", 1},
 		"crt-store": {
 			"crt-store s\n crt-base /c\n key-base /k\n load crt a.crt key a.key alias a\n load crt b.crt\n" + web + "bind :443 ssl crt @s/a",
@@ -66,6 +66,11 @@ func TestImport_Features(t *testing.T) {
 		"constant server name": {
 			"defaults\n mode http\nlisten w\n bind :1\n http-request set-header Host h.test\n server a b:1 ssl verify none sni req.hdr(host)", "sni: h.test", "", 0,
 		},
+		"certificate of all servers": {
+			"backend b\n default-server ssl crt /c.pem verify none\n server a a:1\n server b b:1", "certificate: /c.pem .*id: a .*id: b", "", 0,
+		},
+		"TLS check on another port":   {"backend b\n server a a:1 ssl verify none check check-ssl port 9", "port: check", "plaintext", 0},
+		"plain check on another port": {"backend b\n server a a:1 ssl verify none check port 9", "plaintext: true", "", 0},
 		"use-server": {
 			web + second + "use-server b if { path /b }", `service: web-b match: path: /b .*service: web-b id: b address: 10.0.0.2`, "service: web-b id: a", 0,
 		},
