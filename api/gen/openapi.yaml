@@ -8889,6 +8889,14 @@ components:
                         The content type of files with an unknown extension.
                          Default: `application/octet-stream`.
                          Limit: at most 255 characters.
+                suffixes:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Suffixes that are appended to the path, in order, when the requested file does not exist, such
+                         as `.html`.
+                         Limit: at most 4 entries of up to 16 characters.
             description: |-
                 Static files, which the proxy reads from its own host. The directory must be one that the proxy's
                  operator allows with `supercluster proxy bootstrap --allow-path`.
@@ -9401,7 +9409,8 @@ components:
                 client_ip_header:
                     type: string
                     description: |-
-                        The header in which a trusted proxy sends the client's address. Requires `trusted_networks`.
+                        The header in which a trusted proxy sends the client's address, or `none` if it can state only the
+                         scheme. Requires `trusted_networks`.
                          Default: `x-forwarded-for`.
                          Limit: at most 128 characters.
                 allow_clients:
@@ -9423,8 +9432,8 @@ components:
                 normalize_slashes:
                     type: boolean
                     description: |-
-                        Decodes `%2F` and merges consecutive slashes in the path before routing. Services receive the
-                         changed path. Only valid for `http` and `https`.
+                        Turns `%2F` and `%5C` into slashes and merges consecutive slashes in the path before routing.
+                         Services and redirects receive the changed path. Only valid for `http` and `https`.
                          Default: `false`.
                 drop_underscore_headers:
                     type: boolean

@@ -367,7 +367,8 @@ type GatewayListener struct {
 	// `trusted_hops`.
 	// Limit: at most 256 entries.
 	TrustedNetworks []string `protobuf:"bytes,12,rep,name=trusted_networks,json=trustedNetworks,proto3" json:"trusted_networks,omitempty"`
-	// The header in which a trusted proxy sends the client's address. Requires `trusted_networks`.
+	// The header in which a trusted proxy sends the client's address, or `none` if it can state only the
+	// scheme. Requires `trusted_networks`.
 	// Default: `x-forwarded-for`.
 	// Limit: at most 128 characters.
 	ClientIpHeader string `protobuf:"bytes,13,opt,name=client_ip_header,json=clientIpHeader,proto3" json:"client_ip_header,omitempty"`
@@ -379,8 +380,8 @@ type GatewayListener struct {
 	// Not valid for `udp`.
 	// Limit: at most 256 entries.
 	DenyClients []string `protobuf:"bytes,15,rep,name=deny_clients,json=denyClients,proto3" json:"deny_clients,omitempty"`
-	// Decodes `%2F` and merges consecutive slashes in the path before routing. Services receive the
-	// changed path. Only valid for `http` and `https`.
+	// Turns `%2F` and `%5C` into slashes and merges consecutive slashes in the path before routing.
+	// Services and redirects receive the changed path. Only valid for `http` and `https`.
 	// Default: `false`.
 	NormalizeSlashes bool `protobuf:"varint,16,opt,name=normalize_slashes,json=normalizeSlashes,proto3" json:"normalize_slashes,omitempty"`
 	// Removes request headers whose names contain an underscore. Only valid for `http` and `https`.

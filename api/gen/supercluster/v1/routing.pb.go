@@ -659,8 +659,12 @@ type Files struct {
 	// Default: `application/octet-stream`.
 	// Limit: at most 255 characters.
 	DefaultContentType string `protobuf:"bytes,7,opt,name=default_content_type,json=defaultContentType,proto3" json:"default_content_type,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Suffixes that are appended to the path, in order, when the requested file does not exist, such
+	// as `.html`.
+	// Limit: at most 4 entries of up to 16 characters.
+	Suffixes      []string `protobuf:"bytes,8,rep,name=suffixes,proto3" json:"suffixes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Files) Reset() {
@@ -740,6 +744,13 @@ func (x *Files) GetDefaultContentType() string {
 		return x.DefaultContentType
 	}
 	return ""
+}
+
+func (x *Files) GetSuffixes() []string {
+	if x != nil {
+		return x.Suffixes
+	}
+	return nil
 }
 
 // A direct response, which the proxy sends without contacting a service.
@@ -1046,7 +1057,7 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x05regex\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x05regex\x12,\n" +
 	"\fsubstitution\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fsubstitution\x12\x1a\n" +
 	"\x03url\x18\n" +
-	" \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x03url\"\x96\x03\n" +
+	" \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x03url\"\xc4\x03\n" +
 	"\x05Files\x12\x1c\n" +
 	"\x04root\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04root\x12+\n" +
 	"\fstrip_prefix\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vstripPrefix\x12'\n" +
@@ -1054,7 +1065,9 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\bfallback\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\bfallback\x12\x1c\n" +
 	"\x04file\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04file\x12X\n" +
 	"\rcontent_types\x18\x06 \x03(\v2(.supercluster.v1.Files.ContentTypesEntryB\t\xbaH\x06\x9a\x01\x03\x10\x80\x02R\fcontentTypes\x12:\n" +
-	"\x14default_content_type\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\x12defaultContentType\x1a?\n" +
+	"\x14default_content_type\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\xff\x01R\x12defaultContentType\x12,\n" +
+	"\bsuffixes\x18\b \x03(\tB\x10\xbaH\r\x92\x01\n" +
+	"\x10\x04\"\x06r\x04\x10\x01\x18\x10R\bsuffixes\x1a?\n" +
 	"\x11ContentTypesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"x\n" +
