@@ -52,6 +52,25 @@ func TestImport_ChecksAnIndexAtTheEndOfTryFiles(t *testing.T) {
 	convert(t, docs+" location ~ ^/doc { proxy_pass http://app; }").wantManual()
 }
 
+func TestImport_TriesSuffixes(t *testing.T) {
+	try := func(files string) string {
+		return "root /srv; location @app { proxy_pass http://app; } location / { try_files " + files + "; }"
+	}
+	for _, last := range []string{"=404", "/index.html", "/404.html =404", "@app"} {
+		r := convert(t, try("$uri $uri.html $uri/ "+last))
+		r.wantManual()
+		if got := documents[*pb.Route](r)[0].GetFiles().GetSuffixes(); len(got) != 1 || got[0] != ".html" {
+			t.Errorf("with %s, the suffixes are %q", last, got)
+		}
+	}
+	for _, files := range []string{"$uri $uri/ $uri.html =404", "$uri.html $uri $uri/ =404"} {
+		convert(t, try(files)).wantNote("try_files", conversion.Different, "If several exist")
+	}
+	for _, files := range []string{"$uri $uri.php =404", "$uri.html $uri/ =404"} {
+		convert(t, try(files)).wantManual("try_files")
+	}
+}
+
 func TestImport_StatesWhatItLeavesOut(t *testing.T) {
 	r := convert(t, `map $sent_http_content_type $age { default off; text/css max; }
 		server { root /srv; expires $age; location / { try_files $uri /index.html /index.htm =404; } }`)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
 )
 
 // noFile matches the first argument of `try_files /nonexistent @name`, which is written to jump to a location.
@@ -60,10 +61,16 @@ func (r *request) tryFiles(n *node) {
 func (r *request) candidates(n *node) (*pb.Files, error) {
 	var files *pb.Files
 	var base value
-	var index []string
+	var index, suffixes []string
 	hasIndex := false
 	for _, candidate := range n.args[:len(n.args)-1] {
 		if noFile.MatchString(candidate) {
+			continue
+		}
+		if suffix, ok := strings.CutPrefix(candidate, "$uri"); ok && files.GetFile()+files.GetFallback() == "" && r.takesSuffixes(n, append(suffixes, suffix)) {
+			if suffixes = append(suffixes, suffix); files == nil || hasIndex || len(index) > 0 {
+				n.Differs("If several exist, the gateway prefers the requested file, then the one with %s, then the directory.", suffix)
+			}
 			continue
 		}
 		v := r.expand(n, candidate)
@@ -92,8 +99,11 @@ func (r *request) candidates(n *node) (*pb.Files, error) {
 		case files == nil && len(n.args) == 2:
 			return nil, err
 		default:
-			n.Manual("A route looks for the requested path, an index and one fallback, so the other files are left out. Add routes for them.")
+			n.Manual("A route looks for the requested path, 4 suffixes, an index and one fallback, so the other files are left out. Add routes for them.")
 		}
+	}
+	if len(suffixes) > 0 {
+		r.addSuffixes(n, files, base, suffixes)
 	}
 	if files != nil {
 		r.describeFiles(files, hasIndex)
@@ -105,6 +115,32 @@ func (r *request) candidates(n *node) (*pb.Files, error) {
 		}
 	}
 	return files, nil
+}
+
+// takesSuffixes reports whether a route can try these suffixes. It always tries the path itself, so NGINX must too.
+func (r *request) takesSuffixes(n *node, suffixes []string) bool {
+	if policy.CheckSuffixes("", suffixes) != nil || !slices.Contains(n.args[:len(n.args)-1], "$uri") {
+		return false
+	}
+	files, err := r.filesAt(r.path)
+	return err == nil && files.GetFile() == ""
+}
+
+// addSuffixes adds suffixes to the files that were found for base.
+func (r *request) addSuffixes(n *node, files *pb.Files, base value, suffixes []string) {
+	if files == nil || !slices.Equal(base, r.path) {
+		n.Manual("A route appends suffixes only to the first path that it looks for, so they are left out. Add routes for these files.")
+		return
+	}
+	files.Suffixes = suffixes
+	r.result.Default("A suffix in try_files does not lead to a file whose own URL another route may protect or refuse. NGINX serves such a file.")
+	r.spend(len(r.server.children))
+	if r.server.contains(func(l *node) bool {
+		return l.name == "location" && slices.ContainsFunc(l.children, restricts) &&
+			slices.ContainsFunc(suffixes, func(s string) bool { return strings.Contains(l.last(), s[1:]) })
+	}) {
+		n.Differs("A file with a suffix counts as missing if another location may protect its own URL. For a regular expression, these are all that start with its literal text.")
+	}
 }
 
 // afterFiles combines the files that were tried with the action for the requests that find none.

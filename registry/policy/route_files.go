@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +20,7 @@ const (
 	maxFileName     = 255
 	maxIndexFiles   = 8
 	maxContentTypes = 256
+	maxSuffixes     = 4
 )
 
 // normalFiles validates the static files of a route, and how they combine with its other fields.
@@ -34,7 +36,7 @@ func normalFiles(out *pb.Route) (err error) {
 	if f.Root, err = absolutePath(field+".root", f.GetRoot()); err != nil {
 		return err
 	}
-	for _, other := range []named{{"strip_prefix", f.GetStripPrefix() != ""}, {"index", len(f.GetIndex()) > 0}, {"fallback", f.GetFallback() != ""}} {
+	for _, other := range []named{{"strip_prefix", f.GetStripPrefix() != ""}, {"index", len(f.GetIndex()) > 0}, {"fallback", f.GetFallback() != ""}, {"suffixes", len(f.GetSuffixes()) > 0}} {
 		if err := oneOf(field, named{"file", f.GetFile() != ""}, other); err != nil {
 			return err
 		}
@@ -54,6 +56,9 @@ func normalFiles(out *pb.Route) (err error) {
 		}
 	}
 	if err := checkIndex(field+".index", f.GetIndex()); err != nil {
+		return err
+	}
+	if err := CheckSuffixes(field+".suffixes", f.GetSuffixes()); err != nil {
 		return err
 	}
 	return normalContentTypes(field, f)
@@ -125,6 +130,28 @@ func checkIndex(field string, names []string) error {
 		}
 		if err := checkFilePath(valid.Indexed(field, i), name); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+var (
+	fileSuffix   = regexp.MustCompile(`^(?:\.[\w-]+)+$`)
+	scriptSuffix = regexp.MustCompile(`(?i)\.(?:php\d?|phtml|phar|py|pl|cgi|fcgi|lua|rb|jsp|aspx?|shtml)(?:\.|$)`)
+)
+
+// CheckSuffixes validates the suffixes that a route appends to the path of a missing file.
+func CheckSuffixes(field string, suffixes []string) error {
+	if len(suffixes) > maxSuffixes {
+		return fault.Field(field, "lists %d suffixes, the limit is %d", len(suffixes), maxSuffixes)
+	}
+	for i, s := range suffixes {
+		if len(s) > 16 || !fileSuffix.MatchString(s) {
+			return fault.Field(valid.Indexed(field, i), "%s is not a file extension of at most 16 characters", valid.Quote(s)).
+				WithHint("start with a dot and use no slash, as in .html")
+		}
+		if scriptSuffix.MatchString(s) {
+			return fault.Field(valid.Indexed(field, i), "%s would publish the source of scripts", valid.Quote(s)).WithHint("route these requests to a service that runs them")
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/url"
 	"strings"
+	"unicode/utf8"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	asyncv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/async_files/v3"
@@ -68,10 +69,33 @@ func filesContext(c *ir.Content) map[string]any {
 		}
 		context["guarded"] = guarded
 	}
+	if len(f.GetSuffixes()) > 0 {
+		context["suffixes"] = suffixesContext(c)
+	}
 	if len(f.GetContentTypes()) > 0 {
 		types := map[string]any{}
 		envoyconf.EachSorted(f.GetContentTypes(), func(extension, t string) { types[extension] = t })
 		context["types"] = types
 	}
 	return context
+}
+
+// suffixesContext lists the suffixes, each with the decoded starts of the paths that it must not produce.
+func suffixesContext(c *ir.Content) (list []any) {
+	for _, suffix := range c.Files.GetSuffixes() {
+		var guarded []any
+		for _, start := range c.Guarded.Suffixed[suffix] {
+			decoded, err := url.PathUnescape(start)
+			if err != nil || !utf8.ValidString(decoded) {
+				decoded, _, _ = strings.Cut(start, "%")
+			}
+			guarded = append(guarded, decoded)
+		}
+		entry := map[string]any{"text": suffix}
+		if len(guarded) > 0 {
+			entry["guarded"] = guarded
+		}
+		list = append(list, entry)
+	}
+	return list
 }

@@ -38,6 +38,8 @@ type GuardedFiles struct {
 	// Index has the URL paths of such index files, in which the directory `*` stands for any directories.
 	Index    []string
 	Fallback bool
+	// Suffixed has, for each suffix, the starts of the URL paths that appending it must not produce.
+	Suffixed map[string][]string
 }
 
 // ServedFiles returns the static files of a route, or nil.
@@ -96,6 +98,7 @@ func (h Host) GuardedFiles(n int, guards []int) (g GuardedFiles) {
 			g.Index = append(g.Index, guardedIndex(r, other, matches)...)
 		}
 	}
+	g.Suffixed = h.guardedSuffixes(n)
 	return g
 }
 

@@ -218,6 +218,9 @@ server {
     location ~ ^/download/(.+\.css)$ { alias @DIR@/build/$1; }
     location /media { alias @DIR@/media; }
     location /humans.txt { alias @DIR@/build/people.txt; }
+    location /site/ { try_files $uri $uri.html $uri/ =404; }
+    location = /site/secret.html { return 403; }
+    location ~ ^/site/staff/.*\.html$ { deny all; }
     location /manual/ { try_files $uri $uri/start.html; }
     location /moved { proxy_redirect ~^http://app\.internal/(.*)$ /moved/$1; proxy_pass http://127.0.0.1:@B1@; }
     location /none { set $target ""; proxy_pass http://$target; }
@@ -275,6 +278,7 @@ func TestNginx_Content(t *testing.T) {
 	p := start(t, "nginx", scenario{config: nginxContent, manual: 2, files: map[string]string{
 		"www/index.html": "app shell", "www/app/a.css": "a", "www/old/a.css": "a", "www/docs/start.html": "start", "www/php/index.php": "<?php secret",
 		"build/b.css": "b", "build/robots": "robots", "build/people.txt": "people", "media/m.css": "m", "www/manual/start.html": "manual",
+		"www/site/blog.html": "blog", "www/site/blog/index.html": "posts", "www/site/secret.html": "secret", "www/site/staff/a.html": "secret",
 	}})
 	file := func(body string) observation { return observation{"status": "200", "body": body, "backend": ""} }
 	p.cases("Files",
@@ -289,6 +293,9 @@ func TestNginx_Content(t *testing.T) {
 		request{path: "/robots.txt", want: file("robots")},
 		request{path: "/media/m.css", want: file("m")},
 		request{path: "/humans.txt", want: file("people")},
+		request{path: "/site/blog?a=1", want: observation{"status": "200", "body": "blog", "response.content-type": "text/html"}},
+		request{path: "/site/blog/", want: file("posts")},
+		request{path: "/site/none", want: refused("404")},
 		request{path: "/manual/", want: file("manual")},
 		request{path: "/moved", headers: []string{"Echo-Header: Location: http://app.internal/y"}, want: observation{"response.location": "http://a.test:@P1@/moved/y"}},
 		request{path: "/none", want: refused("500")},
@@ -323,9 +330,9 @@ func TestNginx_Content(t *testing.T) {
 		request{port: "@P2@", headers: []string{"X-Forwarded-For: 10.0.0.1"}, want: observation{"request.x-client": "127.0.0.1"}},
 		request{port: "@P3@", prefix: "PROXY TCP4 10.0.0.9 10.0.0.1 1 2\r\n", want: observation{"request.x-client": "10.0.0.9"}},
 	)
-	for _, path := range []string{"/php/", "/php/index.php", "/php/index.php/", "/php/index.php/.", "/php//index.ph%70", "/php/index.php%2F", "/php/index.php;"} {
+	for _, path := range []string{"/site/secret", "/site/s%65cret", "/site/staff/a", "/php/", "/php/index.php", "/php/index.php/", "/php/index.php/.", "/php//index.ph%70", "/php/index.php%2F", "/php/index.php;"} {
 		if seen := p.gateway.observe(t.Context(), request{path: path}); seen["status"] < "400" || strings.Contains(seen["body"], "secret") {
-			t.Errorf("%s exposes a script: %v", path, seen)
+			t.Errorf("%s exposes a hidden file: %v", path, seen)
 		}
 	}
 }

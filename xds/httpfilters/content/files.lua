@@ -51,6 +51,20 @@ local function index(route, dir, path)
   end
 end
 
+-- suffixed returns the first file that a suffix makes of a name, unless another route or a rule guards it.
+local function suffixed(route, name, path)
+  if name == "" or name:sub(-1) == "/" then return nil end -- the root with a suffix is outside the root
+  for _, suffix in ipairs(route.suffixes or {}) do
+    local file = regular(route, name .. suffix.text)
+    if file then
+      for _, start in ipairs(suffix.guarded or {}) do
+        if (path .. suffix.text):sub(1, #start) == start then return nil end
+      end
+      return file
+    end
+  end
+end
+
 -- requested returns the file that a path names, or nil and a status.
 local function requested(route, path)
   if route.file then return regular(route, route.file) end
@@ -59,6 +73,8 @@ local function requested(route, path)
   if not name then return nil, 404 end
   local kind, size, modified = system.find(route.root .. name)
   if kind == "file" then return {name = name, size = size, modified = modified} end
+  local file = suffixed(route, name, decoded)
+  if file then return file end
   if kind ~= "directory" then return nil, kind and 403 or 404 end
   if path:sub(-1) == "/" then return index(route, name, decoded), 403 end
   local elsewhere = route.fallback or route.forward
