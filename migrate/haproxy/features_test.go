@@ -54,6 +54,7 @@ func TestImport_Features(t *testing.T) {
 	}{
 		"crt-list":               {web + "bind :443 ssl crt-list /sites.lst", "certificate: /a.pem key: /a.pem - certificate: /b.pem .*key: /c.pem ", "closed", 0},
 		"crt-list that verifies": {web + "bind :443 ssl crt-list /mixed.lst", `web-closed .*status: 403 .*listeners: \[web-443\]`, "", 1},
+		"CONNECT":                {web + "use_backend tunnel if METH_CONNECT\nbackend tunnel\n mode http\n server a t:1", "service: tunnel", "", 1},
 		"crt-store": {
 			"crt-store s\n crt-base /c\n key-base /k\n load crt a.crt key a.key alias a\n load crt b.crt\n" + web + "bind :443 ssl crt @s/a",
 			"certificate: /c/a.crt key: /k/a.key", "b.crt", 0,

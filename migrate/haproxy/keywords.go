@@ -110,7 +110,7 @@ var proxyKeywords = tableOf(
 		"log-format*,log-tag,log-steps,error-log-format,capture,declare,option http-ignore-probes,filter trace"},
 	fixed{notNeeded, noteStatistics, "option contstats,option socket-stats,description,id,guid"},
 	fixed{notNeeded, noteTuning, "backlog,option splice-*,option tcp-smart-*,option nolinger,option http-no-delay,option independent-streams," +
-		"option independant-streams,max-keep-alive-queue,max-session-srv-conns,option use-small-buffers,fullconn,option http-buffer-request"},
+		"option independant-streams,max-keep-alive-queue,max-session-srv-conns,option use-small-buffers,fullconn,option http-buffer-request"}, //nolint:misspell // HAProxy accepts both spellings
 	fixed{notNeeded, noteProcess, "bind-process,grace,load-server-state-from-file,server-state-file-name,option idle-close-on-response"},
 	fixed{notNeeded, "The gateway always sends TCP keepalive probes.", "option tcpka,option clitcpka,option srvtcpka,clitcpka-*,srvtcpka-*"},
 	fixed{notNeeded, "The gateway keeps connections alive and reuses them.", "option http-keep-alive,http-reuse,option http-pretend-keepalive," +
@@ -229,5 +229,5 @@ func parseTime(text string) (time.Duration, bool) {
 		return 0, false
 	}
 	const longest = 100 * 365 * 24 * time.Hour
-	return min(time.Duration(n), longest/scale) * scale, true
+	return time.Duration(min(int64(n), int64(longest/scale))) * scale, true
 }

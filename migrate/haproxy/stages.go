@@ -123,6 +123,10 @@ func (w *walk) ownRules(p *proxy, key string) []*rule {
 // always returns a list with one rule that applies to every request.
 func always(do func(sc *scope)) []*rule { return []*rule{{do: do}} }
 
+func requiresConnect(f field) bool {
+	return f.key == methodKey && f.is != nil && slices.Contains(f.is.exact, "CONNECT")
+}
+
 // switchRule converts `use_backend`. A name can contain samples.
 func (c *converter) switchRule(p *proxy, l *line, name string) *rule {
 	if len(l.unset) > 0 {
@@ -131,7 +135,12 @@ func (c *converter) switchRule(p *proxy, l *line, name string) *rule {
 	}
 	if c.computesBackends = c.computesBackends || strings.Contains(name, "%"); !strings.Contains(name, "%") {
 		backend := c.backendNamed(l, name)
-		r := &rule{do: func(sc *scope) { sc.useBackend(backend) }}
+		r := &rule{do: func(sc *scope) {
+			if slices.ContainsFunc(sc.state.match.fields, requiresConnect) {
+				l.Manual("The gateway is not a forward proxy and does not tunnel CONNECT requests. Send these clients to a TCP listener.")
+			}
+			sc.useBackend(backend)
+		}}
 		if backend.protects() {
 			r.role = refusing
 		}

@@ -21,8 +21,8 @@ const (
 type role int
 
 const (
-	// optional rules are left out.
-	optional role = iota
+	// Rules without a role are optional, and are left out.
+	_ role = iota
 	// refusing rules close the requests to which they might apply.
 	refusing
 	// diverting rules are refusing if the condition tells clients apart, and otherwise optional.

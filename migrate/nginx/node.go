@@ -173,7 +173,7 @@ func parseTime(s string) (time.Duration, bool) {
 		if err != nil || unit == 0 {
 			return 0, false
 		}
-		sum = min(longest, sum+min(time.Duration(n), longest/unit)*unit)
+		sum = min(longest, sum+time.Duration(min(n, int64(longest/unit)))*unit)
 		rest = strings.TrimLeft(next, " ")
 	}
 	return sum, s != ""

@@ -261,7 +261,8 @@ func ServiceOf(in *pb.Instance) *wire.Service {
 // describeNative adds the weight, zone and named ports of an instance that was registered natively.
 func describeNative(s *wire.Service, in *pb.Instance) {
 	s.Weights.Passing = max(int(in.GetWeight()+registry.DefaultWeight/2)/registry.DefaultWeight, 1) // the inverse of nativeWeight
-	if origin := in.GetOrigin(); origin.GetProvider() == "consul" { // a provider that follows this API must not import it again
+	// A provider that follows this API must not import the instance again.
+	if origin := in.GetOrigin(); origin.GetProvider() == "consul" {
 		s.Meta = map[string]string{wire.OriginKey: origin.GetDiscovery()}
 		maps.Copy(s.Meta, in.GetMetadata())
 	}
