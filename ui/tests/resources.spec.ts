@@ -111,7 +111,10 @@ test("every kind can be opened and saved unchanged, which keeps its write-only f
       expect(before).not.toMatch(/PRIVATE KEY|whsec_/);
       // A write without the secret succeeds only if the server still has the stored one.
       await call(dev, "PUT", "/resources", { resource: (await parse(before)).document.resource });
-      await page.getByRole("navigation", { name: "Breadcrumb" }).getByRole("link", { name: "Resources" }).click();
+      await page
+        .getByRole("navigation", { name: "Breadcrumb" })
+        .getByRole("link", { name: "Resources", exact: true })
+        .click();
       if (name !== "/") await call(dev, "DELETE", path); // a namespace stays federated
     });
   }
