@@ -123,7 +123,7 @@ func TestApplySchema_AcceptsTheDocs(t *testing.T) {
 		}
 		for _, m := range yamlInDocs.FindAllStringSubmatch(string(text), -1) {
 			block := strings.ReplaceAll("\n"+m[2], "\n"+m[1], "\n")
-			if !kindLine.MatchString(block) || strings.Contains(block, "\napiVersion: kubeadm.k8s.io/") {
+			if !kindLine.MatchString(block) || strings.Contains(block, "\napiVersion: ") { // a Kubernetes manifest
 				continue
 			}
 			found++

@@ -96,7 +96,7 @@ func TestImport_Directives(t *testing.T) {
 		{web + "http-request deny if { path_reg ^/(?!public) }", "web-closed", 1},
 		{"http-request deny unless undefined\nserver a b:1", "main-closed", 1},
 		{web + "http-requst deny if { path /a }", "web-closed", 1},
-		{"listen a\n bind :1\n tcp-request conection reject\n server a b:1", "service: closed", 1},
+		{"listen a\n bind :1\n tcp-request conection reject\n server a b:1", "service: closed", 1}, //nolint:misspell // the mistake under test
 		{web + "http-request deny if { hdr_sub(x-request-id) a }", "web-closed", 1},
 		{web + "http-request deny unless { hdr_cnt(x-forwarded-client-cert) 0 }", "web-closed", 1},
 		{web + "http-request set-header X-New 1 unless { hdr(x-request-id) -m found }", "x-new", 0},

@@ -84,6 +84,8 @@ func kindOfValue(flagType string) string {
 		return "an integer below " + fmt.Sprint(uint64(math.MaxInt32+1))
 	case "int", "int64":
 		return "an integer below " + fmt.Sprint(uint64(math.MaxInt64+1))
+	case "float64":
+		return "a number such as 10 or 0.5"
 	case "stringToInt":
 		return "NAME=NUMBER or a comma-separated list of such pairs"
 	case "stringToString":
