@@ -67,7 +67,7 @@ func (c *converter) requestActionRule(p *proxy, l *line, name string, args []str
 	case "set-timeout":
 		return &rule{continues: true, do: func(sc *scope) {
 			if _, ok := parseTime(wordAt(args, 1)); !ok || args[0] == "client" {
-				l.Differs("The time-outs of the service and the listener apply.")
+				l.Differs("The timeouts of the service and the listener apply.")
 				return
 			}
 			l.Differs("It becomes the route's `timeouts.idle`, which applies in both directions.")

@@ -126,7 +126,7 @@ var proxyKeywords = tableOf(
 	},
 	fixed{differs, "The gateway keeps connections alive by the Connection header, and removes Proxy-Connection.", "option http-use-proxy-header"},
 	fixed{differs, noteConnections, "maxconn"},
-	fixed{differs, "The gateway uses its own time-out: see docs/traffic/resilience.md.", "timeout *"},
+	fixed{differs, "The gateway uses its own timeout: see docs/traffic/resilience.md.", "timeout *"},
 	fixed{differs, "The gateway always hashes consistently, with its own function.", "hash-type,hash-balance-factor,hash-preserve-affinity"},
 	fixed{differs, "The gateway rejects malformed HTTP messages.", "option accept-invalid-http-*,option accept-unsafe-violations-in-http-*"},
 	fixed{differs, "The gateway sends header names in lower case.", "option h1-case-adjust-*"},

@@ -89,7 +89,7 @@ func (c *converter) resilienceOf(p *proxy, servers []*server, http bool) *resili
 	return r
 }
 
-// idleTime returns a time-out in the range of `timeouts.idle`, where 0 is none.
+// idleTime returns a timeout in the range of `timeouts.idle`, where 0 is none.
 func idleTime(d time.Duration) *durationpb.Duration {
 	if d > 24*time.Hour || d == 0 {
 		return durationpb.New(0)

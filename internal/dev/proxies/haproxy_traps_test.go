@@ -167,7 +167,7 @@ func (p *pair) closesSessions(t *testing.T, s *side, r request) {
 	health := &p.backends[string(body)].health
 	health.Store(http.StatusInternalServerError)
 	defer health.Store(0)
-	must(t, conn.SetDeadline(time.Now().Add(30*time.Second))) // less than the idle time-out
+	must(t, conn.SetDeadline(time.Now().Add(30*time.Second))) // less than the idle timeout
 	if _, err := in.ReadByte(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the connection to the unhealthy backend stayed open: %v", err)
 	}

@@ -29,7 +29,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 		Use: "status [NAME]", Short: "Show the state, lag, errors and problems of providers",
 		Long: "Show the state, lag, errors and problems of providers. The state is starting, following, failing, paused, or holding\n" +
 			"while the guard holds back removals. LAG is how far the registry may be behind the source. A problem is an object of\n" +
-			"the source that is not imported; with NAME, up to 100 are listed.",
+			"the source that is not imported, a service that is held or cannot be registered, or a setting that selects nothing.\n" +
+			"With NAME, up to 100 are listed.",
 		Example: "  supercluster discovery status\n  supercluster discovery status old -o json", Args: cli.Args(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
