@@ -75,14 +75,26 @@ func (s *Server) serve(g grpc.ServerStream, delta bool) error {
 	return toStatus(err)
 }
 
-// admit waits for the rate limit of new streams.
+// admit waits for the rate limit of new streams. Only the computed delay counts toward Limits.NewStreamsWait, so a
+// server that is merely slow rejects no stream.
 func (s *Server) admit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.limits.NewStreamsWait)
-	defer cancel()
-	if err := s.admission.Wait(ctx); err != nil {
-		return fault.New(fault.Busy, "too many new streams").WithHint("try again later, or use another server")
+	now := time.Now()
+	turn := s.admission.ReserveN(now, 1)
+	delay := turn.DelayFrom(now)
+	if delay == 0 {
+		return nil
 	}
-	return nil
+	if delay <= s.limits.NewStreamsWait {
+		timer := time.NewTimer(delay)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+			return nil
+		case <-ctx.Done():
+		}
+	}
+	turn.Cancel()
+	return fault.New(fault.Busy, "too many new streams").WithHint("try again later, or use another server")
 }
 
 func (st *stream) name() string {
