@@ -30,6 +30,7 @@ func (s *Server) Check() error {
 	c.tls()
 	c.secrets()
 	c.mesh()
+	c.xds()
 	c.scoped("proxies", "proxy", c.server.Proxies)
 	c.scoped("authenticators", "authenticator", c.server.Authenticators)
 	c.rest()

@@ -23,6 +23,7 @@ type Server struct {
 	TLS       TLS
 	Secrets   Secrets
 	Mesh      Mesh
+	XDS       XDS
 	Backup    Backup
 	Webhooks  Webhooks
 	Discovery Discovery
@@ -138,6 +139,7 @@ func Default() Server {
 		Federation: Federation{Copies: true},
 		Limits:     Limits{ReadRate: 500_000, WriteRate: 200_000, OpenRate: 5_000, Watches: 4096},
 		Mesh:       Mesh{LeafTTL: time.Hour},
+		XDS:        XDS{NewStreamRate: 1000, Rebalance: true},
 		Audit:      defaultAudit(),
 		UI:         UI{Enabled: true},
 		Consul:     Consul{Enabled: true, BlockingQueries: 16_384},

@@ -44,4 +44,5 @@ const (
 	ServiceGraph   uint8 = 38 // API: get the calls that the sidecars of the node have reported
 	Leases         uint8 = 39 // lease: have the leader renew leases, or report their remaining time
 	Discovery      uint8 = 40 // discovery: get the status of providers from the leader, or have it confirm removals
+	StreamShare    uint8 = 41 // xds: get the number of streams that the node has and can take
 )

@@ -66,6 +66,10 @@ secrets:
     decrypt-only: false
 mesh:
   leaf-ttl: 1h0m0s
+xds:
+  max-streams: 0
+  new-stream-rate: 1000
+  rebalance: true
 ui:
   enabled: true
   dir: ""
