@@ -27,7 +27,7 @@ type options struct {
 	peers    string        // folder with the peers' binaries
 	out      string        // folder of the JSON files
 	baseline string        // an earlier build of ours, for `etcd`
-	profile  string        // folder of the CPU profiles of `secrets` and `registry`
+	profile  string        // folder of the CPU profiles of `secrets`, `registry` and `xds`
 	round    time.Duration // length of one load round
 	servers  int           // of a region; 0: each kind
 	mirror   bool
@@ -51,7 +51,7 @@ func benchmarks() []benchmark {
 		{"read", "reads over gRPC, 128 B values, 10,000 keys, against etcd", benchRead, readRules},
 		{"etcd", "the etcd API with etcd's Go client, 256 callers, 128 B values, 10,000 keys, against etcd", benchEtcd, etcdRules},
 		{"registry", "lookups, registrations, DNS and blocking queries with 64 connections, against Consul", benchRegistry, registryRules},
-		{"xds", "one endpoint changes, until every client has it, against go-control-plane", benchXDS, xdsRules},
+		{"xds", "the first load, memory, and an endpoint change until every client has it, against go-control-plane", benchXDS, xdsRules},
 		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement", benchEnvoy, envoyRules},
 		{"traffic", "requests through Envoy as we configure it, against the same job written by hand", benchTraffic, trafficRules},
 		{"mesh", "requests through two sidecars, against two Envoys with mutual TLS and RBAC written by hand", benchMesh, meshRules},
@@ -76,7 +76,7 @@ func main() {
 	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; registry: only clusters of so many servers; 0: all")
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "secrets and registry: write CPU profiles of our server to this folder")
+	flag.StringVar(&opt.profile, "profile", "", "secrets, registry and xds: write CPU profiles of our server to this folder")
 	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

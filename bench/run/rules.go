@@ -33,7 +33,8 @@ func xdsRules(opt options) (rules []gate.Rule) {
 			some(s.row(sentP50), "ms"), some(s.row(sentLast), "ms"))
 	}
 	// At 100 streams a slow disk decides, which the peer does not have.
-	return append(rules, ahead(shape{streams: 1000, clusters: 1000, delta: true}.row(sentLast), "ms"))
+	largest := shape{streams: 1000, clusters: 1000, delta: true}
+	return append(rules, ahead(largest.row(sentLast), "ms"), ahead(largest.row(firstLoadRow), "ms"), ahead(largest.row(liveMemoryRow), "KiB"))
 }
 
 // envoyRules ask that nothing failed, with the gate or without: what a client sees of a leave is no matter of the machine.

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"sort"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -44,6 +42,7 @@ func shapes(opt options) []shape {
 type xdsServer struct {
 	name    string
 	address string
+	admin   string // address of net/http/pprof
 	process *procs.Process
 	// change sets the port of the first endpoint of a cluster; it returns when the change is accepted.
 	change func(ctx context.Context, cluster string, port uint32) error
@@ -57,54 +56,110 @@ func benchXDS(ctx context.Context, opt options) ([]measure.Row, error) {
 		return nil, err
 	}
 	var rows []measure.Row
+	expected := map[int]*assignments{}
 	for _, s := range shapes(opt) {
-		var results [2]spread
-		for i, start := range []func(context.Context, *procs.Group, options, shape) (*xdsServer, error){startOurXDS, startLinearCache} {
-			group, err := procs.NewGroup()
-			if err != nil {
+		if expected[s.clusters] == nil {
+			if expected[s.clusters], err = fetchAssignments(ctx, opt, s.clusters); err != nil {
 				return nil, err
 			}
-			server, err := start(ctx, group, opt, s)
-			if err == nil {
-				results[i], err = push(ctx, server, s)
-			}
-			if err != nil {
-				err = fmt.Errorf("%d streams x %d clusters: %w", s.streams, s.clusters, err)
-				group.Close()
-				return nil, err
-			}
-			group.Close()
 		}
-		rows = append(rows, s.rows(results[0], results[1], least)...)
+		more, err := s.compare(ctx, opt, expected[s.clusters], least)
+		if err != nil {
+			return nil, fmt.Errorf("%s %d streams x %d clusters: %w", s.protocol(), s.streams, s.clusters, err)
+		}
+		rows = append(rows, more...)
 	}
 	return rows, nil
 }
 
+// compare measures both servers. The largest shape is loaded in several rounds, in alternating order and each time by a
+// new process. Changes are measured in the first round.
+func (s shape) compare(ctx context.Context, opt options, want *assignments, least floors) ([]measure.Row, error) {
+	largest, rounds := s.streams >= 1000 && s.clusters >= 1000, 1
+	if largest && !opt.quick {
+		rounds = max(1, opt.rounds)
+	}
+	starts := [2]xdsStarter{startOurXDS, startLinearCache}
+	var loads [2][]firstLoad
+	var changes [2]spread
+	for n := range 2 * rounds {
+		round := n / 2
+		side := (n + round) % 2
+		err := withXDSServer(ctx, opt, starts[side], want, func(ctx context.Context, server *xdsServer) error {
+			streams, load, err := loadStreams(ctx, server, s, want)
+			defer streams.close()
+			loads[side] = append(loads[side], load)
+			if err == nil && round == 0 {
+				changes[side], err = push(ctx, server, s, want.names, streams)
+			}
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	rows := append(s.rows(changes[0], changes[1], least), s.loadRows(loads[0], loads[1])...)
+	if !largest || opt.profile == "" {
+		return rows, nil
+	}
+	return rows, withXDSServer(ctx, opt, startOurXDS, want, func(ctx context.Context, server *xdsServer) error {
+		return profileLoad(ctx, server, s, want, opt.profile)
+	})
+}
+
+// xdsStarter starts a server that has the given resources.
+type xdsStarter func(context.Context, *procs.Group, options, *assignments) (*xdsServer, error)
+
+// withXDSServer runs a server while it is used.
+func withXDSServer(ctx context.Context, opt options, start xdsStarter, want *assignments, use func(context.Context, *xdsServer) error) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	group, err := procs.NewGroup()
+	if err != nil {
+		return err
+	}
+	defer group.Close()
+	server, err := start(ctx, group, opt, want)
+	if err != nil {
+		return err
+	}
+	if err := use(ctx, server); err != nil {
+		return fmt.Errorf("%s: %w", server.name, err)
+	}
+	return nil
+}
+
 const (
-	sentP50    = "sent to applied p50"
-	sentLast   = "sent to applied by the last"
-	appliedRow = "applied every change"
+	sentP50       = "sent to applied p50"
+	sentLast      = "sent to applied by the last"
+	appliedRow    = "applied every change"
+	firstLoadRow  = "first load of all"
+	liveMemoryRow = "live heap and stacks per stream"
+
+	linearCacheName = "go-control-plane LinearCache"
 )
+
+func (s shape) protocol() string {
+	if s.delta {
+		return "delta"
+	}
+	return "SotW"
+}
 
 // row names what is measured of a shape.
 func (s shape) row(what string) string {
-	protocol := "delta"
-	if !s.delta {
-		protocol = "SotW"
-	}
-	return fmt.Sprintf("%s %d streams x %d clusters, %s", protocol, s.streams, s.clusters, what)
+	return fmt.Sprintf("%s %d streams x %d clusters, %s", s.protocol(), s.streams, s.clusters, what)
 }
 
 func (s shape) rows(ours, peer spread, least floors) []measure.Row {
-	const peerName = "go-control-plane LinearCache"
 	row := func(what, unit string, a, b float64) measure.Row {
-		return measure.NewRow(s.row(what), unit, a, b, peerName, 0, "")
+		return measure.NewRow(s.row(what), unit, a, b, linearCacheName, 0, "")
 	}
 	sent := func(what string, a, b float64) measure.Row {
-		return measure.NewRow(s.row(what), "ms", a, b, peerName, least.path, pathFloor)
+		return measure.NewRow(s.row(what), "ms", a, b, linearCacheName, least.path, pathFloor)
 	}
 	accepted := func(what string, a, b float64) measure.Row {
-		return measure.NewRow(s.row("accepted to applied "+what), "ms", a, b, peerName, least.echo, echoFloor)
+		return measure.NewRow(s.row("accepted to applied "+what), "ms", a, b, linearCacheName, least.echo, echoFloor)
 	}
 	return []measure.Row{
 		sent(sentP50, ours.sent.p50, peer.sent.p50),
@@ -114,17 +169,15 @@ func (s shape) rows(ours, peer spread, least floors) []measure.Row {
 		accepted("p99", ours.accepted.p99, peer.accepted.p99),
 		accepted("by the last", ours.accepted.last, peer.accepted.last),
 		row("server CPU per change", "ms", ours.cpu, peer.cpu),
-		row("server memory per stream", "KiB", ours.memory, peer.memory),
-		row("initial load of all", "ms", ours.load, peer.load),
-		{Name: s.row(appliedRow), Unit: "clients", Count: true, Ours: float64(ours.applied), Peer: float64(peer.applied), PeerName: peerName},
+		{Name: s.row(appliedRow), Unit: "clients", Count: true, Ours: float64(ours.applied), Peer: float64(peer.applied), PeerName: linearCacheName},
 	}
 }
 
-// spread is what one server gave, in milliseconds and KiB.
+// spread is what one server gave, in milliseconds.
 type spread struct {
-	sent, accepted    times
-	cpu, memory, load float64
-	applied           int // clients that applied every change
+	sent, accepted times
+	cpu            float64
+	applied        int // clients that applied every change
 }
 
 // times are from one moment of each change until clients have it: of all clients, and the median of the last one's.
@@ -144,47 +197,15 @@ func timesOf(changes [][]float64) times {
 	return times{p50: all[len(all)/2], p99: all[min(len(all)-1, len(all)*99/100)], last: measure.Median(lasts)}
 }
 
-// push connects the streams, waits until all are loaded, then changes one endpoint at a time.
-func push(ctx context.Context, server *xdsServer, s shape) (spread, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
-	defer cancel()
-	names := make([]string, s.clusters)
-	for i := range names {
-		names[i] = fmt.Sprintf("svc-%04d", i)
-	}
-	var loaded atomic.Int64
-	arrivals := make(chan applied, s.streams*4)
-	streams, stop := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	defer func() { stop(); wg.Wait() }()
-	before, begin := server.process.RSS(), time.Now()
-	failed := make(chan error, s.streams)
-	for i := range s.streams {
-		c := &xdsClient{id: i, delta: s.delta, names: names, applied: arrivals, loaded: &loaded}
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			if err := c.run(streams, server.address); streams.Err() == nil {
-				failed <- err
-			}
-		}()
-	}
-	for loaded.Load() < int64(s.streams*s.clusters) {
-		select {
-		case err := <-failed:
-			return spread{}, fmt.Errorf("%s: a stream ended: %w", server.name, err)
-		case <-ctx.Done():
-			return spread{}, fmt.Errorf("%s: %d of %d resources loaded in time", server.name, loaded.Load(), s.streams*s.clusters)
-		case <-time.After(time.Millisecond):
-		}
-	}
-	out := spread{load: ms(time.Since(begin)), applied: s.streams}
+// push changes one endpoint at a time.
+func push(ctx context.Context, server *xdsServer, s shape, names []string, streams *xdsStreams) (spread, error) {
+	out := spread{applied: s.streams}
 	var sent, accepted [][]float64
 	cpu := server.process.CPU()
 	for n := range s.changes {
-		took, until, err := oneChange(ctx, server, names[n%len(names)], uint32(10000+n), s.streams, arrivals, failed)
+		took, until, err := oneChange(ctx, server, names[n%len(names)], uint32(10000+n), s.streams, streams.arrivals, streams.failed)
 		if err != nil {
-			return spread{}, fmt.Errorf("%s: change %d: %w", server.name, n, err)
+			return spread{}, fmt.Errorf("change %d: %w", n, err)
 		}
 		out.applied = min(out.applied, len(took))
 		sort.Float64s(took)
@@ -197,7 +218,6 @@ func push(ctx context.Context, server *xdsServer, s shape) (spread, error) {
 	}
 	out.sent, out.accepted = timesOf(sent), timesOf(accepted)
 	out.cpu = ms(server.process.CPU()-cpu) / float64(s.changes)
-	out.memory = float64(server.process.RSS()-before) / 1024 / float64(s.streams)
 	return out, nil
 }
 
@@ -235,7 +255,7 @@ func oneChange(ctx context.Context, server *xdsServer, name string, port uint32,
 }
 
 // startOurXDS starts one server of ours and registers the services.
-func startOurXDS(ctx context.Context, group *procs.Group, opt options, s shape) (*xdsServer, error) {
+func startOurXDS(ctx context.Context, group *procs.Group, opt options, want *assignments) (*xdsServer, error) {
 	ready, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	region, err := group.StartRegion(ready, opt.binary, 1)
@@ -247,11 +267,11 @@ func startOurXDS(ctx context.Context, group *procs.Group, opt options, s shape) 
 		return nil, err
 	}
 	registry := pb.NewRegistryServiceClient(conns[0])
-	if err := registerAll(ready, registry, s.clusters); err != nil {
+	if err := registerAll(ready, registry, len(want.names)); err != nil {
 		return nil, err
 	}
 	return &xdsServer{
-		name: "supercluster", address: region.Leader, process: region.Servers[0],
+		name: "supercluster", address: region.Leader, admin: region.Listen[0]["admin"], process: region.Servers[0],
 		change: func(ctx context.Context, cluster string, port uint32) error {
 			_, err := registry.RegisterInstance(ctx, instance(cluster, 0, port), grpc.WaitForReady(true))
 			return err
@@ -269,7 +289,7 @@ func registerAll(ctx context.Context, registry pb.RegistryServiceClient, service
 	for w := range workers {
 		go func() {
 			for n := w; n < services*endpointsPerCluster; n += workers {
-				if _, err := registry.RegisterInstance(ctx, instance(fmt.Sprintf("svc-%04d", n/endpointsPerCluster), n%endpointsPerCluster, 9000)); err != nil {
+				if _, err := registry.RegisterInstance(ctx, instance(fmt.Sprintf("svc-%04d", n/endpointsPerCluster), n%endpointsPerCluster, unchangedPort)); err != nil {
 					errs <- fmt.Errorf("register: %w", err)
 					return
 				}
@@ -287,14 +307,17 @@ func registerAll(ctx context.Context, registry pb.RegistryServiceClient, service
 }
 
 // startLinearCache starts the peer.
-func startLinearCache(ctx context.Context, group *procs.Group, opt options, s shape) (*xdsServer, error) {
+func startLinearCache(ctx context.Context, group *procs.Group, opt options, want *assignments) (*xdsServer, error) {
 	ports, err := procs.FreePorts(2)
 	if err != nil {
 		return nil, err
 	}
 	address, control := fmt.Sprintf("127.0.0.1:%d", ports[0]), fmt.Sprintf("127.0.0.1:%d", ports[1])
-	process, err := group.Start("linearcache", filepath.Join(opt.peers, "linearcache"), "-listen", address, "-control", control,
-		"-clusters", fmt.Sprint(s.clusters), "-endpoints", fmt.Sprint(endpointsPerCluster))
+	file := filepath.Join(group.Dir, "resources.pb")
+	if err := want.save(file); err != nil {
+		return nil, err
+	}
+	process, err := group.Start("linearcache", filepath.Join(opt.peers, "linearcache"), "-listen", address, "-control", control, "-resources", file)
 	if err != nil {
 		return nil, err
 	}
@@ -315,6 +338,6 @@ func startLinearCache(ctx context.Context, group *procs.Group, opt options, s sh
 	}
 	ready, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	err = procs.WaitUntil(ready, "linearcache", func(ctx context.Context) bool { return change(ctx, "svc-0000", 9000) == nil }, process)
-	return &xdsServer{name: "LinearCache", address: address, process: process, change: change}, err
+	err = procs.WaitUntil(ready, "linearcache", func(ctx context.Context) bool { return change(ctx, want.names[0], unchangedPort) == nil }, process)
+	return &xdsServer{name: "LinearCache", address: address, admin: control, process: process, change: change}, err
 }

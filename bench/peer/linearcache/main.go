@@ -1,5 +1,5 @@
 // Command linearcache is go-control-plane's LinearCache behind its own server, as the peer of the xDS benchmark:
-// N endpoint resources, one of which is set again when POST /set?name=...&port=... asks for it.
+// the endpoint resources of a file, one of which is set again when POST /set?name=...&port=... asks for it.
 package main
 
 import (
@@ -7,8 +7,11 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"maps"
 	"net"
 	"net/http"
+	_ "net/http/pprof" //nolint:gosec // the benchmark reads the size of the heap, on loopback
+	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -22,26 +25,24 @@ import (
 	"github.com/envoyproxy/go-control-plane/pkg/resource/v3"
 	"github.com/envoyproxy/go-control-plane/pkg/server/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 func main() {
 	listen := flag.String("listen", "127.0.0.1:18000", "gRPC address")
 	control := flag.String("control", "127.0.0.1:18001", "HTTP address that takes changes")
-	clusters := flag.Int("clusters", 100, "number of endpoint resources")
-	endpoints := flag.Int("endpoints", 10, "endpoints in each")
+	file := flag.String("resources", "", "file with a DiscoveryResponse that has the endpoint resources")
 	backends := flag.String("backends", "", "host:port list of one cluster `web`, in place of the others; /weight sets the first one's weight")
 	flag.Parse()
 
-	resources := map[string]types.Resource{}
-	for i := range *clusters {
-		name := fmt.Sprintf("svc-%04d", i)
-		resources[name] = assignment(name, *endpoints, 9000)
-	}
+	var resources map[string]types.Resource
 	if *backends != "" {
 		resources = map[string]types.Resource{"web": weighted(strings.Split(*backends, ","), 100)}
+	} else {
+		resources = read(*file)
 	}
-	linear := cache.NewLinearCache(resource.EndpointType, cache.WithInitialResources(resources))
+	linear := cache.NewLinearCache(resource.EndpointType, cache.WithInitialResources(maps.Clone(resources)))
 	mux := &cache.MuxCache{
 		Classify:      func(r *cache.Request) string { return r.GetTypeUrl() },
 		ClassifyDelta: func(r *cache.DeltaRequest) string { return r.GetTypeUrl() },
@@ -54,7 +55,12 @@ func main() {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		if err := linear.UpdateResource(name, assignment(name, *endpoints, uint32(port))); err != nil {
+		before, ok := resources[name].(*endpointv3.ClusterLoadAssignment)
+		if !ok {
+			http.NotFound(w, r)
+			return
+		}
+		if err := linear.UpdateResource(name, withPort(before, uint32(port))); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	})
@@ -88,22 +94,32 @@ func main() {
 	log.Fatal(s.Serve(l))
 }
 
-// assignment has n endpoints; the first one's port carries the change.
-func assignment(name string, n int, port uint32) *endpointv3.ClusterLoadAssignment {
-	locality := &endpointv3.LocalityLbEndpoints{Locality: &corev3.Locality{Region: "dc1"}}
-	for i := range n {
-		p := uint32(9000)
-		if i == 0 {
-			p = port
-		}
-		locality.LbEndpoints = append(locality.LbEndpoints, &endpointv3.LbEndpoint{
-			HealthStatus: corev3.HealthStatus_HEALTHY,
-			HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: &corev3.Address{Address: &corev3.Address_SocketAddress{
-				SocketAddress: &corev3.SocketAddress{Address: fmt.Sprintf("10.0.0.%d", i+1), PortSpecifier: &corev3.SocketAddress_PortValue{PortValue: p}},
-			}}}},
-		})
+// read returns the resources in a file by name.
+func read(path string) map[string]types.Resource {
+	var all discoveryv3.DiscoveryResponse
+	b, err := os.ReadFile(path)
+	if err == nil {
+		err = proto.Unmarshal(b, &all)
 	}
-	return &endpointv3.ClusterLoadAssignment{ClusterName: name, Endpoints: []*endpointv3.LocalityLbEndpoints{locality}}
+	if err != nil {
+		log.Fatalf("cannot read -resources: %v", err)
+	}
+	resources := map[string]types.Resource{}
+	for _, r := range all.Resources {
+		a := &endpointv3.ClusterLoadAssignment{}
+		if err := r.UnmarshalTo(a); err != nil {
+			log.Fatalf("cannot read -resources: %v", err)
+		}
+		resources[a.ClusterName] = a
+	}
+	return resources
+}
+
+// withPort returns a copy of an assignment whose first endpoint has another port.
+func withPort(a *endpointv3.ClusterLoadAssignment, port uint32) *endpointv3.ClusterLoadAssignment {
+	a = proto.CloneOf(a)
+	a.Endpoints[0].LbEndpoints[0].GetEndpoint().GetAddress().GetSocketAddress().PortSpecifier = &corev3.SocketAddress_PortValue{PortValue: port}
+	return a
 }
 
 // weighted is the cluster `web` with given backends; the first one's weight carries the change.
