@@ -12460,6 +12460,10 @@ components:
                 instance:
                     type: string
                     description: The instance whose calls a sidecar accepts.
+                working_set:
+                    allOf:
+                        - $ref: '#/components/schemas/WorkingSet'
+                    description: The services that a sidecar with a listen address receives. Unset for other proxies.
             description: Proxy is a connected xDS client.
         ProxyCheck:
             type: object
@@ -17010,6 +17014,30 @@ components:
                     format: date-time
                 region:
                     type: string
+        WorkingSet:
+            type: object
+            properties:
+                mode:
+                    type: string
+                    description: Either `all` or `on-demand`.
+                uses:
+                    type: array
+                    items:
+                        type: string
+                    description: The services that the sidecar declares, as SERVICE.NAMESPACE.
+                hosts:
+                    type: integer
+                    description: The number of virtual hosts that the sidecar receives.
+                    format: uint32
+                available_hosts:
+                    type: integer
+                    description: The number of virtual hosts that the sidecar can reach.
+                    format: uint32
+                clusters:
+                    type: integer
+                    description: The number of clusters that the sidecar receives for them.
+                    format: uint32
+            description: WorkingSet is the part of its namespace that a sidecar receives.
         WriteHeader:
             type: object
             properties:

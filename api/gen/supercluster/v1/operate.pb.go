@@ -1608,7 +1608,9 @@ type Proxy struct {
 	// The expiry time of the last workload certificate that the proxy acknowledged.
 	CertificateExpires *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=certificate_expires,json=certificateExpires,proto3" json:"certificate_expires,omitempty"`
 	// The instance whose calls a sidecar accepts.
-	Instance      string `protobuf:"bytes,17,opt,name=instance,proto3" json:"instance,omitempty"`
+	Instance string `protobuf:"bytes,17,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The services that a sidecar with a listen address receives. Unset for other proxies.
+	WorkingSet    *WorkingSet `protobuf:"bytes,18,opt,name=working_set,json=workingSet,proto3" json:"working_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1762,6 +1764,95 @@ func (x *Proxy) GetInstance() string {
 	return ""
 }
 
+func (x *Proxy) GetWorkingSet() *WorkingSet {
+	if x != nil {
+		return x.WorkingSet
+	}
+	return nil
+}
+
+// WorkingSet is the part of its namespace that a sidecar receives.
+type WorkingSet struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Either `all` or `on-demand`.
+	Mode string `protobuf:"bytes,1,opt,name=mode,proto3" json:"mode,omitempty"`
+	// The services that the sidecar declares, as SERVICE.NAMESPACE.
+	Uses []string `protobuf:"bytes,2,rep,name=uses,proto3" json:"uses,omitempty"`
+	// The number of virtual hosts that the sidecar receives.
+	Hosts uint32 `protobuf:"varint,3,opt,name=hosts,proto3" json:"hosts,omitempty"`
+	// The number of virtual hosts that the sidecar can reach.
+	AvailableHosts uint32 `protobuf:"varint,4,opt,name=available_hosts,json=availableHosts,proto3" json:"available_hosts,omitempty"`
+	// The number of clusters that the sidecar receives for them.
+	Clusters      uint32 `protobuf:"varint,5,opt,name=clusters,proto3" json:"clusters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkingSet) Reset() {
+	*x = WorkingSet{}
+	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkingSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkingSet) ProtoMessage() {}
+
+func (x *WorkingSet) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkingSet.ProtoReflect.Descriptor instead.
+func (*WorkingSet) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *WorkingSet) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *WorkingSet) GetUses() []string {
+	if x != nil {
+		return x.Uses
+	}
+	return nil
+}
+
+func (x *WorkingSet) GetHosts() uint32 {
+	if x != nil {
+		return x.Hosts
+	}
+	return 0
+}
+
+func (x *WorkingSet) GetAvailableHosts() uint32 {
+	if x != nil {
+		return x.AvailableHosts
+	}
+	return 0
+}
+
+func (x *WorkingSet) GetClusters() uint32 {
+	if x != nil {
+		return x.Clusters
+	}
+	return 0
+}
+
 type ListProxiesResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Proxies []*Proxy               `protobuf:"bytes,1,rep,name=proxies,proto3" json:"proxies,omitempty"`
@@ -1773,7 +1864,7 @@ type ListProxiesResponse struct {
 
 func (x *ListProxiesResponse) Reset() {
 	*x = ListProxiesResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1876,7 @@ func (x *ListProxiesResponse) String() string {
 func (*ListProxiesResponse) ProtoMessage() {}
 
 func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[20]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1889,7 @@ func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProxiesResponse.ProtoReflect.Descriptor instead.
 func (*ListProxiesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListProxiesResponse) GetProxies() []*Proxy {
@@ -1824,7 +1915,7 @@ type GetProxyRequest struct {
 
 func (x *GetProxyRequest) Reset() {
 	*x = GetProxyRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1927,7 @@ func (x *GetProxyRequest) String() string {
 func (*GetProxyRequest) ProtoMessage() {}
 
 func (x *GetProxyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[21]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1940,7 @@ func (x *GetProxyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProxyRequest.ProtoReflect.Descriptor instead.
 func (*GetProxyRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetProxyRequest) GetId() string {
@@ -1868,7 +1959,7 @@ type GetProxyResponse struct {
 
 func (x *GetProxyResponse) Reset() {
 	*x = GetProxyResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1880,7 +1971,7 @@ func (x *GetProxyResponse) String() string {
 func (*GetProxyResponse) ProtoMessage() {}
 
 func (x *GetProxyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[22]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1893,7 +1984,7 @@ func (x *GetProxyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetProxyResponse.ProtoReflect.Descriptor instead.
 func (*GetProxyResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetProxyResponse) GetProxies() []*Proxy {
@@ -1911,7 +2002,7 @@ type MakeBootstrapRequest struct {
 
 func (x *MakeBootstrapRequest) Reset() {
 	*x = MakeBootstrapRequest{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[23]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2014,7 @@ func (x *MakeBootstrapRequest) String() string {
 func (*MakeBootstrapRequest) ProtoMessage() {}
 
 func (x *MakeBootstrapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[23]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2027,7 @@ func (x *MakeBootstrapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeBootstrapRequest.ProtoReflect.Descriptor instead.
 func (*MakeBootstrapRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{24}
 }
 
 type MakeBootstrapResponse struct {
@@ -1958,7 +2049,7 @@ type MakeBootstrapResponse struct {
 
 func (x *MakeBootstrapResponse) Reset() {
 	*x = MakeBootstrapResponse{}
-	mi := &file_supercluster_v1_operate_proto_msgTypes[24]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2061,7 @@ func (x *MakeBootstrapResponse) String() string {
 func (*MakeBootstrapResponse) ProtoMessage() {}
 
 func (x *MakeBootstrapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_operate_proto_msgTypes[24]
+	mi := &file_supercluster_v1_operate_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2074,7 @@ func (x *MakeBootstrapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeBootstrapResponse.ProtoReflect.Descriptor instead.
 func (*MakeBootstrapResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{24}
+	return file_supercluster_v1_operate_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MakeBootstrapResponse) GetRegion() string {
@@ -2159,7 +2250,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\tnack_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bnackTime\x12\x14\n" +
 	"\x05nacks\x18\n" +
 	" \x01(\x04R\x05nacks\x12>\n" +
-	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\x9d\x04\n" +
+	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\xdb\x04\n" +
 	"\x05Proxy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x12\n" +
@@ -2179,7 +2270,16 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\bwarnings\x18\x0e \x03(\tR\bwarnings\x12\x1a\n" +
 	"\bidentity\x18\x0f \x01(\tR\bidentity\x12K\n" +
 	"\x13certificate_expires\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\x12certificateExpires\x12\x1a\n" +
-	"\binstance\x18\x11 \x01(\tR\binstance\"o\n" +
+	"\binstance\x18\x11 \x01(\tR\binstance\x12<\n" +
+	"\vworking_set\x18\x12 \x01(\v2\x1b.supercluster.v1.WorkingSetR\n" +
+	"workingSet\"\x8f\x01\n" +
+	"\n" +
+	"WorkingSet\x12\x12\n" +
+	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x12\n" +
+	"\x04uses\x18\x02 \x03(\tR\x04uses\x12\x14\n" +
+	"\x05hosts\x18\x03 \x01(\rR\x05hosts\x12'\n" +
+	"\x0favailable_hosts\x18\x04 \x01(\rR\x0eavailableHosts\x12\x1a\n" +
+	"\bclusters\x18\x05 \x01(\rR\bclusters\"o\n" +
 	"\x13ListProxiesResponse\x120\n" +
 	"\aproxies\x18\x01 \x03(\v2\x16.supercluster.v1.ProxyR\aproxies\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"-\n" +
@@ -2229,7 +2329,7 @@ func file_supercluster_v1_operate_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_operate_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_supercluster_v1_operate_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_supercluster_v1_operate_proto_goTypes = []any{
 	(TrafficBy)(0),                    // 0: supercluster.v1.TrafficBy
 	(*GetStatusRequest)(nil),          // 1: supercluster.v1.GetStatusRequest
@@ -2252,74 +2352,76 @@ var file_supercluster_v1_operate_proto_goTypes = []any{
 	(*ListProxiesRequest)(nil),        // 18: supercluster.v1.ListProxiesRequest
 	(*ProxyType)(nil),                 // 19: supercluster.v1.ProxyType
 	(*Proxy)(nil),                     // 20: supercluster.v1.Proxy
-	(*ListProxiesResponse)(nil),       // 21: supercluster.v1.ListProxiesResponse
-	(*GetProxyRequest)(nil),           // 22: supercluster.v1.GetProxyRequest
-	(*GetProxyResponse)(nil),          // 23: supercluster.v1.GetProxyResponse
-	(*MakeBootstrapRequest)(nil),      // 24: supercluster.v1.MakeBootstrapRequest
-	(*MakeBootstrapResponse)(nil),     // 25: supercluster.v1.MakeBootstrapResponse
-	(*durationpb.Duration)(nil),       // 26: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 27: google.protobuf.Timestamp
-	(*Node)(nil),                      // 28: supercluster.v1.Node
-	(*TrafficRejection)(nil),          // 29: supercluster.v1.TrafficRejection
-	(*ListTrafficStatusRequest)(nil),  // 30: supercluster.v1.ListTrafficStatusRequest
-	(*PreviewTrafficRequest)(nil),     // 31: supercluster.v1.PreviewTrafficRequest
-	(*ListTrafficStatusResponse)(nil), // 32: supercluster.v1.ListTrafficStatusResponse
-	(*PreviewTrafficResponse)(nil),    // 33: supercluster.v1.PreviewTrafficResponse
+	(*WorkingSet)(nil),                // 21: supercluster.v1.WorkingSet
+	(*ListProxiesResponse)(nil),       // 22: supercluster.v1.ListProxiesResponse
+	(*GetProxyRequest)(nil),           // 23: supercluster.v1.GetProxyRequest
+	(*GetProxyResponse)(nil),          // 24: supercluster.v1.GetProxyResponse
+	(*MakeBootstrapRequest)(nil),      // 25: supercluster.v1.MakeBootstrapRequest
+	(*MakeBootstrapResponse)(nil),     // 26: supercluster.v1.MakeBootstrapResponse
+	(*durationpb.Duration)(nil),       // 27: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 28: google.protobuf.Timestamp
+	(*Node)(nil),                      // 29: supercluster.v1.Node
+	(*TrafficRejection)(nil),          // 30: supercluster.v1.TrafficRejection
+	(*ListTrafficStatusRequest)(nil),  // 31: supercluster.v1.ListTrafficStatusRequest
+	(*PreviewTrafficRequest)(nil),     // 32: supercluster.v1.PreviewTrafficRequest
+	(*ListTrafficStatusResponse)(nil), // 33: supercluster.v1.ListTrafficStatusResponse
+	(*PreviewTrafficResponse)(nil),    // 34: supercluster.v1.PreviewTrafficResponse
 }
 var file_supercluster_v1_operate_proto_depIdxs = []int32{
-	26, // 0: supercluster.v1.GetStatusResponse.age:type_name -> google.protobuf.Duration
-	27, // 1: supercluster.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
+	27, // 0: supercluster.v1.GetStatusResponse.age:type_name -> google.protobuf.Duration
+	28, // 1: supercluster.v1.GetStatusResponse.started:type_name -> google.protobuf.Timestamp
 	9,  // 2: supercluster.v1.GetStatusResponse.backup:type_name -> supercluster.v1.BackupStatus
-	26, // 3: supercluster.v1.GetStatusResponse.leaderless:type_name -> google.protobuf.Duration
+	27, // 3: supercluster.v1.GetStatusResponse.leaderless:type_name -> google.protobuf.Duration
 	8,  // 4: supercluster.v1.GetStatusResponse.certificates:type_name -> supercluster.v1.Certificate
 	7,  // 5: supercluster.v1.GetStatusResponse.secrets:type_name -> supercluster.v1.SecretsStatus
-	27, // 6: supercluster.v1.Certificate.not_after:type_name -> google.protobuf.Timestamp
-	27, // 7: supercluster.v1.BackupStatus.last:type_name -> google.protobuf.Timestamp
-	26, // 8: supercluster.v1.BackupStatus.took:type_name -> google.protobuf.Duration
-	27, // 9: supercluster.v1.BackupStatus.failed:type_name -> google.protobuf.Timestamp
-	28, // 10: supercluster.v1.Member.node:type_name -> supercluster.v1.Node
-	26, // 11: supercluster.v1.Member.last_heard:type_name -> google.protobuf.Duration
+	28, // 6: supercluster.v1.Certificate.not_after:type_name -> google.protobuf.Timestamp
+	28, // 7: supercluster.v1.BackupStatus.last:type_name -> google.protobuf.Timestamp
+	27, // 8: supercluster.v1.BackupStatus.took:type_name -> google.protobuf.Duration
+	28, // 9: supercluster.v1.BackupStatus.failed:type_name -> google.protobuf.Timestamp
+	29, // 10: supercluster.v1.Member.node:type_name -> supercluster.v1.Node
+	27, // 11: supercluster.v1.Member.last_heard:type_name -> google.protobuf.Duration
 	8,  // 12: supercluster.v1.Member.certificate:type_name -> supercluster.v1.Certificate
 	11, // 13: supercluster.v1.ListMembersResponse.members:type_name -> supercluster.v1.Member
 	0,  // 14: supercluster.v1.ListTrafficRequest.by:type_name -> supercluster.v1.TrafficBy
-	26, // 15: supercluster.v1.Traffic.p50:type_name -> google.protobuf.Duration
-	26, // 16: supercluster.v1.Traffic.p99:type_name -> google.protobuf.Duration
+	27, // 15: supercluster.v1.Traffic.p50:type_name -> google.protobuf.Duration
+	27, // 16: supercluster.v1.Traffic.p99:type_name -> google.protobuf.Duration
 	16, // 17: supercluster.v1.ListTrafficResponse.traffic:type_name -> supercluster.v1.Traffic
-	26, // 18: supercluster.v1.ProxyType.acked_age:type_name -> google.protobuf.Duration
-	27, // 19: supercluster.v1.ProxyType.nack_time:type_name -> google.protobuf.Timestamp
-	29, // 20: supercluster.v1.ProxyType.held_back:type_name -> supercluster.v1.TrafficRejection
-	27, // 21: supercluster.v1.Proxy.connected:type_name -> google.protobuf.Timestamp
+	27, // 18: supercluster.v1.ProxyType.acked_age:type_name -> google.protobuf.Duration
+	28, // 19: supercluster.v1.ProxyType.nack_time:type_name -> google.protobuf.Timestamp
+	30, // 20: supercluster.v1.ProxyType.held_back:type_name -> supercluster.v1.TrafficRejection
+	28, // 21: supercluster.v1.Proxy.connected:type_name -> google.protobuf.Timestamp
 	19, // 22: supercluster.v1.Proxy.types:type_name -> supercluster.v1.ProxyType
-	27, // 23: supercluster.v1.Proxy.certificate_expires:type_name -> google.protobuf.Timestamp
-	20, // 24: supercluster.v1.ListProxiesResponse.proxies:type_name -> supercluster.v1.Proxy
-	20, // 25: supercluster.v1.GetProxyResponse.proxies:type_name -> supercluster.v1.Proxy
-	1,  // 26: supercluster.v1.ClusterService.GetStatus:input_type -> supercluster.v1.GetStatusRequest
-	10, // 27: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
-	2,  // 28: supercluster.v1.ClusterService.ListServers:input_type -> supercluster.v1.ListServersRequest
-	13, // 29: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
-	4,  // 30: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
-	18, // 31: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
-	22, // 32: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
-	24, // 33: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
-	15, // 34: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
-	30, // 35: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
-	31, // 36: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
-	6,  // 37: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
-	12, // 38: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
-	3,  // 39: supercluster.v1.ClusterService.ListServers:output_type -> supercluster.v1.ListServersResponse
-	14, // 40: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
-	5,  // 41: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
-	21, // 42: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
-	23, // 43: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
-	25, // 44: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
-	17, // 45: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
-	32, // 46: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
-	33, // 47: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
-	37, // [37:48] is the sub-list for method output_type
-	26, // [26:37] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	28, // 23: supercluster.v1.Proxy.certificate_expires:type_name -> google.protobuf.Timestamp
+	21, // 24: supercluster.v1.Proxy.working_set:type_name -> supercluster.v1.WorkingSet
+	20, // 25: supercluster.v1.ListProxiesResponse.proxies:type_name -> supercluster.v1.Proxy
+	20, // 26: supercluster.v1.GetProxyResponse.proxies:type_name -> supercluster.v1.Proxy
+	1,  // 27: supercluster.v1.ClusterService.GetStatus:input_type -> supercluster.v1.GetStatusRequest
+	10, // 28: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
+	2,  // 29: supercluster.v1.ClusterService.ListServers:input_type -> supercluster.v1.ListServersRequest
+	13, // 30: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
+	4,  // 31: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
+	18, // 32: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
+	23, // 33: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
+	25, // 34: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
+	15, // 35: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
+	31, // 36: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
+	32, // 37: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
+	6,  // 38: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
+	12, // 39: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
+	3,  // 40: supercluster.v1.ClusterService.ListServers:output_type -> supercluster.v1.ListServersResponse
+	14, // 41: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
+	5,  // 42: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
+	22, // 43: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
+	24, // 44: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
+	26, // 45: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
+	17, // 46: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
+	33, // 47: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
+	34, // 48: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
+	38, // [38:49] is the sub-list for method output_type
+	27, // [27:38] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_operate_proto_init() }
@@ -2336,7 +2438,7 @@ func file_supercluster_v1_operate_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_operate_proto_rawDesc), len(file_supercluster_v1_operate_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
