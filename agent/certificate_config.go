@@ -43,17 +43,6 @@ func (c Certificate) claim(uses map[string]string) error {
 	return nil
 }
 
-func (r *configReader) certificates(key string, list *yaml.Node) (all []Certificate) {
-	if list.Kind != yaml.SequenceNode {
-		r.problem(list, "%s must be a list", key)
-		return nil
-	}
-	for _, n := range list.Content {
-		all = append(all, r.certificate(n))
-	}
-	return all
-}
-
 func (r *configReader) certificate(n *yaml.Node) Certificate {
 	c, before := Certificate{Reload: Command{Dir: r.dir}}, len(r.problems)
 	r.mapping(n, "a certificate", fields{

@@ -161,8 +161,8 @@ func ReadConfig(path string) (Config, error) {
 	}
 	r.mapping(documents[0].Content[0], "the file", fields{
 		"debounce":     func(key string, n *yaml.Node) { c.Debounce = r.debounce(key, n) },
-		"templates":    func(key string, n *yaml.Node) { c.Templates = r.templates(key, n) },
-		"certificates": func(key string, n *yaml.Node) { c.Certificates = r.certificates(key, n) },
+		"templates":    func(key string, n *yaml.Node) { c.Templates = readList(r, key, n, r.template) },
+		"certificates": func(key string, n *yaml.Node) { c.Certificates = readList(r, key, n, r.certificate) },
 		"consul":       func(key string, n *yaml.Node) { c.Consul = r.consul(key, n) },
 	})
 	if len(r.problems) > 0 {
@@ -251,13 +251,14 @@ func (r *configReader) debounce(key string, n *yaml.Node) Debounce {
 	return d
 }
 
-func (r *configReader) templates(key string, list *yaml.Node) (all []Template) {
+// readList reads each item of a YAML sequence.
+func readList[T any](r *configReader, key string, list *yaml.Node, read func(*yaml.Node) T) (all []T) {
 	if list.Kind != yaml.SequenceNode {
 		r.problem(list, "%s must be a list", key)
 		return nil
 	}
 	for _, n := range list.Content {
-		all = append(all, r.template(n))
+		all = append(all, read(n))
 	}
 	return all
 }

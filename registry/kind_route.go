@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
+	"supercluster/registry/compat"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
@@ -145,19 +146,7 @@ func GuardRoute(r *pb.Route) *pb.Route {
 
 // openRoute undoes GuardRoute.
 func openRoute(r *pb.Route) {
-	var others []byte
-	for rest := []byte(r.ProtoReflect().GetUnknown()); len(rest) > 0; {
-		number, kind, tag := protowire.ConsumeTag(rest)
-		n := tag + protowire.ConsumeFieldValue(number, kind, rest[tag:]) // whole, since the message was decoded
-		if (number == guardedHosts || number == hardenedHosts) && kind == protowire.BytesType {
-			host, _ := protowire.ConsumeString(rest[tag:n])
-			r.Hosts = append(r.Hosts, host)
-		} else {
-			others = append(others, rest[:n]...)
-		}
-		rest = rest[n:]
-	}
-	r.ProtoReflect().SetUnknown(others)
+	compat.Unhide(r, func(host []byte) { r.Hosts = append(r.Hosts, string(host)) }, guardedHosts, hardenedHosts)
 }
 
 // storedRoute reads the value of a record; nil: it cannot be decoded.

@@ -5,12 +5,12 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/signedhook"
+	"supercluster/region/leading"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -28,55 +28,30 @@ const (
 // Status asks the leader for the status of webhooks. The caller authorizes the request.
 func (r *Runner) Status(ctx context.Context, req *pb.ListWebhookStatusRequest) (*pb.ListWebhookStatusResponse, error) {
 	resp := &pb.ListWebhookStatusResponse{}
-	return resp, r.askLeader(ctx, storeTimeout, callStatus, req, resp)
+	return resp, r.leader().Ask(ctx, storeTimeout, callStatus, req, resp)
 }
 
 // Test has the leader send a test event, so that it takes the same path as the real ones. The
 // caller authorizes the request.
 func (r *Runner) Test(ctx context.Context, req *pb.TestWebhookRequest) (*pb.TestWebhookResponse, error) {
 	resp := &pb.TestWebhookResponse{}
-	return resp, r.askLeader(ctx, storeTimeout+registry.MaxWebhookTimeout, callTest, req, resp)
+	return resp, r.leader().Ask(ctx, storeTimeout+registry.MaxWebhookTimeout, callTest, req, resp)
 }
 
-func (r *Runner) askLeader(ctx context.Context, timeout time.Duration, call byte, req, resp proto.Message) error {
-	leader := r.cfg.Region.Leader()
-	if leader == "" {
-		return fault.New(fault.Unavailable, "the region has no leader, so no webhook events are being sent").WithHint("see `supercluster members`")
-	}
-	payload, err := proto.MarshalOptions{}.MarshalAppend([]byte{call}, req)
-	if err != nil {
-		return fault.Wrap(fault.Invalid, err, "cannot encode the request")
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	answer, err := r.cfg.Region.Call(ctx, leader, Method, payload)
-	if err != nil {
-		return err
-	}
-	return proto.Unmarshal(answer, resp)
+func (r *Runner) leader() leading.Caller {
+	return leading.Caller{Region: r.cfg.Region, Method: Method, Idle: "no webhook events are being sent"}
 }
 
 // Handle answers Status and Test on the leader.
 func (r *Runner) Handle(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	switch {
 	case len(payload) > 0 && payload[0] == callStatus:
-		return answer(ctx, payload[1:], &pb.ListWebhookStatusRequest{}, r.status)
+		return leading.Answer(ctx, payload[1:], &pb.ListWebhookStatusRequest{}, r.status)
 	case len(payload) > 0 && payload[0] == callTest:
-		return answer(ctx, payload[1:], &pb.TestWebhookRequest{}, r.test)
+		return leading.Answer(ctx, payload[1:], &pb.TestWebhookRequest{}, r.test)
 	default:
 		return nil, fault.New(fault.Unsupported, "node %q does not support this call about webhooks", r.cfg.Node)
 	}
-}
-
-func answer[Req, Resp proto.Message](ctx context.Context, payload []byte, req Req, handle func(context.Context, Req) (Resp, error)) ([]byte, error) {
-	if err := proto.Unmarshal(payload, req); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "cannot decode the request")
-	}
-	resp, err := handle(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return proto.Marshal(resp)
 }
 
 // test sends a test event outside the order of the changes. It leaves the status of the webhook as it is.

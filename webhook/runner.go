@@ -4,13 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/internal/lifecycle"
+	"supercluster/region/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"
@@ -85,20 +85,7 @@ func New(cfg Config) (r *Runner, err error) {
 // Run runs until ctx ends, and then stores the positions. The region must be ready before, and stop
 // afterwards.
 func (r *Runner) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		leads, changed := r.cfg.Region.Leads()
-		leading, resign := context.WithCancel(ctx)
-		var running sync.WaitGroup
-		if leads {
-			running.Go(func() { r.lead(leading, ctx) })
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		}
-		resign()
-		running.Wait()
-	}
+	leading.While(ctx, r.cfg.Region.Leads, func(term context.Context) { r.lead(term, ctx) })
 	return nil
 }
 

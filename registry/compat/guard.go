@@ -62,18 +62,24 @@ func Open(m proto.Message) {
 
 // reveal removes hiddenField from a message, and reports whether it has decoded its value.
 func reveal(in, hidden proto.Message) (found bool) {
+	Unhide(in, func(value []byte) { found = proto.Unmarshal(value, hidden) == nil }, hiddenField)
+	return found
+}
+
+// Unhide removes the unknown length-delimited fields with the given numbers from a message, and
+// passes their values to take, in order.
+func Unhide(m proto.Message, take func(value []byte), numbers ...protowire.Number) {
 	var others []byte
-	for rest := []byte(in.ProtoReflect().GetUnknown()); len(rest) > 0; {
+	for rest := []byte(m.ProtoReflect().GetUnknown()); len(rest) > 0; {
 		number, kind, tag := protowire.ConsumeTag(rest)
 		n := tag + protowire.ConsumeFieldValue(number, kind, rest[tag:]) // whole, since the message was decoded
-		if number == hiddenField && kind == protowire.BytesType {
+		if slices.Contains(numbers, number) && kind == protowire.BytesType {
 			value, _ := protowire.ConsumeBytes(rest[tag:n])
-			found = proto.Unmarshal(value, hidden) == nil
+			take(value)
 		} else {
 			others = append(others, rest[:n]...)
 		}
 		rest = rest[n:]
 	}
-	in.ProtoReflect().SetUnknown(others)
-	return found
+	m.ProtoReflect().SetUnknown(others)
 }

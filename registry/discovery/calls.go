@@ -4,10 +4,9 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/leading"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 )
@@ -27,54 +26,29 @@ const confirmTimeout = time.Minute
 // Status asks the leader for the status of providers. The caller authorizes the request.
 func (r *Runner) Status(ctx context.Context, req *pb.ListDiscoveryStatusRequest) (*pb.ListDiscoveryStatusResponse, error) {
 	resp := &pb.ListDiscoveryStatusResponse{}
-	return resp, r.askLeader(ctx, storeTimeout, callStatus, req, resp)
+	return resp, r.leader().Ask(ctx, storeTimeout, callStatus, req, resp)
 }
 
 // Confirm has the leader remove the instances that a guard holds. The caller authorizes the request.
 func (r *Runner) Confirm(ctx context.Context, req *pb.ConfirmDiscoveryRemovalsRequest) (*pb.ConfirmDiscoveryRemovalsResponse, error) {
 	resp := &pb.ConfirmDiscoveryRemovalsResponse{}
-	return resp, r.askLeader(ctx, confirmTimeout, callConfirm, req, resp)
+	return resp, r.leader().Ask(ctx, confirmTimeout, callConfirm, req, resp)
 }
 
-func (r *Runner) askLeader(ctx context.Context, timeout time.Duration, call byte, req, resp proto.Message) error {
-	leader := r.cfg.Region.Leader()
-	if leader == "" {
-		return fault.New(fault.Unavailable, "the region has no leader, so no provider is running").WithHint("see `supercluster members`")
-	}
-	payload, err := proto.MarshalOptions{}.MarshalAppend([]byte{call}, req)
-	if err != nil {
-		return fault.Wrap(fault.Invalid, err, "cannot encode the request")
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	encoded, err := r.cfg.Region.Call(ctx, leader, Method, payload)
-	if err != nil {
-		return err
-	}
-	return proto.Unmarshal(encoded, resp)
+func (r *Runner) leader() leading.Caller {
+	return leading.Caller{Region: r.cfg.Region, Method: Method, Idle: "no provider is running"}
 }
 
 // Handle answers Status and Confirm on the leader.
 func (r *Runner) Handle(ctx context.Context, _ string, payload []byte) ([]byte, error) {
 	switch {
 	case len(payload) > 0 && payload[0] == callStatus:
-		return answer(ctx, payload[1:], &pb.ListDiscoveryStatusRequest{}, r.status)
+		return leading.Answer(ctx, payload[1:], &pb.ListDiscoveryStatusRequest{}, r.status)
 	case len(payload) > 0 && payload[0] == callConfirm:
-		return answer(ctx, payload[1:], &pb.ConfirmDiscoveryRemovalsRequest{}, r.confirm)
+		return leading.Answer(ctx, payload[1:], &pb.ConfirmDiscoveryRemovalsRequest{}, r.confirm)
 	default:
 		return nil, fault.New(fault.Unsupported, "node %q does not support this call about discovery providers", r.cfg.Node)
 	}
-}
-
-func answer[Req, Resp proto.Message](ctx context.Context, payload []byte, req Req, handle func(context.Context, Req) (Resp, error)) ([]byte, error) {
-	if err := proto.Unmarshal(payload, req); err != nil {
-		return nil, fault.Wrap(fault.Invalid, err, "cannot decode the request")
-	}
-	resp, err := handle(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return proto.Marshal(resp)
 }
 
 func (r *Runner) status(ctx context.Context, req *pb.ListDiscoveryStatusRequest) (*pb.ListDiscoveryStatusResponse, error) {

@@ -12,6 +12,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/region/leading"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/secrets/store"
@@ -65,20 +66,7 @@ func New(cfg Config) (*Runner, error) {
 
 // Run replicates secrets whenever this node is the leader, until ctx ends.
 func (r *Runner) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		leads, changed := r.cfg.Region.Leads()
-		leading, end := context.WithCancel(ctx)
-		var wg sync.WaitGroup
-		if leads {
-			wg.Go(func() { r.lead(leading) })
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-		end()
-		wg.Wait()
-	}
+	leading.While(ctx, r.cfg.Region.Leads, r.lead)
 	return nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -86,19 +86,6 @@ func New(cfg Config) (*Runner, error) {
 
 // Run runs until ctx ends. The region must be ready before, and stop afterwards.
 func (r *Runner) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
-		leads, changed := r.cfg.Region.Leads()
-		leading, resign := context.WithCancel(ctx)
-		var running sync.WaitGroup
-		if leads {
-			running.Go(func() { r.lead(leading) })
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		}
-		resign()
-		running.Wait()
-	}
+	leading.While(ctx, r.cfg.Region.Leads, r.lead)
 	return nil
 }
