@@ -37,6 +37,8 @@ var names = func() [keys]string {
 type side struct {
 	name    string
 	address string
+	// servers are the processes whose CPU time is counted.
+	servers []*procs.Process
 	// The messages of a put of each key, and of its reads: linearizable, and what the node has.
 	put, linearizable, local calls
 }
@@ -73,7 +75,7 @@ func ourSide(address string) (side, error) {
 	}
 	linearizable, err2 := newCalls(pb.ConfigService_GetConfig_FullMethodName, valueSize, get(pb.Consistency_CONSISTENCY_LINEARIZABLE))
 	local, err3 := newCalls(pb.ConfigService_GetConfig_FullMethodName, valueSize, get(pb.Consistency_CONSISTENCY_LOCAL))
-	return side{"supercluster", address, put, linearizable, local}, errors.Join(err, err2, err3)
+	return side{"supercluster", address, nil, put, linearizable, local}, errors.Join(err, err2, err3)
 }
 
 func etcdSide(address string) (side, error) {
@@ -88,7 +90,7 @@ func etcdSide(address string) (side, error) {
 	}
 	linearizable, err2 := newCalls(etcdserverpb.KV_Range_FullMethodName, valueSize, get(false))
 	local, err3 := newCalls(etcdserverpb.KV_Range_FullMethodName, valueSize, get(true))
-	return side{"etcd", address, put, linearizable, local}, errors.Join(err, err2, err3)
+	return side{"etcd", address, nil, put, linearizable, local}, errors.Join(err, err2, err3)
 }
 
 // stage is the servers of one size, ours and the peer's, running side by side.
@@ -96,6 +98,7 @@ type stage struct {
 	group      *procs.Group
 	ours, etcd side
 	echo       side
+	admin      string // of our leader
 }
 
 func newStage(ctx context.Context, opt options, nodes int) (*stage, error) {
@@ -134,6 +137,9 @@ func (s *stage) start(ctx context.Context, opt options, nodes int) error {
 	if s.etcd, err = etcdSide(leader); err != nil {
 		return err
 	}
+
+	s.ours.servers, s.etcd.servers = region.Servers, members
+	s.admin = region.Listen[slices.Index(region.GRPC, region.Leader)]["admin"]
 
 	s.echo, err = startEcho(s.group, opt)
 	return err
@@ -178,6 +184,17 @@ func (s *side) load(ctx context.Context, c *calls, clients int, run time.Duratio
 	}}, clients, conns, run)
 }
 
+// randomLoad is load on random keys. It also returns the CPU time of the servers per call, in microseconds.
+func (s *side) randomLoad(ctx context.Context, op operation, clients int, run time.Duration) (measure.Sample, float64) {
+	var made atomic.Int64 // unlike the sample, it includes the warm-up
+	before := cpuOf(s.servers)
+	x := s.load(ctx, op.of(s), clients, run, func() int {
+		made.Add(1)
+		return rand.IntN(keys)
+	})
+	return x, 1000 * ms(cpuOf(s.servers)-before) / float64(max(1, made.Load()))
+}
+
 // operation is one kind of load.
 type operation struct {
 	name string
@@ -200,20 +217,25 @@ func (o operation) row(nodes, clients int) string {
 
 // kvSizes are the nodes and the clients that are measured.
 func kvSizes(opt options) (nodes, clients []int) {
+	nodes, clients = []int{1, 3}, []int{1, 16, 256}
 	if opt.quick {
-		return []int{1, 3}, []int{256}
+		clients = []int{256}
 	}
-	return []int{1, 3}, []int{1, 16, 256}
+	if opt.servers > 0 {
+		nodes = []int{opt.servers}
+	}
+	return nodes, clients
 }
 
 // compare runs one operation at one number of clients, ours and the peer's in the order A B B A, with the echo
-// floor between, and gives a row of rates and one of latencies.
+// floor between, and gives rows of rates, latencies and CPU time.
 func (s *stage) compare(ctx context.Context, opt options, op operation, nodes, clients int) ([]measure.Row, error) {
-	var ours, theirs, floor [3][]float64
-	add := func(to *[3][]float64, x measure.Sample) {
+	var ours, theirs, floor [4][]float64
+	add := func(to *[4][]float64, x measure.Sample, cpu float64) {
 		to[0] = append(to[0], x.PerSecond())
 		to[1] = append(to[1], float64(x.P50)/1e3)
 		to[2] = append(to[2], float64(x.P99)/1e3)
+		to[3] = append(to[3], cpu)
 	}
 	// Twice as many rounds of half the length: the speed of the machine drifts within seconds, and pairs should be close together.
 	for round := range 2 * opt.rounds {
@@ -222,25 +244,31 @@ func (s *stage) compare(ctx context.Context, opt options, op operation, nodes, c
 			slices.Reverse(order)
 		}
 		for _, one := range append(order, &s.echo) {
-			x := one.load(ctx, op.of(one), clients, opt.round/2, func() int { return rand.IntN(keys) })
+			x, cpu := one.randomLoad(ctx, op, clients, opt.round/2)
 			if x.Errors > 0 {
 				return nil, fmt.Errorf("%s, %s, %d clients: %d errors, the last: %w", op.name, one.name, clients, x.Errors, x.LastError)
 			}
 			switch one.name {
 			case s.ours.name:
-				add(&ours, x)
+				add(&ours, x, cpu)
 			case s.etcd.name:
-				add(&theirs, x)
+				add(&theirs, x, cpu)
 			default:
-				add(&floor, x)
+				add(&floor, x, cpu)
 			}
 		}
 	}
-	rows := make([]measure.Row, 0, 3)
-	for i, unit := range []string{"op/s", "us p50", "us p99"} {
+	rows := make([]measure.Row, 0, 4)
+	for i, unit := range []string{"op/s", "us p50", "us p99", "us CPU"} {
 		rows = append(rows, measure.NewRow(op.row(nodes, clients), unit, measure.Median(ours[i]), measure.Median(theirs[i]), "etcd", measure.Median(floor[i]), echoFloor))
 	}
-	return rows, nil
+	if opt.profile == "" {
+		return rows, nil
+	}
+	return rows, writeProfiles(s.admin, filepath.Join(opt.profile, op.row(nodes, clients)), func(length time.Duration) error {
+		x, _ := s.ours.randomLoad(ctx, op, clients, length)
+		return x.LastError
+	})
 }
 
 func benchKV(ctx context.Context, opt options, ops []operation) ([]measure.Row, error) {

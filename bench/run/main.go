@@ -27,7 +27,7 @@ type options struct {
 	peers    string        // folder with the peers' binaries
 	out      string        // folder of the JSON files
 	baseline string        // an earlier build of ours, for `etcd`
-	profile  string        // folder of the CPU profiles of `secrets`, `registry` and `xds`
+	profile  string        // folder of the profiles of our server
 	round    time.Duration // length of one load round
 	servers  int           // of a region; 0: each kind
 	mirror   bool
@@ -73,10 +73,10 @@ func main() {
 	flag.IntVar(&opt.rounds, "rounds", 4, "rounds of each side, in alternating order")
 	flag.BoolVar(&opt.quick, "quick", false, "few sizes and short rounds: to see that it runs, and for -gate")
 	flag.BoolVar(&opt.gate, "gate", false, "fail when a count is wrong, or when ours is not ahead of the peer in two measurements")
-	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; registry: only clusters of so many servers; 0: all")
+	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; write, read and registry: only clusters of so many servers; 0: all")
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "secrets, registry and xds: write CPU profiles of our server to this folder")
+	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds and start: write profiles of our server to this folder")
 	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)

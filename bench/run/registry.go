@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -28,12 +26,13 @@ type catalogPath struct {
 func (p catalogPath) row(nodes int) string { return fmt.Sprintf("%s n=%d", p.name, nodes) }
 
 var (
+	nativeLookup = readInstances("/api/v1/lookup/", "", `"instance":`)
 	healthLookup = readInstances("/v1/health/service/", "?passing", `"Checks":`)
 	staleLookup  = readInstances("/v1/health/service/", "?passing&stale", `"Checks":`)
 
 	// A native lookup is a local read, so it is compared with a stale one.
 	catalogReads = []catalogPath{
-		{"native HTTP lookup", [2]catalogJob{readInstances("/api/v1/lookup/", "", `"instance":`), staleLookup}},
+		{"native HTTP lookup", [2]catalogJob{nativeLookup, staleLookup}},
 		{"/v1/health/service", [2]catalogJob{healthLookup, healthLookup}},
 		{"DNS sc.internal", [2]catalogJob{resolve("sc.internal."), resolve("consul.")}},
 		{"DNS consul", [2]catalogJob{resolve("consul."), resolve("consul.")}},
@@ -140,17 +139,7 @@ func concurrently(n int, fn func(i int) error) error {
 
 func (p *catalogPair) fill() error {
 	for _, s := range p.sides {
-		if err := concurrently(catalogConnections, func(first int) error {
-			c, err := dialHTTP(s.http)
-			if err != nil {
-				return err
-			}
-			defer c.close()
-			for i := first; i < p.services*instancesPerService && err == nil; i += catalogConnections {
-				err = registerInCatalog(c, i/instancesPerService, i%instancesPerService)
-			}
-			return err
-		}); err != nil {
+		if err := s.fill(p.services); err != nil {
 			return fmt.Errorf("registering on %s: %w", s.process.Name, err)
 		}
 	}
@@ -234,24 +223,8 @@ func (p *catalogPair) load(s *catalogServer, job catalogJob, length time.Duratio
 
 // profile writes a CPU profile and a heap profile of our server under a job, in a round that is not measured.
 func (p *catalogPair) profile(path catalogPath) error {
-	const seconds = 3
-	c, err := dialHTTP(p.sides[0].admin)
-	if err != nil {
+	return writeProfiles(p.sides[0].admin, filepath.Join(p.opt.profile, filepath.Base(path.row(p.nodes))), func(length time.Duration) error {
+		_, err := p.load(p.sides[0], path.jobs[0], length)
 		return err
-	}
-	defer c.close()
-	if err := c.send(http.MethodGet, fmt.Sprintf("/debug/pprof/profile?seconds=%d", seconds), ""); err != nil {
-		return err
-	}
-	_, loadErr := p.load(p.sides[0], path.jobs[0], seconds*time.Second)
-	profile, err := c.receive()
-	if err := errors.Join(loadErr, err, os.MkdirAll(p.opt.profile, 0o750)); err != nil {
-		return err
-	}
-	name := filepath.Join(p.opt.profile, filepath.Base(path.row(p.nodes)))
-	if err := os.WriteFile(name+".pprof", profile, 0o600); err != nil {
-		return err
-	}
-	heap, err := c.do(http.MethodGet, "/debug/pprof/heap?gc=1", "")
-	return errors.Join(err, os.WriteFile(name+".heap", heap, 0o600))
+	})
 }

@@ -53,11 +53,15 @@ var registrations atomic.Int64
 
 // registerInCatalog registers an instance with one passing check. The instances of a service are on different nodes.
 func registerInCatalog(c *httpConn, service, instance int) error {
+	return registerAtPort(c, service, instance, 10_000+service)
+}
+
+func registerAtPort(c *httpConn, service, instance, port int) error {
 	node := (service*instancesPerService + instance) % catalogNodes
 	_, err := c.do(http.MethodPut, "/v1/catalog/register", fmt.Sprintf(
 		`{"Node":"node-%[1]d","Address":"10.0.0.%[1]d","Service":{"ID":%[2]q,"Service":%[2]q,"Tags":["v1"],"Port":%[3]d,"Meta":{"build":"%[4]d"}},`+
 			`"Check":{"CheckID":"service:%[2]s","Name":"alive","Status":"passing","ServiceID":%[2]q}}`,
-		node+1, serviceName(service), 10_000+service, registrations.Add(1)))
+		node+1, serviceName(service), port, registrations.Add(1)))
 	return err
 }
 

@@ -19,17 +19,34 @@ import (
 type catalogServer struct {
 	process *procs.Process
 	// members has the leader too.
-	members          []*procs.Process
-	http, dns, admin string
+	members                []*procs.Process
+	http, grpc, dns, admin string
 	// peak is the highest resident memory of the leader after any round, in bytes. anonymous leaves out mapped files.
 	peak, anonymous int64
 }
 
-func (s *catalogServer) cpu() (total time.Duration) {
-	for _, p := range s.members {
+func (s *catalogServer) cpu() time.Duration { return cpuOf(s.members) }
+
+func cpuOf(processes []*procs.Process) (total time.Duration) {
+	for _, p := range processes {
 		total += p.CPU()
 	}
 	return total
+}
+
+// fill registers every instance of a number of services.
+func (s *catalogServer) fill(services int) error {
+	return concurrently(catalogConnections, func(first int) error {
+		c, err := dialHTTP(s.http)
+		if err != nil {
+			return err
+		}
+		defer c.close()
+		for i := first; i < services*instancesPerService && err == nil; i += catalogConnections {
+			err = registerInCatalog(c, i/instancesPerService, i%instancesPerService)
+		}
+		return err
+	})
 }
 
 func startOurCatalog(ctx context.Context, group *procs.Group, opt options, nodes int) (*catalogServer, error) {
@@ -39,7 +56,7 @@ func startOurCatalog(ctx context.Context, group *procs.Group, opt options, nodes
 	}
 	leader := slices.Index(region.GRPC, region.Leader)
 	listen := region.Listen[leader]
-	return &catalogServer{process: region.Servers[leader], members: region.Servers, http: listen["http"], dns: listen["dns"], admin: listen["admin"]}, nil
+	return &catalogServer{process: region.Servers[leader], members: region.Servers, http: listen["http"], grpc: region.Leader, dns: listen["dns"], admin: listen["admin"]}, nil
 }
 
 // The ports of a Consul server, in the order in which they are allocated.

@@ -49,7 +49,7 @@ func envoyRules(opt options) []gate.Rule {
 
 func startRules(opt options) []gate.Rule {
 	_, services := startSizes(opt)
-	return []gate.Rule{some(idleRow, "MiB"), some(loadedRow(services), "MiB"), some(startRow, "ms"), ahead(startRow, "ms")}
+	return []gate.Rule{some(idleRow, "MiB"), some(loadedRow(services), "MiB"), some(busyRow, "MiB"), some(startRow, "ms"), ahead(startRow, "ms")}
 }
 
 // federationRules ask that every line was measured, and the mirror beside it. Who is ahead depends on whether the machine is fast

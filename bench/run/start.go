@@ -31,7 +31,7 @@ func startSizes(opt options) (runs, services int) {
 }
 
 // benchStart measures a process from its start to its first accepted write and first answered lookup, and its
-// memory idle and with 10,000 instances.
+// memory when idle, with 10,000 instances, and with those under load.
 func benchStart(ctx context.Context, opt options) ([]measure.Row, error) {
 	runs, services := startSizes(opt)
 	var ours, theirs, bare []float64
@@ -54,11 +54,15 @@ func benchStart(ctx context.Context, opt options) ([]measure.Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []measure.Row{
+	busy, err := busyMemory(ctx, opt, services)
+	if err != nil {
+		return nil, err
+	}
+	return append([]measure.Row{
 		measure.NewRow(startRow, "ms", measure.Median(ours), measure.Median(theirs), "etcd to first put and get", measure.Median(bare), startFloor),
 		{Name: idleRow, Unit: "MiB", Ours: idle},
 		{Name: loadedRow(services), Unit: "MiB", Ours: loaded},
-	}, nil
+	}, busy...), nil
 }
 
 // startDev starts `supercluster dev` on free ports.
