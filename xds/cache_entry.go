@@ -39,7 +39,8 @@ func encodedOf(r *resources.Resource) *encoded {
 type entry struct {
 	name string
 	// id represents the entry in the name sets of subscriptions, to save memory; 0 if it is in no table.
-	id uint32
+	id    uint32
+	table *table // nil if it is in none
 	// res is the newest version. It outlives the resource, since a stream that must keep the resource a little longer
 	// sends it again. Nil if nothing was ever published; endpoints always have one.
 	res    *encoded
@@ -56,8 +57,15 @@ type entry struct {
 	held *encoded
 	// secrets are the names of the secrets that a listener or cluster names.
 	secrets   []string
-	subs      []*subscription
+	subs      idSet // the subscriptions that name it, by their ids in table.subscribers
 	wildcards []*wildcardSet
+}
+
+// eachSubscriber calls visit with the subscriptions that name the entry.
+func (e *entry) eachSubscriber(visit func(sub *subscription)) {
+	for id := range e.subs.all() {
+		visit(e.table.subscribers.at(id))
+	}
 }
 
 func compareEntries(a, b *entry) int { return strings.Compare(a.name, b.name) }

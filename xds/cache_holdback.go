@@ -202,9 +202,7 @@ func (p *publication) giveOut(e *entry, by *subscription) {
 			p.mark(sub, e)
 		}
 	}
-	for _, sub := range e.subs {
-		mark(sub)
-	}
+	e.eachSubscriber(mark)
 	for _, w := range e.wildcards {
 		w.inside.Store(nil)
 		for sub := range w.subscribers {

@@ -41,7 +41,7 @@ type tenantResources struct {
 func newTenantResources(kind clientKind) *tenantResources {
 	tr := &tenantResources{retains: kind.grpc(), secretUsers: map[string][]secretUser{}}
 	for t := range tr.tables {
-		tr.tables[t] = table{entries: map[string]*entry{}, byID: make([]*entry, 1)}
+		tr.tables[t] = table{entries: map[string]*entry{}}
 	}
 	return tr
 }
@@ -49,8 +49,9 @@ func newTenantResources(kind clientKind) *tenantResources {
 // table is the resources of one type.
 type table struct {
 	entries map[string]*entry
-	byID    []*entry
-	free    []uint32 // unused ids
+	byID    numbered[entry]
+	// subscribers are the subscriptions that name at least one entry.
+	subscribers numbered[subscription]
 	// hash is a hash of all resources. It is equal on all servers with the same resources.
 	hash uint64
 }
@@ -74,26 +75,19 @@ func (tr *tenantResources) entryFor(t resources.Type, name string) (*entry, erro
 }
 
 func (t *table) insert(e *entry) {
-	if last := len(t.free) - 1; last >= 0 {
-		e.id, t.free = t.free[last], t.free[:last]
-		t.byID[e.id] = e
-	} else {
-		e.id = uint32(len(t.byID))
-		t.byID = append(t.byID, e)
-	}
+	e.id, e.table = t.byID.add(e), t
 	t.entries[e.name] = e
 }
 
 func (t *table) remove(e *entry) {
 	delete(t.entries, e.name)
-	t.byID[e.id] = nil
-	t.free = append(t.free, e.id)
-	e.id = 0
+	t.byID.remove(e.id)
+	e.id, e.table = 0, nil
 }
 
 // forget removes an entry that has neither a resource nor a subscriber.
 func (tr *tenantResources) forget(t resources.Type, e *entry) {
-	if !e.exists && len(e.subs) == 0 && e.id != 0 {
+	if !e.exists && e.subs.len() == 0 && e.id != 0 {
 		tr.tables[t].remove(e)
 	}
 }
@@ -231,9 +225,7 @@ func (p *publication) put(put put) bool {
 
 // markAll marks a changed entry for all who subscribe to it.
 func (p *publication) markAll(e *entry) {
-	for _, sub := range e.subs {
-		p.mark(sub, e)
-	}
+	e.eachSubscriber(func(sub *subscription) { p.mark(sub, e) })
 	for _, s := range e.wildcards {
 		s.changed()
 		for sub := range s.subscribers {
@@ -301,9 +293,7 @@ func (p *publication) drop(d drop) bool {
 	case d.typ == resources.Endpoint:
 		p.empty(e)
 	case !e.retained:
-		for _, sub := range e.subs {
-			p.markRemoved(sub, e)
-		}
+		e.eachSubscriber(func(sub *subscription) { p.markRemoved(sub, e) })
 	}
 	for _, s := range slices.Clone(e.wildcards) {
 		if at, ok := s.find(e.name); ok && s.members[at] == e {

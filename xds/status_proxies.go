@@ -72,7 +72,7 @@ func (s *session) types(now time.Time) []*pb.ProxyType {
 			continue
 		}
 		pt := &pb.ProxyType{
-			Type: sub.typ.String(), Subscribed: uint32(len(sub.named)), Wildcard: sub.wildcard,
+			Type: sub.typ.String(), Subscribed: uint32(sub.named.len()), Wildcard: sub.wildcard,
 			Pending: sub.pending, Nacks: sub.nacks,
 		}
 		if sub.nonce > 0 {

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
 	pbproto "google.golang.org/protobuf/proto"
 )
 
@@ -63,7 +64,26 @@ func (r *deltaRequest) read(data mem.BufferSlice) error {
 	}
 	buf := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buf.Free()
-	return pbproto.Unmarshal(buf.ReadOnlyData(), &r.DeltaDiscoveryRequest)
+	b := buf.ReadOnlyData()
+	r.ResourceNamesSubscribe = make([]string, 0, countField(b, deltaSubscribe)) // growing it would allocate three times as much
+	return pbproto.UnmarshalOptions{Merge: true}.Unmarshal(b, &r.DeltaDiscoveryRequest)
+}
+
+// deltaSubscribe is the field resource_names_subscribe of a DeltaDiscoveryRequest.
+const deltaSubscribe = 3
+
+// countField returns how often a field occurs in a message, up to the first error.
+func countField(b []byte, want protowire.Number) (count int) {
+	for len(b) > 0 {
+		field, _, n := protowire.ConsumeField(b)
+		if n < 0 {
+			break
+		}
+		if b = b[n:]; field == want {
+			count++
+		}
+	}
+	return count
 }
 
 func errWireType(field int) error {

@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -276,14 +277,15 @@ func (s *session) deltaUpserts(sub *subscription) (entries []*entry, removed []s
 		entries = slices.Clone(s.covered(sub.typ))
 	}
 	fresh := len(entries)
+	entries = slices.Grow(entries, len(sub.dirty.list)+len(sub.forced.list))
 	for _, e := range sub.dirty.list {
 		if s.canSend(sub, e) && !(sub.sendAll && s.covers(sub.typ, e)) {
 			entries = append(entries, e)
 		}
 	}
 	for _, e := range sub.forced.list {
-		if now := s.tenant.tables[sub.typ].entries[e.name]; now != nil {
-			e = now // the resource was deleted and created again
+		if table := &s.tenant.tables[sub.typ]; e.table != table {
+			e = cmp.Or(table.entries[e.name], e) // the resource may have been deleted and created again
 		}
 		switch {
 		case sub.wants(e) && (sub.available(e) || sub.typ == resources.Endpoint):
@@ -374,6 +376,7 @@ func (s *session) changedEntries(sub *subscription) []*entry {
 	if sub.sendAll {
 		entries = slices.Clone(s.covered(sub.typ))
 	}
+	entries = slices.Grow(entries, len(sub.dirty.list)+len(sub.forced.list))
 	for _, list := range [][]*entry{sub.dirty.list, sub.forced.list} {
 		for _, e := range list {
 			if s.canSend(sub, e) {

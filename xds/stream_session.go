@@ -269,6 +269,7 @@ func (s *session) addDelta(sub *subscription, names []string, first bool) error 
 	if slices.Contains(names, "*") || first && len(names) == 0 && s.meansWildcard(sub.typ) {
 		s.joinWildcard(sub)
 	}
+	sub.forced.expect(min(len(names), s.limits.Names))
 	for _, name := range names {
 		if name == "*" {
 			continue
@@ -356,7 +357,8 @@ func (s *session) setNames(sub *subscription, names []string, first bool) error 
 	}
 	sub.legacy = legacy
 
-	want := make(map[*entry]struct{}, len(names))
+	sub.forced.expect(min(len(names), s.limits.Names) - sub.named.len())
+	var want idSet
 	for _, name := range names {
 		if name == "*" {
 			continue
@@ -365,7 +367,7 @@ func (s *session) setNames(sub *subscription, names []string, first bool) error 
 		if err != nil {
 			return err
 		}
-		want[e] = struct{}{}
+		want.add(e.id)
 		if sub.resumed {
 			s.tenant.retain(sub.typ, e)
 		}
@@ -374,7 +376,7 @@ func (s *session) setNames(sub *subscription, names []string, first bool) error 
 		}
 	}
 	sub.eachNamed(func(e *entry) {
-		if _, ok := want[e]; !ok {
+		if !want.has(e.id) {
 			s.unsubscribe(sub, e)
 		}
 	})

@@ -25,14 +25,21 @@ func (m *entrySet) add(e *entry) {
 	}
 }
 
+// expect makes room in an empty set for n entries that are about to be added.
+func (m *entrySet) expect(n int) {
+	if m.empty() && n > 1 {
+		m.list, m.compactAt = make([]*entry, 0, n), n+1
+	}
+}
+
 func (m *entrySet) clear() { *m = entrySet{} }
 
 func (m *entrySet) empty() bool { return len(m.list) == 0 }
 
 // distinct removes all but the last entry of each name, in place. A service that was deleted and created again has
-// several.
+// several. The caller holds the lock of the cache.
 func distinct(list []*entry) []*entry {
-	if len(list) < 2 {
+	if len(list) < 2 || differentIDs(list) {
 		return list
 	}
 	places := make(map[string]int, len(list))
@@ -49,6 +56,18 @@ func distinct(list []*entry) []*entry {
 	return kept
 }
 
+// differentIDs reports whether the entries are different ones of the same table, which implies different names. That
+// is the usual case, and much cheaper to check.
+func differentIDs(list []*entry) bool {
+	var seen idSet
+	for _, e := range list {
+		if e.table == nil || e.table != list[0].table || !seen.add(e.id) {
+			return false
+		}
+	}
+	return true
+}
+
 // subscription is the state of one resource type on one stream: what the client subscribed to, what has to be sent,
 // and what it acknowledged or rejected.
 type subscription struct {
@@ -57,10 +76,11 @@ type subscription struct {
 
 	// What the client subscribed to.
 	requested bool
-	wildcard  bool              // subscribed to the whole wildcardSet
-	legacy    bool              // the wildcard is implicit, since the first request named nothing; in state of the world it ends with the first name
-	named     map[uint32]uint32 // entry ids, with the position in entry.subs; guarded by the lock of the cache
-	digest    uint64            // hash of the names of the last accepted request (state of the world)
+	wildcard  bool   // subscribed to the whole wildcardSet
+	legacy    bool   // the wildcard is implicit, since the first request named nothing; in state of the world it ends with the first name
+	named     idSet  // entry ids; guarded by the lock of the cache
+	id        uint32 // in table.subscribers; 0 while named is empty
+	digest    uint64 // hash of the names of the last accepted request (state of the world)
 
 	// What has to be sent. The publisher changes dirty and gone too, under the lock of the cache.
 	dirty      entrySet
@@ -122,46 +142,37 @@ func (sub *subscription) covered(seq uint64) bool {
 }
 
 // names reports whether the client subscribed to an entry by its name.
-func (sub *subscription) names(e *entry) bool {
-	_, ok := sub.named[e.id]
-	return ok
-}
+func (sub *subscription) names(e *entry) bool { return sub.named.has(e.id) }
 
-// eachNamed calls visit with the entries that the client subscribed to by name.
+// eachNamed calls visit with the entries that the client subscribed to by name. visit may unsubscribe from them.
 func (sub *subscription) eachNamed(visit func(e *entry)) {
-	byID := sub.session.tenant.tables[sub.typ].byID
-	for id := range sub.named {
-		visit(byID[id])
+	table := &sub.session.tenant.tables[sub.typ]
+	for id := range sub.named.all() {
+		visit(table.byID.at(id))
 	}
 }
 
 // subscribe adds an entry. It returns false if it was subscribed already.
 func (sub *subscription) subscribe(e *entry) bool {
-	if sub.names(e) {
+	if !sub.named.add(e.id) {
 		return false
 	}
-	if sub.named == nil {
-		sub.named = map[uint32]uint32{}
+	if sub.id == 0 {
+		sub.id = e.table.subscribers.add(sub)
 	}
-	sub.named[e.id] = uint32(len(e.subs))
-	e.subs = append(e.subs, sub)
+	e.subs.add(sub.id)
 	return true
 }
 
-// unsubscribe removes an entry. The last subscriber takes its position in entry.subs.
+// unsubscribe removes an entry. It returns false if it was not subscribed.
 func (sub *subscription) unsubscribe(e *entry) bool {
-	at, ok := sub.named[e.id]
-	if !ok {
+	if !sub.named.remove(e.id) {
 		return false
 	}
-	delete(sub.named, e.id)
-	last := len(e.subs) - 1
-	moved := e.subs[last]
-	e.subs[at] = moved
-	e.subs[last] = nil
-	e.subs = e.subs[:last]
-	if moved != sub {
-		moved.named[e.id] = at
+	e.subs.remove(sub.id)
+	if sub.named.len() == 0 {
+		e.table.subscribers.remove(sub.id)
+		sub.id = 0
 	}
 	return true
 }

@@ -331,7 +331,7 @@ func (s *Server) abandoned() int {
 			}
 			for _, table := range ks.tenant.tables {
 				for _, e := range table.entries {
-					if len(e.subs) > 0 || !e.exists {
+					if e.subs.len() > 0 || !e.exists {
 						n++
 					}
 				}
