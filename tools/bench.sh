@@ -3,12 +3,12 @@
 # a wrong count or a lost order. Its figures go beside the others, never over them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-name=${1:?"which benchmark: write, read, etcd, registry, xds, envoy, traffic, mesh, guard, waf, client, secrets, start, federation, ui or gate"}
+name=${1:?"which benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, mesh, guard, waf, client, secrets, start, federation, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench
 if [ "$name" = registry ]; then tools/third-party.sh consul; fi
-if [ "$name" = registry ] || [ "$name" = secrets ] || [ "$name" = mesh ]; then
+if [ "$name" = registry ] || [ "$name" = secrets ] || [ "$name" = mesh ] || [ "$name" = fleet ]; then
   (cd bench && go build -o ../.tools/bench/ ./run)
   PATH=$PWD/.tools/bin:$PATH exec .tools/bench/run "$@" "$name"
 fi
@@ -16,6 +16,6 @@ fi
 if [ "$name" = traffic ] || [ "$name" = guard ]; then tools/proxies.sh; fi
 if [ "$name" = guard ]; then exec .tools/bench/run "$@" guard waf; fi
 if [ "$name" = gate ]; then
-  exec .tools/bench/run -quick -gate -out bench/out/gate "$@" write read etcd xds envoy start federation
+  exec .tools/bench/run -quick -gate -out bench/out/gate "$@" write read etcd xds fleet envoy start federation
 fi
 exec .tools/bench/run "$@" "$name"

@@ -1,4 +1,4 @@
-// Command run measures SuperCluster against its peers: `run write read etcd registry xds envoy traffic mesh guard waf client secrets start federation`, or some of them. It
+// Command run measures SuperCluster against its peers: `run write read etcd registry xds fleet envoy traffic mesh guard waf client secrets start federation`, or some of them. It
 // prints a table and writes <out>/<name>.json. Every server, ours and the peers', is a process of its own on loopback; ours
 // and the peer are measured in alternating order in one run; floors are measured beside them.
 //
@@ -35,6 +35,9 @@ type options struct {
 	rounds   int  // rounds of each side
 	quick    bool // few sizes and short rounds
 	gate     bool // fail on a missing row and a lost order
+
+	services  int  // of `fleet`; 0: a tenth and the full size
+	upstreams bool // `fleet` declares services with --upstream
 }
 
 // benchmark is one entry of the list.
@@ -52,6 +55,7 @@ func benchmarks() []benchmark {
 		{"etcd", "the etcd API with etcd's Go client, 256 callers, 128 B values, 10,000 keys, against etcd", benchEtcd, etcdRules},
 		{"registry", "lookups, registrations, DNS and blocking queries with 64 connections, against Consul", benchRegistry, registryRules},
 		{"xds", "the first load, memory, and an endpoint change until every client has it, against go-control-plane", benchXDS, xdsRules},
+		{"fleet", "three servers with a mesh of simulated sidecars and real Envoys, at a tenth and at full size", benchFleet, fleetRules},
 		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement", benchEnvoy, envoyRules},
 		{"traffic", "requests through Envoy as we configure it, against the same job written by hand", benchTraffic, trafficRules},
 		{"mesh", "requests through two sidecars, against two Envoys with mutual TLS and RBAC written by hand", benchMesh, meshRules},
@@ -76,8 +80,10 @@ func main() {
 	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; write, read and registry: only clusters of so many servers; 0: all")
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds and start: write profiles of our server to this folder")
+	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet and start: write profiles of our server to this folder")
 	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
+	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
+	flag.BoolVar(&opt.upstreams, "upstreams", true, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
@@ -100,12 +106,12 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(benchmarks(), func(b benchmark) bool { return b.name == name })
 		if i < 0 {
-			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, envoy, traffic, mesh, guard, waf, client, secrets, start and federation", name)
+			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, fleet, envoy, traffic, mesh, guard, waf, client, secrets, start and federation", name)
 		}
 		chosen = append(chosen, benchmarks()[i])
 	}
 	if len(chosen) == 0 {
-		return errors.New("name a benchmark: write, read, etcd, registry, xds, envoy, traffic, mesh, guard, waf, client, secrets, start or federation")
+		return errors.New("name a benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, mesh, guard, waf, client, secrets, start or federation")
 	}
 	var failed error
 	for _, b := range chosen {

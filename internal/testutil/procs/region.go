@@ -2,6 +2,7 @@ package procs
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -37,6 +39,8 @@ type Place struct {
 	Identity string // folder of its identity; none if empty
 	// Etcd makes the nodes serve the etcd API.
 	Etcd bool
+	// TLS is what clients use if Settings turn TLS on; nil: plaintext.
+	TLS *tls.Config
 	// Settings are further top-level keys of each node's configuration.
 	Settings map[string]any
 	// Data gives the data folder of node n; nil: one in the folder of the group.
@@ -67,6 +71,9 @@ func (p *Place) Connect(address string, n int) ([]*grpc.ClientConn, error) {
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		// Fixed windows: the estimator that they switch off sends a ping for each read, and a server answers it.
 		grpc.WithInitialWindowSize(windowSize), grpc.WithInitialConnWindowSize(windowSize),
+	}
+	if p.TLS != nil {
+		options = append(options, grpc.WithTransportCredentials(credentials.NewTLS(p.TLS)))
 	}
 	if p.Dial != nil {
 		address = "passthrough:///" + address
