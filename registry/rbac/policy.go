@@ -40,6 +40,21 @@ type rules struct {
 	bindings *btree.Map[string, *binding]
 	// bySubject has an entry for each subject of each binding: subjectKey, then the record name.
 	bySubject *btree.Map[string, *binding]
+	// usage is by tenant ID.
+	usage *btree.Map[uint32, usage]
+}
+
+// usage is what the bindings of a tenant count toward its limits.
+type usage struct{ bindings, grants int }
+
+// count adds a binding to the usage of its tenant if sign is 1, and subtracts it if sign is -1.
+func (r *rules) count(b *binding, sign int) {
+	u, _ := r.usage.Get(b.tenant)
+	if u = (usage{u.bindings + sign, u.grants + sign*grants(b.Binding)}); u.bindings == 0 {
+		r.usage.Delete(b.tenant)
+	} else {
+		r.usage.Set(b.tenant, u)
+	}
 }
 
 type role struct {
@@ -74,6 +89,7 @@ func Empty(region string) *Policy {
 		rules: &rules{
 			tenantNames: &btree.Map[uint32, string]{}, tenantIDs: &btree.Map[string, uint32]{},
 			roles: &btree.Map[string, *role]{}, bindings: &btree.Map[string, *binding]{}, bySubject: &btree.Map[string, *binding]{},
+			usage: &btree.Map[uint32, usage]{},
 		},
 		tokens: &btree.Map[string, *Token]{}, named: &btree.Map[string, *Token]{}, logins: &btree.Map[string, *Token]{},
 		settings: &btree.Map[string, Setting]{},
@@ -96,7 +112,7 @@ func fork[K cmp.Ordered, V any](m *btree.Map[K, V]) *btree.Map[K, V] {
 
 func (p *Policy) ownRules() *rules {
 	if r := p.rules; !p.ownsRules {
-		p.rules = &rules{fork(r.tenantNames), fork(r.tenantIDs), fork(r.roles), fork(r.bindings), fork(r.bySubject)}
+		p.rules = &rules{fork(r.tenantNames), fork(r.tenantIDs), fork(r.roles), fork(r.bindings), fork(r.bySubject), fork(r.usage)}
 		p.ownsRules = true
 	}
 	return p.rules
@@ -177,6 +193,7 @@ func (p *Policy) Put(r *record.Record) bool {
 		b.services = append(b.services, access.ServiceRules(service))
 	}
 	p.ownRules().bindings.Set(r.Key.Name, b)
+	p.rules.count(b, 1)
 	for _, s := range b.GetSubjects() {
 		p.rules.bySubject.Set(subjectKey(s, tenant)+r.Key.Name, b)
 	}
@@ -194,6 +211,7 @@ func (p *Policy) Remove(k record.Key) {
 		p.ownRules().roles.Delete(k.Name)
 	default:
 		if b, ok := p.ownRules().bindings.Delete(k.Name); ok {
+			p.rules.count(b, -1)
 			for _, s := range b.GetSubjects() {
 				p.rules.bySubject.Delete(subjectKey(s, b.tenant) + k.Name)
 			}

@@ -353,12 +353,35 @@ func TestCheckRoom(t *testing.T) {
 		for ; n < 100 && s.CheckRoom(Key(kind, shop, strconv.Itoa(n)), m) == nil; n++ {
 			s.commit(putTxn(Key(kind, shop, strconv.Itoa(n)), m))
 		}
-		if n != 4 && kind == record.KindRole || n != 20 && kind == record.KindBinding {
+		if n != 4 && kind == record.KindRole || n != 60 && kind == record.KindBinding {
 			t.Errorf("%d large %s fit", n, kind.Row().Plural)
 		}
 		if s.CheckRoom(Key(kind, shop, "0"), m) != nil || s.CheckRoom(Key(kind, bank, "new"), m) != nil {
 			t.Errorf("a %s cannot be replaced at the limit, or another tenant is affected", kind.Name())
 		}
+	}
+}
+
+func TestCheckRoom_ABindingForEachService(t *testing.T) {
+	s := newStore(t)
+	key := func(n int) record.Key { return Key(record.KindBinding, shop, strconv.Itoa(n)) }
+	binding := &pb.Binding{Roles: []string{"proxy"}}
+	value := putTxn(key(0), binding).Then[0].Value
+	for n := range MaxBindings {
+		if err := s.CheckRoom(key(n), binding); err != nil {
+			t.Fatalf("binding %d: %v", n, err)
+		}
+		s.Put(&record.Record{Key: key(n), Value: value})
+	}
+	s.Put(&record.Record{Key: key(0), Value: value}) // a replacement counts once
+	full := s.Fork()
+	s.Policy = s.Fork()
+	s.Remove(key(1))
+	if err := s.CheckRoom(key(-1), binding); err != nil {
+		t.Errorf("after a deletion: %v", err)
+	}
+	if err := full.CheckRoom(key(-1), binding); !fault.Is(err, fault.Exhausted) {
+		t.Errorf("at the limit: %v", err)
 	}
 }
 

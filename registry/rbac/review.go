@@ -125,10 +125,13 @@ func (p *Policy) keepAdministrator(writer *access.Principal, txn *record.Txn, af
 	if tenant != RegionID {
 		outside.Rights = writer.Rights
 	}
+	if outside.Administers(access.AllTenants) {
+		return nil
+	}
 	if p.HasAdministrator(tenant, now.Add(handoverTime)) {
 		now = now.Add(handoverTime)
 	}
-	if outside.Administers(access.AllTenants) || !p.HasAdministrator(tenant, now) || after.findAdministrator(txn, tenant, now) {
+	if !p.HasAdministrator(tenant, now) || after.findAdministrator(txn, tenant, now) {
 		return nil
 	}
 	scope := "the region"

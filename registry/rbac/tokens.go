@@ -20,7 +20,7 @@ import (
 // Limits on tokens.
 const (
 	// MaxTokens limits the named tokens of one tenant.
-	MaxTokens = 10_000
+	MaxTokens = 20_000
 	// MaxLogins limits the logins of a region.
 	MaxLogins = 100_000
 	// MaxLoginsPerIdentity limits the logins of one identity. A further login replaces the oldest.
@@ -180,7 +180,7 @@ func (p *Policy) reserveName(txn *record.Txn, stored *pb.StoredToken) error {
 	case exists:
 		return fault.New(fault.Exists, "token %q already exists", stored.GetName()).
 			WithHint("choose another name, or run `supercluster token revoke %s` first", stored.GetName())
-	case count(p.Tokens(stored.GetTenantId())) >= MaxTokens:
+	case p.named.Len() >= MaxTokens && count(p.Tokens(stored.GetTenantId())) >= MaxTokens:
 		return fault.New(fault.Exhausted, "the tenant has %d tokens, which is the limit", MaxTokens).WithHint("revoke unused tokens")
 	default:
 		Require(txn, key, 0)

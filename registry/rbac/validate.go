@@ -17,12 +17,14 @@ import (
 
 // Limits on roles and bindings.
 const (
-	// MaxPerTenant limits the roles of one tenant, and its bindings.
+	// MaxPerTenant limits the roles of one tenant.
 	MaxPerTenant = 2000
+	// MaxBindings limits the bindings of one tenant. In a mesh, each service has one.
+	MaxBindings = 20_000
 
 	// maxTenantCombinations and maxTenantGrants bound the memory of a tenant's compiled rules.
 	maxTenantCombinations = 200_000
-	maxTenantGrants       = 10_000
+	maxTenantGrants       = 30_000
 
 	maxRules        = 1000
 	maxCombinations = 50_000
@@ -272,26 +274,25 @@ func CheckTokenName(field, name string) error {
 // CheckRoom rejects a role or a binding with which a tenant would exceed its limits.
 func (p *Policy) CheckRoom(key record.Key, m proto.Message) error {
 	tenant, _, _ := SplitName(key.Name)
-	others, size, limit, unit := 0, 0, maxTenantGrants, "combinations of a role and a namespace"
-	add := func(k record.Key, n int) {
-		if k != key {
-			others, size = others+1, size+n
-		}
-	}
+	others, most := 0, MaxBindings
+	size, limit, unit := 0, maxTenantGrants, "combinations of a role and a namespace"
 	switch m := m.(type) {
 	case *pb.Role:
-		size, limit, unit = combinations(m), maxTenantCombinations, "combinations of a verb, a kind and a name"
+		most, size, limit, unit = MaxPerTenant, combinations(m), maxTenantCombinations, "combinations of a verb, a kind and a name"
 		for r := range under(p.rules.roles, scoped(tenant, "")) {
-			add(r.key, r.combinations)
+			if r.key != key {
+				others, size = others+1, size+r.combinations
+			}
 		}
 	case *pb.Binding:
-		size = grants(m)
-		for b := range under(p.rules.bindings, scoped(tenant, "")) {
-			add(b.key, grants(b.Binding))
+		used, _ := p.rules.usage.Get(tenant)
+		others, size = used.bindings, used.grants+grants(m)
+		if old, ok := p.rules.bindings.Get(key.Name); ok {
+			others, size = others-1, size-grants(old.Binding)
 		}
 	}
 	switch plural := key.Kind.Row().Plural; {
-	case others >= MaxPerTenant:
+	case others >= most:
 		return fault.New(fault.Exhausted, "the tenant has %d %s, which is the limit", others, plural).WithHint("delete or merge some")
 	case size > limit:
 		return fault.New(fault.Exhausted, "the %s of the tenant would have %d %s; the limit is %d", plural, size, unit, limit).
