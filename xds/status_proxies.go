@@ -13,9 +13,22 @@ import (
 )
 
 // Proxies returns the connected clients by id, with what each was sent, acknowledged and rejected.
-func (s *Server) Proxies() []*pb.Proxy {
-	now := time.Now()
+func (s *Server) Proxies() []*pb.Proxy { return s.ProxiesWhere(func(string) bool { return true }) }
+
+// ProxyIDs returns the ID of each connected client, in no order.
+func (s *Server) ProxyIDs() []string {
 	streams := s.snapshot()
+	ids := make([]string, len(streams))
+	for n, st := range streams {
+		ids[n] = st.name()
+	}
+	return ids
+}
+
+// ProxiesWhere is Proxies for the clients whose IDs are wanted.
+func (s *Server) ProxiesWhere(wanted func(id string) bool) []*pb.Proxy {
+	now := time.Now()
+	streams := slices.DeleteFunc(s.snapshot(), func(st *stream) bool { return !wanted(st.name()) })
 	proxies := make([]*pb.Proxy, 0, len(streams))
 	needs := newNeeds(s.variants.published(), now)
 	for _, st := range streams {

@@ -41,7 +41,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 		Revision: st.Positions.Data, CompactedRevision: st.Compacted.Data, PurgedRevision: st.Purged.Data,
 		Age: durationpb.New(st.Age), Keys: st.Keys, Bytes: st.Bytes,
 		Started: timestamppb.New(k.api.started), Dev: k.api.cfg.Dev,
-		Proxies: uint32(proxyService{api: k.api}.ownCount()), FeatureLevel: st.FeatureLevel, Backup: k.api.backups.status(),
+		Proxies: uint32(k.api.proxies(peerTimeout).LocalCount()), FeatureLevel: st.FeatureLevel, Backup: k.api.backups.status(),
 		Certificates: k.certificates(), VersionLevel: st.VersionLevel, NodesBehind: st.Behind, ManualFinish: st.ManualFinish,
 	}
 	resp.Secrets = k.secretsStatus(ctx)
@@ -92,10 +92,7 @@ func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersReques
 	if members := k.api.cfg.Members; members != nil {
 		asking.Go(func() { progress = members.Progress(ctx) })
 	}
-	connected := map[string]uint32{}
-	for _, p := range (proxyService{api: k.api}).allProxies(ctx) {
-		connected[p.GetNode()]++
-	}
+	connected := k.api.proxies(peerTimeout).Counts(ctx)
 	asking.Wait()
 	resp := &pb.ListMembersResponse{}
 	for _, n := range k.api.cfg.Region.Nodes() {
@@ -104,7 +101,7 @@ func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersReques
 				Name: n.Name, Replica: n.Replica, GrpcAddress: n.GRPC, HttpAddress: n.HTTP, RaftAddress: n.Raft,
 				FeatureLevel: n.FeatureLevel,
 			},
-			Leader: n.Leader, Alive: n.Alive, LastHeard: durationpb.New(n.LastHeard), Proxies: connected[n.Name], Self: n.Self,
+			Leader: n.Leader, Alive: n.Alive, LastHeard: durationpb.New(n.LastHeard), Proxies: uint32(connected[n.Name]), Self: n.Self,
 			Certificate: certificates[n.Name], Role: string(n.Role), Progress: progress[n.Name],
 		})
 	}

@@ -1,7 +1,6 @@
 package native
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -10,6 +9,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/proxylist"
 	"supercluster/internal/fault"
 	"supercluster/region/noderpc"
 	"supercluster/registry/access"
@@ -30,8 +30,14 @@ func (p proxyService) ListProxies(ctx context.Context, req *pb.ListProxiesReques
 	if err != nil {
 		return nil, err
 	}
-	proxies, next := collect(page, 0, slices.Values(p.visibleProxies(ctx, visible)), proxyOrder,
-		func(p *pb.Proxy) *pb.Proxy { return p })
+	listed := func(yield func(*pb.Proxy) bool) {
+		for x := range p.api.proxies(listTimeout).From(ctx, page.last) {
+			if visible.one(x.GetTenant(), x.GetNamespace(), x.GetId()) && !yield(x) {
+				return
+			}
+		}
+	}
+	proxies, next := collect(page, 0, listed, proxylist.Order, func(p *pb.Proxy) *pb.Proxy { return p })
 	return &pb.ListProxiesResponse{Proxies: proxies, NextPageToken: next}, nil
 }
 
@@ -41,8 +47,8 @@ func (p proxyService) GetProxy(ctx context.Context, req *pb.GetProxyRequest) (*p
 		return nil, err
 	}
 	resp := &pb.GetProxyResponse{}
-	for _, proxy := range p.visibleProxies(ctx, visible) {
-		if proxy.GetId() == req.GetId() {
+	for _, proxy := range p.api.proxies(listTimeout).Named(ctx, req.GetId()) {
+		if visible.one(proxy.GetTenant(), proxy.GetNamespace(), proxy.GetId()) {
 			resp.Proxies = append(resp.Proxies, proxy)
 		}
 	}
@@ -84,43 +90,20 @@ func (api *API) HandleProxies(_ context.Context, _ string, question []byte) ([]b
 	if string(question) == outdatedQuestion {
 		return proto.Marshal(&pb.ListProxiesResponse{Proxies: api.outdatedProxies()})
 	}
-	return proto.Marshal(&pb.ListProxiesResponse{Proxies: proxyService{api: api}.ownProxies()})
+	return api.proxies(peerTimeout).Answer(question)
 }
 
-func (p proxyService) ownProxies() []*pb.Proxy {
-	if p.api.cfg.Proxies == nil {
-		return nil
-	}
-	return p.api.cfg.Proxies.Proxies()
+// listTimeout bounds the wait for a node's part of a list of proxies. It allows for a node that is busy with their reconnection.
+const listTimeout = 3 * time.Second
+
+// proxies gives access to the proxies of every node that responds within a time.
+func (api *API) proxies(timeout time.Duration) proxylist.Region {
+	return proxylist.Region{Node: api.cfg.Node, Local: api.cfg.Proxies, Ask: func(ctx context.Context, question []byte, take func(string, []byte) error) {
+		api.askPeersWithin(ctx, timeout, noderpc.Proxies, question, take)
+	}}
 }
 
-// ownCount counts the proxies of this node, without computing their warnings if that is possible.
-func (p proxyService) ownCount() int {
-	if counter, ok := p.api.cfg.Proxies.(interface{ ProxyCount() int }); ok {
-		return counter.ProxyCount()
-	}
-	return len(p.ownProxies())
-}
-
-// visibleProxies is allProxies without those that the caller may not see.
-func (p proxyService) visibleProxies(ctx context.Context, visible visibility) []*pb.Proxy {
-	return slices.DeleteFunc(p.allProxies(ctx), func(x *pb.Proxy) bool { return !visible.one(x.GetTenant(), x.GetNamespace(), x.GetId()) })
-}
-
-// allProxies lists the proxies of every node that answers, in one order on every node.
+// allProxies lists the proxies of every node that responds, in the same order on every node.
 func (p proxyService) allProxies(ctx context.Context) []*pb.Proxy {
-	all := slices.Clone(p.ownProxies())
-	p.api.askPeers(ctx, noderpc.Proxies, nil, func(_ string, answer []byte) error {
-		var list pb.ListProxiesResponse
-		err := proto.Unmarshal(answer, &list)
-		all = append(all, list.GetProxies()...)
-		return err
-	})
-	slices.SortFunc(all, func(a, b *pb.Proxy) int { return cmp.Compare(proxyOrder(a), proxyOrder(b)) })
-	return all
-}
-
-// proxyOrder orders proxies and tells connections of one id apart.
-func proxyOrder(p *pb.Proxy) string {
-	return p.GetId() + "\x00" + p.GetNode() + "\x00" + p.GetAddress()
+	return slices.Collect(p.api.proxies(peerTimeout).From(ctx, ""))
 }
