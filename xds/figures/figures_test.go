@@ -215,3 +215,33 @@ func TestFigures_Nonsense(t *testing.T) {
 		t.Errorf("%v, want %v", c, want)
 	}
 }
+
+func TestFigures_FullTableIsSearchedOnlyWhenANameCanBeIdle(t *testing.T) {
+	limits := Limits{Named: 2, Idle: time.Hour}.withDefaults()
+	table, start, one := newTable(&limits), time.Unix(1_800_000_000, 0), &counts{answers: [classes]float64{1}}
+	count := func(name string, after time.Duration) bool {
+		table.count(who{name: name}, one, start.Add(after))
+		return table.names[who{name: name}] != nil
+	}
+	if !count("a", 0) || !count("b", 10*time.Minute) || count("c", 20*time.Minute) {
+		t.Fatalf("names: %v", table.names)
+	}
+	table.names[who{name: "a"}].last = time.Time{} // a search would now remove it
+	if count("c", time.Hour) {
+		t.Error("the table was searched before any name could be idle")
+	}
+	if !count("c", 61*time.Minute) || count("d", 62*time.Minute) || !count("d", 71*time.Minute) {
+		t.Errorf("idle names did not make room: %v", table.names)
+	}
+}
+
+func TestFigures_GaugesNameALimitedNumberOfServices(t *testing.T) {
+	s, p := reporting(t, Limits{Named: 2}, "a")
+	s.add(p, []*dto.MetricFamily{
+		counter("cluster.c.upstream_rq_2xx", 0, 1), counter("cluster.d.upstream_rq_2xx", 5, 1),
+		counter("cluster.a.upstream_rq_2xx", 0, 1), counter("cluster.b.upstream_rq_2xx", 0, 1),
+	})
+	if got := s.namedServices(); len(got) != 2 || got[0].GetName() != "d" || got[1].GetName() != "a" {
+		t.Errorf("got %v, want d, which has requests, and then a", got)
+	}
+}

@@ -1,9 +1,11 @@
 package figures
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -60,7 +62,7 @@ func (s *Server) measure(m metric.Meter) error {
 }
 
 func (s *Server) observe(o metric.Observer, i *instruments) {
-	for _, t := range s.Traffic(pb.TrafficBy_TRAFFIC_BY_SERVICE) {
+	for _, t := range s.namedServices() {
 		at := attributes(of(t))
 		o.ObserveInt64(i.active, int64(t.GetActiveRequests()), at)
 		o.ObserveInt64(i.connections, int64(t.GetConnections()), at)
@@ -87,6 +89,31 @@ func (s *Server) observe(o metric.Observer, i *instruments) {
 			o.ObserveInt64(i.times[n], int64(below), at, metric.WithAttributes(attribute.String("le", bound(b))))
 		}
 	}
+}
+
+// namedServices returns the traffic of at most Limits.Named services. Those that the counters name come first, and the
+// others are chosen by name, so that the same series appear in each collection.
+func (s *Server) namedServices() []*pb.Traffic {
+	all := s.Traffic(pb.TrafficBy_TRAFFIC_BY_SERVICE)
+	if len(all) <= s.limits.Named {
+		return all
+	}
+	var named, others []*pb.Traffic
+	s.mu.Lock()
+	for _, t := range all {
+		if s.table.names[of(t)] != nil {
+			named = append(named, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	s.mu.Unlock()
+	slices.SortFunc(others, func(a, b *pb.Traffic) int { return of(a).compare(of(b)) })
+	return append(named, others...)[:s.limits.Named]
+}
+
+func (w who) compare(o who) int {
+	return cmp.Or(cmp.Compare(w.tenant, o.tenant), cmp.Compare(w.namespace, o.namespace), cmp.Compare(w.name, o.name), cmp.Compare(w.port, o.port))
 }
 
 func attributes(w who) metric.MeasurementOption {

@@ -112,9 +112,7 @@ func Merge(all []*pb.Traffic) []*pb.Traffic {
 		conclude(row)
 	}
 	slices.SortFunc(merged, func(a, b *pb.Traffic) int {
-		x, y := of(a), of(b)
-		return cmp.Or(cmp.Compare(b.GetRequestsPerSecond(), a.GetRequestsPerSecond()), cmp.Compare(x.tenant, y.tenant),
-			cmp.Compare(x.namespace, y.namespace), cmp.Compare(x.name, y.name), cmp.Compare(x.port, y.port))
+		return cmp.Or(cmp.Compare(b.GetRequestsPerSecond(), a.GetRequestsPerSecond()), of(a).compare(of(b)))
 	})
 	return merged
 }

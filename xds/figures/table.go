@@ -99,6 +99,8 @@ type table struct {
 	proxies map[*proxy]struct{}
 	series  int
 	names   map[who]*named
+	// idleAt is the earliest time at which one of the names can be idle.
+	idleAt  time.Time
 	dropped int64 // figures that found no place
 	history history
 }
@@ -258,13 +260,20 @@ func (t *table) count(w who, c *counts, now time.Time) {
 	x.add(c, 1)
 }
 
-// tidy removes the names that got no requests for long; false: there is none.
+// tidy removes the names that got no requests for long; false: there is none. In a large mesh most figures find no
+// place, so it searches only when it can succeed.
 func (t *table) tidy(now time.Time) bool {
-	before := len(t.names)
+	if !now.After(t.idleAt) {
+		return false
+	}
+	before, oldest := len(t.names), now
 	for n, x := range t.names {
 		if now.Sub(x.last) > t.limits.Idle {
 			delete(t.names, n)
+		} else if x.last.Before(oldest) {
+			oldest = x.last
 		}
 	}
+	t.idleAt = oldest.Add(t.limits.Idle)
 	return len(t.names) < before
 }
