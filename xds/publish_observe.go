@@ -31,10 +31,13 @@ func ownListener(v *registry.View, c *client, proxied bool) (*resources.Resource
 
 // observe builds the listeners of clients without a gateway for which policies may have changed what they log and trace. Those that come
 // out as they were are not sent.
-func (p *publisher) observe(ks *kindState, c registry.Changes) batch {
+func (p *publisher) observe(ks *kindState, c registry.Changes, d ir.Diff) batch {
 	var b batch
-	for _, name := range sortedKeys(ks.listeners) {
-		l := ks.listeners[name]
+	if !c.All && len(c.Targets)+len(d.Clusters)+len(d.Hosts) == 0 && !ks.replanned {
+		return b // sidecars can have a listener each, so a change of endpoints must not visit them
+	}
+	ks.replanned = false
+	for _, l := range ks.listeners {
 		if proxied := sendsProxyProtocol(p.tenantOf(l.first.namespace.Tenant).mesh, l.first); proxied != l.proxied || c.All || isObserved(c, l.first.namespace, "") {
 			l.proxied = proxied
 			p.put(&b, resources.Listener)(ownListener(p.view, l.first, proxied))

@@ -63,6 +63,7 @@ type kindState struct {
 	clusters  map[string]bool // clusters that passed validation
 	groups    map[groupKey]*group
 	listeners map[string]*addressGroup
+	replanned bool // queued services were planned since observe last visited the listeners
 	sidecars  sidecars
 	proxyless map[registry.ServiceKey]*proxylessService
 }
@@ -193,6 +194,7 @@ func (p *publisher) publishPart() (more bool) {
 			for n, ks := range t.kinds {
 				if ks != nil {
 					parts[n].add(p.changes(t.mesh, ks, d))
+					ks.replanned = true
 				}
 			}
 			planned = append(planned, d)
@@ -225,7 +227,7 @@ func (p *publisher) step(c registry.Changes) {
 			if ks == nil {
 				continue
 			}
-			b := p.observe(ks, c)
+			b := p.observe(ks, c, d)
 			b.push = p.push
 			if !d.Empty() {
 				b.add(p.changes(t.mesh, ks, d))

@@ -34,7 +34,7 @@ type inboundService struct {
 	guards *sidecar.Guards
 	// guests are the gateways of other tenants that the policy admits. It depends on no other gateway.
 	guests []registry.GatewayKey
-	// enforces is the fingerprint of the policy.
+	// enforces is the fingerprint of the policy, or 0 if it has not been needed.
 	enforces uint64
 	inbound  map[inboundKey]*inbound
 }
@@ -132,11 +132,19 @@ func (p *publisher) joinInbound(b *batch, mesh *ir.Mesh, ks *kindState, c *clien
 	p.buildInbound(b, in, s)
 }
 
-// readPolicy reads the policy of a service, and reports whether sidecars enforce it differently.
+// readPolicy reads the policy of a service, and reports whether sidecars may enforce it differently. A fingerprint
+// costs more than the resources of one instance, so it is computed only if it can save building several.
 func (p *publisher) readPolicy(s *inboundService, k registry.ServiceKey) (changed bool) {
-	before := s.enforces
+	previous, before := s.policy, s.enforces
 	s.policy = intention.For(p.view, p.trust, k)
 	s.guards, s.guests = sidecar.NewGuards(s.policy), p.view.GuestGateways(k.In())
+	if len(s.inbound) <= 1 {
+		s.enforces = 0
+		return true
+	}
+	if before == 0 {
+		before = sidecar.Fingerprint(k, previous)
+	}
 	s.enforces = sidecar.Fingerprint(k, s.policy)
 	return s.enforces != before
 }
@@ -177,11 +185,12 @@ func (p *publisher) stepSidecars(b *batch, mesh *ir.Mesh, ks *kindState, c regis
 	}
 	p.stepUpstreams(b, ks, c, d)
 	sources := c.Regions || len(c.Gateways) > 0 // intentions name them
-	keys := maps.Keys(c.Services)
-	if c.All || c.Tenancy || sources || len(c.Targets) > 0 {
-		keys = maps.Keys(ks.sidecars.services)
+	keys, wide := targetedServices(c)
+	if keys = slices.AppendSeq(keys, maps.Keys(c.Services)); wide || sources {
+		keys = slices.Collect(maps.Keys(ks.sidecars.services))
 	}
-	for k := range keys {
+	slices.SortFunc(keys, registry.ServiceKey.Compare)
+	for _, k := range slices.Compact(keys) {
 		s := ks.sidecars.services[k]
 		if s == nil {
 			continue
@@ -203,6 +212,19 @@ func (p *publisher) stepSidecars(b *batch, mesh *ir.Mesh, ks *kindState, c regis
 // policyTouched reports whether the result of intention.For may have changed, given the guests that it had.
 func (p *publisher) policyTouched(c registry.Changes, k registry.ServiceKey, guests []registry.GatewayKey) bool {
 	return c.Regions || targeted(c, k) || len(c.Gateways) > 0 && !slices.Equal(guests, p.view.GuestGateways(k.In()))
+}
+
+// targetedServices returns the services whose own policies or intentions changed. wide is set if the change may
+// concern others too.
+func targetedServices(c registry.Changes) (keys []registry.ServiceKey, wide bool) {
+	wide = c.All || c.Tenancy
+	for t := range c.Targets {
+		if t.Kind == pb.TargetKind_TARGET_KIND_SERVICE {
+			keys = append(keys, t.Service(t.Name))
+		}
+		wide = wide || t.Kind == pb.TargetKind_TARGET_KIND_NAMESPACE || t.Kind == pb.TargetKind_TARGET_KIND_TENANT
+	}
+	return keys, wide
 }
 
 // targeted reports whether the policies or intentions of a service may have changed.

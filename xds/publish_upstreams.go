@@ -83,6 +83,16 @@ func (p *publisher) mayReach(c *client, u *upstream) bool {
 	return slices.ContainsFunc(p.trust.All(), func(d workload.Domain) bool { return d.Local && u.intentions.Invites(name.ID(d.Name)) })
 }
 
+// crossesNamespaces reports whether sidecars of another namespace use the upstream. Only their credentials matter to mayReach.
+func (u *upstream) crossesNamespaces() bool {
+	for _, port := range u.ports {
+		if port.namespace != u.Service.Namespace {
+			return true
+		}
+	}
+	return false
+}
+
 // isRefused reports whether the publisher has closed an upstream of a sidecar; see mayReach.
 func (c *client) isRefused(cluster string) bool {
 	if c.filter == nil {
@@ -111,16 +121,18 @@ func (p *publisher) leaveUpstreams(b *batch, ks *kindState, c *client, own *ownS
 // stepUpstreams follows the policies of upstreams, and the clusters that appear. A change of instances
 // alone concerns only endpoints.
 func (p *publisher) stepUpstreams(b *batch, ks *kindState, c registry.Changes, d ir.Diff) {
-	clusters := d.Clusters
+	clusters := slices.Clone(d.Clusters)
 	if c.All || c.Tenancy || c.Policy || c.Regions || len(c.Targets) > 0 {
-		clusters = sortedKeys(ks.sidecars.upstreams)
+		for cluster, u := range ks.sidecars.upstreams {
+			if c.Regions || targeted(c, u.Service) || c.Policy && u.crossesNamespaces() {
+				clusters = append(clusters, cluster)
+			}
+		}
+		slices.Sort(clusters)
 	}
-	for _, cluster := range clusters {
+	for _, cluster := range slices.Compact(clusters) {
 		u := ks.sidecars.upstreams[cluster]
 		if u == nil {
-			continue
-		}
-		if _, changed := slices.BinarySearch(d.Clusters, cluster); !changed && !c.Policy && !c.Regions && !targeted(c, u.Service) {
 			continue
 		}
 		before := u.policies
