@@ -3,6 +3,7 @@ package store
 import (
 	"sort"
 	"sync"
+	"time"
 
 	"supercluster/region/record"
 )
@@ -11,6 +12,13 @@ import (
 const (
 	maxReadCommits = 1024
 	maxReadBytes   = 4 << 20
+)
+
+// Followers are rarely more than a moment behind, and the transaction log serves those that are. So beyond its newest
+// ringMinEvents, the ring keeps only the commits of the last ringAge.
+const (
+	ringMinEvents = 2048
+	ringAge       = 3 * time.Second
 )
 
 // ring holds the commits of the last Updates. Followers are cursors into it. It does not know them, so their number
@@ -38,6 +46,7 @@ func newRing(maxEvents int, maxBytes int64) *ring {
 type batch struct {
 	commits []record.Commit
 	end     record.Positions // position after the batch
+	applied time.Time
 	events  int
 	bytes   int64
 }
@@ -57,11 +66,19 @@ func (r *ring) add(b batch) {
 	r.batches = append(r.batches, b)
 	r.events += b.events
 	r.bytes += b.bytes
-	for r.events > r.maxEvents || r.bytes > r.maxBytes {
+	for r.events > r.maxEvents || r.bytes > r.maxBytes || r.oldestExpired(b.applied) {
 		r.drop()
 	}
 	r.mu.Unlock()
 	r.changed.signal()
+}
+
+func (r *ring) oldestExpired(now time.Time) bool {
+	if r.events <= ringMinEvents {
+		return false
+	}
+	oldest := &r.batches[r.head]
+	return r.events-oldest.events >= ringMinEvents && now.Sub(oldest.applied) > ringAge
 }
 
 func (r *ring) drop() {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -137,5 +138,36 @@ func TestRing_OneReadIsBounded(t *testing.T) {
 	}
 	if first, _, _, _ := r.read(record.Positions{System: 1, Data: 9_901}, 0); len(first) != 100 || &first[0] != &r.batches[99].commits[0] {
 		t.Error("the commits of one batch are copied")
+	}
+}
+
+// At a low rate the ring keeps its minimum, at a higher one the last seconds, and never more than its limit.
+func TestRing_DropsOldCommits(t *testing.T) {
+	const limit = 4 * ringMinEvents
+	for _, tc := range []struct {
+		interval time.Duration
+		want     int
+	}{
+		{time.Minute, ringMinEvents},
+		{time.Millisecond, int(ringAge/time.Millisecond) + 1},
+		{time.Microsecond, limit},
+	} {
+		r := newRing(limit, 1<<40)
+		var at record.Positions
+		var now time.Time
+		for range 2 * limit {
+			at.Data, now = at.Data+1, now.Add(tc.interval)
+			b := batch{end: at, applied: now}
+			b.add([]record.Commit{{Position: record.Position{Shard: record.ShardData, Revision: at.Data}, Events: make([]record.Event, 1)}}, 50)
+			r.add(b)
+		}
+		oldest := record.Positions{Data: at.Data - uint64(tc.want)}
+		if _, _, _, covered := r.read(oldest, 0); !covered {
+			t.Errorf("one commit every %v: the ring lacks some of the last %d", tc.interval, tc.want)
+		}
+		oldest.Data--
+		if _, _, _, covered := r.read(oldest, 0); covered {
+			t.Errorf("one commit every %v: the ring has more than %d", tc.interval, tc.want)
+		}
 	}
 }

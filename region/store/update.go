@@ -30,14 +30,14 @@ func (s *Store) Update(entries []sm.Entry) ([]sm.Entry, error) {
 		return nil, failure
 	}
 	start := time.Now()
-	if err := s.update(entries); err != nil {
+	if err := s.update(entries, start); err != nil {
 		return nil, s.fail(err)
 	}
 	s.metrics.applied(context.Background(), len(entries), time.Since(start))
 	return entries, nil
 }
 
-func (s *Store) update(entries []sm.Entry) (err error) {
+func (s *Store) update(entries []sm.Entry, start time.Time) (err error) {
 	base := &reader{rows: s.live}
 	defer func() {
 		if closeErr := base.close(); err == nil {
@@ -46,7 +46,7 @@ func (s *Store) update(entries []sm.Entry) (err error) {
 	}()
 	now := s.view.Load().Published
 	s.overlay.begin(base, now.Positions, s.sequence)
-	var b batch
+	b := batch{applied: start}
 	for i := range entries {
 		if err := s.apply(&entries[i], &now, &b); err != nil {
 			return err
