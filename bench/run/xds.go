@@ -86,8 +86,9 @@ func (s shape) compare(ctx context.Context, opt options, want *assignments, leas
 		round := n / 2
 		side := (n + round) % 2
 		err := withXDSServer(ctx, opt, starts[side], want, func(ctx context.Context, server *xdsServer) error {
-			streams, load, err := loadStreams(ctx, server, s, want)
+			streams := newStreams(ctx, server, s, want)
 			defer streams.close()
+			load, err := measureLoad(ctx, server, streams, s.streams)
 			loads[side] = append(loads[side], load)
 			if err == nil && round == 0 {
 				changes[side], err = push(ctx, server, s, want.names, streams)

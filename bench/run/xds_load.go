@@ -14,21 +14,22 @@ import (
 	"supercluster/bench/measure"
 )
 
-// xdsStreams are the connected clients of a server.
+// xdsStreams are the clients of a server.
 type xdsStreams struct {
 	arrivals chan applied
 	loaded   chan int
 	failed   chan error
+	start    func(id int) // starts a client with a connection of its own
+	started  int
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 }
 
-// connectStreams starts all clients at once, each with a connection of its own.
-func connectStreams(ctx context.Context, server *xdsServer, s shape, want *assignments) *xdsStreams {
+func newStreams(ctx context.Context, server *xdsServer, s shape, want *assignments) *xdsStreams {
 	all := &xdsStreams{arrivals: make(chan applied, s.streams*4), loaded: make(chan int, s.streams), failed: make(chan error, s.streams)}
 	ctx, all.stop = context.WithCancel(ctx)
-	for i := range s.streams {
-		c := &xdsClient{id: i, delta: s.delta, want: want, applied: all.arrivals, loaded: all.loaded}
+	all.start = func(id int) {
+		c := &xdsClient{id: id, delta: s.delta, want: want, applied: all.arrivals, loaded: all.loaded}
 		all.running.Go(func() {
 			if err := c.run(ctx, server.address); ctx.Err() == nil {
 				all.failed <- err
@@ -36,6 +37,25 @@ func connectStreams(ctx context.Context, server *xdsServer, s shape, want *assig
 		})
 	}
 	return all
+}
+
+// load starts n more clients at once and waits until each has every resource. It returns the bytes that they received.
+func (all *xdsStreams) load(ctx context.Context, n int) (bytes int, err error) {
+	for range n {
+		all.start(all.started)
+		all.started++
+	}
+	for done := range n {
+		select {
+		case size := <-all.loaded:
+			bytes += size
+		case err := <-all.failed:
+			return 0, fmt.Errorf("a stream ended: %w", err)
+		case <-ctx.Done():
+			return 0, fmt.Errorf("%d of %d streams loaded in time", done, n)
+		}
+	}
+	return bytes, nil
 }
 
 func (all *xdsStreams) close() {
@@ -50,33 +70,30 @@ type firstLoad struct {
 	resident, live float64
 }
 
-// loadStreams connects the clients and waits until each has every resource. The caller closes them, also after an error.
-func loadStreams(ctx context.Context, server *xdsServer, s shape, want *assignments) (*xdsStreams, firstLoad, error) {
-	live, err := server.liveBytes()
-	server.awaitIdle(ctx)
-	resident, cpu, begin := server.process.RSS(), server.process.CPU(), time.Now()
-	all := connectStreams(ctx, server, s, want)
-	if err != nil {
-		return all, firstLoad{}, err
-	}
-	sent := 0
-	for n := range s.streams {
-		select {
-		case size := <-all.loaded:
-			sent += size
-		case err := <-all.failed:
-			return all, firstLoad{}, fmt.Errorf("a stream ended: %w", err)
-		case <-ctx.Done():
-			return all, firstLoad{}, fmt.Errorf("%d of %d streams loaded in time", n, s.streams)
+// measureLoad loads one stream and then all others. The times are the sums of both steps. Memory is compared between
+// them, since both servers encode the shared resources for their first client.
+func measureLoad(ctx context.Context, server *xdsServer, streams *xdsStreams, count int) (firstLoad, error) {
+	var out firstLoad
+	var resident, live [2]int64
+	for step, n := range []int{1, count - 1} {
+		server.awaitIdle(ctx)
+		cpu, begin := server.process.CPU(), time.Now()
+		sent, err := streams.load(ctx, n)
+		if err != nil {
+			return firstLoad{}, err
+		}
+		out.wall += ms(time.Since(begin))
+		out.sent += float64(sent) / 1024 / float64(count)
+		server.awaitIdle(ctx) // the acknowledgements are part of the cost
+		out.cpu += ms(server.process.CPU() - cpu)
+		resident[step] = server.process.RSS()
+		if live[step], err = server.liveBytes(); err != nil {
+			return firstLoad{}, err
 		}
 	}
-	perStream := func(bytes int64) float64 { return float64(bytes) / 1024 / float64(s.streams) }
-	out := firstLoad{wall: ms(time.Since(begin)), sent: perStream(int64(sent))}
-	server.awaitIdle(ctx) // the acknowledgements are part of the cost
-	out.cpu, out.resident = ms(server.process.CPU()-cpu), perStream(server.process.RSS()-resident)
-	after, err := server.liveBytes()
-	out.live = perStream(after - live)
-	return all, out, err
+	perStream := func(bytes [2]int64) float64 { return float64(bytes[1]-bytes[0]) / 1024 / float64(max(1, count-1)) }
+	out.resident, out.live = perStream(resident), perStream(live)
+	return out, nil
 }
 
 // awaitIdle waits until the server uses almost no CPU.
@@ -131,11 +148,12 @@ func profileLoad(ctx context.Context, server *xdsServer, s shape, want *assignme
 	var profiling sync.WaitGroup
 	profiling.Go(func() { cpu, cpuErr = server.debugPage(fmt.Sprintf("profile?seconds=%d", seconds)) })
 	server.awaitIdle(ctx)
-	all := connectStreams(ctx, server, s, want)
-	defer all.close()
+	streams := newStreams(ctx, server, s, want)
+	defer streams.close()
+	_, loadErr := streams.load(ctx, s.streams)
 	profiling.Wait()
 	heap, err := server.debugPage("heap?gc=1")
-	if err := errors.Join(cpuErr, err, os.MkdirAll(dir, 0o750)); err != nil {
+	if err := errors.Join(loadErr, cpuErr, err, os.MkdirAll(dir, 0o750)); err != nil {
 		return err
 	}
 	name := filepath.Join(dir, fmt.Sprintf("xds-%s-%dx%d", s.protocol(), s.streams, s.clusters))
