@@ -93,6 +93,33 @@ func TestSotWRequest_DigestTellsNamesApart(t *testing.T) {
 	})
 }
 
+// A delta request is decoded as the library does it, also if it is damaged, and its list of names is allocated once.
+func TestDeltaRequest_DecodesLikeTheLibrary(t *testing.T) {
+	names := rapid.SliceOfN(rapid.StringMatching("[a-c]{0,3}"), 0, 40)
+	rapid.Check(t, func(t *rapid.T) {
+		b, err := proto.Marshal(&discoveryv3.DeltaDiscoveryRequest{
+			Node: &corev3.Node{Id: "n"}, TypeUrl: eds.URL(), ResourceNamesSubscribe: names.Draw(t, "add"), ResourceNamesUnsubscribe: names.Draw(t, "remove"),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		damaged := rapid.Bool().Draw(t, "damaged")
+		if damaged {
+			b[rapid.IntRange(0, len(b)-1).Draw(t, "at")] = rapid.Byte().Draw(t, "byte")
+		}
+		var want discoveryv3.DeltaDiscoveryRequest
+		wantErr := proto.Unmarshal(b, &want)
+		got := &deltaRequest{limit: len(b)}
+		err = got.read(mem.BufferSlice{mem.SliceBuffer(b)})
+		if (err == nil) != (wantErr == nil) || err == nil && !proto.Equal(&got.DeltaDiscoveryRequest, &want) {
+			t.Fatalf("decoded %v, %v; the library %v, %v", got, err, &want, wantErr)
+		}
+		if add := got.GetResourceNamesSubscribe(); !damaged && cap(add) != len(add) {
+			t.Fatalf("capacity %d for %d names", cap(add), len(add))
+		}
+	})
+}
+
 func TestCodec_LeavesOtherMessagesToProtobuf(t *testing.T) {
 	c := newCodec()
 	in := &corev3.Node{Id: "n"}

@@ -222,7 +222,7 @@ const (
 	// plain TCP and not wrapped by a listener. It equals Limits.Send, so that a slow client that is alive has as long
 	// as its stream allows.
 	keepaliveTimeout = sendLimit
-	readBuffer       = 8 << 10
+	readBuffer       = 4 << 10
 	writeBuffer      = 16 << 10
 
 	// The windows are fixed, since to measure them gRPC would answer every acknowledgement of a client with a ping.

@@ -167,5 +167,8 @@ func (s *Server) serverOptions() []grpc.ServerOption {
 		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public, s.failures, s.auditTap)...)
 	}
 	opts = append(opts, s.cfg.ServerOptions...)
+	if s.cfg.TLS != nil {
+		opts = append(opts, grpc.ReadBufferSize(0)) // crypto/tls has a buffer for each connection already
+	}
 	return append(opts, grpc.ForceServerCodecV2(newCodec(s.cfg.Codec)))
 }
