@@ -45,7 +45,7 @@ func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, e
 		return figures.Proxy{}, fault.New(fault.Denied, "%q is not allowed to report metrics for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
 	}
 	return figures.Proxy{
-		ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Key: c.key, Sidecar: c.role == ir.RoleSidecar,
+		ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Key: c.key, Sidecar: c.role == ir.RoleSidecar, Stats: c.dialect.Stats,
 		Serves: func(tenant string) bool { return s.serves(c, tenant) }, Reported: s.callReports(ctx, p, c),
 	}, nil
 }

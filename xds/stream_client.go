@@ -119,7 +119,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	if c.role == "" && strings.HasPrefix(strings.ToLower(agent), "grpc") {
 		c.role = ir.RoleGRPC
 	}
-	if err := cmp.Or(c.readPaths(n), c.readClaim(n)); err != nil {
+	if err := cmp.Or(c.readPaths(n), c.readStats(n), c.readClaim(n)); err != nil {
 		return nil, err
 	}
 	c.asService = c.claim.service != "" && !p.Allows(c.discover(c.namespace.Namespace))
@@ -149,6 +149,17 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		return nil, fault.Field("node.metadata "+resources.MetadataRole, "%q is not a valid role: use edge, sidecar, mesh-gateway or grpc",
 			truncate(string(c.role), limits.NodeIDBytes)).WithHint("generate a bootstrap with `supercluster proxy bootstrap`")
 	}
+}
+
+// readStats reads what an edge counts.
+func (c *client) readStats(n *corev3.Node) (err error) {
+	field := claimField(resources.MetadataStats)
+	value, set := n.GetMetadata().GetFields()[resources.MetadataStats]
+	if set && value.GetStringValue() == "" {
+		return fault.Field(field, "must be routes, services or listeners")
+	}
+	c.dialect.Stats, err = resources.ParseStatsLevel(field, value.GetStringValue(), c.role)
+	return err
 }
 
 func metadata(n *corev3.Node, key string) string {

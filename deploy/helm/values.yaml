@@ -120,6 +120,8 @@ gatewayDefaults:
   allowPaths: []
   volumes: []
   volumeMounts: []
+  # The finest level at which Envoy counts requests: routes, services or listeners. Fewer statistics use less CPU.
+  stats: routes
   # Envoy's worker threads.
   concurrency: 2
   # How long a pod keeps serving after it is removed from the Service.

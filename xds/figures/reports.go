@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/resources"
 )
 
 // Scope selects requests of a tenant.
@@ -23,13 +24,19 @@ func (s *Server) Reports(scope Scope) []*pb.RolloutSample_Report {
 	defer s.mu.Unlock()
 	var all []*pb.RolloutSample_Report
 	for p := range s.table.proxies {
-		if p.at != 0 && (p.Tenant == scope.Tenant || p.Serves != nil && p.Serves(scope.Tenant)) {
+		if p.at != 0 && p.distinguishes(scope) && (p.Tenant == scope.Tenant || p.Serves != nil && p.Serves(scope.Tenant)) {
 			all = append(all, &pb.RolloutSample_Report{
 				Key: p.Key, Stamp: p.at, Age: durationpb.New(time.Since(p.came)), Period: durationpb.New(p.period), Answers: p.answersIn(scope),
 			})
 		}
 	}
 	return all
+}
+
+// distinguishes reports whether the statistics of a proxy tell the requests within a scope from others. If they do not,
+// the proxy has no report: its totals could hide the errors of a quiet route, or blame it for those of another.
+func (p *proxy) distinguishes(scope Scope) bool {
+	return scope.Route == nil || p.Stats == resources.StatsRoutes || p.Stats == resources.StatsServices && scope.Service != nil
 }
 
 // answersIn counts the answers of the last report within a scope. Envoy does not count by route what its filters answer, such as 401, 403
@@ -40,7 +47,7 @@ func (p *proxy) answersIn(scope Scope) *pb.AnswerCounts {
 		return sent
 	}
 	byRoute, selects := true, scope.Route
-	if p.Sidecar && scope.Service != nil {
+	if (p.Sidecar || p.Stats == resources.StatsServices) && scope.Service != nil {
 		byRoute, selects = false, scope.Service
 	}
 	var inside, outside [classes]float64

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"supercluster/internal/fault"
+	"supercluster/xds/resources"
 )
 
 // Proxy is whose figures a stream brings.
@@ -22,6 +23,7 @@ type Proxy struct {
 	ID, Tenant, Namespace string
 	Key                   uint64 // identifies it in rollouts
 	Sidecar               bool
+	Stats                 resources.StatsLevel
 	// Serves reports whether it has requests of another tenant, too; nil: of none.
 	Serves func(tenant string) bool
 	// Reported, if set, also receives each of its messages, with the period that the counters cover.

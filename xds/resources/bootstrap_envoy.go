@@ -48,6 +48,8 @@ type EnvoyBootstrapOptions struct {
 	SidecarBind, AppAddress string
 	// AllowPaths are the absolute directories in which the registry may name files and Unix sockets.
 	AllowPaths []string
+	// Stats is the name of the StatsLevel of an edge; empty for the default.
+	Stats string
 }
 
 // object is a JSON object. The bootstrap is written as plain data, as in Envoy's documentation, and then validated
@@ -78,6 +80,13 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if err := envoyconf.AllowPaths(metadata, o.AllowPaths); err != nil {
 		return nil, err
 	}
+	stats, err := ParseStatsLevel("stats", o.Stats, role)
+	if err != nil {
+		return nil, err
+	}
+	if stats != StatsRoutes {
+		metadata[MetadataStats] = o.Stats
+	}
 	admin, err := parseAddress("admin", o.Admin)
 	if err != nil {
 		return nil, err
@@ -104,7 +113,7 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if o.Service != "" || role == ir.RoleMeshGateway {
 		limitConnections(bootstrap)
 	}
-	sendFigures(bootstrap)
+	sendFigures(bootstrap, stats)
 	return bootstrapYAML(bootstrap)
 }
 

@@ -74,6 +74,7 @@ func TestBootstrap_Refusals(t *testing.T) {
 		"role":    func(o *EnvoyBootstrapOptions) { o.Role = "butler" },
 		"listen":  func(o *EnvoyBootstrapOptions) { o.Listen = "localhost:80" },
 		"admin":   func(o *EnvoyBootstrapOptions) { o.Admin = "9901" },
+		"stats":   func(o *EnvoyBootstrapOptions) { o.Stats = "none" },
 		"tls":     func(o *EnvoyBootstrapOptions) { o.TLS = &TLS{CA: "ca.pem"} },
 
 		"trusted-hops": func(o *EnvoyBootstrapOptions) { o.Role, o.TrustedHops = "sidecar", 1 },

@@ -45,6 +45,8 @@ type Dialect struct {
 	Workload bool
 	// Paths are the directories in which the Envoys may use files and Unix sockets.
 	Paths envoyconf.AllowedPaths
+	// Stats is what the Envoys count.
+	Stats StatsLevel
 }
 
 // DialectOf returns the dialect of a version of Envoy, such as 1.39.3. An unknown version counts as
@@ -74,7 +76,7 @@ func linkName(chain string, n int) string { return chain + "-" + strconv.Itoa(n)
 
 // manager translates the filters of a listener.
 func (d Dialect) manager(m *hcmv3.HttpConnectionManager) error {
-	if err := d.allowFiles(m); err != nil || !d.before(40) {
+	if err := errors.Join(d.allowFiles(m), d.Stats.router(m)); err != nil || !d.before(40) {
 		return err
 	}
 	if err := httpfilters.ListContentTypes(m.GetHttpFilters()); err != nil || !d.before(39) {

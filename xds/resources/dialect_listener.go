@@ -164,7 +164,7 @@ func needsStringFunctions(log *pb.AccessLog) bool {
 
 // networkFilter translates a network filter in place, and returns the features that it left out.
 func (d Dialect) networkFilter(f *listenerv3.Filter) (missing Features, err error) {
-	if d.Minor == 0 && d.Paths == (envoyconf.AllowedPaths{}) {
+	if d.Minor == 0 && d.Paths == (envoyconf.AllowedPaths{}) && d.Stats != StatsListeners {
 		return 0, nil
 	}
 	config, err := f.GetTypedConfig().UnmarshalNew()

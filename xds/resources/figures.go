@@ -36,13 +36,13 @@ var FigureBounds = [...]float64{0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2
 // figuresPeriod is how often an Envoy sends its figures, all in one message: only since 1.37 it can send several.
 const figuresPeriod = "5s"
 
-// figuresSent match the names of all stats that an Envoy keeps, and so sends. Those of clusters have no dot: behind one Envoy counts the same
+// These patterns match the names of all stats that an Envoy keeps, and so sends. Those of clusters have no dot: behind one Envoy counts the same
 // requests again, by zone for instance. The last ones are of Envoy itself, some 5 KB in all, for who reads its admin interface.
-var figuresSent = []string{
-	`cluster\.[^.]+\.(upstream_rq_([1-5]xx|time|active)|upstream_cx_active|outlier_detection\.ejections_active)`,
-	`vhost\..+\.route\.[^.]+\.upstream_rq_([1-5]xx|time)`,
-	`(server|listener|http)\..+`,
-}
+const (
+	serviceStats = `cluster\.[^.]+\.(upstream_rq_([1-5]xx|time|active)|upstream_cx_active|outlier_detection\.ejections_active)`
+	routeStats   = `vhost\..+\.route\.[^.]+\.upstream_rq_([1-5]xx|time)`
+	processStats = `(server|listener|http)\..+`
+)
 
 // statName returns what a cluster is called in Envoy's stats instead of its name, if that has dots: these separate the parts of a stat.
 func statName(cluster string) string {
@@ -99,9 +99,9 @@ func ParseService(of string) (service, namespace, port string, ok bool) {
 
 // sendFigures makes an Envoy send its figures to the servers. It has hundreds of stats for each service and host, and a sink gets all that it
 // keeps: so it keeps few.
-func sendFigures(bootstrap object) {
-	patterns := make([]any, 0, len(figuresSent))
-	for _, p := range figuresSent {
+func sendFigures(bootstrap object, level StatsLevel) {
+	var patterns []any
+	for _, p := range level.kept() {
 		patterns = append(patterns, object{"safe_regex": object{"regex": p}})
 	}
 	bounds := make([]any, 0, len(FigureBounds))

@@ -61,6 +61,11 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 	if sidecars { // an application that relays the response must not pass for a sidecar
 		m.ResponseHeadersToRemove = append(m.ResponseHeadersToRemove, FailureHeader)
 	}
+	if w.dialect.Stats != StatsRoutes {
+		for _, r := range m.GetRoutes() {
+			r.StatPrefix = ""
+		}
+	}
 	m.Name = w.Name(h.Name) // Envoy removes a host by its own name, not by that of the resource
 	missing, err := w.dialect.host(m)
 	if err != nil {

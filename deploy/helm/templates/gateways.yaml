@@ -76,6 +76,9 @@ spec:
             - --cert=/secrets/proxy/tls.crt
             - --key=/secrets/proxy/tls.key
             {{- end }}
+            {{- if ne (default "routes" $g.stats) "routes" }}
+            - --stats={{ $g.stats }}
+            {{- end }}
             {{- range $g.allowPaths }}
             - {{ printf "--allow-path=%s" . | quote }}
             {{- end }}

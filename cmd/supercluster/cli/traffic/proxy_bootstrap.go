@@ -43,6 +43,8 @@ With --grpc, --service and --cert-dir, a gRPC client or xDS-enabled server uses 
 
 Static files, error pages from files and Unix sockets work only in the directories that --allow-path names.
 
+With --stats, an edge keeps fewer statistics and uses less CPU; see docs/traffic/performance.md.
+
 With --mesh-gateway, Envoy passes connections from other regions to the sidecars of this region without decrypting
 them. To make other regions use it, register it as an instance of the service supercluster-mesh-gateway.`,
 		Example: `  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml
@@ -50,6 +52,7 @@ them. To make other regions use it, register it as an instance of the service su
   supercluster proxy bootstrap edge-1 --listen 0.0.0.0:10000 --proxy-token-file /etc/envoy/edge-1.token > envoy.yaml
   supercluster proxy bootstrap edge-1 --gateway edge > envoy.yaml && envoy -c envoy.yaml
   supercluster proxy bootstrap edge-1 --gateway edge --allow-path /var/www > envoy.yaml
+  supercluster proxy bootstrap edge-1 --gateway edge --stats services > envoy.yaml
   supercluster proxy bootstrap web-1 --service web --instance web-1 --listen 127.0.0.1:10000 --upstream db=5432 > envoy.yaml
   supercluster proxy bootstrap mgw-1 --mesh-gateway --listen 0.0.0.0:8443 > envoy.yaml
   supercluster proxy bootstrap --grpc my-client > xds.json && GRPC_XDS_BOOTSTRAP=xds.json my-client xds:///web

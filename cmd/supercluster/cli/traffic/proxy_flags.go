@@ -46,6 +46,7 @@ func (b *bootstrapFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&b.envoy.Admin, "admin", "", "host:port of Envoy's admin interface (default a free port on 127.0.0.1)")
 	f.Uint32Var(&b.envoy.TrustedHops, "trusted-hops", 0, "number of proxies in front of an edge whose x-forwarded-for and x-forwarded-proto are trusted: 1 behind a load balancer that terminates TLS")
 	f.StringArrayVar(&b.envoy.AllowPaths, "allow-path", nil, "directory on the proxy's machine from which it may serve files and error pages, and in which it may use Unix sockets; can be repeated")
+	f.StringVar(&b.envoy.Stats, "stats", "", "finest level at which an edge counts requests: routes, services or listeners; fewer statistics use less CPU (default routes)")
 	f.StringVar(&b.envoy.Zone, "zone", "", "zone of the client")
 	f.StringVar(&b.files.Cert, "proxy-cert", "", "path of the client's PEM certificate on the client's machine")
 	f.StringVar(&b.files.Key, "proxy-key", "", "PEM file of the certificate's private key")
@@ -65,7 +66,7 @@ func (b *bootstrapFlags) check(cmd *cobra.Command) error {
 	if err := b.checkMeshGateway(cmd); err != nil {
 		return err
 	}
-	if err := cmp.Or(b.checkService(cmd), b.checkCertDir(cmd), b.checkAllowedPaths()); err != nil {
+	if err := cmp.Or(b.checkService(cmd), b.checkCertDir(cmd), b.checkAllowedPaths(), b.checkStats(cmd)); err != nil {
 		return err
 	}
 	if !b.grpc && b.envoy.Listen == "" && b.envoy.Gateway == "" && b.envoy.Service == "" {
@@ -79,6 +80,21 @@ func (b *bootstrapFlags) check(cmd *cobra.Command) error {
 		return fault.Field("--connect", "%q is not host:port", b.connect)
 	}
 	return nil
+}
+
+// checkStats validates --stats, once the role is known.
+func (b *bootstrapFlags) checkStats(cmd *cobra.Command) error {
+	const flag = "--stats"
+	switch {
+	case !cmd.Flags().Changed("stats"):
+		return nil
+	case b.grpc:
+		return fault.Field(flag, "is only valid for Envoy, not with --grpc")
+	case b.envoy.Stats == "":
+		return fault.Field(flag, "is empty").WithHint("use routes, services or listeners, or omit the flag")
+	}
+	_, err := resources.ParseStatsLevel(flag, b.envoy.Stats, ir.Role(cmp.Or(b.envoy.Role, string(ir.RoleEdge))))
+	return err
 }
 
 // checkAllowedPaths validates --allow-path and makes its directories absolute.
