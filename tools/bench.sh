@@ -3,7 +3,7 @@
 # a wrong count or a lost order. Its figures go beside the others, never over them.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-name=${1:?"which benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, mesh, guard, waf, client, secrets, start, federation, ui or gate"}
+name=${1:?"which benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench
@@ -13,7 +13,8 @@ if [ "$name" = registry ] || [ "$name" = secrets ] || [ "$name" = mesh ] || [ "$
   PATH=$PWD/.tools/bin:$PATH exec .tools/bench/run "$@" "$name"
 fi
 (cd bench && go build -o ../.tools/bench/ ./peer/... ./run)
-if [ "$name" = traffic ] || [ "$name" = guard ]; then tools/proxies.sh; fi
+if [ "$name" = traffic ] || [ "$name" = features ] || [ "$name" = guard ]; then tools/proxies.sh; fi
+if [ "$name" = traffic ]; then exec .tools/bench/run "$@" traffic features; fi
 if [ "$name" = guard ]; then exec .tools/bench/run "$@" guard waf; fi
 if [ "$name" = gate ]; then
   exec .tools/bench/run -quick -gate -out bench/out/gate "$@" write read etcd xds fleet envoy start federation

@@ -118,6 +118,7 @@ func envoySizes(opt options) (changes, leaves int) {
 }
 
 // benchEnvoy measures, with one real Envoy under HTTP load, an endpoint change until Envoy has acknowledged it.
+// Then it measures what a route change costs Envoy.
 func benchEnvoy(ctx context.Context, opt options) ([]measure.Row, error) {
 	envoy := procs.FindEnvoy("", ".")
 	if envoy == "" {
@@ -139,14 +140,18 @@ func benchEnvoy(ctx context.Context, opt options) ([]measure.Row, error) {
 	if err != nil {
 		return nil, err
 	}
+	routes, err := routeChanges(ctx, opt)
+	if err != nil {
+		return nil, err
+	}
 	const name = "bare LinearCache"
-	return []measure.Row{
+	return append([]measure.Row{
 		measure.NewRow(ackRow, "ms", ours.acceptedP50, peer.acceptedP50, name, least.echo, echoFloor),
 		measure.NewRow("accepted to acknowledged max", "ms", ours.acceptedMax, peer.acceptedMax, name, least.echo, echoFloor),
 		measure.NewRow("sent to acknowledged p50", "ms", ours.sentP50, peer.sentP50, name, least.path, pathFloor),
 		{Name: requestsRow(leaves), Unit: "requests", Count: true, Ours: float64(ours.requests)},
 		{Name: failedRow, Unit: "requests", Count: true, Ours: float64(ours.failed)},
-	}, nil
+	}, routes...), nil
 }
 
 // envoyFigures are what one control plane gave, in milliseconds.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 
 	"supercluster/bench/gate"
@@ -63,14 +62,7 @@ func startGuarded(ctx context.Context, opt options) (g guarded, stop func(), err
 }
 
 func (g guarded) cli(ctx context.Context, input string, args ...string) (string, error) {
-	var said strings.Builder
-	cmd := exec.CommandContext(ctx, g.opt.binary, append(args, "--server", g.none.server)...)
-	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", args[0], err, said.String())
-	}
-	return strings.TrimSpace(string(out)), nil
+	return g.command(ctx, g.none.server, input, args...)
 }
 
 // beside starts `supercluster waf` or `supercluster auth`.

@@ -1,4 +1,4 @@
-// Command run measures SuperCluster against its peers: `run write read etcd registry xds fleet envoy traffic mesh guard waf client secrets start federation`, or some of them. It
+// Command run measures SuperCluster against its peers: `run write read etcd registry xds fleet envoy traffic features mesh guard waf client secrets start federation`, or some of them. It
 // prints a table and writes <out>/<name>.json. Every server, ours and the peers', is a process of its own on loopback; ours
 // and the peer are measured in alternating order in one run; floors are measured beside them.
 //
@@ -56,8 +56,9 @@ func benchmarks() []benchmark {
 		{"registry", "lookups, registrations, DNS and blocking queries with 64 connections, against Consul", benchRegistry, registryRules},
 		{"xds", "the first load, memory, and an endpoint change until every client has it, against go-control-plane", benchXDS, xdsRules},
 		{"fleet", "three servers with a mesh of simulated sidecars and real Envoys, at a tenth and at full size", benchFleet, fleetRules},
-		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement", benchEnvoy, envoyRules},
+		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement; its CPU time for a route change", benchEnvoy, envoyRules},
 		{"traffic", "requests through Envoy as we configure it, against the same job written by hand", benchTraffic, trafficRules},
+		{"features", "a proxy's CPU time per request: against the baselines, and with each feature against none", benchFeatures, featureRules},
 		{"mesh", "requests through two sidecars, against two Envoys with mutual TLS and RBAC written by hand", benchMesh, meshRules},
 		{"guard", "requests with limits and authentication, against none, HAProxy and NGINX", benchGuard, guardRules},
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
@@ -106,12 +107,12 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(benchmarks(), func(b benchmark) bool { return b.name == name })
 		if i < 0 {
-			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, fleet, envoy, traffic, mesh, guard, waf, client, secrets, start and federation", name)
+			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start and federation", name)
 		}
 		chosen = append(chosen, benchmarks()[i])
 	}
 	if len(chosen) == 0 {
-		return errors.New("name a benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, mesh, guard, waf, client, secrets, start or federation")
+		return errors.New("name a benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start or federation")
 	}
 	var failed error
 	for _, b := range chosen {

@@ -44,6 +44,7 @@ func envoyRules(opt options) []gate.Rule {
 		{Row: failedRow, Unit: "requests", Want: gate.Exactly, Count: 0, Always: true},
 		{Row: requestsRow(leaves), Unit: "requests", Want: gate.Some, Always: true},
 		{Row: ackRow, Unit: "ms", Want: gate.Present},
+		some(routeChangeRow(opt, routeFollowers()[0]), "ms CPU"),
 	}
 }
 

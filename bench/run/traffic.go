@@ -51,17 +51,9 @@ func benchTraffic(ctx context.Context, opt options) ([]measure.Row, error) {
 		return nil, err
 	}
 	defer stop()
-	var proxies []runningProxy
-	for _, start := range []func(context.Context, proxySetup) (runningProxy, error){startOurProxy, startPlainEnvoy, startHAProxy, startNGINX} {
-		p, err := start(ctx, at)
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "left out: %v\n", err)
-			continue
-		}
-		proxies = append(proxies, p)
-	}
-	if len(proxies) < 2 || proxies[1].name != byHand {
-		return nil, errors.New("our Envoy and the one written by hand are needed")
+	proxies, err := at.startProxies(ctx)
+	if err != nil {
+		return nil, err
 	}
 	for _, p := range proxies {
 		probe := proxyLoad{path: "/", roots: at.roots}
@@ -76,9 +68,37 @@ func benchTraffic(ctx context.Context, opt options) ([]measure.Row, error) {
 		if err != nil {
 			return nil, err
 		}
-		rows = append(rows, trafficRows(job, proxies, figures)...)
+		lean := len(proxies) - 1
+		rows = append(rows, trafficRows(job, proxies[:lean], figures[:lean])...)
+		for n := 1; n < lean; n++ {
+			name := job.name + ", lean, " + proxies[n].name
+			rows = append(rows, measure.NewRow(name, "req/s", measure.Median(figures[lean].rate), measure.Median(figures[n].rate), proxies[n].name, 0, ""))
+		}
 	}
 	return rows, nil
+}
+
+// startProxies starts our Envoy, the one configured by hand, HAProxy and NGINX if they are there, and last our
+// leanest Envoy.
+func (s proxySetup) startProxies(ctx context.Context) ([]runningProxy, error) {
+	ours, err := startOurProxy(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	hand, err := startPlainEnvoy(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	proxies := []runningProxy{ours, hand}
+	for _, start := range []func(context.Context, proxySetup) (runningProxy, error){startHAProxy, startNGINX} {
+		if p, err := start(ctx, s); err != nil {
+			fmt.Fprintf(os.Stderr, "left out: %v\n", err)
+		} else {
+			proxies = append(proxies, p)
+		}
+	}
+	lean, err := s.startGateway(ctx, ours.server, "lean", "--stats", "listeners")
+	return append(proxies, lean), err
 }
 
 // newProxySetup starts the backends and makes a certificate. stop also ends the proxies.

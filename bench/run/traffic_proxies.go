@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -30,6 +29,8 @@ type runningProxy struct {
 	name, plain, tls string
 	host, header     string // of its requests, if they are special
 	server           string // gRPC address of the region of ours
+	admin            string // of our Envoy
+	process          *procs.Process
 }
 
 func (s proxySetup) ports(name string) (runningProxy, [2]int, error) {
@@ -51,60 +52,83 @@ func (s proxySetup) write(dir, file, text string) (string, error) {
 	return path, os.WriteFile(path, []byte(text), 0o600)
 }
 
-// startOurProxy starts a region with the services, a route and a gateway, and an Envoy with our bootstrap.
+// startRegion starts a region with the backends and a route to them, and returns its gRPC address.
+func (s proxySetup) startRegion(ctx context.Context) (string, error) {
+	region, err := s.group.StartRegion(ctx, s.opt.binary, 1)
+	if err != nil {
+		return "", err
+	}
+	for _, address := range s.backends {
+		host, port, _ := strings.Cut(address, ":")
+		if _, err := s.command(ctx, region.Leader, "", "service", "register", "web", "--address", host, "--port", port); err != nil {
+			return "", err
+		}
+	}
+	_, err = s.command(ctx, region.Leader, "", "route", "put", "web", "--host", trafficHost, "--service", "web")
+	return region.Leader, err
+}
+
+// command runs a command of our binary against a server, and returns its output.
+func (s proxySetup) command(ctx context.Context, server, input string, args ...string) (string, error) {
+	var said strings.Builder
+	cmd := exec.CommandContext(ctx, s.opt.binary, append(args, "--server", server)...)
+	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &said
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", args[0], err, said.String())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// startOurProxy starts a region and a gateway with the default settings.
 func startOurProxy(ctx context.Context, s proxySetup) (runningProxy, error) {
+	server, err := s.startRegion(ctx)
+	if err != nil {
+		return runningProxy{}, err
+	}
+	return s.startGateway(ctx, server, "edge")
+}
+
+// startGateway adds a gateway for HTTP and HTTPS, and starts its Envoy with these flags of `proxy bootstrap`.
+func (s proxySetup) startGateway(ctx context.Context, server, name string, flags ...string) (runningProxy, error) {
 	p, ports, err := s.ports("supercluster")
 	if err != nil {
 		return p, err
 	}
-	region, err := s.group.StartRegion(ctx, s.opt.binary, 1)
+	admin, err := procs.FreePorts(1)
 	if err != nil {
 		return p, err
 	}
-	p.server = region.Leader
-	conns, err := procs.Dial(region.Leader, 1)
-	if err != nil {
+	p.server, p.admin = server, fmt.Sprint("127.0.0.1:", admin[0])
+	gateway := fmt.Sprintf(`{kind: gateway, name: %s, listeners: [{name: plain, address: 127.0.0.1, port: %d},
+  {name: tls, address: 127.0.0.1, port: %d, protocol: https, certificates: [{certificate: %q, key: %q}]}]}`, name, ports[0], ports[1], s.certificate, s.key)
+	if _, err := s.command(ctx, server, gateway, "apply", "-f", "-"); err != nil {
 		return p, err
 	}
-	registry, resources := pb.NewRegistryServiceClient(conns[0]), pb.NewResourceServiceClient(conns[0])
-	for n, address := range s.backends {
-		host, port, _ := strings.Cut(address, ":")
-		var number uint32
-		if _, err := fmt.Sscan(port, &number); err != nil {
-			return p, err
-		}
-		if _, err := registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Id: fmt.Sprint("web-", n), Address: host, Port: number}}); err != nil {
-			return p, err
-		}
-	}
-	for _, r := range []*pb.Resource{
-		{Value: &pb.Resource_Route{Route: &pb.Route{Name: "web", Hosts: []string{trafficHost}, Service: "web"}}},
-		{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{Name: "edge", Listeners: []*pb.GatewayListener{
-			{Name: "plain", Address: "127.0.0.1", Port: uint32(ports[0])},
-			{
-				Name: "tls", Address: "127.0.0.1", Port: uint32(ports[1]), Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS,
-				Certificates: []*pb.ServedCertificate{{Certificate: s.certificate, Key: s.key}},
-			},
-		}}}},
-	} {
-		if _, err := resources.PutResource(ctx, &pb.PutResourceRequest{Resource: r}); err != nil {
-			return p, err
-		}
-	}
-	bootstrap, err := exec.CommandContext(ctx, s.opt.binary, "proxy", "bootstrap", "edge-1", "--gateway", "edge", "--server", region.Leader).Output()
+	p.process, err = s.startFromBootstrap(ctx, server, name+"-1", append(flags, "--gateway", name, "--admin", p.admin)...)
+	return p, err
+}
+
+// startFromBootstrap starts an Envoy with the output of `proxy bootstrap`.
+func (s proxySetup) startFromBootstrap(ctx context.Context, server, id string, flags ...string) (*procs.Process, error) {
+	bootstrap, err := s.command(ctx, server, "", append([]string{"proxy", "bootstrap", id}, flags...)...)
 	if err != nil {
-		return p, fmt.Errorf("proxy bootstrap: %w", err)
+		return nil, err
 	}
-	return p, s.startEnvoy("our-envoy", string(bootstrap))
+	return s.launchEnvoy(id, bootstrap)
 }
 
 func (s proxySetup) startEnvoy(name, config string) error {
+	_, err := s.launchEnvoy(name, config)
+	return err
+}
+
+func (s proxySetup) launchEnvoy(name, config string) (*procs.Process, error) {
 	path, err := s.write(s.group.Dir, name+".yaml", config)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	_, err = s.group.Start(name, s.envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
-	return err
+	return s.group.Start(name, s.envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
 }
 
 // startPlainEnvoy starts an Envoy with what somebody would write for this job alone.
@@ -142,12 +166,13 @@ func startPlainEnvoy(_ context.Context, s proxySetup) (runningProxy, error) {
             alpn_protocols: [h2, http/1.1]
             tls_certificates: [{certificate_chain: {filename: %s}, private_key: {filename: %s}}]
 `, s.certificate, s.key)
-	return p, s.startEnvoy("plain-envoy", "static_resources:\n  listeners:"+listener("plain", ports[0], "")+listener("tls", ports[1], socket)+`
+	p.process, err = s.launchEnvoy("plain-envoy", "static_resources:\n  listeners:"+listener("plain", ports[0], "")+listener("tls", ports[1], socket)+`
   clusters:
   - name: web
     connect_timeout: 1s
     load_assignment: {cluster_name: web, endpoints: [{lb_endpoints: [`+strings.Join(endpoints, ", ")+`]}]}
 `)
+	return p, err
 }
 
 // packaged finds a program that tools/proxies.sh took out of a Debian package.
@@ -206,7 +231,7 @@ backend web
 		return p, err
 	}
 	libraries := filepath.Join(s.opt.peers, "proxies/usr/lib/x86_64-linux-gnu")
-	_, err = s.group.Start("haproxy", "env", "LD_LIBRARY_PATH="+libraries, program, "-db", "-f", path)
+	p.process, err = s.group.Start("haproxy", "env", "LD_LIBRARY_PATH="+libraries, program, "-db", "-f", path)
 	return p, err
 }
 
@@ -224,7 +249,7 @@ func startNGINX(_ context.Context, s proxySetup) (runningProxy, error) {
 		return p, err
 	}
 	config := fmt.Sprintf(`daemon off;
-worker_processes 1;
+master_process off; # the process that we start is the worker
 pid %[1]s/pid;
 error_log stderr error;
 events { worker_connections 4096; }
@@ -251,6 +276,6 @@ http {
 	if err != nil {
 		return p, err
 	}
-	_, err = s.group.Start("nginx", program, "-p", dir, "-c", path)
+	p.process, err = s.group.Start("nginx", program, "-p", dir, "-c", path)
 	return p, err
 }
