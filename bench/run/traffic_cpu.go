@@ -74,7 +74,7 @@ type comparison struct {
 }
 
 // row alternates short batches, so that a change in the speed of the machine affects both sides. The figure of
-// the peer is ours times the median ratio of adjacent batches, which resolves differences of about 1%.
+// the peer is ours times the median ratio of adjacent batches.
 func (c comparison) row(ctx context.Context, pairs int) (measure.Row, error) {
 	var batches [2]func() (float64, error)
 	for n, t := range []cpuTarget{c.ours, c.peer} {
