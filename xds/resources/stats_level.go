@@ -22,7 +22,7 @@ type StatsLevel uint8
 const (
 	StatsRoutes StatsLevel = iota
 	// StatsServices omits the statistics of routes. Envoy creates them anew for all routes whenever one
-	// changes, which is two thirds of the cost of that change.
+	// changes, which is more than half of the cost of that change.
 	StatsServices
 	// StatsListeners also omits the statistics of services.
 	StatsListeners
