@@ -39,7 +39,7 @@ largest='^supercluster/(api/server|cmd/supercluster|federation|xds)$'
 fast_tier() {
 	# `go test` starts packages in the order given, so the slowest go first.
 	run -skip "$slow|$long" ./cmd/supercluster ./xds ./federation ./region ./...
-	(cd bench && go test "${flags[@]}" ./unary ./gate)
+	(cd bench && go test "${flags[@]}" ./unary ./gate ./fleet/...)
 	echo "The slow tests in tools/slow-tests.txt, the race detector and the upgrade tests run in \`make test-all\`."
 }
 
@@ -78,7 +78,7 @@ long_tier() {
 	other_versions
 	at_once=2 run -run "$long" $(packages_of long)
 	race -skip '^TestDemo$' ./cmd/supercluster $(go list ./... | grep -vE "$pure")
-	(cd bench && CGO_ENABLED=1 go test -race "${flags[@]}" ./unary ./gate)
+	(cd bench && CGO_ENABLED=1 go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
 	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run ./client/scenario
 	SUPERCLUSTER_ROTATIONS=200 run -run TestPostgres/load ./secrets/rotation
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster

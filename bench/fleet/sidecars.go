@@ -92,6 +92,10 @@ func (f *fleet) newSidecars(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	reports, err := newReports(f.mesh)
+	if err != nil {
+		return err
+	}
 	for s, name := range f.mesh.names {
 		cfg := template
 		cfg.First, cfg.Token, cfg.Node = s%Nodes, f.tokens[s], proto.CloneOf(template.Node)
@@ -106,6 +110,9 @@ func (f *fleet) newSidecars(ctx context.Context) error {
 		if !hasToken(s) {
 			cfg.TLS = template.TLS.Clone()
 			cfg.TLS.Certificates = []tls.Certificate{f.region.ca.Issue(testca.Names(certificateName(name)))}
+		}
+		if cfg.Report, err = reports.of(s, cfg.Node); err != nil {
+			return err
 		}
 		cfg.OnEndpoints = f.delivery.observer(s)
 		f.sidecars = append(f.sidecars, sidecar.New(cfg))
@@ -124,7 +131,7 @@ func (f *fleet) firstLoad(ctx context.Context) error {
 	return err
 }
 
-// verify checks that each sidecar has the current endpoints of the services that it uses, a cluster for nothing else,
+// verify checks that each sidecar has the current endpoints of the services that it uses, those of no others,
 // its secrets and its listeners.
 func (f *fleet) verify() error {
 	want := make([][]sidecar.Endpoint, len(f.mesh.names))
@@ -142,7 +149,8 @@ func (f *fleet) verify() error {
 			}
 		}
 		for t, count := range map[sidecar.Type]int{sidecar.Endpoints: Uses, sidecar.Secrets: 2, sidecar.Listeners: listeners} {
-			if names := one.Names(t); len(names) != count {
+			names := slices.DeleteFunc(one.Names(t), func(name string) bool { return strings.Contains(name, "on-demand") })
+			if len(names) != count {
 				return fmt.Errorf("the sidecar of %s has %d resources of a type, want %d: %v", f.mesh.names[s], len(names), count, names[:min(len(names), 2*Uses)])
 			}
 		}

@@ -242,12 +242,21 @@ func (c *conn) handle(frame http2.Frame) error {
 		}
 	case *http2.MetaHeadersFrame:
 		if f.StreamEnded() {
-			return c.ended(f.StreamID, fmt.Sprint(f.RegularFields()))
+			return c.ended(f.StreamID, statusMessage(f))
 		}
 	case *http2.RSTStreamFrame:
 		return c.ended(f.StreamID, f.ErrCode.String())
 	}
 	return nil
+}
+
+func statusMessage(trailers *http2.MetaHeadersFrame) string {
+	for _, field := range trailers.Fields {
+		if field.Name == "grpc-message" {
+			return field.Value
+		}
+	}
+	return "no message"
 }
 
 func (c *conn) data(f *http2.DataFrame) error {
