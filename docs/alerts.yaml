@@ -113,6 +113,12 @@ groups:
         annotations:
           summary: "Proxies reject the latest {{ $labels.type }} {{ $labels.resource }}, probably because of {{ $labels.record }}"
           runbook: docs/operations/runbook.md#proxies-reject-a-change
+      - alert: ProxiesTurnedAway
+        expr: rate(supercluster_xds_overloaded_total[2m]) > 0
+        for: 10m
+        annotations:
+          summary: "{{ $labels.instance }} has no room for more proxies"
+          runbook: docs/operations/runbook.md#proxies-are-turned-away
       - alert: RolloutRolledBack
         expr: max without (instance) (supercluster_rollout_state{state="rolled_back"}) > 0
         annotations:

@@ -69,21 +69,28 @@ type Config struct {
 	// OpenProxy counts a stream toward the quota of its tenant until release is called, or rejects it.
 	// If nil, tenants have no quotas.
 	OpenProxy func(tenant string) (release func(), err error)
-	Limits    Limits
-	Figures   figures.Limits // of what Envoys report about their traffic
-	Log       *slog.Logger   // nil: none
-	Meter     metric.Meter   // nil: none
-	Tracer    trace.Tracer   // nil: none
+	// Connections closes the connections of clients that should go to another server. If nil, they stay open.
+	Connections Connections
+	// Nodes are those over which streams are spread. If nil, this server moves none.
+	Nodes   Nodes
+	Limits  Limits
+	Figures figures.Limits // of what Envoys report about their traffic
+	Log     *slog.Logger   // nil: none
+	Meter   metric.Meter   // nil: none
+	Tracer  trace.Tracer   // nil: none
 }
 
 // sendLimit is the default of Limits.Send, and the time-out of TCP for unacknowledged data.
 const sendLimit = 30 * time.Second
 
+// DefaultStreams is the default of Limits.Streams.
+const DefaultStreams = 20_000
+
 // Limits bound the cost of clients. A zero field means its default.
 type Limits struct {
 	Streams        int           // concurrent streams; default 20,000
 	NewStreams     float64       // new streams per second; default 1,000
-	NewStreamsWait time.Duration // longest wait of a new stream for the rate limit; default 2 s
+	NewStreamsWait time.Duration // longest wait of a new stream for the rate limit; default 5 s
 	Names          int           // resource names that one stream may subscribe to; default 50,000
 	NameBytes      int           // length of one resource name; default 512
 	NodeIDBytes    int           // length of node.id; default 256
@@ -97,16 +104,17 @@ type Limits struct {
 	Reread         time.Duration // time until proxies read the files of certificates again; default 1 h
 	Retry          time.Duration // the same after a file was missing or wrong; default 30 s
 	TryAgain       time.Duration // time until a version that clients rejected is sent again; default 10 min
+	Rebalance      time.Duration // time between two comparisons with the streams of other nodes; default 1 s
 	Join           time.Duration // time that a sidecar gets to open a new port before proxies call it; default 1 s
 }
 
 func (l Limits) withDefaults() Limits {
-	orInt(&l.Streams, 20_000)
+	orInt(&l.Streams, DefaultStreams)
 	orInt(&l.Names, 50_000)
 	orInt(&l.NameBytes, 512)
 	orInt(&l.NodeIDBytes, 256)
 	orInt(&l.RequestBytes, 4<<20)
-	orDuration(&l.NewStreamsWait, 2*time.Second)
+	orDuration(&l.NewStreamsWait, 5*time.Second)
 	orDuration(&l.FirstRequest, 15*time.Second)
 	orDuration(&l.CatchUp, time.Second)
 	orDuration(&l.Send, sendLimit)
@@ -116,6 +124,7 @@ func (l Limits) withDefaults() Limits {
 	orDuration(&l.Reread, time.Hour)
 	orDuration(&l.Retry, 30*time.Second)
 	orDuration(&l.TryAgain, 10*time.Minute)
+	orDuration(&l.Rebalance, time.Second)
 	orDuration(&l.Join, ir.DefaultJoinDelay)
 	if l.NewStreams <= 0 {
 		l.NewStreams = 1000

@@ -49,6 +49,9 @@
 // versions. A session moves between variants on its open stream, and is sent what differs.
 // Envoys older than the newest supported version have variants too, one for each resources.Dialect.
 //
+// New streams are paced (stream_admission.go), an Envoy that reconnects is sent only what it lacks (stream_resume.go), and a
+// server with more than its share of the streams moves some to the others (stream_balance.go).
+//
 // For a write that is part of a sampled trace, streams report their responses to package pushtrace
 // (stream_trace.go).
 //

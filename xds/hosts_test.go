@@ -75,7 +75,13 @@ func TestHosts(t *testing.T) {
 		{"hosts follow each route configuration, since Envoy does not ask again", func(t *testing.T, d *driver) {
 			d.send(rds, drops(edgeRoutes))
 			d.send(rds, add(edgeRoutes))
-			d.expectAcked("route [" + edgeRoutes + "]")
+			first := d.expectAcked("route [" + edgeRoutes + "]").versions[edgeRoutes]
+			d.expectAcked("host [" + host + "]")
+			// Until now a cut would have left Envoy with the versions of hosts that it has dropped.
+			second := d.expectAcked("route [" + edgeRoutes + "]").versions[edgeRoutes]
+			if first != resources.VersionText(0) || second == first {
+				t.Errorf("the route configuration had version %s before its hosts, and %s after them", first, second)
+			}
 			d.expectAcked("host [" + host + "]")
 		}},
 		{"the first answer names something even if there is no host: Envoy waits for that", func(t *testing.T, _ *driver) {

@@ -3,6 +3,7 @@ package xds
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/xds/admission"
 	"supercluster/xds/callgraph"
 	"supercluster/xds/figures"
 	"supercluster/xds/pushtrace"
@@ -32,7 +34,12 @@ type Server struct {
 	stats     *stats
 	figures   *figures.Server
 	calls     *callgraph.Store
-	admission *rate.Limiter
+	admission *admission.Queue
+	started   time.Time
+	moved     movedClients
+	// streamLog and overloadLog bound the lines about streams that end, and about the lack of room.
+	streamLog   *streamLog
+	overloadLog rate.Sometimes
 	// previewing holds a token while a preview runs.
 	previewing chan struct{}
 	control    [2][]byte // encoded field control_plane, for state of the world and delta
@@ -54,6 +61,7 @@ func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, limits: cfg.Limits.withDefaults(), log: cfg.Log, cache: newCache(), streams: map[*stream]struct{}{}, previewing: make(chan struct{}, 1),
 	}
+	s.admission = admission.New(runtime.GOMAXPROCS(0), s.limits.NewStreams, s.limits.NewStreamsWait)
 	s.stats = newStats(cfg.Meter, s)
 	s.figures, s.calls = s.newFigures(), s.newCalls()
 	s.publisher = newPublisher(s.cache, cfg.Region, cfg.Log, s.stats)
@@ -62,7 +70,7 @@ func New(cfg Config) *Server {
 	s.publisher.domains, s.publisher.node = cfg.Domains, cfg.Node
 	s.variants = newVariants(s.publisher)
 	s.variants.pushes = pushtrace.New(cfg.Tracer)
-	s.admission = rate.NewLimiter(rate.Limit(s.limits.NewStreams), max(1, int(s.limits.NewStreams)))
+	s.started, s.streamLog, s.overloadLog.Interval = time.Now(), newStreamLog(), time.Minute
 	identifier := cfg.Region + "/" + cfg.Node
 	s.control = [2][]byte{controlField(false, identifier), controlField(true, identifier)}
 	return s
@@ -80,6 +88,9 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.publisher.runEnds(ctx) })
 	background.Go(func() { s.runVariants(ctx) })
 	background.Go(func() { s.variants.pushes.Run(ctx) })
+	if s.cfg.Nodes != nil {
+		background.Go(func() { s.rebalance(ctx) })
+	}
 	if s.cfg.Authority != nil {
 		background.Go(func() { s.followTrust(ctx) })
 	}

@@ -2,6 +2,7 @@ package xds
 
 import (
 	"context"
+	"errors"
 	"hash/maphash"
 	"sync/atomic"
 	"time"
@@ -16,9 +17,9 @@ type stats struct {
 	seed maphash.Seed // seed of the name hashes; here since it lives as long as the server
 
 	responses, responseBytes, requests, nacks atomic.Uint64
-	planned, built, invalid, changed          atomic.Uint64
+	planned, built, invalid, changed, resumed atomic.Uint64
 	certificates, certificateFailures         atomic.Uint64
-	refused, stalled                          atomic.Uint64
+	refused, overloaded, moved, stalled       atomic.Uint64
 
 	ackTime metric.Float64Histogram
 }
@@ -64,6 +65,8 @@ func newStats(m metric.Meter, srv *Server) *stats {
 	counter("supercluster.xds.changed", "{resource}", "Resources whose encoded content changed.", &s.changed)
 	counter("supercluster.xds.invalid", "{resource}", "Invalid resources; the last valid version of each stays published.", &s.invalid)
 	counter("supercluster.xds.refused", "{stream}", "Streams rejected.", &s.refused)
+	counter("supercluster.xds.moved", "{stream}", "Streams ended so that their clients move to a node with fewer.", &s.moved)
+	counter("supercluster.xds.resumed", "{resource}", "Resources that were not sent because a reconnecting proxy had them.", &s.resumed)
 	counter("supercluster.xds.stalled", "{stream}", "Streams closed because the client did not receive or acknowledge a response in time.", &s.stalled)
 	counter("supercluster.xds.certificates", "{certificate}", "Workload certificates issued to proxies.", &s.certificates)
 	counter("supercluster.xds.certificate.failures", "{request}", "Failed attempts to issue or renew the workload certificate of a proxy.", &s.certificateFailures)
@@ -92,5 +95,31 @@ func newStats(m metric.Meter, srv *Server) *stats {
 	if err != nil {
 		srv.log.Warn("xds: cannot create a metric", "name", "supercluster.xds.streams", "error", err)
 	}
+	s.observeAdmission(m, srv)
 	return s
+}
+
+func (s *stats) observeAdmission(m metric.Meter, srv *Server) {
+	read := func(value func() int) metric.Int64ObservableOption {
+		return metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			o.Observe(int64(value()))
+			return nil
+		})
+	}
+	unit := metric.WithUnit("{stream}")
+	_, limit := m.Int64ObservableGauge("supercluster.xds.streams.limit", unit, metric.WithDescription("Maximum number of streams on this node."),
+		read(func() int { return srv.limits.Streams }))
+	_, waiting := m.Int64ObservableGauge("supercluster.xds.streams.waiting", unit, metric.WithDescription("New streams that wait for their turn."),
+		read(func() int { return srv.admission.Waiting() }))
+	_, overloaded := m.Int64ObservableCounter("supercluster.xds.overloaded", unit,
+		metric.WithDescription("Streams and other calls of proxies that were rejected at the limit of streams, of new streams or of connections."),
+		read(func() int {
+			if srv.cfg.Connections == nil {
+				return int(s.overloaded.Load())
+			}
+			return int(s.overloaded.Load() + srv.cfg.Connections.Rejected())
+		}))
+	if err := errors.Join(limit, waiting, overloaded); err != nil {
+		srv.log.Warn("xds: cannot create the metrics of admission", "error", err)
+	}
 }

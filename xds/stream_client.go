@@ -38,6 +38,8 @@ type client struct {
 	asService bool
 	// separateHosts is set for an Envoy that can subscribe to virtual hosts.
 	separateHosts bool
+	// returning is set if its first request lists resources of an earlier stream.
+	returning bool
 	// filter is nil if the client may subscribe to every resource in its tables.
 	filter *namespaceFilter
 	// discoverable are the namespaces that a mesh gateway may discover when it connects.

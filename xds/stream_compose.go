@@ -163,6 +163,7 @@ func (s *session) compose(sub *subscription, upserts, removals bool, now time.Ti
 		sub.forced.clear()
 		sub.sendAll, sub.mustAnswer = false, false
 	}
+	c.entries = s.withoutKeptCertificate(sub, c.entries)
 	s.holdBack(sub, &c)
 	if sub.typ == resources.Listener && s.client.role != ir.RoleGRPC {
 		s.withdrawListeners(sub, &c)
@@ -203,6 +204,7 @@ func (s *session) resendDependents(sub *subscription, sent []*entry) {
 	}
 	switch sub.typ {
 	case resources.Cluster:
+		s.noteWarming(sent)
 		endpoints := &s.subscriptions[resources.Endpoint]
 		for _, c := range sent {
 			if e := s.tenant.tables[resources.Endpoint].entries[c.name]; e != nil && endpoints.names(e) {

@@ -30,10 +30,17 @@ func (s *Server) grantIdentity(ctx context.Context, p access.Principal, c *clien
 		}
 	}
 	id := newIdentity(name)
-	if c.role != ir.RoleGRPC {
-		if err := s.issueFirst(ctx, id); err != nil {
-			return err
-		}
+	var err error
+	switch trust := s.trust(); {
+	case c.role == ir.RoleGRPC:
+	case c.returning && c.resumes() && len(trust.All()) > 0:
+		id.deferred = true
+		_, err = id.follow(trust, time.Now())
+	default:
+		err = s.issueFirst(ctx, id)
+	}
+	if err != nil {
+		return err
 	}
 	s.variants.applyTrust(s.cfg.Authority) // the CA may be new
 	c.identity, c.dialect.Workload = id, true

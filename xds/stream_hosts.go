@@ -107,6 +107,9 @@ func (s *session) hostsDue(sub *subscription, now time.Time) (due bool, at time.
 			return false, end
 		}
 	}
+	if end := s.started.Add(s.limits.Gate); s.client.returning && !clusters.requested && now.Before(end) {
+		return false, end // Envoy asks for clusters only when none is warming
+	}
 	lacking := s.lacking()
 	if len(lacking) == 0 && len(s.enforced.fallbacks) == 0 {
 		return true, time.Time{}
@@ -174,6 +177,8 @@ func (s *session) formOf(t resources.Type, e *entry) *encoded {
 		routes := s.routesInside()
 		s.enforced.sendingInside, s.enforced.awaitsInside = routes.hosts, routes.marks.Security != 0
 		return routes
+	case t == resources.Route && s.resumption.unconfirmed:
+		return unconfirmedRoutes(e.name, s.versionOf(e))
 	case t == resources.Secret:
 		return s.secretFor(e)
 	default:

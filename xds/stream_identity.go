@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,9 +26,12 @@ type identity struct {
 	name               workload.Name
 	certificate, roots meshSecret
 
-	// The goroutine that opens the session owns these, and afterwards the handler's goroutine.
-	renewal renewal
-	issuing bool
+	// mu guards the next three fields once the session is open. It is taken before the lock of the session.
+	mu sync.Mutex
+	// deferred is set until a reconnecting Envoy has said which certificate it has.
+	deferred bool
+	renewal  renewal
+	issuing  bool
 	// issued receives the result of the request to the CA that is running.
 	issued chan issueResult
 	// failure is the error of the last request to the CA, or nil.
@@ -43,6 +47,7 @@ type meshSecret struct {
 
 // meshVersion is one version of a certificate or of the roots.
 type meshVersion struct {
+	// encoded is nil for a certificate that the client has from an earlier stream.
 	*encoded
 	id      string // of a certificate
 	expires time.Time
@@ -100,6 +105,7 @@ func (id *identity) take(result issueResult, now time.Time) error {
 		return err
 	}
 	id.failure.Store(nil)
+	r = resources.Rewrap(resources.Secret, r.Name, r.Version, marksOf(leaf), r.Message)
 	id.certificate.current.Store(&meshVersion{encoded: encodedOf(r), id: leaf.ID, expires: leaf.NotAfter})
 	id.renewal.succeeded(leaf, now)
 	return nil
@@ -130,6 +136,8 @@ func (st *stream) renewIdentity(s *session, now time.Time) time.Time {
 	if id == nil || s.client.role == ir.RoleGRPC {
 		return time.Time{}
 	}
+	id.mu.Lock()
+	defer id.mu.Unlock()
 	if changed, err := id.follow(st.server.cfg.Authority.Trust(), now); err != nil {
 		st.end(err)
 	} else if changed {
@@ -141,7 +149,7 @@ func (st *stream) renewIdentity(s *session, now time.Time) time.Time {
 	default:
 	}
 	switch {
-	case id.issuing:
+	case id.issuing || id.deferred:
 	case now.Before(id.renewal.due):
 		return id.renewal.due
 	default:

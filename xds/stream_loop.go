@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"context"
 	"errors"
 	"io"
 	"sync"
@@ -9,15 +8,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
-
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
-	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
@@ -40,6 +34,12 @@ type stream struct {
 	done      chan error   // reason for the end of the stream; the first one counts
 	opened    chan struct{}
 	principal access.Principal
+
+	// asked is set once the first request is authorized, and quiet if the end of the stream is not to be logged.
+	asked, quiet atomic.Bool
+	// The receiving goroutine owns these: the end of its turn if it has one, and the types that have had theirs.
+	turn  func()
+	paced [resources.Types]bool
 }
 
 // inlineBytes bounds the unacknowledged bytes with which a response is sent directly. Below gRPC's write quota of a
@@ -50,10 +50,6 @@ func (s *Server) serve(g grpc.ServerStream, delta bool) error {
 	if !s.synced() || !s.publisher.ready() {
 		return toStatus(errNotReady())
 	}
-	if err := s.admit(g.Context()); err != nil {
-		s.stats.refused.Add(1)
-		return toStatus(err)
-	}
 	st := &stream{
 		server: s, grpc: g, delta: delta, connected: time.Now(),
 		done: make(chan error, 1), opened: make(chan struct{}), principal: s.cfg.Authorize(g.Context()),
@@ -62,39 +58,14 @@ func (s *Server) serve(g grpc.ServerStream, delta bool) error {
 		st.address = p.Addr.String()
 	}
 	if err := s.add(st); err != nil {
-		s.stats.refused.Add(1)
-		return toStatus(err)
+		return toStatus(st.turnAway(err))
 	}
 	defer s.remove(st)
 	defer st.close()
 	s.running.Go(st.receive)
 	err := st.run()
-	if err != nil && status.Code(err) != codes.Canceled {
-		s.log.Info("xds: stream closed", "client", st.name(), "address", st.address, "reason", err)
-	}
+	st.ended(err)
 	return toStatus(err)
-}
-
-// admit waits for the rate limit of new streams. Only the computed delay counts toward Limits.NewStreamsWait, so a
-// server that is merely slow rejects no stream.
-func (s *Server) admit(ctx context.Context) error {
-	now := time.Now()
-	turn := s.admission.ReserveN(now, 1)
-	delay := turn.DelayFrom(now)
-	if delay == 0 {
-		return nil
-	}
-	if delay <= s.limits.NewStreamsWait {
-		timer := time.NewTimer(delay)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-			return nil
-		case <-ctx.Done():
-		}
-	}
-	turn.Cancel()
-	return fault.New(fault.Busy, "too many new streams").WithHint("try again later, or use another server")
 }
 
 func (st *stream) name() string {
@@ -116,15 +87,18 @@ func (st *stream) end(err error) {
 func (st *stream) run() error {
 	first := time.NewTimer(st.server.limits.FirstRequest)
 	defer first.Stop()
-	select {
-	case err := <-st.done:
-		return err
-	case <-first.C:
-		return fault.New(fault.Deadline, "no request was received within %s", st.server.limits.FirstRequest)
-	case <-st.opened:
+	for {
+		select {
+		case err := <-st.done:
+			return err
+		case <-first.C:
+			if !st.asked.Load() {
+				return fault.New(fault.Deadline, "no request was received within %s", st.server.limits.FirstRequest)
+			}
+		case <-st.opened:
+			return st.pump(st.session.Load())
+		}
 	}
-	s := st.session.Load()
-	return st.pump(s)
 }
 
 // pump sends what is due whenever something changed.
@@ -274,6 +248,7 @@ func (st *stream) receive() {
 }
 
 func (st *stream) receiveOne() error {
+	defer st.endTurn()
 	if st.delta {
 		return st.receiveDelta()
 	}
@@ -288,8 +263,14 @@ func (st *stream) receiveDelta() error {
 	if req.tooLarge {
 		return st.tooLarge()
 	}
-	s, err := st.openSession(req.GetNode())
+	s, err := st.openSession(req.GetNode(), len(req.GetInitialResourceVersions()) > 0)
 	if err != nil {
+		return err
+	}
+	if err := st.paceFirst(req.GetTypeUrl()); err != nil {
+		return err
+	}
+	if err := st.provideCertificate(s, &req.DeltaDiscoveryRequest); err != nil {
 		return err
 	}
 	st.server.stats.request(req.GetErrorDetail() != nil)
@@ -313,8 +294,11 @@ func (st *stream) receiveSotW() error {
 	if req.tooLarge {
 		return st.tooLarge()
 	}
-	s, err := st.openSession(req.node)
+	s, err := st.openSession(req.node, false)
 	if err != nil {
+		return err
+	}
+	if err := st.paceFirst(req.typeURL); err != nil {
 		return err
 	}
 	st.server.stats.request(req.nack != nil)
@@ -344,55 +328,4 @@ func (st *stream) known(typeURL string) (uint64, bool) {
 
 func (st *stream) tooLarge() error {
 	return fault.New(fault.TooLarge, "the request exceeds %d bytes", st.server.limits.RequestBytes)
-}
-
-// openSession creates the session at the first request.
-func (st *stream) openSession(n *corev3.Node) (*session, error) {
-	if s := st.session.Load(); s != nil {
-		return s, nil
-	}
-	srv := st.server
-	c, err := identify(n, st.principal, &srv.limits)
-	if err != nil {
-		srv.stats.refused.Add(1)
-		return nil, err
-	}
-	if decision := access.Require(st.grpc.Context(), st.principal, c.discover(c.namespace.Namespace)); !decision.Allow {
-		srv.stats.refused.Add(1)
-		return nil, c.mayNotDiscover(&st.principal, decision.Reason)
-	}
-	if err := st.chargeTenant(c.namespace.Tenant); err != nil {
-		return nil, err
-	}
-	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
-	if st.principal.Identity != nil && c.gateway == "" { // the tables of a gateway have only what it serves
-		c.filter = &namespaceFilter{principal: func() access.Principal { return srv.cfg.Authorize(st.grpc.Context()) }}
-		first := st.principal
-		c.filter.current.Store(&first) // the upstreams of a sidecar need it before the first response
-	}
-	if text := c.tooOld(); text != "" {
-		srv.log.Warn("xds: "+text, "client", printable(c.id, srv.limits.NodeIDBytes), "address", st.address)
-	}
-	srv.catchUp(st.grpc.Context())
-	if err := srv.grantIdentity(st.grpc.Context(), st.principal, c); err != nil {
-		srv.stats.refused.Add(1)
-		return nil, err
-	}
-	if c.role == ir.RoleMeshGateway {
-		c.filter, c.discoverable = nil, st.discoverable(c)
-	}
-	a, err := srv.variants.attach(c)
-	if err != nil {
-		srv.stats.refused.Add(1)
-		return nil, err
-	}
-	control := srv.control[0]
-	if st.delta {
-		control = srv.control[1]
-	}
-	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, control, st.connected)
-	s.send = st.tryFlush
-	st.session.Store(s)
-	close(st.opened)
-	return s, nil
 }

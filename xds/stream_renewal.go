@@ -28,6 +28,8 @@ type renewal struct {
 	leaf   workload.Leaf // without its key
 	issued time.Time
 	trust  *workload.Trust
+	// roots stand in for the chain of a certificate from an earlier stream: one of them has signed it.
+	roots string
 	// pause doubles with each request that fails or does not help.
 	pause time.Duration
 	// failingSince is the time of the first failure after the last success.
@@ -39,13 +41,19 @@ func (r *renewal) succeeded(leaf workload.Leaf, now time.Time) {
 	// A CA that is about to expire issues certificates that all end at the same time.
 	extended := leaf.NotAfter.After(r.leaf.NotAfter) || leaf.Authority != r.leaf.Authority
 	leaf.Key = ""
-	r.leaf, r.issued, r.failingSince = leaf, now, time.Time{}
+	r.leaf, r.issued, r.failingSince, r.roots = leaf, now, time.Time{}, ""
 	wanted := r.wanted(now)
 	if extended && wanted.After(now) && r.fromActiveCA() {
 		r.pause = 0
 	}
 	r.backOff()
 	r.due = now.Add(max(wanted.Sub(now), r.pause))
+}
+
+// kept plans the renewal of a certificate from an earlier stream.
+func (r *renewal) kept(leaf workload.Leaf, roots string) {
+	r.leaf, r.roots, r.due = leaf, roots, leaf.RenewAt
+	r.issued = leaf.RenewAt.Add(-leaf.NotAfter.Sub(leaf.RenewAt))
 }
 
 // failed plans the next attempt. Attempts stay frequent enough to use the time until the certificate expires.
@@ -103,12 +111,21 @@ func (r *renewal) trusted() bool {
 		return true
 	}
 	domain, _, _ := workload.ParseID(r.leaf.ID)
+	if r.roots != "" {
+		return slices.ContainsFunc(r.trust.All(), func(d workload.Domain) bool { return d.Name == domain && containsAll(d.Roots, r.roots) })
+	}
 	chain := parseCertificates(r.leaf.Chain)
 	return len(chain) > 0 && slices.ContainsFunc(r.trust.All(), func(d workload.Domain) bool {
 		return d.Name == domain && slices.ContainsFunc(parseCertificates(d.Roots), func(root *x509.Certificate) bool {
 			return chain[len(chain)-1].CheckSignatureFrom(root) == nil
 		})
 	})
+}
+
+// containsAll reports whether a list of certificates in PEM format has all of another.
+func containsAll(list, others string) bool {
+	all := parseCertificates(list)
+	return !slices.ContainsFunc(parseCertificates(others), func(c *x509.Certificate) bool { return !slices.ContainsFunc(all, c.Equal) })
 }
 
 func parseCertificates(text string) (all []*x509.Certificate) {

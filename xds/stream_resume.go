@@ -2,21 +2,46 @@ package xds
 
 import (
 	"slices"
+	"time"
 
 	"supercluster/xds/resources"
 )
 
-// resume skips the resources that a reconnecting client has already. It is used only for wildcards of clusters and
-// listeners: for all other types Envoy needs the response to finish warming. Virtual hosts are sent again, and removed like
-// the others if they are gone.
-func (s *session) resume(sub *subscription, versions map[string]string) {
+// A delta client lists the versions that it has in its first request of each type, and is not sent those again. But Envoy also
+// lists versions that it waits for:
+//
+//   - A changed cluster warms until its endpoints are sent, whatever version Envoy has. Envoy asks for no clusters while one
+//     warms, so endpoints are skipped only after a request for clusters. A warming cluster that gets no answer takes the
+//     endpoints that Envoy has cached, after 15 s.
+//   - Envoy drops the virtual hosts of a route configuration with its last listener, but keeps their versions. So a route
+//     configuration that it loads again has version 0 until it has acknowledged the hosts, and hosts are skipped only
+//     together with their route configuration.
+//
+// Listeners and clusters share the routes and secrets that Envoy has, so they never wait for those.
+
+// resumption is what a session knows about the resources that its client has from earlier streams.
+type resumption struct {
+	// warming are the clusters that were sent before the first request for endpoints.
+	warming bits
+	// keepsRoutes is set if the client has the route configuration of its virtual hosts.
+	keepsRoutes bool
+	// unconfirmed is set while the client may list virtual hosts that it does not have.
+	unconfirmed bool
+}
+
+// resumes reports whether the client is an Envoy that is known to follow the rules above.
+func (c *client) resumes() bool { return c.version != "" && c.dialect.Supported() }
+
+// resume skips the resources of a wildcard that a reconnecting client has already, and removes those that are gone.
+func (s *session) resume(sub *subscription, versions map[string]string, now time.Time) {
 	if len(versions) == 0 {
 		return
 	}
-	skips := sub.typ != resources.VirtualHost
+	skips := sub.typ != resources.VirtualHost || s.resumption.keepsRoutes
 	sub.sendAll = !skips
 	sub.dirtySeq, sub.goneSeq = s.cache.seq, s.cache.seq
 	have := make(map[string]bool, len(versions))
+	var kept []*entry
 	for _, e := range s.covered(sub.typ) {
 		have[e.name] = true
 		text, had := versions[e.name]
@@ -25,10 +50,13 @@ func (s *session) resume(sub *subscription, versions map[string]string) {
 		}
 		version, marks := resources.ParseMarks(text)
 		form := &encoded{version: version, marks: marks}
-		if version == e.res.version {
-			form = e.res
+		switch given := s.versionOf(e); {
+		case version == e.res.version:
+			form, kept = e.res, append(kept, e)
 			s.took(sub, sentEntry{e, e.res})
-		} else if skips && version != s.versionOf(e).version {
+		case version == given.version:
+			form, kept = given, append(kept, e)
+		case skips:
 			sub.dirty.add(e)
 		}
 		if form.marks != (resources.Marks{}) {
@@ -46,4 +74,118 @@ func (s *session) resume(sub *subscription, versions map[string]string) {
 	for _, name := range lost {
 		sub.gone.add(&entry{name: name})
 	}
+	if skips {
+		// Clusters and listeners are answered even if nothing has changed: any response resets Envoy's back-off.
+		sub.mustAnswer = sub.typ != resources.VirtualHost
+		s.noteClusters(sub, kept)
+		s.noteKept(sub, len(kept), now)
+	}
+}
+
+// resumeNamed skips the endpoints, routes and secrets that an Envoy has already, after it has subscribed to names.
+func (s *session) resumeNamed(sub *subscription, first bool, names []string, versions map[string]string, now time.Time) {
+	if !s.client.resumes() || sub.typ != resources.Endpoint && sub.typ != resources.Route && sub.typ != resources.Secret {
+		return
+	}
+	if sub.typ == resources.Route {
+		s.noteRoutes(names, versions)
+	}
+	if !first || len(versions) == 0 {
+		return
+	}
+	// An Envoy that lacks some endpoints may still be starting, and then it asks for clusters although they are warming.
+	if sub.typ == resources.Endpoint && (!s.subscriptions[resources.Cluster].requested || len(versions) < len(names)) {
+		return
+	}
+	var kept []sentEntry
+	sub.forced.list = slices.DeleteFunc(sub.forced.list, func(e *entry) bool {
+		text, had := versions[e.name]
+		if !had || !s.keeps(sub, e, text) {
+			return false
+		}
+		kept = append(kept, sentEntry{e, s.versionOf(e)})
+		return true
+	})
+	for _, e := range kept {
+		s.took(sub, e)
+		s.resumption.keepsRoutes = s.resumption.keepsRoutes || sub.typ == resources.Route && s.covers(sub.typ, e.entry)
+	}
+	if sub.forced.empty() {
+		sub.forced.clear()
+	}
+	sub.markAccepted(kept)
+	s.noteKept(sub, len(kept), now)
+}
+
+// keeps reports whether a client that has a version of a named resource needs no other.
+func (s *session) keeps(sub *subscription, e *entry, text string) bool {
+	if !sub.wants(e) || sub.typ != resources.Endpoint && !sub.available(e) {
+		return false
+	}
+	version, _ := resources.ParseMarks(text)
+	switch {
+	case sub.typ == resources.Endpoint:
+		if c := s.tenant.tables[resources.Cluster].entries[e.name]; c != nil && s.resumption.warming.has(c.id) {
+			return false
+		}
+	case sub.typ == resources.Secret && resources.IsMeshSecret(e.name):
+		return s.client.identity.secret(e.name).keep(version)
+	case sub.typ == resources.Secret && resources.HasFiles(e.name):
+		return false // the files may have changed
+	}
+	return version == s.versionOf(e).in(s.client.zone).version
+}
+
+// noteKept records that a client has some resources, as if it had acknowledged them.
+func (s *session) noteKept(sub *subscription, count int, now time.Time) {
+	s.stats.resumed.Add(uint64(count))
+	if !sub.upserts() {
+		sub.sentHash = s.tenant.tables[sub.typ].hash
+		sub.ackedHash, sub.ackedAt = sub.sentHash, now
+	}
+}
+
+// noteWarming records the clusters of a response, if their endpoints could still be skipped.
+func (s *session) noteWarming(clusters []*entry) {
+	if s.client.returning && !s.subscriptions[resources.Endpoint].requested {
+		for _, c := range clusters {
+			s.resumption.warming.set(c.id)
+		}
+	}
+}
+
+// noteRoutes notices that an Envoy which may have had virtual hosts subscribes to their route configuration without having it.
+func (s *session) noteRoutes(names []string, versions map[string]string) {
+	if !s.client.returning && !s.subscriptions[resources.VirtualHost].requested {
+		return
+	}
+	for _, name := range names {
+		version, _ := resources.ParseMarks(versions[name])
+		if e := s.tenant.tables[resources.Route].entries[name]; version == 0 && e != nil && s.covers(resources.Route, e) {
+			s.resumption.unconfirmed, s.resumption.keepsRoutes = true, false
+		}
+	}
+}
+
+func unconfirmedRoutes(name string, routes *encoded) *encoded {
+	return encodedOf(resources.Rewrap(resources.Route, name, 0, resources.Marks{}, routes.message))
+}
+
+// confirmRoutes sends the route configuration with its real version once the client has acknowledged it and all virtual hosts.
+func (s *session) confirmRoutes() {
+	if !s.resumption.unconfirmed {
+		return
+	}
+	s.cache.mu.RLock()
+	defer s.cache.mu.RUnlock()
+	routes, hosts := &s.subscriptions[resources.Route], &s.subscriptions[resources.VirtualHost]
+	if routes.pending || routes.upserts() || hosts.ackedAt.IsZero() || hosts.pending || hosts.upserts() || hosts.openRejection() != nil {
+		return
+	}
+	s.resumption.unconfirmed = false
+	routes.eachNamed(func(e *entry) {
+		if s.covers(routes.typ, e) {
+			s.force(routes, e)
+		}
+	})
 }

@@ -57,6 +57,7 @@ type session struct {
 	building      bool                   // some are being built
 	enforced      enforcement
 	slots         slotStream
+	resumption    resumption
 	subscriptions [resources.Types]subscription
 	unknownTypes  []unknownTypeReply
 	judgements    []judgement
@@ -219,6 +220,7 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 	first := !sub.requested
 	sub.requested = true
 	s.handleAnswer(sub, req.GetResponseNonce(), req.GetErrorDetail() != nil, req.GetErrorDetail().GetMessage(), now)
+	s.confirmRoutes()
 
 	add, remove := deltaNames(req)
 	if !first && len(add)+len(remove) == 0 {
@@ -244,8 +246,9 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 		s.followHosts()
 	}
 	if first && sub.wildcard && s.meansWildcard(t) {
-		s.resume(sub, req.GetInitialResourceVersions())
+		s.resume(sub, req.GetInitialResourceVersions(), now)
 	}
+	s.resumeNamed(sub, first, add, req.GetInitialResourceVersions(), now)
 	return nil
 }
 

@@ -46,10 +46,19 @@ func (st *slotStream) subscribe(names []string, versions map[string]string) (oth
 			st.sets[listener] = &slotSet{listener: listener, rejected: map[string]rejectedCertificate{}}
 		}
 		version, marks := resources.ParseMarks(versions[name])
-		st.sets[listener].slots[n] = slot{slotContent: slotContent{marks.Holds, version}, subscribed: true, stale: version != 0}
+		stale := version != 0 && !st.keeps(listener, marks.Holds)
+		st.sets[listener].slots[n] = slot{slotContent: slotContent{marks.Holds, version}, subscribed: true, stale: stale}
 		st.unsettled = true
 	}
 	return others, nil
+}
+
+// keeps reports whether a certificate in a slot of a reconnecting proxy stays if its version is current. Files are read again,
+// since they may have changed.
+func (st *slotStream) keeps(listener string, holds uint64) bool {
+	return st.session.client.resumes() && slices.ContainsFunc(st.entries(listener), func(e *entry) bool {
+		return !resources.HasFiles(e.name) && resources.SecretMark(e.name) == holds
+	})
 }
 
 // unsubscribe reports whether a name is that of a slot, which it then forgets.

@@ -60,11 +60,11 @@ func (p *Probation) end() {
 // certificate nor an Authorization header is rejected before its handler starts, unless public
 // returns true for its method.
 // rejected is told of each call that is rejected, and must not block.
-func ServerOptions(config *tls.Config, public func(fullMethod string) bool, failures *Failures,
+func ServerOptions(creds credentials.TransportCredentials, public func(fullMethod string) bool, failures *Failures,
 	rejected func(ctx context.Context, fullMethod string, err error),
 ) []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.Creds(LimitUnauthenticated(credentials.NewTLS(config))),
+		grpc.Creds(LimitUnauthenticated(creds)),
 		grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
 			if len(call.Header[Authorization]) > 0 || ClientCertificate(ctx) != nil || public(call.FullMethodName) {
 				return ctx, nil

@@ -26,6 +26,13 @@ import (
 // because each of those would cost every call its own closures. A call without a deadline gets none here: the region
 // bounds a write in the log, and the reads that wait bound themselves.
 func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*envelope) error, h *httpCall) (resp any, err error) {
+	if u.row.proxy {
+		counted, err := s.connections.BeginProxyCall(ctx, u.row.discovery)
+		if err != nil {
+			return nil, u.row.toGRPC(err, "")
+		}
+		defer counted.End()
+	}
 	c := newCall(u.row, h)
 	c.takeRequestID(ctx)
 	ctx, span := s.startSpan(ctx, c)
@@ -234,6 +241,13 @@ func (s *Server) recovered(c *call, p any) error {
 // serveStream is the chain of a stream. Its deadline is that of each single send.
 func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, handler func(grpc.ServerStream) error) (err error) {
 	ctx := stream.Context()
+	if r.proxy {
+		counted, err := s.connections.BeginProxyCall(ctx, r.discovery)
+		if err != nil {
+			return r.toGRPC(err, "")
+		}
+		defer counted.End()
+	}
 	c := newCall(r, h)
 	c.takeRequestID(ctx)
 	ctx, span := s.startSpan(ctx, c)

@@ -16,6 +16,8 @@ type row struct {
 	// etcd is set for the methods of the etcd listener.
 	etcd   bool
 	stream bool
+	// proxy is set for the methods that proxies call, and discovery for xDS streams.
+	proxy, discovery bool
 }
 
 // externalServices has the rows of the services that other packages register with RegisterService.

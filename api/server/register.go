@@ -3,9 +3,11 @@ package server
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
 	"supercluster/api/authn"
@@ -116,6 +118,7 @@ func (s *Server) addRow(t *methodTable, svc rpc.Service, name string) *row {
 		s.missing = append(s.missing, r.fullName)
 	}
 	r.etcd = t == &s.etcd.methodTable
+	r.proxy, r.discovery = strings.HasPrefix(r.fullName, "/envoy.service."), strings.HasPrefix(r.fullName, "/envoy.service.discovery.")
 	t.rows[r.fullName] = r
 	s.metrics.add(r.fullName)
 	return r
@@ -164,7 +167,7 @@ func transportOptions() []grpc.ServerOption {
 func (s *Server) serverOptions() []grpc.ServerOption {
 	opts := transportOptions()
 	if s.cfg.TLS != nil {
-		opts = append(opts, authn.ServerOptions(s.cfg.TLS, s.public, s.failures, s.auditTap)...)
+		opts = append(opts, authn.ServerOptions(s.connections.PaceHandshakes(credentials.NewTLS(s.cfg.TLS)), s.public, s.failures, s.auditTap)...)
 	}
 	opts = append(opts, s.cfg.ServerOptions...)
 	if s.cfg.TLS != nil {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
+	"supercluster/api/connections"
 	"supercluster/internal/fault"
 )
 
@@ -25,7 +26,7 @@ func (s *Server) Run(ctx context.Context, grpcListener, httpListener net.Listene
 	if err := s.checkTable(); err != nil {
 		return errors.Join(err, grpcListener.Close(), httpListener.Close())
 	}
-	grpcListener, httpListener = limitConnections(grpcListener, s.cfg.Limits.Connections, s.log), s.httpListener(httpListener, onlyHTTP1)
+	grpcListener, httpListener = s.connections.Listener(grpcListener), s.httpListener(httpListener, onlyHTTP1)
 	httpServer := s.newHTTPServer(s.http)
 	grpcServer := s.newGRPC()
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -58,7 +59,7 @@ func (s *Server) httpListener(l net.Listener, adjust func(*tls.Config)) net.List
 }
 
 func (s *Server) limitHTTP(l net.Listener) net.Listener {
-	return &limitListener{Listener: l, most: int64(s.cfg.Limits.Connections), open: &s.httpConnections, log: s.log}
+	return connections.Limit(l, s.cfg.Limits.Connections, &s.httpConnections, s.log)
 }
 
 func (s *Server) newHTTPServer(handler http.Handler) *http.Server {

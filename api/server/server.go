@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"supercluster/api/authn"
+	"supercluster/api/connections"
 	"supercluster/api/core"
 	"supercluster/api/discovery"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -109,6 +110,8 @@ type Config struct {
 	Metrics http.Handler
 	// Audit is the audit log; the zero value records nothing.
 	Audit Audit
+	// Connections has the connections of the gRPC listener; nil: a table for Limits.Connections.
+	Connections *connections.Table
 	// Limits are the quotas; zero fields have defaults.
 	Limits Limits
 
@@ -136,7 +139,7 @@ func (l Limits) withDefaults() Limits {
 	setDefault(&l.OpenRate, 5_000)
 	setDefault(&l.Watches, 4096)
 	setDefault(&l.BlockingQueries, 16_384)
-	setDefault(&l.Connections, defaultConnections())
+	setDefault(&l.Connections, connections.Default())
 	setDefault(&l.SendTimeout, 10*time.Second)
 	setDefault(&l.BackupTimeout, time.Hour)
 	setDefault(&l.RequestTimeout, 60*time.Second)
@@ -170,6 +173,8 @@ type Server struct {
 	consul  *consulHandler // nil if the Consul API is disabled
 	missing []string       // registered methods without a row
 	http    http.Handler
+	// connections are those of the gRPC listener.
+	connections *connections.Table
 	// httpConnections counts the connections of the HTTP, Vault and etcd listeners.
 	httpConnections atomic.Int64
 	// stopping is closed when Run begins to stop: streams end then.
@@ -190,8 +195,11 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Meter == nil {
 		cfg.Meter = noop.NewMeterProvider().Meter("")
 	}
+	if cfg.Connections == nil {
+		cfg.Connections = connections.NewTable(cfg.Limits.Connections, cfg.Log)
+	}
 	s := &Server{
-		cfg: cfg, log: cfg.Log, stopping: make(chan struct{}), methodTable: newMethodTable(),
+		cfg: cfg, log: cfg.Log, connections: cfg.Connections, stopping: make(chan struct{}), methodTable: newMethodTable(),
 	}
 	err := s.createAPIs()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"go.opentelemetry.io/otel/trace"
 
+	"supercluster/api/connections"
 	"supercluster/api/core"
 	"supercluster/api/mesh"
 	"supercluster/api/secrets"
@@ -97,9 +98,11 @@ type process struct {
 	live   *live.Runner
 	health *health.Runner
 	xds    *xds.Server
-	limits *limits.Service
-	api    *server.Server
-	dns    *dns.Server
+	// connections are those of the gRPC listener.
+	connections *connections.Table
+	limits      *limits.Service
+	api         *server.Server
+	dns         *dns.Server
 
 	rollouts *rollouts.Runner
 	// assembled is closed when api is set, serving when its ports are open.
@@ -251,10 +254,9 @@ func (p *process) makeParts() error {
 		Views: p.live, Propose: p.region.Propose, Node: c.Node, Alive: p.region.Alive, Call: p.region.Call,
 		AllowLinkLocal: c.Health.AllowLinkLocal, Own: p.ownAddresses(), Log: t.Log().With("part", "health"), Meter: t.Meter("health"),
 	})
-	p.xds = xds.New(xds.Config{
-		Views: p.live, Reaches: p.reaches(), Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node, Secrets: p.secrets, Synced: p.synced, Recent: p.recent,
-		Authority: p.mesh.CA, OpenProxy: p.openProxy, Leaderless: p.region.Leaderless, Log: t.Log().With("part", "xds"), Meter: t.Meter("xds"), Tracer: t.Tracer("xds"),
-	})
+	if err := p.makeXDS(); err != nil {
+		return err
+	}
 	if p.limits, err = limits.New(limits.Config{
 		Node: c.Node, Nodes: p.region, View: p.live.View, Caller: server.Caller, Meter: t.Meter("limits"),
 	}); err != nil {
@@ -301,7 +303,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 		Reach: p.reaches().Reach, ReachChanged: p.reaches().ReachChanged,
 		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Webhooks: p.webhooks, Adopter: p.federation.Adopter(),
 		Principal: p.principal(), Issuers: p.issuers, NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
-		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
+		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(), Connections: p.connections,
 		Limits: server.Limits{Limits: core.Limits{
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,

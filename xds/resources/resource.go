@@ -124,6 +124,11 @@ func wrap(t Type, name string, version uint64, value []byte) *Resource {
 	return wrapMarked(t, name, version, Marks{}, value)
 }
 
+// Rewrap returns an encoded message as a resource with the given version and marks.
+func Rewrap(t Type, name string, version uint64, marks Marks, message []byte) *Resource {
+	return wrapMarked(t, name, version, marks, message)
+}
+
 func wrapMarked(t Type, name string, version uint64, marks Marks, value []byte) *Resource {
 	url, text := t.URL(), marks.Text(version)
 	anySize := protowire.SizeTag(fieldAnyType) + protowire.SizeBytes(len(url)) +

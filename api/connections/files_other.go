@@ -1,5 +1,5 @@
 //go:build !unix
 
-package server
+package connections
 
 func openFiles() uint64 { return 0 }

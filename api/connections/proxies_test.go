@@ -1,0 +1,47 @@
+package connections
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"testing"
+
+	"google.golang.org/grpc/peer"
+
+	"supercluster/internal/fault"
+)
+
+func TestTable_ProxiesLeaveRoomForOthers(t *testing.T) {
+	raw, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer raw.Close()
+	table := NewTable(16, slog.New(slog.DiscardHandler))
+	l := table.Listener(raw)
+	connect := func() context.Context {
+		client, err := net.Dial("tcp", raw.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { client.Close(); c.Close() })
+		return peer.NewContext(t.Context(), &peer.Peer{Addr: c.RemoteAddr()})
+	}
+	var last Call
+	for range 14 {
+		if last, err = table.BeginProxyCall(connect(), true); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := table.BeginProxyCall(connect(), true); !fault.Is(err, fault.Busy) {
+		t.Errorf("beyond the connections of proxies: %v", err)
+	}
+	last.End()
+	if _, err := table.BeginProxyCall(connect(), true); err != nil || !last.conn.closed.Load() {
+		t.Errorf("an idle connection was not replaced: %v", err)
+	}
+}

@@ -1,0 +1,64 @@
+package xds
+
+import (
+	"log/slog"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+
+	"supercluster/registry/access"
+	"supercluster/xds/ir"
+)
+
+// openSession creates the session at the first request. returning is set if that lists resources of an earlier stream.
+func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) {
+	if s := st.session.Load(); s != nil {
+		return s, nil
+	}
+	srv := st.server
+	c, err := identify(n, st.principal, &srv.limits)
+	if err != nil {
+		srv.stats.refused.Add(1)
+		return nil, err
+	}
+	if decision := access.Require(st.grpc.Context(), st.principal, c.discover(c.namespace.Namespace)); !decision.Allow {
+		srv.stats.refused.Add(1)
+		return nil, c.mayNotDiscover(&st.principal, decision.Reason)
+	}
+	if err := st.chargeTenant(c.namespace.Tenant); err != nil {
+		return nil, err
+	}
+	c.returning = returning
+	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
+	if st.principal.Identity != nil && c.gateway == "" { // the tables of a gateway have only what it serves
+		c.filter = &namespaceFilter{principal: func() access.Principal { return srv.cfg.Authorize(st.grpc.Context()) }}
+		first := st.principal
+		c.filter.current.Store(&first) // the upstreams of a sidecar need it before the first response
+	}
+	if text := c.tooOld(); text != "" {
+		srv.streamLog.write(srv.log, slog.LevelWarn, "xds: "+text, "client", printable(c.id, srv.limits.NodeIDBytes), "address", st.address)
+	}
+	if err := st.enter(c); err != nil {
+		return nil, err
+	}
+	if err := srv.grantIdentity(st.grpc.Context(), st.principal, c); err != nil {
+		srv.stats.refused.Add(1)
+		return nil, err
+	}
+	if c.role == ir.RoleMeshGateway {
+		c.filter, c.discoverable = nil, st.discoverable(c)
+	}
+	a, err := srv.variants.attach(c)
+	if err != nil {
+		srv.stats.refused.Add(1)
+		return nil, err
+	}
+	control := srv.control[0]
+	if st.delta {
+		control = srv.control[1]
+	}
+	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, control, st.connected)
+	s.send = st.tryFlush
+	st.session.Store(s)
+	close(st.opened)
+	return s, nil
+}
