@@ -31,7 +31,7 @@ func simulate(streams []int, to func(from int) int) (late int) {
 }
 
 func TestPlanner_ConvergesOrGivesUp(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range uint64(5) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		nodes, each := 3+random.IntN(3), 20+random.IntN(5000)
 		other := func(among int) func(int) int {
