@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // replyRule converts an action that answers or drops a request.
@@ -116,16 +117,14 @@ func (sc *scope) pageOf(r reply, orStandard bool) (*page, error) {
 		if err != nil {
 			return nil, err
 		}
-		if name := strings.ToLower(f[0]); name == "location" && slices.Contains(redirectStatuses, answer.status) && answer.body == "" {
+		if name := strings.ToLower(f[0]); name == "location" && conversion.IsRedirect(answer.status) && answer.body == "" {
 			answer.redirect = &pb.Redirect{Url: value, Status: answer.status}
-		} else if !slices.Contains(connectionHeaders, name) {
+		} else if !conversion.IsManagedHeader(name) {
 			answer.headers = appended(answer.headers, headerChange{line: sc.line, action: "add", name: name, value: value})
 		}
 	}
 	return &answer, nil
 }
-
-var redirectStatuses = []uint32{301, 302, 303, 307, 308}
 
 // redirection is a parsed `redirect`.
 type redirection struct {
@@ -153,7 +152,7 @@ func parseRedirection(args []string) (r redirection, err error) {
 			switch word {
 			case "code":
 				n, _ := strconv.ParseUint(value, 10, 32) // 0 after an error
-				if r.status = uint32(n); !slices.Contains(redirectStatuses, r.status) {
+				if r.status = uint32(n); !conversion.IsRedirect(r.status) {
 					return r, fmt.Errorf("%q is not the status of a redirect", value)
 				}
 			case "set-cookie", "set-cookie-fmt":

@@ -1,10 +1,11 @@
 package haproxy
 
 import (
-	"encoding/binary"
 	"regexp/syntax"
 	"slices"
 	"unicode"
+
+	"supercluster/migrate/conversion"
 )
 
 // maxStates bounds the states that one comparison of expressions visits.
@@ -35,9 +36,9 @@ func someText(machines []machine) (exists bool, work int) {
 		}
 		accepted, waiting := true, make([][]uint32, len(machines))
 		for i, m := range machines {
-			_, matched := m.follow(queue[n][i], context|syntax.EmptyEndText|syntax.EmptyEndLine)
+			_, matched := conversion.Follow(m.program, queue[n][i], context|syntax.EmptyEndText|syntax.EmptyEndLine)
 			accepted = accepted && matched == m.accept
-			waiting[i], _ = m.follow(queue[n][i], context)
+			waiting[i], _ = conversion.Follow(m.program, queue[n][i], context)
 			work += 1 + len(waiting[i])*len(letters)/16
 		}
 		if accepted || len(queue) > maxStates {
@@ -57,51 +58,13 @@ func advance(machines []machine, waiting [][]uint32, letter rune) ([][]uint32, s
 	var next [][]uint32
 	var key []byte
 	for i, m := range machines {
-		var targets []uint32
-		for _, pc := range waiting[i] {
-			if inst := &m.program.Inst[pc]; inst.MatchRune(letter) {
-				targets = append(targets, inst.Out)
-			}
-		}
+		targets := conversion.Advance(m.program, waiting[i], letter, nil)
 		if m.accept && len(targets) == 0 {
 			return nil, ""
 		}
-		slices.Sort(targets)
-		next = append(next, slices.Compact(targets))
-		for _, pc := range next[i] {
-			key = binary.AppendUvarint(key, uint64(pc)+1)
-		}
-		key = append(key, 0)
+		next, key = append(next, targets), conversion.AppendState(key, targets)
 	}
 	return next, string(key)
-}
-
-// follow returns the instructions that wait for a letter, and whether the expression has matched.
-func (m machine) follow(from []uint32, context syntax.EmptyOp) (waiting []uint32, matched bool) {
-	seen := make([]bool, len(m.program.Inst))
-	for stack := slices.Clone(from); len(stack) > 0; {
-		pc := stack[len(stack)-1]
-		if stack = stack[:len(stack)-1]; seen[pc] {
-			continue
-		}
-		seen[pc] = true
-		switch inst := &m.program.Inst[pc]; inst.Op {
-		case syntax.InstAlt, syntax.InstAltMatch:
-			stack = append(stack, inst.Out, inst.Arg)
-		case syntax.InstCapture, syntax.InstNop:
-			stack = append(stack, inst.Out)
-		case syntax.InstEmptyWidth:
-			if syntax.EmptyOp(inst.Arg)&^context == 0 {
-				stack = append(stack, inst.Out)
-			}
-		case syntax.InstMatch:
-			matched = true
-		case syntax.InstFail:
-		default:
-			waiting = append(waiting, pc)
-		}
-	}
-	return waiting, matched
 }
 
 // alphabet returns one letter of each range that the machines do not tell apart. It leaves out

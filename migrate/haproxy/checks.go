@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // checkOf returns the health check of a backend, or nil if none of its servers has `check`.
@@ -116,7 +117,7 @@ func httpProbe(out *probe, kind *line, steps []*line) []*line {
 	header := func(name, value string) {
 		if name = strings.ToLower(strings.TrimSpace(name)); name == "host" {
 			out.Host = strings.TrimSpace(value)
-		} else if name != "" && !slices.Contains(connectionHeaders, name) {
+		} else if name != "" && !conversion.IsManagedHeader(name) {
 			out.Headers = withEntry(out.GetHeaders(), name, strings.TrimSpace(value))
 		}
 	}

@@ -29,7 +29,7 @@ func (r *reader) conditional(l *line) (handled bool, err error) {
 		r.blocks = append(r.blocks, block{start: l.Position, taken: r.skipping()})
 	case ".elif", ".else", ".endif":
 		if len(r.blocks) == 0 || keyword != ".endif" && r.blocks[len(r.blocks)-1].last {
-			return true, invalidAt(l.Position, "%s does not belong to an open .if", keyword)
+			return true, conversion.Invalid(l.Position, "%s does not belong to an open .if", keyword)
 		}
 	default:
 		switch {
@@ -57,7 +57,7 @@ func (r *reader) conditional(l *line) (handled bool, err error) {
 		e := expression{reader: r, line: l, rest: strings.Join(l.words[1:], " ")}
 		b.active = strings.TrimSpace(e.rest) != "" && e.either()
 		if b.taken = b.active; e.failed || strings.TrimSpace(e.rest) != "" {
-			return true, invalidAt(l.Position, "the condition of %s is not valid", keyword)
+			return true, conversion.Invalid(l.Position, "the condition of %s is not valid", keyword)
 		}
 		for _, name := range l.unset {
 			l.Differs("Evaluated without the variable %s. If HAProxy has it, set it with --env.", name)

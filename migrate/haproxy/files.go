@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"supercluster/internal/fault"
+	"supercluster/migrate/conversion"
 )
 
 // maxInput bounds the configuration files together, and also the files that they refer to.
@@ -22,7 +23,7 @@ func configFiles(path string) ([]string, error) {
 	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%s: %v", path, cause(err))
+		return nil, fault.New(fault.Invalid, "%s: %v", path, conversion.WithoutPath(err))
 	}
 	var files []string
 	for _, entry := range entries {
@@ -36,24 +37,16 @@ func configFiles(path string) ([]string, error) {
 	return files, nil
 }
 
-// cause removes the path from an error of the file system.
-func cause(err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		return e.Err
-	}
-	return err
-}
-
 // readText reads a text file and subtracts its size from room.
 func readText(path string, room *int) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return "", cause(err)
+		return "", conversion.WithoutPath(err)
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, int64(*room)+1))
 	if err != nil {
-		return "", cause(err)
+		return "", conversion.WithoutPath(err)
 	}
 	if len(data) > *room {
 		*room = 0
@@ -111,7 +104,7 @@ func (in *includes) read(l *line, name string) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s cannot be read (%w); copy it to this machine, or use --root", name, cause(err))
+		return "", fmt.Errorf("%s cannot be read (%w); copy it to this machine, or use --root", name, conversion.WithoutPath(err))
 	}
 	return text, nil
 }

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/migrate/conversion"
-
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // headerChange is one change to a header. The name is in lower case.
@@ -46,12 +45,10 @@ func (s *state) header(name string) (value string, known bool) {
 	return value, known
 }
 
-var connectionHeaders = []string{"connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"}
-
 func (c *converter) headerRule(l *line, action string, args []string, response bool) *rule {
 	name := strings.ToLower(strings.TrimSuffix(wordAt(args, 0), ":"))
 	switch {
-	case slices.Contains(connectionHeaders, name):
+	case conversion.IsManagedHeader(name):
 		l.Differs("The gateway manages the header %s itself, also for WebSockets.", name)
 		return nil
 	case response && name == "server":

@@ -7,12 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
-	"supercluster/migrate/conversion"
-
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/migrate/conversion"
 )
 
 // maxWork bounds the steps of a conversion, each of which takes well under a microsecond.
@@ -64,14 +63,14 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 	for _, name := range files {
 		text, err := readText(name, &room)
 		if err != nil {
-			return nil, invalidAt(conversion.Position{File: name, Line: 1}, "%v", err)
+			return nil, conversion.Invalid(conversion.Position{File: name, Line: 1}, "%v", err)
 		}
 		if err := r.read(name, text); err != nil {
 			return nil, err
 		}
 	}
 	if len(r.lines) == 0 {
-		return nil, invalidAt(conversion.Position{File: files[0], Line: 1}, "the configuration has no directives")
+		return nil, conversion.Invalid(conversion.Position{File: files[0], Line: 1}, "the configuration has no directives")
 	}
 	c := &converter{
 		config: config{
@@ -125,7 +124,7 @@ func (c *converter) convert() {
 	c.addPolicies()
 	c.addGateway()
 	if len(c.result.Documents) > conversion.MaxDocuments && c.stopped == nil {
-		c.stopped = invalidAt(c.current.Position, "the import results in more than %d documents", conversion.MaxDocuments).WithHint(hintSplit)
+		c.stopped = conversion.Invalid(c.current.Position, "the import results in more than %d documents", conversion.MaxDocuments).WithHint(hintSplit)
 	}
 }
 
@@ -181,7 +180,7 @@ const hintSplit = "import its frontends separately, or shorten its lists"
 
 func (c *converter) spend(work int) {
 	if c.work += work; c.work > maxWork && c.stopped == nil {
-		c.stopped = invalidAt(c.current.Position, "the configuration needs more than the limit of %d steps to convert", maxWork).WithHint(hintSplit)
+		c.stopped = conversion.Invalid(c.current.Position, "the configuration needs more than the limit of %d steps to convert", maxWork).WithHint(hintSplit)
 	}
 }
 
@@ -189,7 +188,7 @@ func (c *converter) exhausted() bool { return c.stopped != nil }
 
 func (c *converter) tooManyRoutes() {
 	if c.stopped == nil {
-		c.stopped = invalidAt(c.current.Position, "the configuration needs more than the limit of %d routes", maxRoutes).WithHint(hintSplit)
+		c.stopped = conversion.Invalid(c.current.Position, "the configuration needs more than the limit of %d routes", maxRoutes).WithHint(hintSplit)
 	}
 }
 

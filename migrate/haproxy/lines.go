@@ -34,10 +34,6 @@ func wordAt(words []string, i int) string {
 	return ""
 }
 
-func invalidAt(at conversion.Position, format string, args ...any) *fault.Error {
-	return fault.New(fault.Invalid, "%s: "+format, append([]any{at}, args...)...)
-}
-
 func directivesOf(lines ...*line) []*conversion.Directive {
 	all := make([]*conversion.Directive, 0, len(lines))
 	for _, l := range lines {
@@ -90,27 +86,27 @@ func (r *reader) read(file, content string) error {
 		}
 	}
 	if n := len(r.blocks); n > 0 {
-		return invalidAt(r.blocks[n-1].start, ".if has no .endif")
+		return conversion.Invalid(r.blocks[n-1].start, ".if has no .endif")
 	}
 	return nil
 }
 
 func (r *reader) readLine(text string) error {
 	if strings.IndexByte(text, 0) >= 0 {
-		return invalidAt(r.at, "the line contains a NUL byte").WithHint("save the file as UTF-8")
+		return conversion.Invalid(r.at, "the line contains a NUL byte").WithHint("save the file as UTF-8")
 	}
 	s := splitter{text: text, env: r.env}
 	if err := s.split(); err != nil {
-		return invalidAt(r.at, "%v", err)
+		return conversion.Invalid(r.at, "%v", err)
 	}
 	if len(s.words) == 0 {
 		return nil
 	}
 	if r.size += s.length; r.size > maxInput {
-		return invalidAt(r.at, "the configuration exceeds the limit of %s after its variables are expanded", fault.Size(maxInput))
+		return conversion.Invalid(r.at, "the configuration exceeds the limit of %s after its variables are expanded", fault.Size(maxInput))
 	}
 	if len(r.result.Directives) == maxDirectives {
-		return invalidAt(r.at, "the configuration has more than %d directives", maxDirectives).WithHint("import its frontends separately")
+		return conversion.Invalid(r.at, "the configuration has more than %d directives", maxDirectives).WithHint("import its frontends separately")
 	}
 	l := &line{words: s.words, unset: s.unset, unquoted: s.unquoted}
 	shown := text[s.starts[0]:s.end]

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go4.org/netipx"
+
+	"supercluster/migrate/conversion"
 )
 
 // The keys of the parts of a request. A header is headerKey and its name, a parameter queryKey and its name.
@@ -182,14 +184,4 @@ func (c *converter) commonClients(a, b *netipx.IPSet) *netipx.IPSet {
 }
 
 // networks returns a set of clients as a list of addresses and CIDR ranges.
-func networks(set *netipx.IPSet) []string {
-	var all []string
-	for _, prefix := range set.Prefixes() {
-		if prefix.IsSingleIP() {
-			all = append(all, prefix.Addr().String())
-		} else {
-			all = append(all, prefix.String())
-		}
-	}
-	return all
-}
+func networks(set *netipx.IPSet) []string { return conversion.Networks(set.Prefixes()) }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"supercluster/migrate/conversion"
 )
 
 // misspelledRule returns the key of the rules that an unknown directive seems to belong to, if it
@@ -33,7 +35,7 @@ func checkPorts(l *line) error {
 	for text := range strings.SplitSeq(addresses, ",") {
 		if found := lastPort.FindStringSubmatch(text); found != nil && !strings.Contains(text, "/") {
 			if _, err := strconv.ParseUint(found[1], 10, 16); err != nil {
-				return invalidAt(l.Position, "%s is not a port; use a number from 1 to 65535", found[1])
+				return conversion.Invalid(l.Position, "%s is not a port; use a number from 1 to 65535", found[1])
 			}
 		}
 	}
@@ -64,7 +66,7 @@ func (c *converter) checkACLNames(p *proxy) error {
 		alternatives, _ := splitCondition(l.words[at+1:]) // checkSyntax has accepted it
 		for _, o := range slices.Concat(alternatives...) {
 			if !defined[o.name] && predefined[o.name] == "" {
-				return invalidAt(l.Position, "the section does not define the ACL %q", o.name)
+				return conversion.Invalid(l.Position, "the section does not define the ACL %q", o.name)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // page is a response of the proxy itself.
@@ -61,9 +62,9 @@ func (c *converter) errorFile(l *line, status uint32, name string, essential boo
 		switch key, value = strings.ToLower(key), strings.TrimSpace(value); {
 		case key == "content-type":
 			p.contentType = value
-		case key == "location" && slices.Contains(redirectStatuses, p.status):
+		case key == "location" && conversion.IsRedirect(p.status):
 			p.redirect = &pb.Redirect{Url: literal(value), Status: p.status}
-		case key != "" && !slices.Contains(connectionHeaders, key):
+		case key != "" && !conversion.IsManagedHeader(key):
 			p.headers = append(p.headers, headerChange{line: l, action: "add", name: key, value: literal(value)})
 		}
 	}

@@ -3,12 +3,11 @@ package haproxy
 import (
 	"slices"
 
-	"supercluster/migrate/conversion"
-
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // The settings of a route that are placed in policies, each on its own.
@@ -36,22 +35,13 @@ func (r *route) set(kind int, m proto.Message, from []*line) {
 
 func target(kind pb.TargetKind, name string) *pb.Target { return &pb.Target{Kind: kind, Name: name} }
 
-// aimed returns a copy of a policy with a name and a target.
-func aimed(m proto.Message, name string, at *pb.Target) proto.Message {
-	out := proto.Clone(m).ProtoReflect()
-	fields := out.Descriptor().Fields()
-	out.Set(fields.ByName("name"), protoreflect.ValueOfString(name))
-	out.Set(fields.ByName("target"), protoreflect.ValueOfMessage(at.ProtoReflect()))
-	return out.Interface()
-}
-
 // check returns the reason why the gateway rejects the policies of a route.
 func (r *route) check() error {
 	for kind, p := range r.parts {
 		if p.message == nil {
 			continue
 		}
-		err := conversion.Check(aimed(p.message, "check", target(pb.TargetKind_TARGET_KIND_ROUTE, "check")))
+		err := conversion.Check(conversion.Targeted(p.message, "check", target(pb.TargetKind_TARGET_KIND_ROUTE, "check")))
 		if err != nil && kind != compressPart && kind != cachePart {
 			return err
 		} else if err != nil {
@@ -138,7 +128,7 @@ func (c *converter) addPolicies() {
 			d.From = append(d.From, directivesOf(p.from...)...)
 			return
 		}
-		documents[key] = c.result.Add(aimed(p.message, c.result.Name(string(key.kind), name), target(at, name)), directivesOf(p.from...)...)
+		documents[key] = c.result.Add(conversion.Targeted(p.message, c.result.Name(string(key.kind), name), target(at, name)), directivesOf(p.from...)...)
 	}
 	byService := map[*service][]*route{}
 	for _, r := range c.routes {

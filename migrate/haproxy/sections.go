@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"supercluster/migrate/conversion"
 )
 
 var sectionKinds = []string{
@@ -99,7 +101,7 @@ func (c *converter) parse(lines []*line) error {
 		kind, name := head.word(0), head.word(1)
 		if !startsSection(head) {
 			if keyOf(head) == "" && !judgeProxyKeyword(head) {
-				return invalidAt(head.Position, "%q is neither a section nor a directive of a proxy", kind).
+				return conversion.Invalid(head.Position, "%q is neither a section nor a directive of a proxy", kind).
 					WithHint("a section starts with global, defaults, frontend, backend or listen")
 			}
 			kind, name, head, body = "listen", "main", nil, lines[:end]
@@ -142,7 +144,7 @@ func (c *converter) inherit(p, defaults *proxy) error {
 		from := slices.Index(l.words, "from")
 		switch {
 		case p.name == "" && p.kind != "defaults" && len(l.unset) == 0:
-			return invalidAt(l.Position, "%s requires a name", p.kind)
+			return conversion.Invalid(l.Position, "%s requires a name", p.kind)
 		case from > 0 && from == len(l.words)-2:
 			if p.parent = c.defaults[l.word(from+1)]; p.parent == nil {
 				l.Manual("The defaults section %q does not precede this line. Import the directory with all files.", l.word(from+1))
@@ -154,7 +156,7 @@ func (c *converter) inherit(p, defaults *proxy) error {
 	depth := 0
 	for q := p.parent; q != nil; q = q.parent {
 		if depth++; depth > maxDefaults {
-			return invalidAt(p.head.Position, "the section inherits from more than %d defaults sections", maxDefaults)
+			return conversion.Invalid(p.head.Position, "the section inherits from more than %d defaults sections", maxDefaults)
 		}
 	}
 	if p.parent != nil {
@@ -204,7 +206,7 @@ func (c *converter) parseProxy(p, defaults *proxy, body []*line) error {
 	case p.kind == "defaults":
 		c.defaults[p.name] = p
 	case p.isBackend() && c.backends[p.name] != nil && p.head != nil:
-		return invalidAt(p.head.Position, "the backend %q is defined twice", p.name)
+		return conversion.Invalid(p.head.Position, "the backend %q is defined twice", p.name)
 	case p.isBackend():
 		c.backends[p.name] = p
 		fallthrough
@@ -229,23 +231,23 @@ func checkSyntax(l *line) error {
 		return nil // it becomes a manual step
 	}
 	if usage := usages[l.word(0)]; len(l.words) <= len(strings.Fields(usage)) {
-		return invalidAt(l.Position, "the directive is incomplete; write %s %s", l.word(0), usage)
+		return conversion.Invalid(l.Position, "the directive is incomplete; write %s %s", l.word(0), usage)
 	}
 	key := keyOf(l)
 	if key == "mode" && !slices.Contains([]string{"http", "tcp", "health", "log", "spop"}, l.word(1)) {
-		return invalidAt(l.Position, "%q is not a mode; use http or tcp", l.word(1))
+		return conversion.Invalid(l.Position, "%q is not a mode; use http or tcp", l.word(1))
 	}
 	if err := checkPorts(l); err != nil {
 		return err
 	}
 	if strings.HasPrefix(key, "timeout ") && l.word(0) != "no" {
 		if _, ok := timeoutOf(l); !ok {
-			return invalidAt(l.Position, "%s requires a time, such as 500ms or 30s", key)
+			return conversion.Invalid(l.Position, "%s requires a time, such as 500ms or 30s", key)
 		}
 	}
 	if at := conditionAt(l.words); at < len(l.words)-1 && key != "acl" && slices.Contains(repeatable, key) {
 		if _, err := splitCondition(l.words[at+1:]); err != nil {
-			return invalidAt(l.Position, "%v", err)
+			return conversion.Invalid(l.Position, "%v", err)
 		}
 	}
 	return nil

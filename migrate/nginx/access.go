@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // guard runs the limits and the access phase. It returns false if the request is refused.
@@ -140,7 +141,7 @@ func (r *request) external(n *node) *pb.ExternalAuthorization {
 	}
 	for _, passed := range sub.block.inherited("proxy_set_header") {
 		if name := strings.ToLower(passed.arg(0)); strings.ToLower(passed.arg(1)) == "$http_"+strings.ReplaceAll(name, "-", "_") &&
-			!slices.Contains(managedHeaders, name) && name != "host" {
+			!conversion.IsManagedHeader(name) && name != "host" {
 			out.Send = append(out.Send, name)
 		}
 	}
@@ -166,7 +167,7 @@ func (r *request) takeHeaders(out *pb.ExternalAuthorization) {
 		switch {
 		case ok && header == "set-cookie":
 			r.set(name, nil) // the gateway passes cookies to the client itself
-		case ok && header != "location" && !slices.Contains(managedHeaders, header) && !slices.Contains(out.GetSend(), header):
+		case ok && header != "location" && !conversion.IsManagedHeader(header) && !slices.Contains(out.GetSend(), header):
 			if !slices.Contains(out.GetTake(), header) {
 				out.Take = append(out.Take, header)
 			}

@@ -3,6 +3,8 @@ package nginx
 import (
 	"net/netip"
 	"slices"
+
+	"supercluster/migrate/conversion"
 )
 
 // addressRules are the allow and deny directives of a block, as two sets that do not overlap.
@@ -24,18 +26,6 @@ func parseNetwork(s string) (netip.Prefix, bool) {
 	}
 	p, err := netip.ParsePrefix(s)
 	return p.Masked(), err == nil
-}
-
-func networkNames(networks []netip.Prefix) []string {
-	var names []string
-	for _, p := range networks {
-		if p.IsSingleIP() {
-			names = append(names, p.Addr().String())
-		} else {
-			names = append(names, p.String())
-		}
-	}
-	return names
 }
 
 // addressRulesOf returns the rules that apply in a block. In NGINX, the first rule that matches decides.
@@ -93,9 +83,9 @@ func (c *converter) subtract(network netip.Prefix, others []netip.Prefix) []neti
 // lists returns the allow list, if all other clients are refused, or else the deny list.
 func (a *addressRules) lists() (allow, deny []string) {
 	if a.rest == "deny" {
-		return networkNames(a.allowed), nil
+		return conversion.Networks(a.allowed), nil
 	}
-	return nil, networkNames(a.denied)
+	return nil, conversion.Networks(a.denied)
 }
 
 func (a *addressRules) refusesAll() bool { return a.rest == "deny" && len(a.allowed) == 0 }

@@ -1,10 +1,11 @@
 package nginx
 
 import (
-	"encoding/binary"
 	"regexp/syntax"
 	"slices"
 	"strings"
+
+	"supercluster/migrate/conversion"
 )
 
 // An answer is the result of a test that cannot always be decided.
@@ -90,9 +91,9 @@ func (c *converter) search(programs []*syntax.Prog, accepting int) answer {
 		}
 		ready := make([][]uint32, len(programs))
 		for i, p := range programs {
-			ready[i] = follow(p, queue[n][i], context)
-			atEnd := follow(p, queue[n][i], context|syntax.EmptyEndText|syntax.EmptyEndLine)
-			found = found && slices.ContainsFunc(atEnd, func(pc uint32) bool { return p.Inst[pc].Op == syntax.InstMatch }) == (i < accepting)
+			ready[i], _ = conversion.Follow(p, queue[n][i], context)
+			_, matched := conversion.Follow(p, queue[n][i], context|syntax.EmptyEndText|syntax.EmptyEndLine)
+			found = found && matched == (i < accepting)
 		}
 		if found {
 			return yes
@@ -101,12 +102,9 @@ func (c *converter) search(programs []*syntax.Prog, accepting int) answer {
 			alive := true
 			key = key[:0]
 			for i := 0; i < len(programs) && alive; i++ {
-				next[i] = advance(programs[i], ready[i], r, next[i][:0])
+				next[i] = conversion.Advance(programs[i], ready[i], r, next[i])
 				alive = len(next[i]) > 0 || i >= accepting
-				for _, pc := range next[i] {
-					key = binary.AppendUvarint(key, uint64(pc)+1)
-				}
-				key = append(key, 0)
+				key = conversion.AppendState(key, next[i])
 			}
 			if alive && !seen[string(key)] {
 				seen[string(key)] = true
@@ -115,44 +113,6 @@ func (c *converter) search(programs []*syntax.Prog, accepting int) answer {
 		}
 	}
 	return no
-}
-
-// follow returns the instructions that a program reaches without reading a character.
-func follow(p *syntax.Prog, from []uint32, context syntax.EmptyOp) []uint32 {
-	var reached []uint32
-	seen, stack := make([]bool, len(p.Inst)), slices.Clone(from)
-	for len(stack) > 0 {
-		pc := stack[len(stack)-1]
-		if stack = stack[:len(stack)-1]; seen[pc] {
-			continue
-		}
-		seen[pc] = true
-		switch inst := &p.Inst[pc]; inst.Op {
-		case syntax.InstAlt, syntax.InstAltMatch:
-			stack = append(stack, inst.Out, inst.Arg)
-		case syntax.InstCapture, syntax.InstNop:
-			stack = append(stack, inst.Out)
-		case syntax.InstEmptyWidth:
-			if syntax.EmptyOp(inst.Arg)&^context == 0 {
-				stack = append(stack, inst.Out)
-			}
-		case syntax.InstFail:
-		default:
-			reached = append(reached, pc)
-		}
-	}
-	return reached
-}
-
-// advance appends the instructions that follow a character.
-func advance(p *syntax.Prog, ready []uint32, r rune, out []uint32) []uint32 {
-	for _, pc := range ready {
-		if inst := &p.Inst[pc]; inst.Op != syntax.InstMatch && inst.MatchRune(r) {
-			out = append(out, inst.Out)
-		}
-	}
-	slices.Sort(out)
-	return slices.Compact(out)
 }
 
 // sameAs reports whether a pattern is known to match exactly the values that all of some others match.

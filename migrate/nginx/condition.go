@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
@@ -235,22 +236,22 @@ func (w condition) forkMethods(methods []string, negative bool) []branch {
 
 // forkClients tests whether the client is in one of some networks.
 func (w condition) forkClients(networks []netip.Prefix) []branch {
-	subject, in := strings.Join(networkNames(networks), " "), w
+	subject, in := strings.Join(conversion.Networks(networks), " "), w
 	switch {
 	case len(networks) == 0 || w.refutes(subject, nil):
 		return w.always(no)
 	case len(networks) > maxClients:
 		return w.always(undecided)
 	case w.clients == nil:
-		in.clients = networkNames(networks)
+		in.clients = conversion.Networks(networks)
 		return []branch{{in, yes}, {w.refute(subject, nil), no}}
-	case slices.Equal(w.clients, networkNames(networks)):
+	case slices.Equal(w.clients, conversion.Networks(networks)):
 		return w.always(yes)
 	case len(w.notClients)+len(networks) > maxClients:
 		return w.always(undecided)
 	}
 	out := w.refute(subject, nil)
-	out.notClients = with(w.notClients, networkNames(networks)...)
+	out.notClients = with(w.notClients, conversion.Networks(networks)...)
 	return []branch{{out, no}, {in, yes}}
 }
 

@@ -58,13 +58,13 @@ func checkShape(n, parent *node) error {
 	_, fixed := fixedVerdicts[n.name]
 	switch {
 	case fixed && n.isBlock && n.name != "events" && !n.holdsData(), known && n.isBlock && !wantsBlock:
-		return invalid(n.Position, "%q cannot have a block", n.name).WithHint("check for a missing semicolon")
+		return conversion.Invalid(n.Position, "%q cannot have a block", n.name).WithHint("check for a missing semicolon")
 	case !known || parent.within("mail") != nil || parent.within("rtmp") != nil:
 		return nil
 	case wantsBlock && !n.isBlock:
-		return invalid(n.Position, "%q must have a block", n.name)
+		return conversion.Invalid(n.Position, "%q must have a block", n.name)
 	case len(n.args) < want.least || len(n.args) > want.most:
-		return invalid(n.Position, "%q has the wrong number of arguments", n.name).WithHint("check for a missing semicolon or an empty environment variable")
+		return conversion.Invalid(n.Position, "%q has the wrong number of arguments", n.name).WithHint("check for a missing semicolon or an empty environment variable")
 	}
 	return nil
 }

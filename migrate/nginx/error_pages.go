@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // errorPage returns the error_page directive for a status, or nil.
@@ -116,7 +117,7 @@ func (r *request) page(n *node) *pb.ErrorPage {
 			n.Manual("The target is neither a fixed page nor a URL. Add `error_pages` to a transform policy.")
 			return nil
 		}
-		if page.Redirect = template; !isRedirect(page.GetStatus()) {
+		if page.Redirect = template; !conversion.IsRedirect(page.GetStatus()) {
 			page.Status = 0
 		}
 		return page

@@ -8,10 +8,8 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
-
-// managedHeaders describe the connection or the length of a message. The gateway sets them itself.
-var managedHeaders = strings.Fields("connection content-length keep-alive proxy-connection te trailer transfer-encoding upgrade")
 
 func headersOf(m **pb.MessageChange) *pb.HeaderChange {
 	if *m == nil {
@@ -29,7 +27,7 @@ func (r *request) shapeWith(n *node) {
 // changeable reports whether a transform can change a header, and gives the directive a verdict if not.
 func changeable(n *node, name string) bool {
 	switch {
-	case slices.Contains(managedHeaders, name):
+	case conversion.IsManagedHeader(name):
 		n.NotNeeded("The gateway manages this header itself.")
 	case !httpguts.ValidHeaderFieldName(name) || len(name) > 128 || name == "host":
 		n.Manual("The gateway cannot change a header with this name. Correct the name and import again.")

@@ -172,7 +172,7 @@ func (c *converter) define(root *node) {
 // spend accounts for work, and reports whether the import can go on.
 func (c *converter) spend(steps int) bool {
 	if c.work += steps; c.work > maxWork && c.err == nil {
-		c.err = invalid(c.at, "the rules take more than %d steps to analyze", maxWork).WithHint("import the servers separately, or remove rules")
+		c.err = conversion.Invalid(c.at, "the rules take more than %d steps to analyze", maxWork).WithHint("import the servers separately, or remove rules")
 	}
 	return c.err == nil
 }
@@ -180,7 +180,7 @@ func (c *converter) spend(steps int) bool {
 // allowRoutes reports whether the import can have so many more routes.
 func (c *converter) allowRoutes(n int) bool {
 	if c.routes+n > maxRoutes && c.err == nil {
-		c.err = invalid(c.at, "the configuration needs more than %d routes", maxRoutes).WithHint("import the servers separately, or remove conditions")
+		c.err = conversion.Invalid(c.at, "the configuration needs more than %d routes", maxRoutes).WithHint("import the servers separately, or remove conditions")
 	}
 	return c.err == nil
 }

@@ -41,9 +41,9 @@ func load(src *source, result *conversion.Result) (*node, error) {
 	unreadable, err := l.file(root, src.main, start, 0)
 	switch {
 	case unreadable != nil:
-		return nil, invalid(start, "cannot read the file: %v", unreadable)
+		return nil, conversion.Invalid(start, "cannot read the file: %v", unreadable)
 	case err == nil && len(root.children) == 0:
-		return nil, invalid(start, "the file has no directives")
+		return nil, conversion.Invalid(start, "the file has no directives")
 	}
 	return root, err
 }
@@ -55,7 +55,7 @@ func (l *loader) file(into *node, file string, from conversion.Position, depth i
 		identity = file
 	}
 	if at := slices.Index(l.open, identity); at >= 0 {
-		return nil, invalid(from, "include cycle: %s", strings.Join(with(l.open[at:], identity), " includes ")).WithHint("remove one of the includes")
+		return nil, conversion.Invalid(from, "include cycle: %s", strings.Join(with(l.open[at:], identity), " includes ")).WithHint("remove one of the includes")
 	}
 	statements, known := l.parsed[identity]
 	if !known {
@@ -65,11 +65,11 @@ func (l *loader) file(into *node, file string, from conversion.Position, depth i
 		}
 		switch {
 		case errors.Is(err, errTooLarge):
-			return nil, invalid(from, "%v", err).WithHint("import its servers separately")
+			return nil, conversion.Invalid(from, "%v", err).WithHint("import its servers separately")
 		case err != nil:
 			return err, nil
 		case strings.Contains(text, "\x00"):
-			return nil, invalid(conversion.Position{File: file, Line: 1}, "the file is binary or in UTF-16").WithHint("save it as UTF-8")
+			return nil, conversion.Invalid(conversion.Position{File: file, Line: 1}, "the file is binary or in UTF-16").WithHint("save it as UTF-8")
 		}
 		if statements, err = parse(file, text); err != nil {
 			return nil, err
@@ -87,7 +87,7 @@ func (l *loader) add(into *node, statements []*statement, depth int) error {
 			return tooManyDirectives(s.at)
 		}
 		if depth > maxDepth {
-			return invalid(s.at, "blocks and includes are nested more than %d levels deep", maxDepth)
+			return conversion.Invalid(s.at, "blocks and includes are nested more than %d levels deep", maxDepth)
 		}
 		n := &node{name: s.words[0], args: s.words[1:], isBlock: s.isBlock}
 		if into.holdsData() && n.name != "include" {

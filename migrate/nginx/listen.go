@@ -226,7 +226,7 @@ func (c *converter) configureRealIP(l *listener, server *node) {
 	if l.realIP = realIP(server); header == "proxy_protocol" && !l.GetProxyProtocol() {
 		return
 	}
-	l.TrustedNetworks, l.from = networkNames(networks), append(l.from, from...)
+	l.TrustedNetworks, l.from = conversion.Networks(networks), append(l.from, from...)
 	if header != "proxy_protocol" && (header != "x-forwarded-for" || l.GetProxyProtocol()) {
 		l.ClientIpHeader = header
 	}

@@ -8,7 +8,6 @@ import (
 
 	crossplane "github.com/nginxinc/nginx-go-crossplane"
 
-	"supercluster/internal/fault"
 	"supercluster/migrate/conversion"
 )
 
@@ -21,10 +20,6 @@ type statement struct {
 	// entry is created when the statement is first used.
 	entry  *conversion.Directive
 	secret bool
-}
-
-func invalid(at conversion.Position, format string, args ...any) *fault.Error {
-	return fault.New(fault.Invalid, "%s: "+format, append([]any{at}, args...)...)
 }
 
 // stoppable lets the parser end the lexer's goroutine without reading the rest of the text.
@@ -63,7 +58,7 @@ var unescaper = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\'`, `'`, `\n`, "\n",
 // block reads statements up to the end of the block that opener starts, or of the file.
 func (p *parser) block(opener *statement, depth int) ([]*statement, error) {
 	if depth > maxDepth {
-		return nil, invalid(p.at, "blocks are nested more than %d levels deep", maxDepth)
+		return nil, conversion.Invalid(p.at, "blocks are nested more than %d levels deep", maxDepth)
 	}
 	var all []*statement
 	var open *statement
@@ -125,19 +120,19 @@ func (p *parser) lexerError(err error, opener, open *statement) error {
 	case open != nil:
 		return unterminated(open)
 	}
-	return invalid(opener.at, "the block of %.40q is not closed", opener.words[0]).WithHint(`add the missing "}"`)
+	return conversion.Invalid(opener.at, "the block of %.40q is not closed", opener.words[0]).WithHint(`add the missing "}"`)
 }
 
 func unexpected(at conversion.Position, what string) error {
-	return invalid(at, "%s", what).WithHint("check the file with `nginx -t`; render a template with {{ }} before you import it")
+	return conversion.Invalid(at, "%s", what).WithHint("check the file with `nginx -t`; render a template with {{ }} before you import it")
 }
 
 func unterminated(s *statement) error {
-	return invalid(s.at, `%.40q is not terminated by ";"`, s.words[0]).WithHint("add the semicolon, or close the quotation")
+	return conversion.Invalid(s.at, `%.40q is not terminated by ";"`, s.words[0]).WithHint("add the semicolon, or close the quotation")
 }
 
 func tooManyDirectives(at conversion.Position) error {
-	return invalid(at, "the configuration has more than %d directives", maxDirectives).WithHint("import its servers separately")
+	return conversion.Invalid(at, "the configuration has more than %d directives", maxDirectives).WithHint("import its servers separately")
 }
 
 // isPlaceholder reports whether the statement is an unset environment variable that stands for directives.

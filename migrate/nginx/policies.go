@@ -19,10 +19,7 @@ func named(policy proto.Message, name string, target *pb.Target) proto.Message {
 	if proto.Size(policy) == 0 {
 		return nil
 	}
-	m := proto.Clone(policy).ProtoReflect()
-	m.Set(m.Descriptor().Fields().ByName("name"), protoreflect.ValueOfString(name))
-	m.Set(m.Descriptor().Fields().ByName("target"), protoreflect.ValueOfMessage(target.ProtoReflect()))
-	return m.Interface()
+	return conversion.Targeted(policy, name, target)
 }
 
 // fingerprint returns a text that is the same for equal messages of one kind.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // run executes a directive of the rewrite module.
@@ -40,10 +41,6 @@ func isURL(s string) bool {
 	return strings.HasPrefix(s, "http://") || strings.HasPrefix(s, "https://") || strings.HasPrefix(s, "$scheme")
 }
 
-func isRedirect(status uint32) bool {
-	return slices.Contains([]uint32{301, 302, 303, 307, 308}, status)
-}
-
 func (r *request) runReturn(n *node) {
 	status, ok := parseStatus(n.arg(0))
 	switch {
@@ -51,7 +48,7 @@ func (r *request) runReturn(n *node) {
 		r.redirectTo(n, 302, n.arg(0))
 	case !ok:
 		r.cannot(n, errors.New("the status is not between 200 and 599"))
-	case isRedirect(status) && len(n.args) == 2:
+	case conversion.IsRedirect(status) && len(n.args) == 2:
 		r.redirectTo(n, status, n.arg(1))
 	case status == 444:
 		n.Differs("The gateway responds with status 403 instead of closing the connection.")

@@ -3,7 +3,6 @@ package nginx
 import (
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -91,24 +90,17 @@ func (s *source) read(file string) (string, error) {
 	}
 	f, err := os.Open(file)
 	if err != nil {
-		return "", withoutPath(err)
+		return "", conversion.WithoutPath(err)
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, int64(maxBytes-s.bytes)+1))
 	if err != nil {
-		return "", withoutPath(err)
+		return "", conversion.WithoutPath(err)
 	}
 	if s.bytes += len(data); s.bytes > maxBytes {
 		return "", errTooLarge
 	}
 	return strings.TrimPrefix(string(data), "\ufeff"), nil
-}
-
-func withoutPath(err error) error {
-	if e, ok := errors.AsType[*fs.PathError](err); ok {
-		return e.Err
-	}
-	return err
 }
 
 // data returns the text of a file that a directive names, such as a CA certificate.
