@@ -52,11 +52,13 @@ func (c *converter) aclsOf(p *proxy) map[string]*acl {
 			p.acls[name] = &acl{}
 		}
 		key := fmt.Sprint(name, " ", t.sample, t.method, t.fold)
-		if first := same[key]; first != nil && t.err == nil {
+		// An operator such as `gt` would also apply to the values of later lines.
+		merges := t.err == nil && !slices.ContainsFunc(t.values, isOperator)
+		if first := same[key]; first != nil && merges {
 			first.lines, first.values = append(first.lines, l), append(first.values, t.values...)
 			continue
 		}
-		if p.acls[name].tests = append(p.acls[name].tests, t); t.err == nil {
+		if p.acls[name].tests = append(p.acls[name].tests, t); merges {
 			same[key] = t
 		}
 	}
@@ -115,6 +117,9 @@ func (c *converter) parseTest(l *line, words []string) *test {
 		}
 		switch flag {
 		case 'i':
+			if !t.fold && len(t.values) > 0 {
+				l.Differs("`-i` also applies to the files before it.")
+			}
 			t.fold = true
 		case 'M':
 			asMap = true

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// caseWork is the work of converting an action for one value.
+const caseWork = 100
+
 // valueCase is a value of a sample, and the test under which the sample has it.
 type valueCase struct {
 	// test is nil for the default.
@@ -38,6 +41,9 @@ func (c *converter) withCases(p *proxy, l *line, words []string, convert func(wo
 			return r
 		}
 		return closing(err)
+	}
+	if c.spend(caseWork * len(cases)); c.exhausted() {
+		return nil
 	}
 	var rules []*rule
 	for _, k := range cases {
@@ -173,7 +179,11 @@ func (c *converter) readMap(l *line, file, method string) (entries [][2]string, 
 	case "beg": // the longest prefix wins
 		slices.SortStableFunc(entries, func(a, b [2]string) int { return len(b[0]) - len(a[0]) })
 	case "ip":
-		slices.SortStableFunc(entries, func(a, b [2]string) int { return maskLength(b[0]) - maskLength(a[0]) })
+		lengths := make(map[string]int, len(entries))
+		for _, entry := range entries {
+			lengths[entry[0]] = maskLength(entry[0])
+		}
+		slices.SortStableFunc(entries, func(a, b [2]string) int { return lengths[b[0]] - lengths[a[0]] })
 	}
 	return entries, err
 }

@@ -111,7 +111,9 @@ type scope struct {
 	// failure is the first such test, and protects is set if one of them decides who has access.
 	failure  error
 	protects bool
-	used     []*line
+	// lacks is set if such a test is negated, so that the rule is for the clients without access.
+	lacks bool
+	used  []*line
 }
 
 func (sc *scope) fail(err error) []match {
@@ -178,6 +180,7 @@ func (sc *scope) aclTerms(p *proxy, a *acl, negated bool) []match {
 		terms, err := sc.testTerms(p, t, negated)
 		if err != nil {
 			sc.protects = sc.protects || decidesAccess(t.sample.name)
+			sc.lacks = sc.lacks || negated && decidesAccess(t.sample.name)
 			terms = sc.fail(err)
 		}
 		sc.spend(len(t.lines))

@@ -111,7 +111,7 @@ func (e *expression) operand() bool {
 		e.failed = !e.accept(")") || e.failed
 		return result
 	}
-	end := strings.IndexAny(e.rest+" ", " ()&|")
+	end := lengthBefore(e.rest, " ()&|")
 	name, arguments := e.rest[:end], ""
 	e.rest = e.rest[end:]
 	if n, err := strconv.Atoi(name); err == nil {

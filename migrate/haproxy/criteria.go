@@ -153,6 +153,8 @@ func (k criterion) pathTerms(method string, values []string) ([]match, error) {
 	return k.field(pathKey, wholeValue, k.fold, values)
 }
 
+var errOneValue = errors.New("routes cannot select one value of a header")
+
 func (k criterion) headerTerms(name string, p *proxy) ([]match, error) {
 	switch name {
 	case "":
@@ -164,11 +166,14 @@ func (k criterion) headerTerms(name string, p *proxy) ([]match, error) {
 	case "x-forwarded-proto":
 		return k.field(headerKey+name, wholeValue, k.fold, k.values)
 	}
+	if occurrence := k.sample.arg(1); occurrence != "" && occurrence != "1" && occurrence != "-1" {
+		return nil, errOneValue
+	}
 	if k.sample.name == "fhdr" || k.method == "found" {
 		return k.field(headerKey+name, wholeValue, k.fold, k.values)
 	}
 	if len(k.sample.args) > 1 {
-		return nil, errors.New("routes cannot select one value of a header")
+		return nil, errOneValue
 	}
 	values := k.values
 	if k.method != "reg" { // HAProxy splits the header at commas

@@ -23,7 +23,7 @@ func configFiles(path string) ([]string, error) {
 	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%s: %v", path, conversion.WithoutPath(err))
+		return nil, conversion.Unreadable(path, err)
 	}
 	var files []string
 	for _, entry := range entries {

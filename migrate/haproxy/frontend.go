@@ -7,11 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/migrate/conversion"
-
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 func (c *converter) convertFrontend(p *proxy) {
@@ -120,40 +119,6 @@ func (w *walk) configureListeners() {
 	}
 }
 
-// trustPeers converts a rule that takes the client's address from a header or the PROXY protocol.
-func (w *walk) trustPeers(l *line, words []string) {
-	at := conditionAt(words)
-	x := parseSample(wordAt(words, 1))
-	header := strings.ToLower(x.arg(0))
-	switch first := w.listeners[0]; {
-	case wordAt(words, 0) == "expect-proxy" && at == len(words):
-		for _, own := range w.listeners {
-			own.ProxyProtocol = true
-		}
-	case wordAt(words, 0) != "set-src" || !w.http || x.header() == "" && x.name != "hdr_ip" || len(x.converters) > 0 || first.GetProxyProtocol() ||
-		first.GetTrustedHops() > 0 || len(first.GetTrustedNetworks()) > 0 || len(x.args) > 1 && x.arg(1) != "-1":
-		return
-	default:
-		start := state{match: everything}
-		sc := &scope{walk: w, state: &start, line: l}
-		terms := sc.terms(w.parseCondition(w.frontend, l, words[at:]))
-		if sc.failure != nil || len(terms) != 1 || slices.ContainsFunc(terms[0].fields, func(f field) bool { return f.key != headerKey+header }) {
-			return
-		}
-		for _, own := range w.listeners {
-			if terms[0].clients == nil && header == "x-forwarded-for" {
-				own.TrustedHops = 1
-			} else if own.TrustedNetworks = networks(cmp.Or(terms[0].clients, allClients)); header != "x-forwarded-for" {
-				own.ClientIpHeader = header
-			}
-		}
-		l.Differs("The listener takes the address before all rules. It skips trusted addresses in X-Forwarded-For, and also trusts X-Forwarded-Proto. " +
-			"The entry that it appends to X-Forwarded-For is the peer's address.")
-	}
-	l.Converted()
-	w.inListeners[l] = true
-}
-
 // trustScheme keeps the X-Forwarded-Proto of a load balancer if rules test it.
 func (w *walk) trustScheme() {
 	t := w.readsProto
@@ -229,7 +194,7 @@ func (w *walk) monitorRules() []*rule {
 	}
 	var failures []*rule
 	for _, fail := range w.frontend.lists["monitor fail"] {
-		c := w.parseCondition(w.frontend, fail, fail.words[conditionAt(fail.words):])
+		c := w.conditionOfLine(fail)
 		if c.tests(func(t *test) bool {
 			return slices.Contains([]string{"nbsrv", "srv_is_up", "stopping", "connslots", "queue"}, t.sample.name)
 		}) {

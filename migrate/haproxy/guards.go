@@ -8,12 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/migrate/conversion"
-
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // guard is a condition under which a policy refuses a request: it lacks the password of one of some
@@ -200,6 +199,22 @@ func usersOf(list *section) []*user {
 	return list.users
 }
 
+// password is the password of a user, as a hash or in clear text.
+type password struct {
+	text    string
+	inClear bool
+}
+
+// passwordOf reads a `user` line, whose options come in pairs and in any order.
+func passwordOf(l *line) (p password) {
+	for i := 2; i < len(l.words); i += 2 {
+		if name := l.word(i); name == "password" || name == "insecure-password" {
+			p = password{l.word(i + 1), name != "password"}
+		}
+	}
+	return p
+}
+
 // maxHashed bounds the passwords in clear text, since hashing them is slow by design.
 const maxHashed = 100
 
@@ -207,7 +222,7 @@ const maxHashed = 100
 func (c *converter) consumerOf(u *user) string {
 	l := u.line
 	if known, ok := c.consumers[l.word(1)]; ok {
-		if !slices.Equal(known.line.words[2:min(4, len(known.line.words))], l.words[2:min(4, len(l.words))]) {
+		if passwordOf(known.line) != passwordOf(l) {
 			l.Manual("User names are unique in a namespace, and %s has this one with another password. Rename the user.", known.line.Position)
 			return ""
 		}
@@ -215,9 +230,10 @@ func (c *converter) consumerOf(u *user) string {
 		return known.name
 	}
 	out := &pb.Consumer{Name: c.result.Name("consumer", l.word(1)), Username: l.word(1)}
-	if out.PasswordHash = l.word(3); l.word(2) == "insecure-password" {
+	given := passwordOf(l)
+	if out.PasswordHash = given.text; given.inClear {
 		if out.PasswordHash = ""; len(c.consumers) < maxHashed && len(l.unset) == 0 {
-			hash, _ := bcrypt.GenerateFromPassword([]byte(l.word(3)), bcrypt.DefaultCost) // empty for a password that is too long
+			hash, _ := bcrypt.GenerateFromPassword([]byte(given.text), bcrypt.DefaultCost) // empty for a password that is too long
 			out.PasswordHash = string(hash)
 		}
 	}

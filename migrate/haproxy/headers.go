@@ -199,6 +199,7 @@ func (sc *scope) addAddress(l *line, standard, value string) {
 		l.Differs("The address is also added for the networks after `except`.")
 	}
 	change := headerChange{line: l, action: "add", name: name, value: value}
+	sc.readsClient = sc.readsClient || value == "${client_ip}" && name != "x-forwarded-for"
 	current, known := s.header(name)
 	switch ifNone := slices.Contains(l.words, "if-none"); {
 	case name == "x-forwarded-for" && !changes(s.request, name):

@@ -58,12 +58,15 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{result: &conversion.Result{Source: "haproxy"}, outside: o.Env, changed: map[string]*string{}}
+	r := &reader{result: &conversion.Result{Source: conversion.HAProxy}, outside: o.Env, changed: map[string]*string{}}
 	room := maxInput
 	for _, name := range files {
 		text, err := readText(name, &room)
 		if err != nil {
-			return nil, conversion.Invalid(conversion.Position{File: name, Line: 1}, "%v", err)
+			return nil, conversion.Unreadable(name, err)
+		}
+		if err := conversion.CheckSource(conversion.HAProxy, name, text); err != nil {
+			return nil, err
 		}
 		if err := r.read(name, text); err != nil {
 			return nil, err

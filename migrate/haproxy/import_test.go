@@ -145,8 +145,8 @@ func TestImport_SyntaxErrorsNameTheLine(t *testing.T) {
 		web + "bind :99999":                    ":6: 99999 is not a port",
 		web + ".if 1":                          ":6: .if has no .endif",
 		web + "\nbackend web":                  ":7: the backend",
-		"\nhttp {":                             ":2: \"http\" is neither",
-		"\xff\xfeg\x00":                        ":1: the file is encoded in UTF-16",
+		"\nhttp":                               ":2: \"http\" is neither",
+		"\xff\xfeg\x00":                        ": the file is encoded in UTF-16",
 		"# empty\n":                            ":1: the configuration has no directives",
 	} {
 		if _, err := importText(t, config); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), "haproxy.cfg"+want) {

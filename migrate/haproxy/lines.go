@@ -20,7 +20,7 @@ type line struct {
 	// unset lists the environment variables that the line needs and that are not set.
 	unset    []string
 	unquoted bool
-	// secrets are the words that were removed from the directive's text.
+	// secrets are the words that were removed from the directive's text, and the values of secret variables.
 	secrets []string
 }
 
@@ -113,6 +113,7 @@ func (r *reader) readLine(text string) error {
 	if i := firstSecret(s.words); i < len(s.words) {
 		shown, l.secrets = text[s.starts[0]:s.starts[i]]+redacted, s.words[i:]
 	}
+	l.secrets = slices.Concat(l.secrets, s.secrets)
 	l.Directive = r.result.Directive(r.at, strings.ToValidUTF8(strings.TrimSpace(shown), "?"))
 	if handled, err := r.conditional(l); handled || err != nil {
 		return err
@@ -162,9 +163,11 @@ const redacted = "<redacted>"
 var (
 	// beforeSecret matches the words that a secret follows.
 	beforeSecret = regexp.MustCompile(`(?i)^(?:(?:insecure-)?password|ca-sign-pass|tcp-md5sig|dynamic-cookie-key|cluster-secret)$` +
-		`|^[\w.]*\(?[\w.-]*(?:authorization|passw|secret|token|api[-_]?key|auth[-_]?key)[\w.-]*(?:\)\S*)?$`)
+		`|^[\w.-]*\(?[\w.-]*(?:(?:authorization|passw|secret|token|credential|signature|api[-_]?key|auth[-_]?key)[\w.-]*|-(?:key|auth|pass))(?:\)\S*)?$` +
+		`|^[\w.-]*\([\w.-]*_(?:key|pass|pwd)\)\S*$`)
 	// withSecret matches the words that contain one.
-	withSecret = regexp.MustCompile(`(?i)authorization:|\bauth\s|\b(?:basic|bearer)\s\S|://[^/\s]*:[^/\s]*@|(?:passw\w*|secret|token|api_?key)=`)
+	withSecret = regexp.MustCompile(`(?i)authorization:|\bauth\s|\b(?:basic|bearer)\s\S|://[^/\s]*:[^/\s]*@|(?:passw\w*|secret|token|api_?key)=` +
+		`|\b(?:hmac|jwt_verify|aes_gcm_enc|aes_gcm_dec)\(`)
 )
 
 // firstSecret returns the index of the first word that can be a secret, or the number of words.
@@ -185,7 +188,7 @@ func firstSecret(words []string) int {
 	case "acl", "server", "user", "bind", "use_backend":
 		first = 2
 	}
-	server := words[0] == "server" || words[0] == "bind"
+	server := words[0] == "server" || words[0] == "default-server" || words[0] == "bind"
 	for i := first; i < len(words); i++ {
 		switch word := words[i]; {
 		case len(word) < 5:
@@ -203,10 +206,12 @@ func firstSecret(words []string) int {
 	return len(words)
 }
 
+var secretParts = strings.Fields("pass pwd auth secret token key credential signature basic bearer md5 hmac jwt_ aes_ @")
+
 // mentionsSecret is a quick test that every word passes that the expressions above match.
 func mentionsSecret(word string) bool {
 	word = strings.ToLower(word)
-	return slices.ContainsFunc([]string{"pass", "auth", "secret", "token", "key", "basic", "bearer", "md5", "@"}, func(part string) bool {
+	return slices.ContainsFunc(secretParts, func(part string) bool {
 		return strings.Contains(word, part)
 	})
 }
@@ -218,7 +223,15 @@ func (l *line) exportsSecret() bool {
 
 // hideSecrets removes the secrets of a line from its notes.
 func (l *line) hideSecrets() {
-	for _, secret := range l.secrets {
+	secrets := slices.Clone(l.secrets)
+	for _, word := range l.secrets {
+		for _, p := range parseFormat(word) {
+			if p.sample != "" { // a note can quote a sample by itself
+				secrets = append(secrets, p.source)
+			}
+		}
+	}
+	for _, secret := range secrets {
 		for i, note := range l.Notes {
 			if quoted := strconv.Quote(secret); len(secret) > 3 {
 				l.Notes[i] = strings.NewReplacer(secret, redacted, quoted[1:len(quoted)-1], redacted).Replace(note)

@@ -12,9 +12,9 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/registry/valid"
-
 	"go4.org/netipx"
+
+	"supercluster/registry/valid"
 )
 
 // form says where a value stands in the text that a route matches, such as a cookie in its header.
@@ -225,11 +225,15 @@ func (in integers) uniformFrom(n int64) bool {
 		!slices.ContainsFunc(in, func(r [2]int64) bool { return r[1] >= n })
 }
 
+func isOperator(word string) bool {
+	return slices.Contains([]string{"eq", "ge", "gt", "le", "lt"}, word)
+}
+
 // parseIntegers reads numbers, ranges such as `1:5`, and comparisons such as `gt 3`.
 func parseIntegers(values []string) (in integers, ok bool) {
 	operator := "eq"
 	for _, value := range values {
-		if slices.Contains([]string{"eq", "ge", "gt", "le", "lt"}, value) {
+		if isOperator(value) {
 			operator = value
 			continue
 		}

@@ -30,7 +30,7 @@ var fetchAliases = map[string]string{
 func parseSample(text string) sample {
 	var calls []call
 	for text != "" {
-		end := strings.IndexAny(text+",", "(,")
+		end := lengthBefore(text, "(,")
 		next := call{name: text[:end]}
 		if text = text[end:]; strings.HasPrefix(text, "(") {
 			next.args, text = parseArguments(text[1:])
@@ -44,6 +44,14 @@ func parseSample(text string) sample {
 		calls[0].name = alias
 	}
 	return sample{calls[0], calls[1:]}
+}
+
+// lengthBefore returns the offset of the first of some characters in a text, or else its length.
+func lengthBefore(text, characters string) int {
+	if at := strings.IndexAny(text, characters); at >= 0 {
+		return at
+	}
+	return len(text)
 }
 
 // parseArguments reads arguments up to the closing parenthesis. They have their own level of quotes.
@@ -110,7 +118,7 @@ func parseFormat(format string) []piece {
 }
 
 func nextPiece(format string) (p piece, length int) {
-	if at := strings.IndexByte(format+"%", '%'); at > 0 {
+	if at := lengthBefore(format, "%"); at > 0 {
 		return piece{literal: format[:at]}, at
 	}
 	rest := format[1:]

@@ -9,11 +9,10 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/migrate/conversion"
-
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // serviceKey identifies a service: a backend, or one of its servers, for one port and mode.
@@ -46,7 +45,7 @@ func (c *converter) serviceOf(key serviceKey) *service {
 	if p.missing || c.exhausted() {
 		return c.services[key]
 	}
-	if !key.http {
+	if out.Protocol = pb.Protocol_PROTOCOL_HTTP; !key.http {
 		out.Protocol = pb.Protocol_PROTOCOL_TCP
 	}
 	servers = c.withCheckPorts(p, c.connectTo(out, p, servers))

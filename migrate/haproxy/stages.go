@@ -135,7 +135,7 @@ func (c *converter) switchRule(p *proxy, l *line, name string) *rule {
 	}
 	if c.computesBackends = c.computesBackends || strings.Contains(name, "%"); !strings.Contains(name, "%") {
 		backend := c.backendNamed(l, name)
-		r := &rule{do: func(sc *scope) {
+		r := &rule{role: switching, do: func(sc *scope) {
 			if slices.ContainsFunc(sc.state.match.fields, requiresConnect) {
 				l.Manual("The gateway is not a forward proxy and does not tunnel CONNECT requests. Send these clients to a TCP listener.")
 			}

@@ -27,6 +27,8 @@ const (
 	refusing
 	// diverting rules are refusing if the condition tells clients apart, and otherwise optional.
 	diverting
+	// switching rules are refusing if they take the requests that lack a credential, and otherwise optional.
+	switching
 	// cleansing rules apply to all requests to which they might apply.
 	cleansing
 )
@@ -96,7 +98,9 @@ func (w *walk) evaluate(s *state, r *rule) ([]match, *scope) {
 		return r.terms, sc
 	}
 	terms := sc.terms(r.condition)
-	if sc.failure != nil && r.role == diverting && sc.protects {
+	// Only a refusal can become an access policy, so another rule for requests without a password fails too.
+	lacks := sc.lacks || slices.ContainsFunc(terms, func(m match) bool { return m.guard != nil && m.guard.login })
+	if r.role == diverting && (sc.protects || lacks) || r.role == switching && lacks {
 		sc = &scope{walk: w, state: s, line: r.line, widen: true}
 		terms = sc.terms(r.condition)
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+
+	"supercluster/migrate/conversion"
 )
 
 // maxLine bounds a line after its variables are expanded, in bytes.
@@ -22,6 +24,8 @@ type splitter struct {
 	unset []string
 	// unquoted is set if a variable was expanded outside double quotes.
 	unquoted bool
+	// secrets are the values of the variables whose names suggest a password or a key.
+	secrets []string
 
 	word       strings.Builder
 	open       bool
@@ -135,6 +139,8 @@ func (s *splitter) variable(quoted bool) error {
 	}
 	if !set {
 		s.unset = append(s.unset, name)
+	} else if value != "" && conversion.IsSecretName(name) {
+		s.secrets = append(s.secrets, value)
 	}
 	s.unquoted = s.unquoted || !quoted && !address
 	if !list {

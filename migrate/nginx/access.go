@@ -24,6 +24,11 @@ func (r *request) guard() bool {
 	}
 	rules, policy := r.addressRulesOf(r.block), &pb.Access{}
 	basic, external := active(r.block.setting("auth_basic")), active(r.block.setting("auth_request"))
+	if basic != nil {
+		if realm, isConstant := r.expand(basic, basic.arg(0)).constant(); isConstant && realm == "off" {
+			basic = nil
+		}
+	}
 	if basic != nil && r.block.holder("auth_basic_user_file") == nil {
 		basic.Manual("No auth_basic_user_file applies here. Add one, or remove this directive, and import again.")
 		r.close(basic)
@@ -116,6 +121,9 @@ func (r *request) require(policy *pb.Access) {
 func (r *request) checkClientAddress(rule *node) {
 	if wanted := realIP(r.block); slices.ContainsFunc(r.when.listeners, func(l *listener) bool { return l.realIP != wanted }) {
 		rule.Manual("The listener takes the client's address from other real_ip settings than this block. Give all servers of the port the same settings.")
+		r.close(rule)
+	} else if wanted == "" && slices.ContainsFunc(r.when.listeners, (*listener).GetProxyProtocol) {
+		rule.Manual("NGINX tests the peer here, but routes test the address in the PROXY header. List the peers in `trusted_networks` of the listener instead.")
 		r.close(rule)
 	}
 }

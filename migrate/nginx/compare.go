@@ -81,10 +81,7 @@ func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
 		n.Differs("The host is compared in lower case and without its port.")
 		return c.forkHost(w, p, t.negative)
 	case name == "method":
-		methods := slices.Concat(knownMethods, methodWord.FindAllString(strings.ToUpper(t.source()), maxMatched))
-		slices.Sort(methods)
-		methods, _ = partition(slices.Compact(methods), p.matches)
-		return w.forkMethods(methods, t.negative)
+		return forkMethod(w, p, t)
 	case name == "client_ip" && t.texts != nil:
 		return forkAddresses(w, t.texts)
 	case name == "authority":
@@ -102,6 +99,27 @@ func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
 		return c.forkOptional(w, name, p, t.negative)
 	}
 	return w.always(undecided)
+}
+
+// forkMethod tests $request_method. If the pattern matches methods that nobody has named, the routes list the others.
+func forkMethod(w condition, p *pattern, t comparison) []branch {
+	methods := slices.Concat(knownMethods, methodWord.FindAllString(strings.ToUpper(t.source()), maxMatched))
+	slices.Sort(methods)
+	matching, others := partition(slices.Compact(methods), p.matches)
+	if !p.matches("UNNAMED") {
+		return w.forkMethods(matching, t.negative)
+	}
+	return inverted(w.forkMethods(others, false))
+}
+
+// inverted exchanges the results of a test.
+func inverted(all []branch) []branch {
+	for i, b := range all {
+		if b.result != undecided {
+			all[i].result = answerOf(b.result == no)
+		}
+	}
+	return all
 }
 
 func forkAddresses(w condition, texts []string) []branch {
@@ -152,10 +170,8 @@ func (c *converter) forkCookie(w condition, name string, t comparison) []branch 
 		return w.always(undecided)
 	}
 	all := c.forkPattern(w, "header.cookie", p, t.negative != isEmpty)
-	for i, b := range all {
-		if isEmpty && b.result != undecided {
-			all[i].result = answerOf(b.result == no)
-		}
+	if isEmpty {
+		return inverted(all)
 	}
 	return all
 }

@@ -3,6 +3,8 @@ package nginx
 import (
 	"regexp"
 	"strings"
+
+	"supercluster/migrate/conversion"
 )
 
 const (
@@ -12,7 +14,7 @@ const (
 
 var (
 	secretName   = regexp.MustCompile(`(?i)authorization|passw|secret|token|credential|api[-_]?key|[-_]key$|[-_]auth$|cookie$|cookie_|signature|secure_link_md5`)
-	secretValue  = regexp.MustCompile(`(?i)(://[^/@:\s]*:)[^/@\s]+(@)|((?:passw\w*|secret|token|key)=)[^&\s$]+()|(\b(?:basic|bearer) )[^\s$]{8,}()`)
+	secretValue  = regexp.MustCompile(`(?i)(://[^/@:\s]*:)[^/\s]+(@)|((?:passw\w*|_pass|pwd|secret|token|key)=)[^&\s$]+()|(\b(?:basic|bearer) )[^\s$]{8,}()`)
 	onlyVariable = regexp.MustCompile(`^\$\{?\w+\}?\)?$`)
 )
 
@@ -67,5 +69,6 @@ func namesSecret(words []string, i int) bool {
 	case name == "if":
 		return i <= 2 && (secretName.MatchString(words[i]) || strings.HasSuffix(words[i], "_key"))
 	}
-	return i == 1 && (name == "set" || strings.HasSuffix(name, "_header") || strings.HasSuffix(name, "_param")) && secretName.MatchString(words[i])
+	return i == 1 && (name == "set" || strings.HasSuffix(name, "_header") || strings.HasSuffix(name, "_param")) &&
+		(secretName.MatchString(words[i]) || conversion.IsSecretName(words[i]))
 }

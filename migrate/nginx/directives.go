@@ -37,6 +37,10 @@ var converted = byName(map[shape]string{
 // blocks are the converted directives that have a block.
 var blocks = byName(map[bool]string{true: "http stream server location if limit_except upstream map geo types"})
 
+// keywords are the directives whose argument NGINX reads in any case, and the converter compares as text.
+var keywords = byName(map[bool]string{true: `ssi autoindex merge_slashes satisfy ssl_verify_client ssl_reject_handshake
+	proxy_ssl_verify proxy_ssl_server_name grpc_ssl_verify grpc_ssl_server_name`})
+
 // byName turns lists of directive names into a table.
 func byName[T comparable](lists map[T]string) map[string]T {
 	table := map[string]T{}

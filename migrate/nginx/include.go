@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"errors"
 	"path/filepath"
 	"regexp"
@@ -39,9 +40,10 @@ func load(src *source, result *conversion.Result) (*node, error) {
 	l := loader{source: src, result: result, parsed: map[string][]*statement{}}
 	start, root := conversion.Position{File: src.main, Line: 1}, implicit("main")
 	unreadable, err := l.file(root, src.main, start, 0)
+	result.HasSecrets = result.HasSecrets || len(src.secrets) > 0
 	switch {
 	case unreadable != nil:
-		return nil, conversion.Invalid(start, "cannot read the file: %v", unreadable)
+		return nil, conversion.Unreadable(src.main, unreadable)
 	case err == nil && len(root.children) == 0:
 		return nil, conversion.Invalid(start, "the file has no directives")
 	}
@@ -72,6 +74,9 @@ func (l *loader) file(into *node, file string, from conversion.Position, depth i
 			return nil, conversion.Invalid(conversion.Position{File: file, Line: 1}, "the file is binary or in UTF-16").WithHint("save it as UTF-8")
 		}
 		if statements, err = parse(file, text); err != nil {
+			if len(l.open) == 0 {
+				err = cmp.Or(conversion.CheckSource(conversion.NGINX, file, text), err)
+			}
 			return nil, err
 		}
 		l.parsed[identity] = statements
@@ -90,6 +95,9 @@ func (l *loader) add(into *node, statements []*statement, depth int) error {
 			return conversion.Invalid(s.at, "blocks and includes are nested more than %d levels deep", maxDepth)
 		}
 		n := &node{name: s.words[0], args: s.words[1:], isBlock: s.isBlock}
+		if keywords[n.name] && len(n.args) == 1 && !into.holdsData() {
+			n.args = []string{strings.ToLower(n.args[0])}
+		}
 		if into.holdsData() && n.name != "include" {
 			n.Directive = into.Directive
 			into.adopt(n)
@@ -97,7 +105,9 @@ func (l *loader) add(into *node, statements []*statement, depth int) error {
 		}
 		if s.entry == nil {
 			var text string
-			text, s.secret = describe(s.words)
+			words := l.withoutSecrets(s.words)
+			text, s.secret = describe(words)
+			s.secret = s.secret || !slices.Equal(words, s.words)
 			s.entry = l.result.Directive(s.at, text)
 		}
 		n.Directive, n.secret = s.entry, s.secret

@@ -36,7 +36,7 @@ func TestImport_RejectsBadInputWithFileAndLine(t *testing.T) {
 		"nesting":            {main(strings.Repeat("location / {", 1000)), "nginx.conf:1:", "levels deep"},
 		"UTF-16":             {main("\xff\xfes\x00e\x00"), "nginx.conf:1:", "UTF-16"},
 		"empty":              {main("# nothing\n"), "nginx.conf:1:", "no directives"},
-		"absent":             {files{}, "nginx.conf:1:", "no such file"},
+		"absent":             {files{}, "cannot read ", "nginx.conf: no such file"},
 		"too large":          {main(strings.Repeat("#", maxBytes+1)), "nginx.conf:1:", "16 MiB"},
 		"10 MB of locations": {main(strings.Repeat("location /a { return 200; }\n", 10<<20/28)), "nginx.conf:50001:", "more than 100000 directives"},
 	} {

@@ -25,9 +25,6 @@ type userFile struct {
 func (r *request) basic(n *node, policy *pb.Access) {
 	file := r.block.setting("auth_basic_user_file")
 	realm, _ := r.expand(n, n.arg(0)).constant()
-	if realm == "off" {
-		return
-	}
 	r.guardedBy = with(r.guardedBy, n, file)
 	n.Differs("`supercluster auth` must run to check the passwords. The service does not receive the Authorization header, but verified-consumer.")
 	if len(r.passwordFiles) > 1 {

@@ -20,6 +20,8 @@ type source struct {
 	conversion.Options
 	main  string
 	bytes int // read so far
+	// secrets holds the words of the substituted variables that seem to be passwords or keys.
+	secrets []string
 }
 
 // configurationDirectories are the places where distributions keep nginx.conf.
@@ -141,11 +143,34 @@ func (s *source) substitute(text string) (string, error) {
 		case !isSet:
 			value = written
 		}
+		if isSet && conversion.IsSecretName(name) {
+			s.noteSecret(value)
+		}
 		if s.bytes += max(0, len(value)-len(written)); s.bytes > maxBytes {
 			return "", errTooLarge
 		}
 		b.WriteString(oneLine.Replace(value))
 	}
+}
+
+func (s *source) noteSecret(value string) {
+	const shortest, most = 4, 256
+	for word := range strings.FieldsSeq(value) {
+		if word = unescaper.Replace(word); len(word) >= shortest && len(s.secrets) < most && !slices.Contains(s.secrets, word) {
+			s.secrets = append(s.secrets, word)
+		}
+	}
+}
+
+// withoutSecrets hides the values of environment variables that seem to be passwords or keys.
+func (s *source) withoutSecrets(words []string) []string {
+	words = slices.Clone(words)
+	for _, secret := range s.secrets {
+		for i := range words {
+			words[i] = strings.ReplaceAll(words[i], secret, hidden)
+		}
+	}
+	return words
 }
 
 // reference reads `$NAME`, `${NAME}` or `${NAME:-default}` at the start of a text. fallback includes the `:-` or `-`.

@@ -68,18 +68,24 @@ func (c *converter) forwards(server *node) ([]*pb.Forward, error) {
 func (r *request) forwardsByName(pass, names *node) ([]*pb.Forward, error) {
 	var all []*pb.Forward
 	names.Converted()
+	hasWildcards := names.own("hostnames") != nil
 	for _, e := range names.children {
 		var hosts []string
 		switch host := valid.CanonicalHost(strings.TrimPrefix(e.name, ".")); {
 		case len(e.args) == 0 && e.name != missing || e.name == "include":
 			continue
 		case e.name == "default":
+		case !hasWildcards && (isWildcard(e.name) || strings.HasPrefix(e.name, ".")):
+			continue // without `hostnames`, it matches no name
 		case valid.Host("", host) != nil:
 			return nil, errors.New("a listener selects services only by exact names and leading wildcards")
 		case strings.HasPrefix(e.name, "."):
 			hosts = []string{host, "*." + host}
 		default:
 			hosts = []string{host}
+		}
+		if e.arg(0) == "" && hosts != nil && (hasWildcards || names.own("default").arg(0) != "") {
+			return nil, errors.New("its map has an empty address, and a listener would forward that name by another entry")
 		}
 		if e.arg(0) == "" {
 			continue

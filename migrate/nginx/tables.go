@@ -13,6 +13,8 @@ type table struct {
 	fallback string
 	// usable is false if the block has entries that cannot be converted.
 	usable bool
+	// skipsEmpty is set if an expression matches the empty value, which NGINX does not test against expressions.
+	skipsEmpty bool
 }
 
 type row struct {
@@ -33,6 +35,10 @@ func (c *converter) tableOf(n *node) *table {
 			t.readNetworks(n)
 		} else {
 			t.readKeys(n)
+			t.skipsEmpty = n.own("") == nil && slices.ContainsFunc(t.rows, func(r row) bool {
+				p := c.patternFor(r.test, nil)
+				return p != nil && p.matches("")
+			})
 		}
 	}
 	return t
@@ -78,12 +84,17 @@ func (t *table) readKeys(n *node) {
 
 func (t *table) readNetworks(n *node) {
 	var rows []row
+	at := map[netip.Prefix]int{}
 	for _, e := range n.children {
 		network, ok := parseNetwork(e.name)
+		i, repeated := at[network]
 		switch {
 		case e.name == "default":
 			t.fallback = e.arg(0)
+		case ok && repeated: // the last value counts
+			rows[i].result = e.arg(0)
 		case ok:
+			at[network] = len(rows)
 			rows = append(rows, row{networks: []netip.Prefix{network}, result: e.arg(0)})
 		case e.name != "include":
 			t.usable = false
@@ -120,11 +131,15 @@ func (r *request) lookUpTable(n *node, depth int) value {
 			return variable(name + "|" + other)
 		}
 	}
-	index, decided := r.first(len(t.rows), func(i int, w condition) []branch {
+	rows := t.rows
+	if t.skipsEmpty && key.isOptional() {
+		rows = append([]row{{test: comparison{texts: []string{""}}, result: t.fallback}}, rows...)
+	}
+	index, decided := r.first(len(rows), func(i int, w condition) []branch {
 		if n.name == "geo" {
-			return w.forkClients(t.rows[i].networks)
+			return w.forkClients(rows[i].networks)
 		}
-		return r.fork(w, n, key, t.rows[i].test)
+		return r.fork(w, n, key, rows[i].test)
 	})
 	switch {
 	case !decided:
@@ -132,8 +147,14 @@ func (r *request) lookUpTable(n *node, depth int) value {
 		return unknown(n.last())
 	case index < 0:
 		return r.expandAt(n, t.fallback, depth)
-	case t.rows[index].test.regex != "":
-		r.capture(r.patternFor(t.rows[index].test, key), key)
+	case rows[index].test.regex != "":
+		r.capture(r.patternFor(rows[index].test, key), key)
 	}
-	return r.expandAt(n, t.rows[index].result, depth)
+	return r.expandAt(n, rows[index].result, depth)
+}
+
+// isOptional reports whether a value is empty, or is a part of the request that can be absent.
+func (v value) isOptional() bool {
+	kind, _, _ := strings.Cut(v.name(), ".")
+	return len(v) == 0 || kind == "header" || kind == "query" || kind == "cookie"
 }

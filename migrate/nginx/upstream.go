@@ -36,7 +36,7 @@ func splitAddress(address string, fallback uint32) (host string, port uint32, er
 
 // service returns the name of the service for proxy_pass or grpc_pass.
 func (r *request) service(n *node, d destination) (string, error) {
-	definition := &pb.Service{}
+	definition := &pb.Service{Protocol: pb.Protocol_PROTOCOL_HTTP}
 	if n.name == "grpc_pass" {
 		definition.Protocol = pb.Protocol_PROTOCOL_GRPC
 	}
