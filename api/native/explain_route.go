@@ -3,6 +3,7 @@ package native
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -40,6 +41,9 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	}
 	by, err := gatewayOf(v.View, ns, req.GetGateway())
 	if err != nil {
+		return nil, err
+	}
+	if err := checkListener(v.View, ns, req.GetGateway(), req.GetHeaders()[":listener"]); err != nil {
 		return nil, err
 	}
 	resp := &pb.ExplainRouteResponse{Header: header}
@@ -125,6 +129,42 @@ func gatewayOf(v *registry.View, ns registry.NamespaceKey, name string) ([]regis
 		return nil, err
 	}
 	return []registry.TargetKey{ns.Target(pb.TargetKind_TARGET_KIND_GATEWAY, name)}, nil
+}
+
+// checkListener rejects a name that no listener of the gateway has. Without a gateway, the listeners
+// that routes name count too, since a gateway of another namespace may serve these routes.
+func checkListener(v *registry.View, ns registry.NamespaceKey, gateway, name string) error {
+	if name == "" {
+		return nil
+	}
+	var known []string
+	for g := range v.Gateways(ns.Tenant, ns.Namespace) {
+		for _, l := range g.Message.GetListeners() {
+			if gateway == "" || g.Message.GetName() == gateway {
+				known = append(known, l.GetName())
+			}
+		}
+	}
+	owner := fmt.Sprintf("gateway %q", gateway)
+	if gateway == "" {
+		owner = fmt.Sprintf("namespace %q", ns.Namespace)
+		for r := range v.Routes(ns.Tenant, ns.Namespace) {
+			known = append(known, r.Route.GetListeners()...)
+		}
+	}
+	if slices.Contains(known, name) {
+		return nil
+	}
+	err := fault.New(fault.NotFound, "%s has no listener %q", owner, name)
+	if err.Field = "listener"; len(known) == 0 {
+		return err.WithHint("omit the listener")
+	}
+	const maxShown = 64
+	slices.Sort(known)
+	if known = slices.Compact(known); len(known) > maxShown {
+		known = append(known[:maxShown], "...")
+	}
+	return err.WithHint("use one of: %s", strings.Join(known, ", "))
 }
 
 // settings lists what policies for some targets, and the route itself, say of its requests.
