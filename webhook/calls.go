@@ -9,8 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/leading"
 	"supercluster/internal/signedhook"
-	"supercluster/region/leading"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"

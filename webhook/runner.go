@@ -9,8 +9,8 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"supercluster/internal/leading"
 	"supercluster/internal/lifecycle"
-	"supercluster/region/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"

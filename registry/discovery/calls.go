@@ -6,7 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/region/leading"
+	"supercluster/internal/leading"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 )

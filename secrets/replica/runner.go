@@ -11,8 +11,8 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/leading"
 	"supercluster/internal/lifecycle"
-	"supercluster/region/leading"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/secrets/store"

@@ -11,7 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/region/leading"
+	"supercluster/internal/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
