@@ -6,9 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/goleak"
+
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestQueue_ATenantTakesOnlyItsTurns(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
