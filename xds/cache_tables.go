@@ -96,6 +96,7 @@ func (tr *tenantResources) forget(t resources.Type, e *entry) {
 type wildcardSet struct {
 	members     []*entry // sorted by name
 	subscribers map[*subscription]struct{}
+	working     *workingSet // the one that it is part of, if any
 	// inside is the route configuration that contains the members, which are virtual hosts; nil if none was needed since
 	// they last changed. Several streams may build it at the same time.
 	inside atomic.Pointer[encoded]
@@ -140,6 +141,9 @@ func (c *cache) publish(tr *tenantResources, b batch) int {
 	c.mu.Lock()
 	c.seq++
 	changed := 0
+	for _, do := range b.before {
+		do(&p)
+	}
 	for _, s := range b.shared {
 		if p.share(s) {
 			changed++
@@ -157,6 +161,9 @@ func (c *cache) publish(tr *tenantResources, b batch) int {
 	}
 	for _, m := range b.members {
 		p.setMember(m)
+	}
+	for _, do := range b.after {
+		do(&p)
 	}
 	c.mu.Unlock()
 	sendDue(p.touched)

@@ -60,6 +60,8 @@ type Config struct {
 	Recent func(ctx context.Context) record.Positions
 	// Leaderless returns for how long this server has known no leader. If nil, it always knows one.
 	Leaderless func() time.Duration
+	// Level returns the feature level of the region. If nil, it is the newest.
+	Level func() uint32
 	// Secrets decrypts the private keys of certificates; nil: the server has no key for that.
 	Secrets *envelope.Key
 	// Authority issues workload certificates. If nil, no client gets a workload identity.
@@ -105,6 +107,8 @@ type Limits struct {
 	Retry          time.Duration // the same after a file was missing or wrong; default 30 s
 	TryAgain       time.Duration // time until a version that clients rejected is sent again; default 10 min
 	Rebalance      time.Duration // time between two comparisons with the streams of other nodes; default 1 s
+	Load           time.Duration // longest wait of a request for a host that its sidecar loads on demand; default 10 s
+	LargeNamespace int           // virtual hosts above which a sidecar loads on demand by default; default 200
 	Join           time.Duration // time that a sidecar gets to open a new port before proxies call it; default 1 s
 }
 
@@ -125,6 +129,8 @@ func (l Limits) withDefaults() Limits {
 	orDuration(&l.Retry, 30*time.Second)
 	orDuration(&l.TryAgain, 10*time.Minute)
 	orDuration(&l.Rebalance, time.Second)
+	orDuration(&l.Load, 10*time.Second)
+	orInt(&l.LargeNamespace, 200)
 	orDuration(&l.Join, ir.DefaultJoinDelay)
 	if l.NewStreams <= 0 {
 		l.NewStreams = 1000

@@ -62,6 +62,13 @@ func (p *publisher) attachToGroup(mesh *ir.Mesh, ks *kindState, c *client) (*aud
 			p.leaveAddress(ks, name)
 		}
 	}
+	if c.scope.loads() {
+		if err := p.joinDirectory(mesh, ks, g, c, a); err != nil {
+			p.leaveGroup(ks, g)
+			p.leaveAddress(ks, name)
+			return nil, err
+		}
+	}
 	return a, nil
 }
 
@@ -137,6 +144,7 @@ func (p *publisher) leaveGroup(ks *kindState, g *group) {
 	}
 	delete(ks.groups, g.key)
 	var b batch
+	g.closeDirectory(&b, ks)
 	for t, s := range g.wildcards {
 		owned := g.key.role != ir.RoleGRPC && (resources.Type(t) == resources.Route || resources.Type(t) == resources.VirtualHost)
 		for _, e := range slices.Backward(s.members) { // removing the last one moves no others

@@ -12,7 +12,9 @@ type batch struct {
 	puts    []put
 	drops   []drop
 	members []membership
-	push    *pushtrace.Push // nil if the changes are not traced
+	// before and after run under the lock of the cache, before and after the other changes.
+	before, after []func(*publication)
+	push          *pushtrace.Push // nil if the changes are not traced
 }
 
 type put struct {
@@ -38,9 +40,12 @@ type membership struct {
 // add appends a later batch for the same resources.
 func (b *batch) add(o batch) {
 	b.shared, b.puts, b.drops, b.members = append(b.shared, o.shared...), append(b.puts, o.puts...), append(b.drops, o.drops...), append(b.members, o.members...)
+	b.before, b.after = append(b.before, o.before...), append(b.after, o.after...)
 }
 
-func (b *batch) empty() bool { return len(b.shared)+len(b.puts)+len(b.members)+len(b.drops) == 0 }
+func (b *batch) empty() bool {
+	return len(b.shared)+len(b.puts)+len(b.members)+len(b.drops)+len(b.after) == 0
+}
 
 // shared is a resource that others have too: the entry becomes like theirs, and shares its bytes.
 type shared struct {

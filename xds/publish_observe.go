@@ -40,7 +40,7 @@ func (p *publisher) observe(ks *kindState, c registry.Changes, d ir.Diff) batch 
 	for _, l := range ks.listeners {
 		if proxied := sendsProxyProtocol(p.tenantOf(l.first.namespace.Tenant).mesh, l.first); proxied != l.proxied || c.All || isObserved(c, l.first.namespace, "") {
 			l.proxied = proxied
-			p.put(&b, resources.Listener)(ownListener(p.view, l.first, proxied))
+			p.put(&b, resources.Listener)(p.listenerOf(l))
 		}
 	}
 	return b

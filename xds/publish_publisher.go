@@ -79,6 +79,7 @@ type group struct {
 	key       groupKey
 	wildcards [resources.Types]*wildcardSet
 	hosts     *resources.HostWriter // nil for gRPC clients
+	directory *directory            // nil until a sidecar of the group can load on demand
 	refs      int
 }
 
@@ -88,6 +89,8 @@ type addressGroup struct {
 	refs    int
 	first   *client // the others listen alike
 	proxied bool    // see sendsProxyProtocol
+	// secondPass is set for the internal copy of the listeners of a namespace's sidecars.
+	secondPass bool
 }
 
 func newPublisher(c *cache, region string, log *slog.Logger, st *stats) *publisher {
@@ -374,7 +377,8 @@ func (p *publisher) group(b *batch, ks *kindState, m *ir.Mesh, g *group, c ir.Ho
 	} else {
 		hostOf := func(name string) (ir.Host, bool) { return m.Host(g.key.role, g.key.namespace, name) }
 		has := func(cluster string) bool { return ks.clusters[cluster] }
-		p.hosts(b, has, g.hosts, g.wildcards[resources.VirtualHost], m.Affected(g.key.role, c), hostOf)
+		names := m.Affected(g.key.role, c)
+		g.reindex(b, m, names, p.hosts(b, has, g.hosts, g.wildcards[resources.VirtualHost], names, hostOf), c.Clusters)
 	}
 	for _, name := range c.Clusters {
 		in := m.IsMember(g.key.role, g.key.namespace, name)

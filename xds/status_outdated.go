@@ -152,6 +152,7 @@ func (q *needs) warnings(s *session) (all []string) {
 		all = append(all, text)
 	}
 	all = append(all, s.sidecarWarnings(q.view)...)
+	all = append(all, s.workingSetWarnings()...)
 	all = append(all, s.rejectionWarnings()...)
 	all = append(all, s.socketWarnings(q.view)...)
 	all = append(all, s.serverWarnings(s.latest.Load())...)

@@ -69,6 +69,8 @@ func (st *stream) proxy(now time.Time) *pb.Proxy {
 		Types:     s.types(now),
 		Tenant:    s.client.namespace.Tenant,
 		Namespace: s.client.namespace.Namespace,
+
+		WorkingSet: s.describeWorkingSet(),
 	}
 }
 

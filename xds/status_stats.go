@@ -20,6 +20,7 @@ type stats struct {
 	planned, built, invalid, changed, resumed atomic.Uint64
 	certificates, certificateFailures         atomic.Uint64
 	refused, overloaded, moved, stalled       atomic.Uint64
+	loaded                                    atomic.Uint64
 
 	ackTime metric.Float64Histogram
 }
@@ -68,6 +69,7 @@ func newStats(m metric.Meter, srv *Server) *stats {
 	counter("supercluster.xds.moved", "{stream}", "Streams ended so that their clients move to a node with fewer.", &s.moved)
 	counter("supercluster.xds.resumed", "{resource}", "Resources that were not sent because a reconnecting proxy had them.", &s.resumed)
 	counter("supercluster.xds.stalled", "{stream}", "Streams closed because the client did not receive or acknowledge a response in time.", &s.stalled)
+	counter("supercluster.xds.demanded", "{name}", "Host names that sidecars asked for on demand, including those that they repeat after reconnecting.", &s.loaded)
 	counter("supercluster.xds.certificates", "{certificate}", "Workload certificates issued to proxies.", &s.certificates)
 	counter("supercluster.xds.certificate.failures", "{request}", "Failed attempts to issue or renew the workload certificate of a proxy.", &s.certificateFailures)
 	var err error

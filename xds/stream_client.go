@@ -34,6 +34,7 @@ type client struct {
 	// claim is what it asks to be in the mesh, and identity what it has been granted; nil for none.
 	claim    meshClaim
 	identity *identity
+	scope    scope
 	// asService is set if the stream is authorized by the service that it claims instead of its ID.
 	asService bool
 	// separateHosts is set for an Envoy that can subscribe to virtual hosts.
@@ -121,7 +122,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	if c.role == "" && strings.HasPrefix(strings.ToLower(agent), "grpc") {
 		c.role = ir.RoleGRPC
 	}
-	if err := cmp.Or(c.readPaths(n), c.readStats(n), c.readClaim(n)); err != nil {
+	if err := cmp.Or(c.readPaths(n), c.readStats(n), c.readClaim(n), c.readScope(n, limits)); err != nil {
 		return nil, err
 	}
 	c.asService = c.claim.service != "" && !p.Allows(c.discover(c.namespace.Namespace))

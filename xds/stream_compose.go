@@ -47,6 +47,9 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 			idle = idle && !s.moveHosts(sub)
 			continue
 		}
+		if r := s.answerLoader(sub, now); r != nil {
+			return r, time.Time{}, true
+		}
 		upserts, removals, at := s.due(sub, now)
 		if !at.IsZero() && (again.IsZero() || at.Before(again)) {
 			again = at
@@ -216,6 +219,7 @@ func (s *session) resendDependents(sub *subscription, sent []*entry) {
 			routes.eachNamed(func(e *entry) { s.force(routes, e) })
 		}
 	case resources.Route:
+		s.warmLoader(sent)
 		outbound := slices.ContainsFunc(sent, func(e *entry) bool { return !sidecar.IsInbound(e.name) })
 		if hosts := &s.subscriptions[resources.VirtualHost]; outbound && !s.inside && hosts.wildcard {
 			hosts.sendAll, hosts.mustAnswer, hosts.dirtySeq = true, true, s.cache.seq

@@ -101,6 +101,9 @@ func (s *session) missing(h *hostSource) []string {
 // endpoints in flight times out.
 func (s *session) hostsDue(sub *subscription, now time.Time) (due bool, at time.Time) {
 	s.substitutes, s.needed = nil, nil
+	if end := s.awaitsLoader(now); !end.IsZero() {
+		return false, end
+	}
 	endpoints, clusters := &s.subscriptions[resources.Endpoint], &s.subscriptions[resources.Cluster]
 	if endpoints.pending && endpoints.upserts() && endpoints.sentSeq < sub.dirtySeq {
 		if end := endpoints.sentAt.Add(s.limits.Gate); now.Before(end) {
@@ -159,7 +162,7 @@ func (s *session) dueHosts(sub *subscription) []*entry {
 	all := slices.Clone(hosts.dirty.list)
 	all = append(all, hosts.forced.list...)
 	if hosts.sendAll {
-		all = append(all, s.wildcards[resources.VirtualHost].members...)
+		all = append(all, s.base(resources.VirtualHost).members...)
 	}
 	return distinct(slices.DeleteFunc(all, func(e *entry) bool { return !e.exists || s.versionOf(e).host == nil || !sub.wants(e) }))
 }
@@ -168,7 +171,7 @@ func (s *session) dueHosts(sub *subscription) []*entry {
 func (s *session) formOf(t resources.Type, e *entry) *encoded {
 	switch {
 	case t == resources.VirtualHost:
-		return s.enforced.send(resourceKey{t, e.name}, s.hostFor(e))
+		return s.narrow(e, s.enforced.send(resourceKey{t, e.name}, s.hostFor(e)))
 	case t == resources.Listener && s.client.role != ir.RoleGRPC:
 		return s.listenerFor(e)
 	case t == resources.Route && sidecar.IsInbound(e.name):

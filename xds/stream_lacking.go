@@ -106,7 +106,7 @@ func (s *session) lacksHosts(to []piece) []piece {
 	if s.inside && (routes.pending || routes.upserts() || len(routes.rejected) > 0) {
 		return append(to, piece{typ: resources.VirtualHost, why: routes.openRejection()})
 	}
-	for _, e := range s.wildcards[resources.VirtualHost].invalid() {
+	for _, e := range s.base(resources.VirtualHost).invalid() {
 		to = append(to, s.pieceOf(resources.VirtualHost, e, e.res.host.invalid))
 	}
 	for e, without := range s.omitted {

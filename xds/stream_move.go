@@ -18,11 +18,12 @@ func (s *session) move(to *audience) (release func(), err error) {
 	for t := range transfers {
 		transfers[t] = s.subscriptions[t].detach()
 	}
-	release = s.release
+	release, working := s.release, s.working
 	s.audience = *to
 	s.substitutes, s.needed, s.judgements = nil, nil, nil
 	s.slots.unsettled = true
 	s.cache.seq++
+	s.moveWorkingSet(working)
 	omitted := s.omitted
 	s.omitted = map[*entry][]string{}
 	for e, without := range omitted {

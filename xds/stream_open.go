@@ -28,6 +28,7 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 		return nil, err
 	}
 	c.returning = returning
+	st.limitScope(&c.scope)
 	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
 	if st.principal.Identity != nil && c.gateway == "" { // the tables of a gateway have only what it serves
 		c.filter = &namespaceFilter{principal: func() access.Principal { return srv.cfg.Authorize(st.grpc.Context()) }}

@@ -51,6 +51,8 @@ func (s *session) resume(sub *subscription, versions map[string]string, now time
 		version, marks := resources.ParseMarks(text)
 		form := &encoded{version: version, marks: marks}
 		switch given := s.versionOf(e); {
+		case skips && s.working != nil && s.working.narrowed[e] != nil: // its domains depend on the stream
+			sub.dirty.add(e)
 		case version == e.res.version:
 			form, kept = e.res, append(kept, e)
 			s.took(sub, sentEntry{e, e.res})

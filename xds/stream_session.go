@@ -58,6 +58,7 @@ type session struct {
 	enforced      enforcement
 	slots         slotStream
 	resumption    resumption
+	loading       loading
 	subscriptions [resources.Types]subscription
 	unknownTypes  []unknownTypeReply
 	judgements    []judgement
@@ -112,7 +113,7 @@ func (s *session) anyDue() bool {
 	defer s.mu.Unlock()
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
-	due := len(s.unknownTypes) > 0
+	due := len(s.unknownTypes) > 0 || s.loading.due()
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
 		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || sub.typ == resources.Secret && s.slots.busy())
@@ -231,7 +232,7 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 	}
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
-	var err error
+	add, err := s.demand(t, add, req.GetInitialResourceVersions())
 	if t == resources.Secret {
 		add, err = s.slots.subscribe(add, req.GetInitialResourceVersions())
 		remove = slices.DeleteFunc(remove, s.slots.unsubscribe)

@@ -23,7 +23,7 @@ func routeFollowers() []routeFollower {
 	return []routeFollower{
 		{"edge", nil},
 		{"edge with --stats services", []string{"--stats", "services"}},
-		{"sidecar", []string{"--role", "sidecar"}},
+		{"sidecar", []string{"--role", "sidecar", "--services", "all"}},
 	}
 }
 

@@ -194,3 +194,27 @@ func (h *Host) inherit(wide []Route) {
 		}
 	}
 }
+
+// ServiceNamed returns the service, as SERVICE.NAMESPACE, whose name a host of the sidecars of a namespace has. It is
+// empty if the host has no such name.
+func (m *Mesh) ServiceNamed(namespace, host string) string {
+	cluster, is := ServiceHost(host)
+	if !is {
+		r, _ := m.routeAt(namespace, host)
+		cluster = r.Cluster
+	}
+	service, in, _, ok := naming.ParseName(cluster)
+	if !ok {
+		return ""
+	}
+	return service + "." + in
+}
+
+// CollectorsOf returns the clusters to which the Envoys of a namespace send logs and traces. The caller must not
+// change the result.
+func (m *Mesh) CollectorsOf(namespace string) []string {
+	if ns := m.namespaces[namespace]; ns != nil {
+		return ns.collectors
+	}
+	return nil
+}

@@ -43,6 +43,10 @@ type EnvoyBootstrapOptions struct {
 	Service, Instance string
 	// Upstreams are its local ports for other services; see ParseUpstream.
 	Upstreams []string
+	// Uses are the services that a sidecar with Listen receives at once; see ParseUses. Services says which others it
+	// receives; see MetadataServices.
+	Uses     []string
+	Services string
 	// SidecarBind and AppAddress replace the address of Instance: for the sidecar port, and for connections
 	// to the instance.
 	SidecarBind, AppAddress string
@@ -112,6 +116,9 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	}
 	if o.Service != "" || role == ir.RoleMeshGateway {
 		limitConnections(bootstrap)
+	}
+	if err := o.workingSet(role, bootstrap, metadata); err != nil {
+		return nil, err
 	}
 	sendFigures(bootstrap, stats)
 	return bootstrapYAML(bootstrap)

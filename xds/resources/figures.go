@@ -85,7 +85,7 @@ func ParseSent(stat string) (Figure, bool) {
 	}
 	listener, class, _ := strings.Cut(rest, ".downstream_rq_")
 	f, ok := figures["upstream_rq_"+class]
-	return f, ok && listener != "admin"
+	return f, ok && listener != "admin" && listener != SecondPassStats
 }
 
 // ParseService reads who a figure of a service is of. What goes to its instances in one region counts for the service.

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/registry/workload"
+	"supercluster/xds/resources"
 )
 
 // ProxyCommand returns the `proxy` command.
@@ -62,6 +63,16 @@ func identityText(p *pb.Proxy) string {
 		text += "; its certificate expires at " + cli.TimeText(p.GetCertificateExpires())
 	}
 	return text
+}
+
+// workingSetText says which services a sidecar receives.
+func workingSetText(p *pb.Proxy) string {
+	w := p.GetWorkingSet()
+	if w.GetMode() == resources.ServicesAll {
+		return fmt.Sprintf("%s receives all services (hosts: %d, clusters: %d)", p.GetId(), w.GetHosts(), w.GetClusters())
+	}
+	return fmt.Sprintf("%s loads services on demand (hosts: %d of %d, clusters: %d, declared services: %d)",
+		p.GetId(), w.GetHosts(), w.GetAvailableHosts(), w.GetClusters(), len(w.GetUses()))
 }
 
 // proxyState is the worst state of the types of a proxy.
@@ -140,6 +151,9 @@ func proxyTable(t *cli.Table, all []*pb.Proxy) {
 		}
 		if p.GetIdentity() != "" {
 			t.Note("%s", identityText(p))
+		}
+		if p.GetWorkingSet() != nil {
+			t.Note("%s", workingSetText(p))
 		}
 		for _, warning := range p.GetWarnings() {
 			t.Note("%s: %s", proxyText(p), warning)

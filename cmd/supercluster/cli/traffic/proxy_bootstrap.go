@@ -38,6 +38,9 @@ With --service, Envoy is a sidecar with the identity of that service. It accepts
 instance's sidecar port, sends the HTTP and gRPC requests that arrive at --listen, and opens a TCP port for each
 --upstream. Its credential must be allowed to assume the service; see "token create --service".
 
+A sidecar with --listen receives the services in --uses at once, and any other on the first request for it. Without
+--uses it does so in a large namespace, and otherwise receives all services; --services overrides that.
+
 With --grpc, --service and --cert-dir, a gRPC client or xDS-enabled server uses mutual TLS without a sidecar.
 "supercluster agent" keeps its certificate in that directory; see docs/guides/proxyless-mesh.md.
 
@@ -54,6 +57,7 @@ them. To make other regions use it, register it as an instance of the service su
   supercluster proxy bootstrap edge-1 --gateway edge --allow-path /var/www > envoy.yaml
   supercluster proxy bootstrap edge-1 --gateway edge --stats services > envoy.yaml
   supercluster proxy bootstrap web-1 --service web --instance web-1 --listen 127.0.0.1:10000 --upstream db=5432 > envoy.yaml
+  supercluster proxy bootstrap web-1 --service web --listen 127.0.0.1:10000 --uses cart,prices.billing > envoy.yaml
   supercluster proxy bootstrap mgw-1 --mesh-gateway --listen 0.0.0.0:8443 > envoy.yaml
   supercluster proxy bootstrap --grpc my-client > xds.json && GRPC_XDS_BOOTSTRAP=xds.json my-client xds:///web
   supercluster proxy bootstrap --grpc web-1 --service web --cert-dir /run/web/certs > xds.json

@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -39,6 +40,8 @@ func (b *bootstrapFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&b.envoy.Service, "service", "", "service whose identity the proxy has in the mesh; implies --role sidecar")
 	f.StringVar(&b.envoy.Instance, "instance", "", "instance of --service whose calls the sidecar accepts")
 	f.StringArrayVar(&b.envoy.Upstreams, "upstream", nil, "local TCP port for another service, as SERVICE[.NAMESPACE[.PORTNAME]]=[IP:]PORT; can be repeated")
+	f.StringSliceVar(&b.envoy.Uses, "uses", nil, "service that a sidecar with --listen receives at once, as SERVICE[.NAMESPACE]; can be repeated or comma-separated")
+	f.StringVar(&b.envoy.Services, "services", "", "which services a sidecar with --listen receives: all, on-demand, or auto, which is on-demand with --uses or in a large namespace (default auto)")
 	f.StringVar(&b.envoy.SidecarBind, "sidecar-bind", "", "IP address on which the sidecar port is opened, such as 0.0.0.0 behind NAT (default the instance's address)")
 	f.StringVar(&b.envoy.AppAddress, "app-address", "", "IP address at which the sidecar reaches its instance, such as 127.0.0.1 (default the instance's address)")
 	f.BoolVar(&b.meshGateway, "mesh-gateway", false, "pass the mutual TLS that other regions send to --listen on to the instances of this region")
@@ -66,7 +69,7 @@ func (b *bootstrapFlags) check(cmd *cobra.Command) error {
 	if err := b.checkMeshGateway(cmd); err != nil {
 		return err
 	}
-	if err := cmp.Or(b.checkService(cmd), b.checkCertDir(cmd), b.checkAllowedPaths(), b.checkStats(cmd)); err != nil {
+	if err := cmp.Or(b.checkService(cmd), b.checkWorkingSet(cmd), b.checkCertDir(cmd), b.checkAllowedPaths(), b.checkStats(cmd)); err != nil {
 		return err
 	}
 	if !b.grpc && b.envoy.Listen == "" && b.envoy.Gateway == "" && b.envoy.Service == "" {
@@ -95,6 +98,25 @@ func (b *bootstrapFlags) checkStats(cmd *cobra.Command) error {
 	}
 	_, err := resources.ParseStatsLevel(flag, b.envoy.Stats, ir.Role(cmp.Or(b.envoy.Role, string(ir.RoleEdge))))
 	return err
+}
+
+// checkWorkingSet validates --uses and --services, once the role is known.
+func (b *bootstrapFlags) checkWorkingSet(cmd *cobra.Command) error {
+	o := &b.envoy
+	switch {
+	case b.grpc:
+		return cli.RejectFlags(cmd, "is only valid for Envoy: a gRPC client receives only the services that it calls", "uses", "services")
+	case o.Role != string(ir.RoleSidecar):
+		return cli.RejectFlags(cmd, "is only valid for a sidecar, which has --service or --role sidecar", "uses", "services")
+	case o.Listen == "":
+		return cli.RejectFlags(cmd, "requires --listen: without it, a sidecar receives only the services of --upstream", "uses", "services")
+	case cmd.Flags().Changed("uses") && len(o.Uses) == 0:
+		return fault.Field("--uses", "is empty").WithHint("specify a service, or omit the flag")
+	case cmd.Flags().Changed("services") && o.Services == "":
+		return fault.Field("--services", "is empty").WithHint("specify auto, all or on-demand, or omit the flag")
+	}
+	_, err := resources.ParseUses("--uses", o.Uses, registry.DefaultNamespace)
+	return cmp.Or(err, resources.CheckServices("--services", o.Services, len(o.Uses) > 0))
 }
 
 // checkAllowedPaths validates --allow-path and makes its directories absolute.

@@ -42,6 +42,7 @@ On SIGTERM or SIGINT, Envoy closes its ports and finishes its requests and TCP c
 A sidecar keeps --listen and --upstream open until it exits. A second signal stops Envoy at once.`,
 		Example: `  supercluster proxy run db-1 --service db --instance db-1
   supercluster proxy run web-1 --service web --instance web-1 --listen 127.0.0.1:10000 --upstream db=5432 --token-file web.token
+  supercluster proxy run web-1 --service web --listen 127.0.0.1:10000 --uses cart,prices.billing
   supercluster proxy run edge-1 --gateway edge --admin 127.0.0.1:9901 -- --concurrency 4 --log-level info`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if dash := cmd.ArgsLenAtDash(); dash >= 0 {

@@ -1,0 +1,18 @@
+// Package ondemand builds the Envoy resources with which a sidecar loads a virtual host on the first request for it.
+//
+// A request for a host that the sidecar lacks takes this path:
+//
+//  1. It matches the catch-all host (CatchAll), whose script holds the request and calls the loader.
+//  2. The loader is an internal listener with an empty route configuration and Envoy's on_demand filter, which
+//     subscribes to the host name on the sidecar's xDS stream.
+//  3. The server sends the clusters and the virtual host, and answers the subscription (Answers) once Envoy has
+//     acknowledged them.
+//  4. The script releases the request to the second pass, an internal copy of the sidecar's listener. There it is
+//     routed and filtered like any later request. The PROXY protocol preserves the addresses of its connection.
+//
+// The on_demand filter is not in the sidecar's own listener for three reasons. It has no timeout. Before Envoy 1.40 it
+// fails requests whose body has not arrived completely. Since 1.40 it continues with the filters that were chosen
+// before the route was known, which would skip the route's access policy.
+//
+// The functions are pure and safe for concurrent use.
+package ondemand

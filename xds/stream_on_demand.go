@@ -1,0 +1,192 @@
+package xds
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/xds/ir"
+	"supercluster/xds/ondemand"
+	"supercluster/xds/resources"
+)
+
+// scope is which services a sidecar asks to receive.
+type scope struct {
+	// mode is a value of resources.MetadataServices; empty if the client has neither that nor resources.MetadataUses.
+	mode string
+	uses []string // as SERVICE.NAMESPACE
+	// unable says why the client gets everything regardless; empty if it can load on demand.
+	unable  string
+	large   int           // see Limits.LargeNamespace
+	timeout time.Duration // see Limits.Load
+}
+
+// loads reports whether the client may have to load on demand.
+func (s *scope) loads() bool {
+	return s.mode != "" && s.mode != resources.ServicesAll && s.unable == ""
+}
+
+// readScope reads and validates the scope of a client whose role and version are known.
+func (c *client) readScope(n *corev3.Node, limits *Limits) (err error) {
+	for _, key := range []string{resources.MetadataUses, resources.MetadataServices} {
+		value, set := n.GetMetadata().GetFields()[key]
+		if _, isText := value.GetKind().(*structpb.Value_StringValue); set && !isText {
+			return fault.Field(claimField(key), "must be a string")
+		}
+		if value.GetStringValue() != "" && (c.role != ir.RoleSidecar || metadata(n, resources.MetadataListen) == "") {
+			return fault.Field(claimField(key), "requires the role sidecar and %s", resources.MetadataListen)
+		}
+	}
+	c.scope = scope{mode: metadata(n, resources.MetadataServices), large: limits.LargeNamespace, timeout: limits.Load}
+	if uses := metadata(n, resources.MetadataUses); uses != "" {
+		c.scope.mode = cmp.Or(c.scope.mode, resources.ServicesAuto)
+		c.scope.uses, err = resources.ParseUses(claimField(resources.MetadataUses), strings.Split(uses, ","), c.namespace.Namespace)
+	}
+	if !c.separateHosts || c.tooOld() != "" {
+		c.scope.unable = "it is not a supported version of Envoy"
+	}
+	return cmp.Or(err, resources.CheckServices(claimField(resources.MetadataServices), c.scope.mode, len(c.scope.uses) > 0))
+}
+
+// limitScope notes what else keeps the client of a stream from loading on demand.
+func (st *stream) limitScope(s *scope) {
+	switch level := st.server.cfg.Level; {
+	case !s.loads():
+	case !st.delta:
+		s.unable = "it uses the state-of-the-world protocol"
+	case level != nil && level() < record.LevelHardened: // its next server may not know the names that it asked for
+		s.unable = "it connected before the upgrade of the region was finished"
+	}
+}
+
+// loading is what the loader of a sidecar waits for. The lock of the session guards it.
+type loading struct {
+	// asked are the unanswered subscriptions, each with the publication that added its host.
+	asked map[string]uint64
+	// warming is set while the loader needs a first response, and ready once it was sent one.
+	warming, ready bool
+}
+
+func (l *loading) due() bool { return l.warming || len(l.asked) > 0 }
+
+// demand adds to the working set what a request asks for, and what a reconnecting sidecar has. It returns the other
+// names. The caller holds the lock of the cache.
+func (s *session) demand(t resources.Type, names []string, has map[string]string) ([]string, error) {
+	w := s.working
+	if w == nil {
+		return names, nil
+	}
+	if w.session = s; t != resources.Cluster && t != resources.VirtualHost {
+		return names, nil
+	}
+	s.cache.seq++
+	p := &publication{cache: s.cache, tenant: s.tenant} // it marks only this session, whose caller sends what is due
+	if has[w.dir.names.Loader] != "" || has[w.dir.names.CatchAll] != "" {
+		w.start(p, nil, nil)
+	}
+	changed := len(has) > 0
+	w.adopt(p, t, slices.Sorted(maps.Keys(has)))
+	names = slices.DeleteFunc(names, func(name string) bool {
+		host, is := w.dir.names.Asked(name)
+		if !is || t != resources.VirtualHost {
+			return false
+		}
+		if s.loading.asked == nil {
+			s.loading.asked = map[string]uint64{}
+		}
+		s.loading.asked[name] = cmp.Or(s.loading.asked[name], s.cache.seq)
+		if w.ask(host) {
+			changed = true
+			s.stats.loaded.Add(1)
+		}
+		return true
+	})
+	if len(s.loading.asked) > s.limits.Names {
+		return nil, fault.New(fault.TooLarge, "the stream subscribes to more than %d names", s.limits.Names)
+	}
+	if changed {
+		w.refresh(p)
+	}
+	return names, nil
+}
+
+// warmLoader makes the first response for the loader due, if some route configurations that are sent include its own.
+func (s *session) warmLoader(routes []*entry) {
+	if w := s.working; w != nil && slices.ContainsFunc(routes, func(e *entry) bool { return e.name == w.dir.names.Routes }) {
+		s.loading.warming = true
+	}
+}
+
+// awaitsLoader returns until when the hosts of a sidecar that has just begun to load on demand wait for its loader,
+// since the catch-all host needs that. It is zero if they do not.
+func (s *session) awaitsLoader(now time.Time) time.Time {
+	if w := s.working; w != nil && !s.loading.ready && !w.grown.IsZero() {
+		if end := w.grown.Add(s.limits.Gate); now.Before(end) {
+			return end
+		}
+	}
+	return time.Time{}
+}
+
+// answerLoader returns a response for the subscriptions whose hosts the sidecar has by now; nil if there are none.
+func (s *session) answerLoader(sub *subscription, now time.Time) *response {
+	if sub.typ != resources.VirtualHost || !s.loading.due() {
+		return nil
+	}
+	w := s.working
+	var names []string
+	if s.loading.warming {
+		names, s.loading.warming, s.loading.ready = append(names, w.dir.names.Ready()), false, true
+	}
+	settled := !sub.upserts() && sub.gone.empty()
+	for name, seq := range s.loading.asked {
+		if host, _ := w.dir.names.Asked(name); settled || sub.ackedSeq >= seq || w.dir.resolve(host) == nil && host != ondemand.Unusual {
+			names = append(names, name)
+			delete(s.loading.asked, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	version := resources.VersionText(uint64(now.UnixNano()) + sub.nonce)
+	return s.sent(sub, content{slot: &encoded{delta: mem.SliceBuffer(ondemand.Answers(names, version))}}, now)
+}
+
+// narrow returns the form of a virtual host that a working set has.
+func (s *session) narrow(e *entry, form *encoded) *encoded {
+	if s.working == nil || s.working.narrowed[e] == nil {
+		return form
+	}
+	return encodedOf(resources.NarrowHost(e.name, form.message, form.marks, s.working.narrowed[e]))
+}
+
+// moveWorkingSet fills the working set of a session that has just moved to another variant. Its subscriptions are
+// detached.
+func (s *session) moveWorkingSet(from *workingSet) {
+	if from == nil {
+		return
+	}
+	from.session = nil
+	p := &publication{cache: s.cache, tenant: s.tenant}
+	if !from.started && s.working.started { // the namespace is large in the new variant
+		s.working.grown = time.Now()
+		s.working.adopt(p, resources.VirtualHost, namesOf(from.sets[resources.VirtualHost].members))
+		s.working.refresh(p)
+	}
+	s.working.inherit(p, from)
+	s.working.session = s
+	for e, domains := range s.working.narrowed {
+		if !slices.Equal(domains, from.narrowed[from.dir.listed[e.name].entry]) {
+			s.force(&s.subscriptions[resources.VirtualHost], e)
+		}
+	}
+}
