@@ -36,6 +36,9 @@
 // audience.covers and audience.covered. The inbound resources of an instance are built when its record, its service's definition or
 // the enforced intentions change, and reach only its own sidecars. They outlive the record while a sidecar stays connected.
 //
+// A sidecar that loads on demand gets a subset of the sets of its group, its working set (cache_working_set.go, and package
+// ondemand). audience.base returns it. The group's directory finds the working sets that a change concerns.
+//
 // A client that rejects a cluster gets partial virtual hosts, without the routes to that cluster, and all other changes as soon
 // as every other client. Neither the publisher nor other streams wait for them. The cost is bounded for the whole server: those
 // of one client are built at a time, using at most a quarter of a core, and kept for clients that lack the same clusters. A

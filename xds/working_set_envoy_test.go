@@ -40,6 +40,7 @@ func sayHost(w http.ResponseWriter, r *http.Request) {
 }
 
 func patientLoading(c *Config) {
+	c.Limits.Linger = time.Minute
 	c.Domains, c.Limits.Load, c.Limits.Gate = []string{"sc.internal"}, time.Minute, time.Minute
 }
 
@@ -129,6 +130,10 @@ func testLoadsOnDemand(t *testing.T) {
 	if p := d.Proxies()[0]; len(p.GetWarnings()) > 0 || slices.ContainsFunc(p.GetTypes(), func(x *pb.ProxyType) bool { return x.GetNacks() > 0 }) {
 		t.Errorf("the status is %v", p)
 	}
+	if w := workingSetOf(d.running); w.GetMode() != "on-demand" {
+		t.Errorf("the sidecar ends with %v", w)
+	}
+	d.first(t, "not*valid", "/", "200 any") // it cannot be a domain, so the sidecar gets everything
 }
 
 // Envoy's on_demand filter alone returns 404 for such requests.
@@ -232,7 +237,7 @@ func demandSpellings(d *demandRig) func(t *testing.T) {
 		}
 		d.first(t, "split.example", "/logged", "200")
 		eventually(t, "the copy of the first request", func() bool { return mirror.hits.Load() == 1 })
-		for _, host := range []string{"private.back", "[::1]:80", "not*valid"} {
+		for _, host := range []string{"private.back", "[::1]:80"} {
 			d.first(t, host, "/", "404")
 		}
 		d.first(t, "late", "/unknown", "404")
@@ -257,7 +262,7 @@ func demandPolicies(d *demandRig) func(t *testing.T) {
 	d.r.limit(t, "limited", `target {kind: TARGET_KIND_SERVICE name: "limited"} rates {requests: 1`+hourly+`}`)
 	for name, value := range map[string]string{"told": " ${client_ip} ${listener_ip} ${protocol}", "peer": " ${peer_ip}"} {
 		d.r.policy(t, &pb.Resource{Value: &pb.Resource_Transform{Transform: &pb.Transform{
-			Name: name, Target: on(name), Request: &pb.MessageChange{Headers: &pb.HeaderChange{Add: map[string]string{"x-said": "is" + value}}},
+			Name: name, Target: on(name), Request: &pb.MessageChange{Headers: &pb.HeaderChange{AddTemplate: map[string]string{"x-said": "is" + value}}},
 		}}})
 	}
 	return func(t *testing.T) {

@@ -17,7 +17,7 @@ end
 
 local function ask(handle, name)
   local headers = handle:httpCall(loader, {[":method"] = "GET", [":path"] = "/", [":authority"] = name}, "", timeout)
-  if headers[":status"] ~= "404" then -- the loader has no routes, so this is its only answer
+  if headers[":status"]:sub(1, 1) ~= "4" then -- the loader has no routes, so it answers with 404
     unanswered = unanswered or name
     return false
   end
