@@ -27,6 +27,9 @@ func newHostSource(w *resources.HostWriter, h ir.Host) *hostSource {
 	s := &hostSource{writer: w, host: h}
 	for _, r := range h.Routes {
 		r.EachCluster(func(name string) { s.clusters = append(s.clusters, envoyconf.EnvoyName(name)) })
+		for _, name := range r.ImplicitFilters() {
+			s.clusters = append(s.clusters, envoyconf.EnvoyName(name))
+		}
 	}
 	slices.Sort(s.clusters)
 	s.clusters = slices.Clip(slices.Compact(s.clusters))

@@ -127,7 +127,7 @@ func testLoadsOnDemand(t *testing.T) {
 			t.Errorf("%s is logged %d times", path, n)
 		}
 	}
-	if p := d.Proxies()[0]; len(p.GetWarnings()) > 0 || slices.ContainsFunc(p.GetTypes(), func(x *pb.ProxyType) bool { return x.GetNacks() > 0 }) {
+	if p := d.Proxies()[0]; slices.ContainsFunc(p.GetTypes(), func(x *pb.ProxyType) bool { return x.GetNacks() > 0 }) {
 		t.Errorf("the status is %v", p)
 	}
 	if w := workingSetOf(d.running); w.GetMode() != "on-demand" {

@@ -72,3 +72,12 @@ func wafWarnings(p *pb.Waf, targets Targets) []string {
 	}
 	return all
 }
+
+// ImplicitFilters returns the clusters that look at the requests of the implicit route to a service of the proxy's
+// own namespace, whether they exist or not. Other routes have them in Filters.
+func (r Route) ImplicitFilters() []string {
+	if r.Name != "" || r.Rule != nil || r.From != "" {
+		return nil
+	}
+	return filterClusters(r.Policies)
+}
