@@ -6,10 +6,11 @@ BENCH ?= write
 PGO   ?= $(CURDIR)/tools/server.pgo
 SEEDS ?= 12
 FROM  ?= 1
+DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power tools clean
+.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -70,6 +71,7 @@ test-full: test-all test-ui test-clients test-programs ## make test-all, test-ui
 	$(MAKE) test-deploy
 	$(MAKE) bench BENCH=gate
 	$(MAKE) chaos
+	$(MAKE) soak DURATION=2m
 
 test-etcd: build ## run etcd's own tests/common against bin/supercluster
 	cd conformance/etcd && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -timeout 30m -v .
@@ -130,6 +132,9 @@ chaos-scenes: build tools ## run scenarios on real processes: power loss, corrup
 
 chaos-power: build ## inject 100 power losses and 100 corrupted bytes under write load
 	go run -pgo="$(PGO)" ./chaos power --binary bin/supercluster --alone 60 --three 40 --flips 100 --seed $(FROM)
+
+soak: build tools ## use every feature in three regions under random faults, and check for lost writes and leaks (30 minutes): DURATION=2m FROM=seed make soak
+	go run -pgo="$(PGO)" ./chaos soak --binary bin/supercluster --duration $(DURATION) --seed $(FROM)
 
 .PHONY: packages image release test-deploy
 packages: ## build deb and rpm packages in dist: PLATFORMS=linux/amd64 make packages

@@ -21,6 +21,7 @@ import (
 	"supercluster/chaos/power"
 	"supercluster/chaos/rates"
 	"supercluster/chaos/regions"
+	"supercluster/chaos/soak"
 )
 
 // scene is a scene or, without a text about it, a process that scenes start.
@@ -43,6 +44,7 @@ var scenes = []scene{
 	{"power", "cut the power of one server and of three at once, and corrupt the files of a replica; requires root", 0, power.Scene},
 	{"regions", "kill one region and partition another while Envoy and gRPC clients send requests; requires root", 10 * time.Minute, regions.Scene},
 	{"federation", "kill servers in three regions, partition a region while 100,000 keys change, and kill relays", 15 * time.Minute, federation.Scene},
+	{"soak", "use every feature in three regions under random faults for 30 minutes, and check for lost writes and leaks", 0, soak.Scene},
 	{name: load.Backend, define: load.ServeBackend},
 	{name: load.Caller, define: load.Call},
 }

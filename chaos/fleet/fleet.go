@@ -66,6 +66,8 @@ type Site struct {
 	Etcd  bool               // the nodes serve the etcd API
 	// Reach gives the address under which one node finds another, as in procs.Place.
 	Reach func(from, to int, address string) (string, error)
+	// Adjust, if set, changes the place before the nodes start.
+	Adjust func(*procs.Place)
 }
 
 // StartSites is Start with regions that differ.
@@ -100,6 +102,9 @@ func PlaceOf(w *wan.WAN, site string) procs.Place {
 func (f *Fleet) start(ctx context.Context, binary string, site Site) error {
 	place := PlaceOf(f.WAN, site.Name)
 	place.Data, place.Reach, place.Etcd = site.Data, site.Reach, site.Etcd
+	if site.Adjust != nil {
+		site.Adjust(&place)
+	}
 	maker := append([]string{binary}, site.Init...)
 	if len(site.Init) > 0 {
 		maker = maker[1:]
@@ -161,8 +166,13 @@ func (f *Fleet) Join(ctx context.Context) error {
 			}
 		}
 	}
+	return f.Share(ctx, "default")
+}
+
+// Share links a tenant that all regions have, federates its namespace `default`, and waits until the regions are equal.
+func (f *Fleet) Share(ctx context.Context, tenant string) error {
 	for _, r := range f.Regions {
-		if err := f.share(ctx, r); err != nil {
+		if err := f.share(ctx, r, tenant); err != nil {
 			return fmt.Errorf("region %s: %w", r.Name, err)
 		}
 	}
@@ -175,13 +185,13 @@ func (f *Fleet) Join(ctx context.Context) error {
 }
 
 // share links the tenants of the others and says whose the names of the namespace are.
-func (f *Fleet) share(ctx context.Context, r *Region) error {
+func (f *Fleet) share(ctx context.Context, r *Region, tenant string) error {
 	for _, other := range f.Regions {
 		if other == r {
 			continue
 		}
 		err := again(ctx, func() error {
-			_, err := r.API().LinkTenant(ctx, &pb.LinkTenantRequest{Tenant: "default", Region: other.Name, Remote: "default"})
+			_, err := r.API().LinkTenant(ctx, &pb.LinkTenantRequest{Tenant: tenant, Region: other.Name, Remote: tenant})
 			return err
 		})
 		if err != nil {
@@ -193,7 +203,7 @@ func (f *Fleet) share(ctx context.Context, r *Region) error {
 		placements = append(placements, &pb.Placement{Prefix: home.Name + "/", Home: home.Name})
 	}
 	for _, p := range placements {
-		p.Tenant, p.Namespace = "default", "default"
+		p.Tenant, p.Namespace = tenant, "default"
 		err := again(ctx, func() error {
 			_, err := r.API().PutPlacement(ctx, &pb.PutPlacementRequest{Placement: p})
 			return err

@@ -16,6 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/insist"
+	"supercluster/chaos/tally"
 	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 )
@@ -145,7 +146,7 @@ func (l *lifetime) upgradeAndBack(ctx context.Context) error {
 	if err := l.awaitNode(ctx, 0, func(s *pb.GetStatusResponse) bool { old = s; return s.GetFeatureLevel() >= s.GetVersionLevel() }); err != nil {
 		return err
 	}
-	for _, round := range []struct {
+	for n, round := range []struct {
 		what, binary, version string
 		level                 uint32
 		environment           []string
@@ -164,6 +165,10 @@ func (l *lifetime) upgradeAndBack(ctx context.Context) error {
 		}
 		out, err := l.command(ctx, "upgrade", "check", "--wait", "1m", "--to", round.version)
 		l.Check(err == nil && strings.Contains(out, "all nodes run"), "%s: %s", round.what, out[strings.LastIndex(out, "\n")+1:])
+		if l.proxy != nil {
+			err := l.proxy.followsRoute(ctx, &l.runner, fmt.Sprint("stage-", n))
+			l.Check(err == nil, "%s: Envoy, with the released bootstrap, follows a new route%s", round.what, tally.Because(err))
+		}
 	}
 	return nil
 }

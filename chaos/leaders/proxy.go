@@ -36,6 +36,7 @@ type proxy struct {
 	region   *procs.Region
 	backends []*http.Server // all there ever were: they end with the run
 	serving  string
+	listen   string
 	begin    time.Time
 
 	sets       atomic.Int64 // endpoint sets that the raw client got
@@ -77,6 +78,7 @@ func startProxy(ctx context.Context, group *procs.Group, region *procs.Region, b
 	if err != nil {
 		return nil, err
 	}
+	p.listen = listen
 	p.load = load.New("http://"+listen+"/", "chaos.example", nil)
 	serving := func(context.Context) bool {
 		from := time.Now()
@@ -102,6 +104,22 @@ func register(ctx context.Context, region *procs.Region, name string, port uint3
 		return fmt.Errorf("route: %w", err)
 	}
 	return nil
+}
+
+// followsRoute adds a route for a host, and waits until Envoy serves it.
+func (p *proxy) followsRoute(ctx context.Context, r *runner, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if _, err := r.command(ctx, "route", "put", name, "--host", name+".example", "--service", "web"); err != nil {
+		return err
+	}
+	requests := load.New("http://"+p.listen+"/", name+".example", nil)
+	return procs.WaitUntil(ctx, "the route "+name+" in Envoy", func(context.Context) bool {
+		time.Sleep(backOff)
+		from := time.Now()
+		requests.Once()
+		return requests.Between(from, from.Add(time.Hour)).Failed == 0
+	})
 }
 
 // instance is a backend of the service, checked by the servers.

@@ -39,6 +39,8 @@ type Place struct {
 	Identity string // folder of its identity; none if empty
 	// Etcd makes the nodes serve the etcd API.
 	Etcd bool
+	// Vault makes the nodes serve Vault's API.
+	Vault bool
 	// TLS is what clients use if Settings turn TLS on; nil: plaintext.
 	TLS *tls.Config
 	// Settings are further top-level keys of each node's configuration.
@@ -67,8 +69,12 @@ const windowSize = 1 << 20
 
 // Connect opens n connections to an address at the place.
 func (p *Place) Connect(address string, n int) ([]*grpc.ClientConn, error) {
+	transport := insecure.NewCredentials()
+	if p.TLS != nil {
+		transport = credentials.NewTLS(p.TLS)
+	}
 	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(transport),
 		// Fixed windows: the estimator that they switch off sends a ping for each read, and a server answers it.
 		grpc.WithInitialWindowSize(windowSize), grpc.WithInitialConnWindowSize(windowSize),
 	}
@@ -94,7 +100,7 @@ func (p *Place) Connect(address string, n int) ([]*grpc.ClientConn, error) {
 func Dial(address string, n int) ([]*grpc.ClientConn, error) { return (&Place{}).Connect(address, n) }
 
 // portsPerNode is how many TCP listeners a server has.
-const portsPerNode = 7
+const portsPerNode = 8
 
 // StartRegion starts n `supercluster server` processes and waits until one of them leads and all answer.
 func (g *Group) StartRegion(ctx context.Context, binary string, n int) (*Region, error) {
@@ -196,6 +202,9 @@ func (r *Region) configure(i int, ports []int, members map[string]string) (path 
 	if r.place.Etcd {
 		listen["etcd"] = loopback(ports[6])
 		r.Etcd = append(r.Etcd, listen["etcd"])
+	}
+	if r.place.Vault {
+		listen["vault"] = loopback(ports[7])
 	}
 	config := map[string]any{
 		"region": r.place.Name, "node": r.Nodes[i], "data-dir": r.Folders[i], "members": members, "listen": listen,

@@ -1,0 +1,230 @@
+// Package soak runs three federated regions of real processes for a long time, with every feature in use and with random faults.
+//
+// A run is a sequence of rounds. Each round injects faults and ends at a quiet point, where every feature must work again, every
+// acknowledged write must be on every node that should have it, and the resources of the processes are measured. The first node of
+// each region is never restarted, and leads at quiet points, so that its measurements are comparable.
+//
+// Only the goroutine of the scene starts and stops processes. See docs/internals/soak.md.
+package soak
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"supercluster/chaos/tally"
+	"supercluster/internal/testutil/procs"
+)
+
+// patience is how long the run waits for anything that must happen. It is generous, because the machine may be busy.
+const patience = 3 * time.Minute
+
+// The defects that --defect simulates.
+const (
+	defectLostWrite = "lost-write"
+	defectLeak      = "leak"
+)
+
+type options struct {
+	binary, envoy, out, defect string
+	duration                   time.Duration
+	seed                       uint64
+}
+
+// run is one soak test.
+type run struct {
+	options
+	*world
+	began   time.Time
+	probes  []*probe
+	ledgers []*ledger
+	report  report
+}
+
+// Scene defines the flags of the soak test, and returns the function that runs it.
+func Scene(f *flag.FlagSet) func(context.Context) error {
+	r := &run{}
+	f.StringVar(&r.options.binary, "binary", "bin/supercluster", "server binary to test")
+	f.StringVar(&r.options.envoy, "envoy", "", "Envoy binary to run; default: ENVOY_BIN, then .tools/bin/envoy, then PATH")
+	f.DurationVar(&r.duration, "duration", 30*time.Minute, "how long to inject faults, at least 1m; setup and the final checks take extra time")
+	f.Uint64Var(&r.seed, "seed", 1, "seed of the fault plan")
+	f.StringVar(&r.out, "out", "", "directory for report.json, logs and profiles; default: a new temporary directory")
+	f.StringVar(&r.defect, "defect", "", "simulate a defect to see the run fail: lost-write or leak")
+	return r.play
+}
+
+func (o *options) resolve() (err error) {
+	if o.duration < time.Minute {
+		return fmt.Errorf("--duration is %v, but must be at least 1m", o.duration)
+	}
+	if o.defect != "" && o.defect != defectLostWrite && o.defect != defectLeak {
+		return fmt.Errorf("--defect is %q, but must be %s or %s", o.defect, defectLostWrite, defectLeak)
+	}
+	if o.envoy = procs.FindEnvoy(o.envoy, "."); o.envoy == "" {
+		return errors.New("there is no Envoy: run `make tools`, or set ENVOY_BIN")
+	}
+	if o.out == "" {
+		if o.out, err = os.MkdirTemp("", "supercluster-soak-"); err != nil {
+			return err
+		}
+	}
+	for _, path := range []*string{&o.binary, &o.envoy, &o.out} { // processes start in another directory
+		if *path, err = filepath.Abs(*path); err != nil {
+			return err
+		}
+	}
+	return os.MkdirAll(o.out, 0o750)
+}
+
+func (r *run) play(ctx context.Context) error {
+	if err := r.resolve(); err != nil {
+		return err
+	}
+	r.began, r.world = time.Now(), &world{binary: r.options.binary, envoy: r.options.envoy}
+	r.report.Seed, r.report.Defect = r.seed, r.defect
+	err := r.soak(ctx)
+	if err != nil {
+		r.report.Error = err.Error()
+	}
+	r.report.Crashes = r.crashes()
+	kept := r.keepLogs(r.out)
+	r.close()
+
+	r.report.Seconds = time.Since(r.began).Seconds()
+	r.report.summarize(r.probes, r.ledgers)
+	var checks tally.Tally
+	r.report.printFeatures(os.Stdout)
+	r.report.judge(&checks)
+	r.report.Passed = err == nil && checks.Failed() == 0
+	path := filepath.Join(r.out, "report.json")
+	return checks.End(errors.Join(err, kept, r.report.save(path)), "chaos soak: seed %d, report in %s;", r.seed, path)
+}
+
+func (r *run) say(format string, args ...any) {
+	fmt.Printf("%7s  %s\n", time.Since(r.began).Round(time.Second), fmt.Sprintf(format, args...))
+}
+
+func (r *run) soak(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	var load sync.WaitGroup
+	defer func() { stop(); load.Wait() }()
+	r.say("starting three regions; the output goes to %s", r.out)
+	if err := r.start(ctx); err != nil {
+		return fmt.Errorf("start the regions: %w", err)
+	}
+	if err := errors.Join(
+		r.addLedgers(ctx), r.addStoreProbes(ctx), r.addRegistryProbes(ctx), r.addOperationProbes(ctx), r.addTraffic(ctx), r.addMesh(ctx), r.addAgent(),
+	); err != nil {
+		return fmt.Errorf("set up the features: %w", err)
+	}
+	for _, p := range r.probes {
+		load.Go(func() { p.run(ctx) })
+	}
+	r.say("waiting for %d clients to succeed", len(r.probes))
+	if err := r.recovered(ctx, true); err != nil {
+		return err
+	}
+	for _, p := range r.probes {
+		p.reset() // failures while proxies start say nothing about faults
+	}
+	rounds, from := plan(r.seed, r.duration), time.Now()
+	for i, round := range rounds {
+		for _, s := range round {
+			if err := r.step(ctx, s); err != nil {
+				return err
+			}
+		}
+		end := from.Add(r.duration * time.Duration(i+1) / time.Duration(len(rounds)))
+		if err := r.quietPoint(ctx, i, len(rounds), end); err != nil {
+			return fmt.Errorf("round %d: %w", i+1, err)
+		}
+	}
+	return r.verifyArchives(ctx)
+}
+
+// quietPoint checks the regions after the faults of a round, and measures the processes at the end of the round.
+func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) error {
+	healed := time.Now()
+	if crashes := r.crashes(); len(crashes) > 0 {
+		return errors.New("a process crashed")
+	}
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	if err := r.recovered(ctx, round == rounds-1); err != nil {
+		return err
+	}
+	recovery := time.Since(healed)
+	if err := r.verifyLedgers(ctx); err != nil {
+		return err
+	}
+	if r.defect == defectLeak {
+		r.leak(ctx)
+	}
+	if err := sleep(ctx, time.Until(end)); err != nil {
+		return err
+	}
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	usages, err := r.measure(ctx, round)
+	if err != nil {
+		return err
+	}
+	r.report.Points = append(r.report.Points, point{Second: time.Since(r.began).Seconds(), RecoverySeconds: recovery.Seconds(), Usage: usages})
+	r.report.summarize(r.probes, r.ledgers)
+	u := usages["dc1-n1"]
+	r.say("round %d of %d: recovered in %.1f s; %.2f%% of %d requests succeeded; dc1-n1 has %d goroutines, %d descriptors and a heap of %d MiB",
+		round+1, rounds, recovery.Seconds(), r.report.Total.Percent, r.report.Total.Requests, u.Goroutines, u.Descriptors, u.Heap>>20)
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// until repeats try until it succeeds or ctx ends. It returns the last error that the end of ctx did not cause.
+func until(ctx context.Context, every time.Duration, try func() error) error {
+	var last error
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		if sleep(ctx, every) != nil {
+			return last
+		}
+	}
+}
+
+// eventually is until with the run's patience, and with a time limit for each attempt.
+func eventually(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	return until(ctx, 250*time.Millisecond, func() error {
+		attempt, cancel := context.WithTimeout(ctx, patience/6)
+		defer cancel()
+		return try(attempt)
+	})
+}
+
+// expect returns err, or else an error if got differs from want.
+func expect[T comparable](got, want T, err error) error {
+	if err == nil && got != want {
+		return fmt.Errorf("got %v, want %v", got, want)
+	}
+	return err
+}

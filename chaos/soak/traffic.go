@@ -1,0 +1,243 @@
+package soak
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/xds"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/chaos/clients/raw"
+	"supercluster/chaos/load"
+	"supercluster/internal/testutil/procs"
+)
+
+const shopHost = "shop.example"
+
+// trafficDocuments are the routes and policies that stay the same during a run.
+var trafficDocuments = []string{
+	"{kind: route, name: shop, hosts: [shop.example], service: web}",
+	"{kind: resilience, name: web, target: {kind: service, name: web}, retry: {on: [unavailable]}}",
+	"{kind: route, name: limited, hosts: [shop.example], match: {prefix: /limited}, service: web}",
+	"{kind: limit, name: limited, target: {kind: route, name: limited}, scope: global, timeout: 2s, rates: [{requests: 1, per: 24h}]}",
+	"{kind: route, name: private, hosts: [shop.example], match: {prefix: /private}, service: web}",
+	"{kind: access, name: private, target: {kind: route, name: private}, api_key: {}}",
+	"{kind: route, name: guarded, hosts: [shop.example], match: {prefix: /guarded}, service: web}",
+	"{kind: waf, name: guarded, target: {kind: route, name: guarded}}",
+	"{kind: route, name: canary, hosts: [shop.example], match: {prefix: /canary}, service: web}",
+	"{kind: transform, name: canary, target: {kind: route, name: canary}, response: {headers: {set: {x-version: '0'}}}}",
+}
+
+// startEnvoy starts Envoy with a generated bootstrap and a token of its own, which has the role proxy unless the flags name a service.
+func (r *region) startEnvoy(ctx context.Context, id string, steady bool, flags ...string) error {
+	w := r.world
+	grant := "roles: [proxy]"
+	if i := slices.Index(flags, "--service"); i >= 0 {
+		grant = "namespaces: [default], services: [" + flags[i+1] + "]"
+	}
+	token, err := pb.NewRBACServiceClient(r.admin).CreateToken(ctx, &pb.CreateTokenRequest{Tenant: tenantNames[0], Name: id})
+	if err != nil {
+		return err
+	}
+	binding := fmt.Sprintf("{kind: binding, tenant: default, name: %s, %s, subjects: [{token: %[1]s}]}", id, grant)
+	if err := errors.Join(w.write(id+".token", token.GetSecret()), apply(ctx, r.admin, binding)); err != nil {
+		return err
+	}
+	path := w.path(id + ".yaml")
+	if _, err := r.command(ctx, append([]string{"proxy", "bootstrap", id, "--out", path, "--proxy-token-file", w.path(id + ".token")}, flags...)...); err != nil {
+		return err
+	}
+	p, err := w.launch(&program{steady: steady, launch: func() (*procs.Process, error) {
+		return w.fleet.Group.Start(id, w.envoy, "-c", path, "--concurrency", "1", "--log-level", "warn", "--disable-hot-restart")
+	}})
+	if err == nil && !steady {
+		w.proxies = append(w.proxies, p)
+	}
+	return err
+}
+
+// get sends a request for a host to a proxy.
+func (w *world) get(ctx context.Context, proxy, host, path string, headers ...string) (response, error) {
+	return w.fetch(ctx, http.MethodGet, proxy+path, "", append(headers, "Host", host)...)
+}
+
+// wants returns a request that succeeds if a proxy responds with a status.
+func (w *world) wants(status int, proxy, host, path string, headers ...string) func(context.Context, int) error {
+	return func(ctx context.Context, _ int) error {
+		got, err := w.get(ctx, proxy, host, path, headers...)
+		return got.is(err, status)
+	}
+}
+
+// inTurn returns a request that alternates between two requests.
+func inTurn(even, odd func(context.Context, int) error) func(context.Context, int) error {
+	return func(ctx context.Context, n int) error {
+		if n%2 == 0 {
+			return even(ctx, n)
+		}
+		return odd(ctx, n)
+	}
+}
+
+// addTraffic starts an HTTPS gateway and a second edge proxy in dc1, with the firewall and the authenticator, and an edge proxy in dc2.
+func (r *run) addTraffic(ctx context.Context) error {
+	dc1 := r.regions[0]
+	a, err := freeAddresses(7)
+	if err != nil {
+		return err
+	}
+	chain, chainErr := os.ReadFile(r.path("node.pem"))
+	key, keyErr := os.ReadFile(r.path("node.key"))
+	if err := errors.Join(chainErr, keyErr, apply(ctx, dc1.admin, append(slices.Clone(trafficDocuments),
+		fmt.Sprintf("{kind: certificate, name: shop, chain: %q, key: %q}", chain, key),
+		fmt.Sprintf("{kind: gateway, name: edge, proxies: ['default/token:gateway'], listeners: [{name: https, address: 127.0.0.1, port: %s, protocol: https, certificates: [{certificate: shop}]}]}", portOf(a[0])),
+	)...)); err != nil {
+		return err
+	}
+	apiKey, err := dc1.command(ctx, "consumer", "key", "add", "alice")
+	if err := errors.Join(err,
+		dc1.startEnvoy(ctx, "gateway", true, "--gateway", "edge"),
+		dc1.startEnvoy(ctx, "edge-dc1", false, "--listen", a[1]),
+		r.regions[1].startEnvoy(ctx, "edge-dc2", false, "--listen", a[2]),
+		r.launchSteady("waf", "http://"+a[4]+"/metrics", append(dc1.flags("dc1.token"), "waf", "--listen", a[3], "--metrics", a[4])...),
+		r.launchSteady("auth", "http://"+a[6]+"/metrics", append(dc1.flags("dc1.token"), "auth", "--listen", a[5], "--metrics", a[6])...),
+	); err != nil {
+		return err
+	}
+	gateway := "https://" + a[0]
+	proxies := map[string]string{"gateway": gateway, "edge-dc1": "http://" + a[1], "edge-dc2": "http://" + a[2]}
+	for name, proxy := range proxies {
+		r.add("gateway requests", name, 200*time.Millisecond, r.wants(http.StatusOK, proxy, shopHost, "/canary"))
+		r.addRouteChanges(name, proxy)
+	}
+	r.add("global rate limits", "gateway", time.Second, r.wants(http.StatusTooManyRequests, gateway, shopHost, "/limited"))
+	r.add("API keys", "gateway", 500*time.Millisecond, inTurn(
+		r.wants(http.StatusOK, gateway, shopHost, "/private", "X-Api-Key", apiKey),
+		r.wants(http.StatusUnauthorized, gateway, shopHost, "/private", "X-Api-Key", "wrong")))
+	r.add("firewall", "gateway", 500*time.Millisecond, inTurn(
+		r.wants(http.StatusOK, gateway, shopHost, "/guarded?name=ann"),
+		r.wants(http.StatusForbidden, gateway, shopHost, "/guarded?name="+url.QueryEscape("' OR '1'='1"))))
+	r.addRollouts(gateway, proxies["edge-dc1"])
+	return r.addProxyless(ctx)
+}
+
+// addRouteChanges changes a route, and waits until a proxy follows it.
+func (r *run) addRouteChanges(name, proxy string) {
+	r.add("route changes", name, 3*time.Second, func(ctx context.Context, n int) error {
+		want := fmt.Sprint(load.PathAnswer, n)
+		route := fmt.Sprintf("{kind: route, name: %s, hosts: [%[1]s.example], match: {prefix: /x}, service: web, rewrite: {prefix: %s}}", name, want)
+		if err := apply(ctx, r.regions[0].users[0], route); err != nil {
+			return err
+		}
+		return becomes(ctx, want, func() (string, error) {
+			got, err := r.get(ctx, proxy, name+".example", "/x")
+			return string(got.body), err
+		})
+	})
+}
+
+// addRollouts rolls out one version of a policy after another, and waits until it is promoted and all proxies of dc1 have it.
+func (r *run) addRollouts(proxies ...string) {
+	u := r.regions[0].users[0]
+	p := r.add("canary rollouts", "dc1", 5*time.Second, func(ctx context.Context, n int) error {
+		if err := apply(ctx, u, fmt.Sprintf("{kind: transform, name: canary, target: {kind: route, name: canary}, response: {headers: {set: {x-version: '%d'}}},"+
+			" rollout: {steps: [50], wait: 1s, max_errors: 50, min_requests: 5}}", n)); err != nil {
+			return err
+		}
+		return until(ctx, time.Second, func() error {
+			list, err := pb.NewRolloutServiceClient(u).ListRollouts(ctx, &pb.ListRolloutsRequest{})
+			if err := expect(len(list.GetRollouts()), 1, err); err != nil {
+				return err
+			}
+			if s := list.GetRollouts()[0]; s.GetState() != pb.RolloutState_ROLLOUT_STATE_PROMOTED {
+				return fmt.Errorf("the rollout is in state %v: %s", s.GetState(), s.GetReason())
+			}
+			for _, proxy := range proxies {
+				got, err := r.get(ctx, proxy, shopHost, "/canary")
+				if err := expect(got.header.Get("X-Version"), fmt.Sprint(n), err); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+	p.timeout, p.slow = time.Minute, true
+}
+
+// addProxyless calls the service echo with a gRPC client that resolves it over xDS in dc2.
+func (r *run) addProxyless(ctx context.Context) error {
+	bootstrap, err := r.regions[1].command(ctx, "proxy", "bootstrap", "--grpc", "grpc-client", "--proxy-cert", r.path("edge.pem"), "--proxy-key", r.path("edge.key"))
+	if err != nil {
+		return err
+	}
+	resolver, err := xds.NewXDSResolverWithConfigForTesting([]byte(bootstrap))
+	if err != nil {
+		return err
+	}
+	conn, err := grpc.NewClient("xds:///echo", grpc.WithResolvers(resolver), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return err
+	}
+	r.onClose(func() { _ = conn.Close() })
+	r.add("proxyless gRPC", "dc2", 200*time.Millisecond, func(ctx context.Context, _ int) error {
+		return conn.Invoke(ctx, "/demo.Echo/Who", &[]byte{}, new([]byte), grpc.ForceCodec(raw.Codec{}))
+	})
+	return nil
+}
+
+// addMesh starts the sidecars of front and db in dc1, and that of stock in dc2 behind a mesh gateway. All require mutual TLS.
+func (r *run) addMesh(ctx context.Context) error {
+	dc1, dc2 := r.regions[0], r.regions[1]
+	a, err := freeAddresses(4)
+	if err != nil {
+		return err
+	}
+	app, err := r.serve(ctx, func(w http.ResponseWriter, request *http.Request) {
+		w.Header().Set("X-Caller", request.Header.Get("X-Forwarded-Client-Cert"))
+	})
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(
+		apply(ctx, dc1.admin,
+			instanceDocument("db", "db-1", app, "sidecar_port: "+portOf(a[0])),
+			"{kind: mesh, name: db, target: {kind: service, name: db}, mtls: strict, default_action: deny}",
+			"{kind: mesh, name: stock, target: {kind: service, name: stock}, mtls: strict, default_action: deny}",
+			"{kind: intention, name: front-stock, source: front, destination: stock, action: allow}"),
+		apply(ctx, dc2.admin,
+			instanceDocument("stock", "stock-1", app, "sidecar_port: "+portOf(a[1])),
+			instanceDocument("supercluster-mesh-gateway", "mesh-gateway", a[2], "checks: [{type: tcp}]")),
+		dc1.startEnvoy(ctx, "db-1", true, "--service", "db", "--instance", "db-1"),
+		dc2.startEnvoy(ctx, "stock-1", false, "--service", "stock", "--instance", "stock-1"),
+		dc2.startEnvoy(ctx, "mesh-gateway", false, "--mesh-gateway", "--listen", a[2]),
+		dc1.startEnvoy(ctx, "front-1", true, "--service", "front", "--listen", a[3]),
+	); err != nil {
+		return err
+	}
+	front := "http://" + a[3]
+	r.add("mutual TLS across regions", "dc1 to dc2", 200*time.Millisecond, func(ctx context.Context, _ int) error {
+		got, err := r.get(ctx, front, "stock", "/")
+		return expect(strings.HasSuffix(got.header.Get("X-Caller"), "/service/front"), true, got.is(err, http.StatusOK))
+	})
+	r.add("intentions", "dc1", 3*time.Second, func(ctx context.Context, n int) error {
+		action, status := []string{"allow", "deny"}[n%2], []int{http.StatusOK, http.StatusForbidden}[n%2]
+		if err := apply(ctx, dc1.admin, "{kind: intention, name: front-db, source: front, destination: db, action: "+action+"}"); err != nil {
+			return err
+		}
+		return until(ctx, pollEvery, func() error { return r.wants(status, front, "db", "/")(ctx, n) })
+	})
+	r.add("service graph", "dc1", 3*time.Second, func(ctx context.Context, _ int) error {
+		graph, err := pb.NewGraphServiceClient(dc1.admin).GetServiceGraph(ctx, &pb.GetServiceGraphRequest{})
+		return expect(len(graph.GetEdges()) > 0, true, err)
+	})
+	return nil
+}

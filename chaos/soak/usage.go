@@ -1,0 +1,135 @@
+package soak
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"supercluster/internal/testutil/procs"
+)
+
+// readings is how often goroutines and descriptors are counted at a quiet point. The lowest count is kept, because requests come and go.
+const readings = 3
+
+// usage is what a process uses at a quiet point. Goroutines and Heap are 0 for a process that does not report them.
+type usage struct {
+	Goroutines  int64   `json:"goroutines"`
+	Descriptors int64   `json:"descriptors"`
+	Heap        int64   `json:"heap_bytes"`
+	Resident    int64   `json:"resident_bytes"`
+	CPUSeconds  float64 `json:"cpu_seconds"`
+}
+
+// measure returns the usage of each process that is never restarted, and saves the profiles of the servers among them.
+func (r *run) measure(ctx context.Context, round int) (map[string]usage, error) {
+	all := map[string]usage{}
+	for reading := range readings {
+		for _, p := range r.programs {
+			if !p.steady {
+				continue
+			}
+			u, err := r.readProgram(ctx, p)
+			if err != nil {
+				return nil, fmt.Errorf("measure %s: %w", p.Name, err)
+			}
+			all[p.Name] = lowest(all[p.Name], u)
+		}
+		for _, region := range r.regions {
+			name := region.Servers[0].Name
+			u, err := region.readServer(ctx, reading == 0, filepath.Join(r.out, fmt.Sprintf("%s-round%02d", name, round+1)))
+			if err != nil {
+				return nil, fmt.Errorf("measure %s: %w", name, err)
+			}
+			all[name] = lowest(all[name], u)
+		}
+		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+func lowest(before, u usage) usage {
+	if before == (usage{}) {
+		return u
+	}
+	return usage{
+		Goroutines: min(before.Goroutines, u.Goroutines), Descriptors: min(before.Descriptors, u.Descriptors),
+		Heap: min(before.Heap, u.Heap), Resident: min(before.Resident, u.Resident), CPUSeconds: u.CPUSeconds,
+	}
+}
+
+func readProcess(p *procs.Process) (usage, error) {
+	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.Cmd.Process.Pid))
+	resident, files := p.Memory()
+	return usage{Descriptors: int64(len(open)), Resident: resident - files, CPUSeconds: p.CPU().Seconds()}, err
+}
+
+func (w *world) readProgram(ctx context.Context, p *program) (usage, error) {
+	u, err := readProcess(p.Process)
+	if err != nil || p.metrics == "" {
+		return u, err
+	}
+	err = eventually(ctx, func(ctx context.Context) error {
+		got, err := w.fetch(ctx, http.MethodGet, p.metrics, "")
+		if err = got.is(err, http.StatusOK); err == nil {
+			u.Goroutines, err = metric(got.body, "go_goroutines")
+		}
+		return err
+	})
+	return u, err
+}
+
+// readServer measures the first node. If collect is set, it first collects the garbage and saves profiles under a path prefix.
+func (r *region) readServer(ctx context.Context, collect bool, prefix string) (usage, error) {
+	u, err := readProcess(r.Servers[0])
+	if err != nil {
+		return u, err
+	}
+	err = eventually(ctx, func(ctx context.Context) error {
+		if collect {
+			if err := r.saveProfiles(ctx, prefix); err != nil {
+				return err
+			}
+		}
+		got, err := r.admin.fetchFrom(ctx, 0, "http", http.MethodGet, "/metrics", "")
+		if err := got.is(err, http.StatusOK); err != nil {
+			return err
+		}
+		if u.Goroutines, err = metric(got.body, "go_goroutines"); err != nil {
+			return err
+		}
+		u.Heap, err = metric(got.body, "go_memstats_heap_alloc_bytes")
+		return err
+	})
+	return u, err
+}
+
+func (r *region) saveProfiles(ctx context.Context, prefix string) error {
+	for _, profile := range []string{"goroutine", "heap"} {
+		got, err := r.world.fetch(ctx, http.MethodGet, "http://"+r.Listen[0]["admin"]+"/debug/pprof/"+profile+"?gc=1", "")
+		if err := got.is(err, http.StatusOK); err != nil {
+			return err
+		}
+		if err := os.WriteFile(prefix+"."+profile, got.body, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// metric returns a metric without labels from the Prometheus text format.
+func metric(text []byte, name string) (int64, error) {
+	for line := range strings.Lines(string(text)) {
+		if value, ok := strings.CutPrefix(line, name+" "); ok {
+			number, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+			return int64(number), err
+		}
+	}
+	return 0, fmt.Errorf("there is no metric %s", name)
+}
