@@ -39,7 +39,7 @@ const (
 	level5Documents = `---
 {kind: schema, name: app, prefix: app/, document: "{type: integer, maximum: 1VERSION}"}
 ---
-{kind: fault, name: web, target: {kind: service, name: web}, percent: VERSION, status: 503}
+{kind: fault, name: web, target: {kind: service, name: web}, percent: VERSION, status: 503, until: "UNTIL"}
 ---
 {kind: resilience, name: web, target: {kind: service, name: web}, outliers: {failures: VERSION}}
 ---
@@ -59,7 +59,7 @@ const (
 ---
 {kind: certificate, name: shop, chain: CHAIN, key: KEY}
 ---
-{kind: backup-schedule, name: main, to: SCHEDULED, every: 24h, changes_every: 1s}
+{kind: backup-schedule, name: main, to: SCHEDULED, every: 1h, changes_every: 1s}
 `
 )
 
@@ -101,7 +101,8 @@ func testUpgradeRecords(t *testing.T, released, current string, level uint32) {
 		key, keyErr := os.ReadFile(path("tls/shop.example.key"))
 		must(errors.Join(chainErr, keyErr, os.Mkdir(path("scheduled"), 0o700), os.WriteFile(path("key"), []byte(strings.Repeat("abcd", 10)+"abc="), 0o600)))
 		place.Settings = map[string]any{"secrets": map[string]string{"key": path("key")}}
-		documents += strings.NewReplacer("CHAIN", fmt.Sprintf("%q", chain), "KEY", fmt.Sprintf("%q", key), "SCHEDULED", path("scheduled")).Replace(level5Documents)
+		documents += strings.NewReplacer("CHAIN", fmt.Sprintf("%q", chain), "KEY", fmt.Sprintf("%q", key), "SCHEDULED", path("scheduled"),
+			"UNTIL", time.Now().Add(time.Hour).UTC().Format(time.RFC3339)).Replace(level5Documents)
 	}
 	region, err := group.StartRegionAt(ctx, released, 1, place)
 	must(err)
@@ -212,6 +213,9 @@ func readRecords(ctx context.Context, conn *grpc.ClientConn, level uint32) (all 
 func keeps(after, before protoreflect.Message) bool {
 	same := true
 	before.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		if f.Name() == "source" || f.Name() == "sources" { // the age of the read, which is not stored
+			return true
+		}
 		if f.Message() != nil && !f.IsList() && !f.IsMap() {
 			same = after.Has(f) && keeps(after.Get(f).Message(), v.Message())
 		} else {

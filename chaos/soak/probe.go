@@ -119,9 +119,7 @@ func (r *run) recovered(ctx context.Context, slowToo bool) error {
 		}
 		if time.Since(said) > 30*time.Second {
 			said = time.Now()
-			for _, line := range r.report.NotRecovered {
-				r.say("still waiting for %s", line)
-			}
+			r.say("still waiting for %d clients, such as %s", len(r.report.NotRecovered), r.report.NotRecovered[0])
 		}
 		return errors.New("some features do not work although no fault is in effect")
 	})

@@ -14,10 +14,11 @@ import (
 
 // report is the content of report.json. Times are in seconds since the start.
 type report struct {
-	Passed  bool    `json:"passed"`
-	Seed    uint64  `json:"seed"`
-	Defect  string  `json:"defect,omitempty"`
-	Seconds float64 `json:"seconds"`
+	Passed   bool    `json:"passed"`
+	Seed     uint64  `json:"seed"`
+	Defect   string  `json:"defect,omitempty"`
+	Slowdown int     `json:"slowdown"`
+	Seconds  float64 `json:"seconds"`
 	// Error is why the run ended early.
 	Error        string            `json:"error,omitempty"`
 	Total        counts            `json:"total"`

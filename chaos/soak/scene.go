@@ -34,6 +34,7 @@ type options struct {
 	binary, envoy, out, defect string
 	duration                   time.Duration
 	seed                       uint64
+	slowdown                   int
 }
 
 // run is one soak test.
@@ -53,6 +54,7 @@ func Scene(f *flag.FlagSet) func(context.Context) error {
 	f.StringVar(&r.options.envoy, "envoy", "", "Envoy binary to run; default: ENVOY_BIN, then .tools/bin/envoy, then PATH")
 	f.DurationVar(&r.duration, "duration", 30*time.Minute, "how long to inject faults, at least 1m; setup and the final checks take extra time")
 	f.Uint64Var(&r.seed, "seed", 1, "seed of the fault plan")
+	f.IntVar(&r.slowdown, "slowdown", 1, "divide the request rates and multiply the request timeouts by this factor, on a busy machine")
 	f.StringVar(&r.out, "out", "", "directory for report.json, logs and profiles; default: a new temporary directory")
 	f.StringVar(&r.defect, "defect", "", "simulate a defect to see the run fail: lost-write or leak")
 	return r.play
@@ -61,6 +63,9 @@ func Scene(f *flag.FlagSet) func(context.Context) error {
 func (o *options) resolve() (err error) {
 	if o.duration < time.Minute {
 		return fmt.Errorf("--duration is %v, but must be at least 1m", o.duration)
+	}
+	if o.slowdown < 1 {
+		return fmt.Errorf("--slowdown is %d, but must be at least 1", o.slowdown)
 	}
 	if o.defect != "" && o.defect != defectLostWrite && o.defect != defectLeak {
 		return fmt.Errorf("--defect is %q, but must be %s or %s", o.defect, defectLostWrite, defectLeak)
@@ -86,7 +91,7 @@ func (r *run) play(ctx context.Context) error {
 		return err
 	}
 	r.began, r.world = time.Now(), &world{binary: r.options.binary, envoy: r.options.envoy}
-	r.report.Seed, r.report.Defect = r.seed, r.defect
+	r.report.Seed, r.report.Defect, r.report.Slowdown = r.seed, r.defect, r.slowdown
 	err := r.soak(ctx)
 	if err != nil {
 		r.report.Error = err.Error()
@@ -123,6 +128,9 @@ func (r *run) soak(ctx context.Context) error {
 		return fmt.Errorf("set up the features: %w", err)
 	}
 	for _, p := range r.probes {
+		if !p.slow {
+			p.every, p.timeout = p.every*time.Duration(r.slowdown), p.timeout*time.Duration(r.slowdown)
+		}
 		load.Go(func() { p.run(ctx) })
 	}
 	r.say("waiting for %d clients to succeed", len(r.probes))
