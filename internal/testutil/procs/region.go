@@ -69,12 +69,8 @@ const windowSize = 1 << 20
 
 // Connect opens n connections to an address at the place.
 func (p *Place) Connect(address string, n int) ([]*grpc.ClientConn, error) {
-	transport := insecure.NewCredentials()
-	if p.TLS != nil {
-		transport = credentials.NewTLS(p.TLS)
-	}
 	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(transport),
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		// Fixed windows: the estimator that they switch off sends a ping for each read, and a server answers it.
 		grpc.WithInitialWindowSize(windowSize), grpc.WithInitialConnWindowSize(windowSize),
 	}
