@@ -47,7 +47,7 @@ func (w *workingSet) start(p *publication, hosts, clusters []*entry) {
 	}
 	w.started = true
 	delete(w.dir.waiting, w)
-	if w.session != nil && w.session.subscriptions[resources.VirtualHost].nonce > 0 {
+	if w.session != nil && w.session.subscriptions[resources.VirtualHost].answered() {
 		w.grown = time.Now()
 	}
 	own, names := w.sets, w.dir.names

@@ -90,7 +90,7 @@ func (s *session) types(now time.Time) []*pb.ProxyType {
 			Type: sub.typ.String(), Subscribed: uint32(sub.named.len()), Wildcard: sub.wildcard,
 			Pending: sub.pending, Nacks: sub.nacks,
 		}
-		if sub.nonce > 0 || !sub.ackedAt.IsZero() {
+		if sub.answered() {
 			pt.VersionSent = resources.VersionText(sub.sentHash)
 		}
 		if !sub.ackedAt.IsZero() {

@@ -2,6 +2,7 @@ package xds
 
 import (
 	"log/slog"
+	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
@@ -57,7 +58,8 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	if st.delta {
 		control = srv.control[1]
 	}
-	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, control, st.connected)
+	// The time that the client gets to subscribe starts now, since the stream may have waited for its turn.
+	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, control, time.Now())
 	s.send = st.tryFlush
 	st.session.Store(s)
 	close(st.opened)

@@ -16,6 +16,8 @@ import (
 //   - Envoy drops the virtual hosts of a route configuration with its last listener, but keeps their versions. So a route
 //     configuration that it loads again has version 0 until it has acknowledged the hosts, and hosts are skipped only
 //     together with their route configuration.
+//   - The loader of a sidecar warms until it gets a first response (warmLoader), which precedes the catch-all host. So a sidecar
+//     that has the route configuration of its loader, but not that host, is sent the response again.
 //
 // Listeners and clusters share the routes and secrets that Envoy has, so they never wait for those.
 
@@ -25,6 +27,8 @@ type resumption struct {
 	warming bits
 	// keepsRoutes is set if the client has the route configuration of its virtual hosts.
 	keepsRoutes bool
+	// keepsLoader is set if it has that of its loader.
+	keepsLoader bool
 	// unconfirmed is set while the client may list virtual hosts that it does not have.
 	unconfirmed bool
 }
@@ -86,6 +90,9 @@ func (s *session) resume(sub *subscription, versions map[string]string, now time
 
 // resumeNamed skips the endpoints, routes and secrets that an Envoy has already, after it has subscribed to names.
 func (s *session) resumeNamed(sub *subscription, first bool, names []string, versions map[string]string, now time.Time) {
+	if first && sub.typ == resources.VirtualHost && s.resumption.keepsLoader && versions[s.working.dir.names.CatchAll] == "" {
+		s.loading.warming = true
+	}
 	if !s.client.resumes() || sub.typ != resources.Endpoint && sub.typ != resources.Route && sub.typ != resources.Secret {
 		return
 	}
@@ -111,6 +118,9 @@ func (s *session) resumeNamed(sub *subscription, first bool, names []string, ver
 	for _, e := range kept {
 		s.took(sub, e)
 		s.resumption.keepsRoutes = s.resumption.keepsRoutes || sub.typ == resources.Route && s.covers(sub.typ, e.entry)
+		if sub.typ == resources.Route && s.working != nil && e.name == s.working.dir.names.Routes {
+			s.resumption.keepsLoader = true
+		}
 	}
 	if sub.forced.empty() {
 		sub.forced.clear()

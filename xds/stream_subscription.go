@@ -123,6 +123,9 @@ func (sub *subscription) upserts() bool {
 	return sub.mustAnswer || sub.sendAll || !sub.forced.empty() || !sub.dirty.empty()
 }
 
+// answered reports whether the client was sent a response, or needed none because it had everything from an earlier stream.
+func (sub *subscription) answered() bool { return sub.nonce > 0 || !sub.ackedAt.IsZero() }
+
 func (sub *subscription) nonceText() string { return strconv.FormatUint(sub.nonce, 10) }
 
 // current reports whether a nonce is that of the last response.
