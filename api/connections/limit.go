@@ -75,6 +75,8 @@ type conn struct {
 	proxy atomic.Bool
 	// calls are the running calls of a proxy, and streams the discovery streams among them.
 	calls, streams atomic.Int32
+	// usedUntil is when it may count as idle, in Unix nanoseconds.
+	usedUntil atomic.Int64
 	// closing is set while a timer runs that may close it, and refusing if it accepts no calls in the meantime.
 	closing, refusing atomic.Bool
 }

@@ -20,6 +20,9 @@ const (
 	// rejectedLifetime is how long a proxy may retry on one connection. A new one costs a TLS handshake, but lets a load
 	// balancer choose another server.
 	rejectedLifetime = 5 * time.Second
+	// idleAfter is how long a connection counts as in use after a call other than an xDS stream. The requests of a connected
+	// proxy depend on such calls if it has global limits, so a new proxy must not take its connection between two of them.
+	idleAfter = time.Minute
 	// idleSample bounds the connections that are examined to find an idle one.
 	idleSample = 64
 )
@@ -91,7 +94,12 @@ func (t *Table) BeginProxyCall(ctx context.Context, discovery bool) (Call, error
 }
 
 // End must be called when the call has ended.
-func (c Call) End() { c.count(-1) }
+func (c Call) End() {
+	if c.conn != nil && !c.discovery {
+		c.conn.usedUntil.Store(time.Now().Add(idleAfter).UnixNano())
+	}
+	c.count(-1)
+}
 
 func (c Call) count(n int32) {
 	if c.conn == nil {
@@ -129,12 +137,12 @@ func (t *Table) addProxy(c *conn) bool {
 	return true
 }
 
-// takeIdle removes the connection of a proxy without a running call, and returns it; nil if it finds none. An Envoy keeps
+// takeIdle removes the connection of a proxy that is not in use, and returns it; nil if it finds none. An Envoy keeps
 // its connections to all servers that it has tried. The caller holds mu.
 func (t *Table) takeIdle() *conn {
-	left := idleSample
+	left, now := idleSample, time.Now().UnixNano()
 	for c := range t.proxies {
-		if c.calls.Load() == 0 {
+		if c.calls.Load() == 0 && c.usedUntil.Load() <= now {
 			delete(t.proxies, c)
 			return c
 		}

@@ -31,8 +31,12 @@ func TestTable_ProxiesLeaveRoomForOthers(t *testing.T) {
 		t.Cleanup(func() { client.Close(); c.Close() })
 		return peer.NewContext(t.Context(), &peer.Peer{Addr: c.RemoteAddr()})
 	}
+	first, err := table.BeginProxyCall(connect(), true)
+	if err != nil {
+		t.Fatal(err)
+	}
 	var last Call
-	for range 14 {
+	for range 13 {
 		if last, err = table.BeginProxyCall(connect(), true); err != nil {
 			t.Fatal(err)
 		}
@@ -43,5 +47,16 @@ func TestTable_ProxiesLeaveRoomForOthers(t *testing.T) {
 	last.End()
 	if _, err := table.BeginProxyCall(connect(), true); err != nil || !last.conn.closed.Load() {
 		t.Errorf("an idle connection was not replaced: %v", err)
+	}
+
+	// A connection for global limits is in use between its calls.
+	first.End()
+	limit, err := table.BeginProxyCall(connect(), false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	limit.End()
+	if _, err := table.BeginProxyCall(connect(), true); !fault.Is(err, fault.Busy) || limit.conn.closed.Load() {
+		t.Errorf("a new stream took the connection of a connected proxy: %v", err)
 	}
 }
