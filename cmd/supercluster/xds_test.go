@@ -57,6 +57,25 @@ func devServer(t *testing.T) (address string, stop func() time.Duration) {
 	return byName["grpc"], stop
 }
 
+func TestXDS_StreamLimitFitsTheConnections(t *testing.T) {
+	for _, tt := range []struct{ configured, connections, want int }{{0, 65_536, 20_000}, {0, 102, 90}, {7000, 8000, 7000}} {
+		if got, err := streamLimit(tt.configured, tt.connections); got != tt.want || err != nil {
+			t.Errorf("%+v: got %d, %v", tt, got, err)
+		}
+	}
+	listeners, _, err := freeListeners()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var out, logs lockedBuffer
+	code := run(ctx, append([]string{"dev", "--xds-max-streams", "57345"}, listeners...), strings.NewReader(""), &out, &logs)
+	if said := logs.String(); code == 0 || !strings.Contains(said, "xds.max-streams: 57345 is more than") || !strings.Contains(said, "35% of it") {
+		t.Errorf("exit code %d: %s", code, said)
+	}
+}
+
 func dialServer(t *testing.T, address string) *grpc.ClientConn {
 	t.Helper()
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
