@@ -10,8 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"go.uber.org/goleak"
 	"google.golang.org/grpc/credentials"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // deafConn never reads what the server sends.
 type deafConn struct {
