@@ -108,7 +108,7 @@ generate: ## generate api/gen, the kind reference and the JSON Schema from api/p
 generate-check: ## fail when the committed generated code is stale
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && tools/generate.sh "$$tmp/gen" && diff -r "$$tmp/gen" api/gen && echo "generated code is fresh"
 
-bench: build ## run a benchmark against its baseline: make bench BENCH=write|read|etcd|registry|xds|fleet|envoy|traffic|mesh|guard|client|secrets|start|federation|ui|gate
+bench: build ## run a benchmark against its baseline: make bench BENCH=write|read|etcd|registry|xds|fleet|envoy|traffic|features|mesh|guard|client|secrets|start|federation|ui|gate
 	tools/bench.sh $(BENCH)
 
 chaos: build tools ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
