@@ -36,6 +36,8 @@ type listing struct {
 	*entry
 	domains []string
 	service string // empty if it has no name of a service
+	// scripted is set if a script may need clusters and hosts that the routes do not name.
+	scripted bool
 }
 
 // watch is something whose change concerns a working set.
@@ -126,7 +128,7 @@ func (c *directoryChange) follow(p *publication) {
 		if e == nil || !e.exists {
 			continue
 		}
-		c.list(listing{e, e.res.host.host.Domains, service}, touch)
+		c.list(listing{e, e.res.host.host.Domains, service, e.res.host.host.ScriptReachesOthers()}, touch)
 		for _, set := range e.wildcards {
 			if set.working != nil {
 				due[set.working] = struct{}{}

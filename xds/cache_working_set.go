@@ -162,12 +162,8 @@ func (w *workingSet) refresh(p *publication) {
 	if !w.onDemand() {
 		return
 	}
-	if len(w.asked) > maxAskedNames {
-		w.loadAll(p, fmt.Sprintf("its application has called more than %d host names", maxAskedNames))
-		return
-	}
-	if _, unusual := slices.BinarySearch(w.asked, ondemand.Unusual); unusual && w.dir.wildcards > 0 {
-		w.loadAll(p, "its application has called a host that is not a valid name, which a wildcard route may match")
+	if why := w.exceeded(); why != "" {
+		w.loadAll(p, why)
 		return
 	}
 	hosts := w.sets[resources.VirtualHost]
@@ -190,12 +186,30 @@ func (w *workingSet) refresh(p *publication) {
 	}
 	w.loadClusters(p, w.dir.collectors)
 	for _, e := range hosts.members {
+		if l := w.dir.listed[e.name]; l.scripted {
+			w.loadAll(p, fmt.Sprintf("a Lua script of the host %s may call any service", l.domains[0]))
+			return
+		}
 		for _, version := range []*encoded{e.res, e.good.Load()} {
 			if version != nil && version.host != nil {
 				w.loadClusters(p, version.host.clusters)
 			}
 		}
 	}
+}
+
+// exceeded returns why a working set cannot serve the sidecar; empty if it can.
+func (w *workingSet) exceeded() string {
+	_, unusual := slices.BinarySearch(w.asked, ondemand.Unusual)
+	switch {
+	case len(w.asked) > maxAskedNames:
+		return fmt.Sprintf("its application has called more than %d host names", maxAskedNames)
+	case unusual && w.dir.wildcards > 0:
+		return "its application has called a host that is not a valid name, which a wildcard route may match"
+	case len(w.dir.eager) > w.dir.large: // each sidecar would have its own copy of a large set, and refresh it at each change
+		return fmt.Sprintf("policies of more than %d hosts use ${peer_ip} or ${forwarded_for}", w.dir.large)
+	}
+	return ""
 }
 
 // resolveAsked loads the hosts of the names that were asked for, and sets the domains of the wildcard hosts.
@@ -249,6 +263,9 @@ func (w *workingSet) inherit(p *publication, from *workingSet) {
 		return
 	}
 	w.start(p, nil, nil)
+	if !w.onDemand() {
+		return
+	}
 	if from.whole != "" {
 		w.loadAll(p, from.whole)
 		return

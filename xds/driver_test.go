@@ -218,6 +218,10 @@ func (d *driver) decodeDelta(b []byte) *answer {
 	}
 	for _, r := range m.GetResources() {
 		a.names = append(a.names, r.GetName())
+		if r.GetResource() == nil && len(r.GetAliases()) > 0 { // an answer to the loader of a sidecar
+			a.versions[r.GetName()] = r.GetVersion()
+			continue
+		}
 		body, err := r.GetResource().UnmarshalNew()
 		if err != nil || r.GetResource().GetTypeUrl() != a.url || r.GetVersion() == "" || nameOf(body) != r.GetName() {
 			d.t.Fatalf("resource %v: %v", r, err)

@@ -160,7 +160,7 @@ func (p *publisher) leaveGroup(ks *kindState, g *group) {
 
 // joinAddress adds the listener of a client's address to its audience.
 func (p *publisher) joinAddress(ks *kindState, c *client, a *audience) (string, error) {
-	name := resources.ListenerName(c.role, c.namespace.Namespace, c.listen.String(), c.hops)
+	name := c.listenerName()
 	l := ks.listeners[name]
 	if l == nil {
 		proxied := sendsProxyProtocol(p.tenantOf(c.namespace.Tenant).mesh, c)

@@ -22,10 +22,22 @@ func observedIn(v *registry.View, in registry.NamespaceKey, gateway, listener st
 	return o
 }
 
+// listenerName returns the name of the listener of a client without a gateway.
+func (c *client) listenerName() string {
+	return resources.ListenerName(c.role, c.namespace.Namespace, c.listen.String(), c.hops) + c.listenerSuffix()
+}
+
+func (c *client) listenerSuffix() string {
+	if c.scope.mayLoad() {
+		return resources.OnDemandSuffix
+	}
+	return ""
+}
+
 // ownListener returns the listener of a client without a gateway.
 func ownListener(v *registry.View, c *client, proxied bool) (*resources.Resource, error) {
 	o := observedIn(v, c.namespace, "", "")
-	o.Source, o.ProxyProtocol = string(c.role), proxied
+	o.Source, o.ProxyProtocol, o.NameSuffix = string(c.role), proxied, c.listenerSuffix()
 	return c.dialect.Listener(resources.EnvoyListener(c.role, c.namespace.Namespace, c.listen, c.hops, o))
 }
 

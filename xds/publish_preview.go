@@ -280,7 +280,7 @@ func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 	if s.gateway == nil {
 		if isObserved(q.changed, in, "") {
 			r, err := ownListener(q.view, s.client, sendsProxyProtocol(q.mesh, s.client))
-			if old := s.published(resources.Listener, resources.ListenerName(s.client.role, in.Namespace, s.client.listen.String(), s.client.hops)); old != nil && !same(old)(r, err) {
+			if old := s.published(resources.Listener, s.client.listenerName()); old != nil && !same(old)(r, err) {
 				visit("listener", s.client.listen.String())
 			}
 		}

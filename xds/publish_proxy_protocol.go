@@ -8,9 +8,9 @@ import (
 // costs every request about 1 %, so a listener does it only while it can lead to such a service.
 
 // sendsProxyProtocol reports whether a client without a gateway has a cluster that sends a PROXY header. A sidecar
-// may get one at any time, to load on demand, which must not replace its listener.
+// that may load on demand can get one at any time, which must not replace its listener.
 func sendsProxyProtocol(m *ir.Mesh, c *client) bool {
-	return c.role == ir.RoleSidecar || m.SendsProxyProtocol(func(cluster string) bool { return m.IsMember(c.role, c.namespace.Namespace, cluster) })
+	return c.scope.mayLoad() || m.SendsProxyProtocol(func(cluster string) bool { return m.IsMember(c.role, c.namespace.Namespace, cluster) })
 }
 
 // sendsProxyProtocol reports whether the gateway leads to a cluster that sends a PROXY header.

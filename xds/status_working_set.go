@@ -21,7 +21,7 @@ func (s *session) describeWorkingSet() *pb.WorkingSet {
 		Mode: resources.ServicesAll, Uses: s.client.scope.uses, AvailableHosts: size(s.wildcards[resources.VirtualHost]),
 		Hosts: size(s.base(resources.VirtualHost)), Clusters: size(s.base(resources.Cluster)),
 	}
-	if s.working.onDemand() {
+	if s.working.onDemand() && out.GetHosts() > 0 { // the sets are empty once the stream has ended
 		out.Mode, out.Hosts, out.Clusters = resources.ServicesOnDemand, out.GetHosts()-1, out.GetClusters()-2 // without those that load
 	}
 	return out

@@ -29,10 +29,11 @@ type scope struct {
 	timeout time.Duration // see Limits.Load
 }
 
+// mayLoad reports whether the client's bootstrap allows loading on demand. Unlike loads, it is the same on all its streams.
+func (s *scope) mayLoad() bool { return s.mode != "" && s.mode != resources.ServicesAll }
+
 // loads reports whether the client may have to load on demand.
-func (s *scope) loads() bool {
-	return s.mode != "" && s.mode != resources.ServicesAll && s.unable == ""
-}
+func (s *scope) loads() bool { return s.mayLoad() && s.unable == "" }
 
 // readScope reads and validates the scope of a client whose role and version are known.
 func (c *client) readScope(n *corev3.Node, limits *Limits) (err error) {
@@ -77,6 +78,13 @@ type loading struct {
 
 func (l *loading) due() bool { return l.warming || len(l.asked) > 0 }
 
+func (l *loading) await(name string, seq uint64) {
+	if l.asked == nil {
+		l.asked = map[string]uint64{}
+	}
+	l.asked[name] = cmp.Or(l.asked[name], seq)
+}
+
 // demand adds to the working set what a request asks for, and what a reconnecting sidecar has. It returns the other
 // names. The caller holds the lock of the cache.
 func (s *session) demand(t resources.Type, names []string, has map[string]string) ([]string, error) {
@@ -84,25 +92,33 @@ func (s *session) demand(t resources.Type, names []string, has map[string]string
 	if w == nil {
 		return names, nil
 	}
-	if w.session = s; t != resources.Cluster && t != resources.VirtualHost {
+	if w.session = s; t != resources.Cluster && t != resources.Listener && t != resources.VirtualHost {
 		return names, nil
 	}
 	s.cache.seq++
 	p := &publication{cache: s.cache, tenant: s.tenant} // it marks only this session, whose caller sends what is due
-	if has[w.dir.names.Loader] != "" || has[w.dir.names.CatchAll] != "" {
+	switch {
+	case has[w.dir.names.Loader] != "" || has[w.dir.names.CatchAll] != "":
 		w.start(p, nil, nil)
+	case t != resources.Listener && w.onDemand() && len(has) > w.dir.large: // it shares the group's sets instead of copying them
+		w.loadAll(p, "it had all of them when it connected; restart it to change that")
+	}
+	if t == resources.Listener {
+		return names, nil
 	}
 	changed := len(has) > 0
+	if t == resources.VirtualHost && changed && w.onDemand() {
+		s.resumeLoader(has)
+	}
 	w.adopt(p, t, slices.Sorted(maps.Keys(has)))
 	names = slices.DeleteFunc(names, func(name string) bool {
 		host, is := w.dir.names.Asked(name)
 		if !is || t != resources.VirtualHost {
 			return false
 		}
-		if s.loading.asked == nil {
-			s.loading.asked = map[string]uint64{}
+		if has[name] == "" { // Envoy lists no version of a name that a request waits for
+			s.loading.await(name, s.cache.seq)
 		}
-		s.loading.asked[name] = cmp.Or(s.loading.asked[name], s.cache.seq)
 		if w.ask(host) {
 			changed = true
 			s.stats.loaded.Add(1)
@@ -116,6 +132,26 @@ func (s *session) demand(t resources.Type, names []string, has map[string]string
 		w.refresh(p)
 	}
 	return names, nil
+}
+
+// resumeLoader continues with the loader of a sidecar that reconnects with some virtual hosts.
+func (s *session) resumeLoader(has map[string]string) {
+	switch w := s.working; {
+	case has[w.dir.names.CatchAll] == "": // it had everything, and keeps its wildcard hosts until the loader works
+		w.grown = s.started
+		s.loading.ready = has[w.dir.names.Ready()] != ""
+	case has[w.dir.names.Ready()] == "":
+		s.loading.warming = true
+	}
+}
+
+// isAnswer reports whether a resource is an answer to the loader, which stays valid on later streams.
+func (s *session) isAnswer(t resources.Type, name string) bool {
+	if s.working == nil || t != resources.VirtualHost {
+		return false
+	}
+	_, is := s.working.dir.names.Asked(name)
+	return is
 }
 
 // warmLoader makes the first response for the loader due, if some route configurations that are sent include its own.
@@ -187,6 +223,11 @@ func (s *session) moveWorkingSet(from *workingSet) {
 	for e, domains := range s.working.narrowed {
 		if !slices.Equal(domains, from.narrowed[from.dir.listed[e.name].entry]) {
 			s.force(&s.subscriptions[resources.VirtualHost], e)
+		}
+	}
+	for e := range from.narrowed {
+		if now := s.working.dir.listed[e.name].entry; now != nil && !s.working.onDemand() { // it gets its wildcard back
+			s.force(&s.subscriptions[resources.VirtualHost], now)
 		}
 	}
 }

@@ -55,8 +55,13 @@ func (s *session) resume(sub *subscription, versions map[string]string, now time
 		version, marks := resources.ParseMarks(text)
 		form := &encoded{version: version, marks: marks}
 		switch given := s.versionOf(e); {
-		case skips && s.working != nil && s.working.narrowed[e] != nil: // its domains depend on the stream
-			sub.dirty.add(e)
+		case skips && s.working != nil && s.working.narrowed[e] != nil: // its version depends on its domains
+			if version == s.narrow(e, given).version {
+				form, kept = given, append(kept, e)
+				s.took(sub, sentEntry{e, given})
+			} else {
+				sub.dirty.add(e)
+			}
 		case version == e.res.version:
 			form, kept = e.res, append(kept, e)
 			s.took(sub, sentEntry{e, e.res})
@@ -72,7 +77,7 @@ func (s *session) resume(sub *subscription, versions map[string]string, now time
 	sub.eachNamed(func(e *entry) { have[e.name] = true })
 	var lost []string
 	for name := range versions {
-		if !have[name] {
+		if !have[name] && !s.isAnswer(sub.typ, name) {
 			lost = append(lost, name)
 		}
 	}

@@ -210,6 +210,18 @@ func (m *Mesh) ServiceNamed(namespace, host string) string {
 	return service + "." + in
 }
 
+// ScriptReachesOthers reports whether a Lua script of the host may call a cluster or select another route. It goes by
+// the names of those functions in the text.
+func (h *Host) ScriptReachesOthers() bool {
+	reaches := func(script string) bool {
+		return strings.Contains(script, "httpCall") || strings.Contains(script, "clearRouteCache")
+	}
+	return reaches(h.Unmatched.GetLua()) || slices.ContainsFunc(h.Routes, func(r Route) bool {
+		return reaches(r.Policies.Transform.GetLua()) ||
+			slices.ContainsFunc(r.Backends, func(b Backend) bool { return reaches(b.Policies.Transform.GetLua()) })
+	})
+}
+
 // CollectorsOf returns the clusters to which the Envoys of a namespace send logs and traces. The caller must not
 // change the result.
 func (m *Mesh) CollectorsOf(namespace string) []string {

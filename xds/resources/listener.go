@@ -62,7 +62,7 @@ func EnvoyListener(role ir.Role, namespace string, listen netip.AddrPort, hops u
 }
 
 func envoyListener(role ir.Role, namespace string, listen netip.AddrPort, hops uint32, o Observed) (*Resource, error) {
-	name := ListenerName(role, namespace, listen.String(), hops)
+	name := ListenerName(role, namespace, listen.String(), hops) + o.NameSuffix
 	manager, err := connectionManager(role, RouteName(role, namespace))
 	if err != nil {
 		return nil, err

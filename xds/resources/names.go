@@ -25,6 +25,10 @@ func ListenerName(role ir.Role, namespace, address string, hops uint32) string {
 	return name
 }
 
+// OnDemandSuffix ends the listener name of a sidecar that may load on demand. That listener always records the addresses
+// of connections, so other sidecars on the same address do not share it.
+const OnDemandSuffix = "~auto"
+
 // configSource is the source of all references: the same stream. It must never change (invariant I3).
 func configSource() *corev3.ConfigSource {
 	return &corev3.ConfigSource{

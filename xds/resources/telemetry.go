@@ -47,6 +47,7 @@ type Observed struct {
 	Forwarding    map[string]ir.Forwarding // by service
 	Unmatched     *pb.Transform            // for the responses of redirect_https, and for the server header
 	ProxyProtocol bool                     // it leads to a service that wants a PROXY header
+	NameSuffix    string                   // empty or OnDemandSuffix
 }
 
 // withPlain builds a listener, and the form of it for proxies that cannot open a file of its log, for instance.
@@ -55,7 +56,7 @@ func (o Observed) withPlain(build func(Observed) (*Resource, error)) (*Resource,
 	if err != nil || o.Telemetry == nil && len(o.Served) == 0 {
 		return r, err
 	}
-	plain, err := build(Observed{Forwarding: o.Forwarding, Unmatched: o.Unmatched, ProxyProtocol: o.ProxyProtocol})
+	plain, err := build(Observed{Forwarding: o.Forwarding, Unmatched: o.Unmatched, ProxyProtocol: o.ProxyProtocol, NameSuffix: o.NameSuffix})
 	if err == nil && plain.Version != r.Version {
 		r.Plain = plain
 	}
