@@ -107,8 +107,8 @@ func (s *session) demand(t resources.Type, names []string, has map[string]string
 		return names, nil
 	}
 	changed := len(has) > 0
-	if t == resources.VirtualHost && changed && w.onDemand() {
-		s.resumeLoader(has)
+	if t == resources.VirtualHost && changed && w.onDemand() && has[w.dir.names.CatchAll] == "" {
+		w.grown = s.started // it had everything, and keeps its wildcard hosts until the loader works
 	}
 	w.adopt(p, t, slices.Sorted(maps.Keys(has)))
 	names = slices.DeleteFunc(names, func(name string) bool {
@@ -132,17 +132,6 @@ func (s *session) demand(t resources.Type, names []string, has map[string]string
 		w.refresh(p)
 	}
 	return names, nil
-}
-
-// resumeLoader continues with the loader of a sidecar that reconnects with some virtual hosts.
-func (s *session) resumeLoader(has map[string]string) {
-	switch w := s.working; {
-	case has[w.dir.names.CatchAll] == "": // it had everything, and keeps its wildcard hosts until the loader works
-		w.grown = s.started
-		s.loading.ready = has[w.dir.names.Ready()] != ""
-	case has[w.dir.names.Ready()] == "":
-		s.loading.warming = true
-	}
 }
 
 // isAnswer reports whether a resource is an answer to the loader, which stays valid on later streams.

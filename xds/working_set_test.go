@@ -7,10 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
-	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -43,11 +41,7 @@ func newDemandTrial(t *testing.T) *trial {
 
 // caller connects a sidecar with the key 0 and pairs of metadata.
 func (x *trial) caller(pairs ...string) *caller {
-	n := node(ir.RoleSidecar)
-	n.UserAgentName = "envoy"
-	n.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{UserAgentBuildVersion: &corev3.BuildVersion{
-		Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: 40},
-	}}
+	n := envoyClaiming("role=sidecar listen=127.0.0.1:10000")
 	for pair := range slices.Chunk(pairs, 2) {
 		n.Metadata.Fields[pair[0]] = structpb.NewStringValue(pair[1])
 	}
@@ -167,10 +161,6 @@ func TestWorkingSet_Reconnects(t *testing.T) {
 	}
 	if got, want := again("a.example.org", "b.example.org"), fmt.Sprintf("%s [%s/*.example.org], %[1]s [%[3]s/b.example.org]", vhs, sidecarRoutes, loaderNames.Routes); got != want {
 		t.Errorf("one that waits for a name gets %s, want %s", got, want)
-	}
-	delete(before.versions[vhs], loaderNames.Ready())
-	if got := again("a.example.org"); !strings.Contains(got, loaderNames.Ready()) {
-		t.Errorf("one whose loader is warming gets %s", got)
 	}
 }
 
