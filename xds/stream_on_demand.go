@@ -2,6 +2,7 @@ package xds
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -17,6 +18,10 @@ import (
 	"supercluster/xds/ondemand"
 	"supercluster/xds/resources"
 )
+
+// onDemandSince is the first minor version of Envoy that loads hosts on demand safely. In earlier ones a worker that asks
+// for a host reads the route configuration while the main thread replaces it, which can crash the process.
+const onDemandSince = 40
 
 // scope is which services a sidecar asks to receive.
 type scope struct {
@@ -51,8 +56,8 @@ func (c *client) readScope(n *corev3.Node, limits *Limits) (err error) {
 		c.scope.mode = cmp.Or(c.scope.mode, resources.ServicesAuto)
 		c.scope.uses, err = resources.ParseUses(claimField(resources.MetadataUses), strings.Split(uses, ","), c.namespace.Namespace)
 	}
-	if !c.separateHosts || c.tooOld() != "" {
-		c.scope.unable = "it is not a supported version of Envoy"
+	if !c.separateHosts || c.dialect.Minor != 0 && c.dialect.Minor < onDemandSince {
+		c.scope.unable = fmt.Sprintf("loading on demand requires Envoy 1.%d or later", onDemandSince)
 	}
 	return cmp.Or(err, resources.CheckServices(claimField(resources.MetadataServices), c.scope.mode, len(c.scope.uses) > 0))
 }

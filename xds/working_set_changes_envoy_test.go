@@ -11,9 +11,7 @@ import (
 	"supercluster/xds/resources"
 )
 
-func TestEnvoy_WorkingSetOutlivesServers(t *testing.T) { testWorkingSetOutlivesServers(t) }
-
-func testWorkingSetOutlivesServers(t *testing.T) {
+func TestEnvoy_WorkingSetOutlivesServers(t *testing.T) {
 	d := newDemandRig(t)
 	for _, name := range []string{"called", "deleted", "later", "never"} {
 		d.r.register(t, name, d.app)
@@ -41,9 +39,7 @@ func testWorkingSetOutlivesServers(t *testing.T) {
 	}
 }
 
-func TestEnvoy_ReconnectsWithAWorkingSet(t *testing.T) { testReconnectsWithAWorkingSet(t) }
-
-func testReconnectsWithAWorkingSet(t *testing.T) {
+func TestEnvoy_ReconnectsWithAWorkingSet(t *testing.T) {
 	d, tap := newDemandRig(t), &wiretap{}
 	for _, name := range []string{"called", "later"} {
 		d.r.register(t, name, d.app)
@@ -82,7 +78,7 @@ func TestEnvoy_LoadingTimesOut(t *testing.T) {
 }
 
 // A sidecar whose namespace becomes large keeps what it has, and loads the rest on demand.
-func testNamespaceGrows(t *testing.T) {
+func TestEnvoy_NamespaceGrows(t *testing.T) {
 	d := newDemandRig(t, func(c *Config) { c.Limits.LargeNamespace = 3 })
 	d.r.register(t, "old", d.app)
 	d.r.routing(t, "wide", &pb.Route{Hosts: []string{"*.example.org"}, Service: "old"})
@@ -103,7 +99,7 @@ func testNamespaceGrows(t *testing.T) {
 	}
 }
 
-func testFloodOfHosts(t *testing.T) {
+func TestEnvoy_SurvivesAFloodOfHosts(t *testing.T) {
 	d := newDemandRig(t)
 	d.r.register(t, "other", d.app)
 	d.run(declaring)

@@ -87,20 +87,27 @@ func (d *demandRig) guard(kind pb.TargetKind, name string, m *pb.Access) {
 	d.r.policy(d.t, &pb.Resource{Value: &pb.Resource_Access{Access: m}})
 }
 
-func TestEnvoy_LoadsOnDemand(t *testing.T) { testLoadsOnDemand(t) }
-
-func TestEnvoy_EveryVersionLoadsOnDemand(t *testing.T) {
-	eachEnvoyVersion(t, func(t *testing.T, _ string) {
-		t.Run("first requests", testLoadsOnDemand)
-		t.Run("servers", testWorkingSetOutlivesServers)
-		t.Run("reconnection", testReconnectsWithAWorkingSet)
-		t.Run("growth", testNamespaceGrows)
-		t.Run("flood", testFloodOfHosts)
-	})
+// Older versions can crash when they load hosts concurrently, so they get all of them.
+func TestEnvoy_OlderVersionsReceiveAllServices(t *testing.T) {
+	for _, version := range []string{"1.38", "1.39"} {
+		t.Run(version, func(t *testing.T) {
+			t.Setenv("ENVOY_BIN", olderEnvoy(t, version))
+			d := newDemandRig(t)
+			d.r.register(t, "undeclared", d.app)
+			d.run(declaring)
+			d.awaitStatus("undeclared", "/", http.StatusOK)
+			if w := workingSetOf(d.running); w.GetMode() != "all" {
+				t.Errorf("the working set is %v", w)
+			}
+			if warnings := fmt.Sprint(d.Proxies()[0].GetWarnings()); !strings.Contains(warnings, "requires Envoy 1.40") {
+				t.Errorf("the warnings are %s", warnings)
+			}
+		})
+	}
 }
 
 // The first request for each host is served like any later one.
-func testLoadsOnDemand(t *testing.T) {
+func TestEnvoy_LoadsOnDemand(t *testing.T) {
 	d := newDemandRig(t)
 	log := filepath.Join(t.TempDir(), "access.log")
 	d.r.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{To: log}})

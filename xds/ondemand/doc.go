@@ -10,9 +10,8 @@
 //  4. The script releases the request to the second pass, an internal copy of the sidecar's listener. There it is
 //     routed and filtered like any later request. The PROXY protocol preserves the addresses of its connection.
 //
-// The on_demand filter is not in the sidecar's own listener for three reasons. It has no timeout. Before Envoy 1.40 it
-// fails requests whose body has not arrived completely. Since 1.40 it continues with the filters that were chosen
-// before the route was known, which would skip the route's access policy.
+// The on_demand filter is not in the sidecar's own listener for two reasons. It has no timeout, and it continues with the
+// filters that were chosen before the route was known, which would skip the route's access policy.
 //
 // The functions are pure and safe for concurrent use.
 package ondemand

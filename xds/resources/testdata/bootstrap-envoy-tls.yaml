@@ -3,6 +3,10 @@ admin:
     socket_address:
       address: 127.0.0.1
       port_value: 0
+bootstrap_extensions:
+- name: envoy.bootstrap.internal_listener
+  typed_config:
+    '@type': type.googleapis.com/envoy.extensions.bootstrap.internal_listener.v3.InternalListener
 dynamic_resources:
   ads_config:
     api_type: DELTA_GRPC
@@ -40,6 +44,7 @@ node:
     sc.listen: 127.0.0.1:10000
     sc.namespace: prod
     sc.role: sidecar
+    sc.services: auto
     sc.tenant: acme
 static_resources:
   clusters:
