@@ -266,6 +266,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="ProxiesRejectChange"}', value: 1}
       - {eval_time: 25m, expr: *firing}
+  - name: a node rejects new streams briefly, and later for 20 minutes
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_xds_overloaded_total{job="dc1",instance="n1"}', values: '0+50x3 150x15 150+50x20 1150x20'}
+    promql_expr_test:
+      - {eval_time: 11m, expr: *firing}
+      - {eval_time: 25m, expr: *firing}
+      - eval_time: 35m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="ProxiesTurnedAway"}', value: 1}
+      - {eval_time: 45m, expr: *firing}
   - name: a rollout waits, is rolled back, and is replaced
     interval: 1m
     input_series:
