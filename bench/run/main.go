@@ -84,7 +84,7 @@ func main() {
 	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet and start: write profiles of our server to this folder")
 	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
 	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
-	flag.BoolVar(&opt.upstreams, "upstreams", true, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
+	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
