@@ -21,7 +21,7 @@ type StatsLevel uint8
 // The levels, from the most detailed to the cheapest.
 const (
 	StatsRoutes StatsLevel = iota
-	// StatsServices omits the statistics of routes. Envoy creates them anew for all routes whenever one
+	// StatsServices omits the statistics of routes. Envoy creates them again for all routes whenever one
 	// changes, which is more than half of the cost of that change.
 	StatsServices
 	// StatsListeners also omits the statistics of services.
