@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
@@ -188,7 +189,7 @@ func sealedFor(in NamespaceKey, m *pb.TLSCertificate) string {
 // certificate notes that the gateways differ which name a certificate.
 func (s *step) certificate(p *contentsStep, name string) {
 	prefix := policyIndex(record.KindGateway, "")
-	p.policies.Ascend(prefix, func(at string, g policyView) bool {
+	tree.Of(p.policies).Ascend(prefix, func(at string, g policyView) bool {
 		if !strings.HasPrefix(at, prefix) {
 			return false
 		}

@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/valid"
@@ -160,10 +161,10 @@ func credentialIndexes(p policyView) (all []string) {
 // reindexConsumer replaces the credentials of a consumer in the index.
 func reindexConsumer(p *contentsStep, old, now policyView) {
 	for _, at := range credentialIndexes(old) {
-		p.targets.Delete(at)
+		tree.Of(p.targets).Delete(at)
 	}
 	for _, at := range credentialIndexes(now) {
-		p.targets.Set(at, struct{}{})
+		tree.Of(p.targets).Set(at, struct{}{})
 	}
 }
 
@@ -174,7 +175,7 @@ func otherHolder(v *View, in NamespaceKey, prefix string, m *pb.Consumer) (holde
 	if !ok {
 		return ""
 	}
-	c.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+	tree.Of(c.targets).Ascend(prefix, func(at string, _ struct{}) bool {
 		name, has := strings.CutPrefix(at, prefix)
 		if has && name != m.GetName() {
 			holder = name

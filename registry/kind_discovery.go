@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/discoveryspec"
 )
@@ -43,7 +44,7 @@ func (v *View) Discoveries(in NamespaceKey) iter.Seq[*DiscoveryView] {
 // TenantDiscoveries returns the discovery resources of a tenant, by namespace and name.
 func (v *View) TenantDiscoveries(tenant string) (all []*DiscoveryView) {
 	v.eachNamespace(tenant, func(s *contents) bool {
-		if s.policies.Len() > 0 {
+		if tree.Of(s.policies).Len() > 0 {
 			all = slices.AppendSeq(all, v.Discoveries(s.key))
 		}
 		return true

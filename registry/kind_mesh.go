@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
@@ -47,12 +48,12 @@ func (v *View) IntentionsTo(k ServiceKey) iter.Seq[*IntentionView] {
 				return
 			}
 			prefix := targetIndex(record.KindIntention, target, "")
-			s.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+			tree.Of(s.targets).Ascend(prefix, func(at string, _ struct{}) bool {
 				name, of := strings.CutPrefix(at, prefix)
 				if !of {
 					return false
 				}
-				p, ok := s.policies.Get(policyIndex(record.KindIntention, name))
+				p, ok := tree.Of(s.policies).Get(policyIndex(record.KindIntention, name))
 				more = !ok || yield(p.(*IntentionView))
 				return more
 			})

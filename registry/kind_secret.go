@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/secretspec"
@@ -146,12 +147,12 @@ func expiryIndex(at time.Time, name string) string {
 func reindexSecret(p *contentsStep, name string, old, now policyView) {
 	if s, ok := old.(*SecretView); ok {
 		if at, expires := secretspec.NextExpiry(s.Message); expires {
-			p.targets.Delete(expiryIndex(at, name))
+			tree.Of(p.targets).Delete(expiryIndex(at, name))
 		}
 	}
 	if s, ok := now.(*SecretView); ok {
 		if at, expires := secretspec.NextExpiry(s.Message); expires {
-			p.targets.Set(expiryIndex(at, name), struct{}{})
+			tree.Of(p.targets).Set(expiryIndex(at, name), struct{}{})
 		}
 	}
 }
@@ -168,7 +169,7 @@ func (v *View) ExpiredSecrets(now time.Time) iter.Seq[Ref] {
 				if !ok {
 					continue
 				}
-				c.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+				tree.Of(c.targets).Ascend(prefix, func(at string, _ struct{}) bool {
 					if !strings.HasPrefix(at, prefix) || at >= end {
 						return false
 					}

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/valid"
 )
@@ -105,7 +106,7 @@ func (v *View) tenantOf(field, name string) (*pb.Tenant, error) {
 	if err := valid.Label(field, name); err != nil {
 		return nil, err
 	}
-	t, ok := v.tenants.Get(name)
+	t, ok := tree.Of(v.tenants).Get(name)
 	if !ok {
 		return nil, v.unknownTenant(field, name)
 	}

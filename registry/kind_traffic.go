@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 )
@@ -131,12 +132,12 @@ func (v *View) eachStable(kind record.Kind, target TargetKey, yield func(*Policy
 		return
 	}
 	prefix := targetIndex(kind, target, "")
-	s.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+	tree.Of(s.targets).Ascend(prefix, func(at string, _ struct{}) bool {
 		name, of := strings.CutPrefix(at, prefix)
 		if !of {
 			return false
 		}
-		p, ok := s.policies.Get(policyIndex(kind, name))
+		p, ok := tree.Of(s.policies).Get(policyIndex(kind, name))
 		return !ok || yield(p.(*PolicyView))
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/valid"
 )
@@ -76,7 +77,7 @@ func (v *View) Webhooks(in NamespaceKey) iter.Seq[*WebhookView] {
 // TenantWebhooks returns the webhooks of a tenant, by namespace and name.
 func (v *View) TenantWebhooks(tenant string) (all []*WebhookView) {
 	v.eachNamespace(tenant, func(s *contents) bool {
-		if s.policies.Len() > 0 {
+		if tree.Of(s.policies).Len() > 0 {
 			all = slices.AppendSeq(all, v.Webhooks(s.key))
 		}
 		return true

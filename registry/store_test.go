@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -124,16 +125,16 @@ func web(id string) *pb.Instance {
 func dump(v *View) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "at %+v instances %d\n", v.at, v.instances)
-	for name, t := range pairs(v.tenants.KeyValues()) {
+	for name, t := range pairs(tree.Of(v.tenants).KeyValues()) {
 		fmt.Fprintf(&b, "tenant %q %s\n", name, wire(t))
 	}
-	for id, name := range pairs(v.tenantNames.KeyValues()) {
+	for id, name := range pairs(tree.Of(v.tenantNames).KeyValues()) {
 		fmt.Fprintf(&b, "tenant id %d %q\n", id, name)
 	}
-	for name, id := range pairs(v.namespaces.KeyValues()) {
+	for name, id := range pairs(tree.Of(v.namespaces).KeyValues()) {
 		fmt.Fprintf(&b, "namespace %q %d\n", name, id)
 	}
-	for name, n := range pairs(v.nodes.KeyValues()) {
+	for name, n := range pairs(tree.Of(v.nodes).KeyValues()) {
 		fmt.Fprintf(&b, "node %q %s\n", name, wire(n))
 	}
 	for _, r := range v.regions.records {
@@ -145,26 +146,26 @@ func dump(v *View) string {
 	for _, name := range sortedKeys(v.regions.named) {
 		fmt.Fprintf(&b, "named %q %d\n", name, v.regions.named[name].Alias)
 	}
-	fmt.Fprintf(&b, "undecodable %q\n", v.undecodable.Keys())
-	for id, s := range pairs(v.contentsByID.KeyValues()) {
+	fmt.Fprintf(&b, "undecodable %q\n", tree.Of(v.undecodable).Keys())
+	for id, s := range pairs(tree.Of(v.contentsByID).KeyValues()) {
 		fmt.Fprintf(&b, "space %x %+v %+v %s\n", id, s.id, s.key, wire(s.namespace))
-		for name, sv := range pairs(s.services.KeyValues()) {
+		for name, sv := range pairs(tree.Of(s.services).KeyValues()) {
 			dumpService(&b, name, sv)
 		}
-		for name, i := range pairs(s.orphans.KeyValues()) {
+		for name, i := range pairs(tree.Of(s.orphans).KeyValues()) {
 			fmt.Fprintf(&b, "  orphan %q ", name)
 			dumpInstance(&b, i)
 		}
-		for at, p := range pairs(s.policies.KeyValues()) {
+		for at, p := range pairs(tree.Of(s.policies).KeyValues()) {
 			r := p.(*RouteView)
 			fmt.Fprintf(&b, "  route %q %+v %s %+v %s\n", at, r.Key, wire(r.Route), r.Meta, origin(r.Origin))
 		}
-		for name, all := range pairs(s.summaries.KeyValues()) {
+		for name, all := range pairs(tree.Of(s.summaries).KeyValues()) {
 			for _, x := range all {
 				fmt.Fprintf(&b, "  summary %q %d %s %+v %+v\n", name, x.Alias, wire(x.Capacity), x.Origin, x.Meta)
 			}
 		}
-		for _, k := range s.index.keys.Keys() {
+		for _, k := range tree.Of(s.index.keys).Keys() {
 			fmt.Fprintf(&b, "  index %q\n", k)
 		}
 	}

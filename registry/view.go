@@ -5,10 +5,9 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
@@ -20,22 +19,22 @@ type View struct {
 	region string
 	at     record.Positions
 
-	tenants     *btree.Map[string, *pb.Tenant]
-	tenantNames *btree.Map[uint32, string]
+	tenants     *tree.Map[string, *pb.Tenant]
+	tenantNames *tree.Map[uint32, string]
 	// namespaces finds the numeric id of a namespace by its tenant's numeric id and its name.
-	namespaces *btree.Map[string, uint32]
+	namespaces *tree.Map[string, uint32]
 	// contentsByID has what is in a namespace, by its numeric ids.
-	contentsByID *btree.Map[uint64, *contents]
-	nodes        *btree.Map[string, *pb.Node]
+	contentsByID *tree.Map[uint64, *contents]
+	nodes        *tree.Map[string, *pb.Node]
 	regions      *regions
 	// sharing are the gateways that serve other namespaces, by their keys.
-	sharing *btree.Map[string, sharedGateway]
+	sharing *tree.Map[string, sharedGateway]
 	// openRollouts are the keys of the rollouts that are not promoted.
-	openRollouts *btree.Map[string, record.Key]
+	openRollouts *tree.Map[string, record.Key]
 	// tried are the rollouts whose candidates this view shows; see WithCandidates.
 	tried []*RolloutView
 	// undecodable names the live records that the view leaves out.
-	undecodable *btree.Map[string, struct{}]
+	undecodable *tree.Map[string, struct{}]
 	instances   int
 	policy      *rbac.Policy
 }
@@ -46,22 +45,22 @@ type contents struct {
 	key       NamespaceKey
 	namespace *pb.Namespace
 
-	services *btree.Map[string, *ServiceView]
+	services *tree.Map[string, *ServiceView]
 	// orphans are checks and statuses whose instance is not there (yet), by slot.
-	orphans *btree.Map[string, *InstanceView]
+	orphans *tree.Map[string, *InstanceView]
 	// policies are routes and their like, by kind and name.
-	policies *btree.Map[string, policyView]
+	policies *tree.Map[string, policyView]
 	// targets finds traffic policies by what they are for.
-	targets *btree.Map[string, struct{}]
+	targets *tree.Map[string, struct{}]
 	// summaries are what other regions say that they have of a service, by its name, then by alias.
-	summaries *btree.Map[string, []*SummaryView]
+	summaries *tree.Map[string, []*SummaryView]
 	index     index
 	// queries is nil if the namespace has had no prepared query since the view was built.
 	queries *Queries
 }
 
 func (s *contents) isEmpty() bool {
-	return s.namespace == nil && s.services.Len() == 0 && s.orphans.Len() == 0 && s.policies.Len() == 0 && s.summaries.Len() == 0 &&
+	return s.namespace == nil && tree.Of(s.services).Len() == 0 && tree.Of(s.orphans).Len() == 0 && tree.Of(s.policies).Len() == 0 && tree.Of(s.summaries).Len() == 0 &&
 		s.queries.Len() == 0
 }
 
@@ -69,16 +68,16 @@ func (s *contents) isEmpty() bool {
 func Empty(region string) *View {
 	return &View{
 		region:       region,
-		tenants:      &btree.Map[string, *pb.Tenant]{},
-		tenantNames:  &btree.Map[uint32, string]{},
-		namespaces:   &btree.Map[string, uint32]{},
-		contentsByID: &btree.Map[uint64, *contents]{},
-		nodes:        &btree.Map[string, *pb.Node]{},
+		tenants:      &tree.Map[string, *pb.Tenant]{},
+		tenantNames:  &tree.Map[uint32, string]{},
+		namespaces:   &tree.Map[string, uint32]{},
+		contentsByID: &tree.Map[uint64, *contents]{},
+		nodes:        &tree.Map[string, *pb.Node]{},
 		regions:      onlyRegion(region),
-		sharing:      &btree.Map[string, sharedGateway]{},
-		openRollouts: &btree.Map[string, record.Key]{},
+		sharing:      &tree.Map[string, sharedGateway]{},
+		openRollouts: &tree.Map[string, record.Key]{},
 		policy:       rbac.Empty(region),
-		undecodable:  &btree.Map[string, struct{}]{},
+		undecodable:  &tree.Map[string, struct{}]{},
 	}
 }
 
@@ -157,20 +156,20 @@ func (v *View) At() record.Positions { return v.at }
 func (v *View) InstanceCount() int { return v.instances }
 
 // Undecodable is how many records are kept out of the view because they cannot be decoded.
-func (v *View) Undecodable() int { return v.undecodable.Len() }
+func (v *View) Undecodable() int { return tree.Of(v.undecodable).Len() }
 
 // Tenants lists the tenants by name, with Meta.
 func (v *View) Tenants() iter.Seq[*pb.Tenant] {
 	return func(yield func(*pb.Tenant) bool) {
-		v.tenants.Scan(func(_ string, t *pb.Tenant) bool { return yield(t) })
+		tree.Of(v.tenants).Scan(func(_ string, t *pb.Tenant) bool { return yield(t) })
 	}
 }
 
 // TenantName names a tenant by its numeric id.
-func (v *View) TenantName(id uint32) (string, bool) { return v.tenantNames.Get(id) }
+func (v *View) TenantName(id uint32) (string, bool) { return tree.Of(v.tenantNames).Get(id) }
 
 // Tenant finds a tenant.
-func (v *View) Tenant(name string) (*pb.Tenant, bool) { return v.tenants.Get(name) }
+func (v *View) Tenant(name string) (*pb.Tenant, bool) { return tree.Of(v.tenants).Get(name) }
 
 // Namespaces lists the namespaces of a tenant by name, with Meta.
 func (v *View) Namespaces(tenant string) iter.Seq[*pb.Namespace] {
@@ -199,7 +198,7 @@ func (v *View) NamespaceIDs(tenant, namespace string) (tenantID, namespaceID uin
 
 // NamespaceNamed gives the names of numeric ids, as events carry them.
 func (v *View) NamespaceNamed(tenantID, namespaceID uint32) (NamespaceKey, bool) {
-	s, ok := v.contentsByID.Get(namespaceIDs{tenantID, namespaceID}.packed())
+	s, ok := tree.Of(v.contentsByID).Get(namespaceIDs{tenantID, namespaceID}.packed())
 	if !ok || s.key == (NamespaceKey{}) {
 		return NamespaceKey{}, false
 	}
@@ -219,7 +218,7 @@ func (v *View) Resolve(message, tenant, namespace string) (NamespaceKey, error) 
 	if err := valid.UnreservedLabel(valid.Nested(message, "namespace"), k.Namespace); err != nil {
 		return k, err
 	}
-	if _, ok := v.tenants.Get(k.Tenant); !ok {
+	if _, ok := tree.Of(v.tenants).Get(k.Tenant); !ok {
 		return k, v.unknownTenant(valid.Nested(message, "tenant"), k.Tenant)
 	}
 	err := fault.New(fault.NotFound, "tenant %q has no namespace %q", k.Tenant, k.Namespace).
@@ -251,14 +250,14 @@ func (v *View) Service(k ServiceKey) (*ServiceView, bool) {
 	if !ok {
 		return nil, false
 	}
-	return s.services.Get(k.Name)
+	return tree.Of(s.services).Get(k.Name)
 }
 
 // Services lists the services of a namespace by name.
 func (v *View) Services(tenant, namespace string) iter.Seq[*ServiceView] {
 	return func(yield func(*ServiceView) bool) {
 		if s, ok := v.contents(tenant, namespace); ok {
-			s.services.Scan(func(_ string, sv *ServiceView) bool { return yield(sv) })
+			tree.Of(s.services).Scan(func(_ string, sv *ServiceView) bool { return yield(sv) })
 		}
 	}
 }
@@ -267,9 +266,9 @@ func (v *View) Services(tenant, namespace string) iter.Seq[*ServiceView] {
 func (v *View) AllServices() iter.Seq[*ServiceView] {
 	return func(yield func(*ServiceView) bool) {
 		more := true
-		v.tenants.Scan(func(tenant string, _ *pb.Tenant) bool {
+		tree.Of(v.tenants).Scan(func(tenant string, _ *pb.Tenant) bool {
 			v.eachNamespace(tenant, func(s *contents) bool {
-				s.services.Scan(func(_ string, sv *ServiceView) bool {
+				tree.Of(s.services).Scan(func(_ string, sv *ServiceView) bool {
 					more = yield(sv)
 					return more
 				})
@@ -290,33 +289,33 @@ func (v *View) Instance(k InstanceKey) (*InstanceView, bool) {
 }
 
 // Nodes lists the servers of the region by name.
-func (v *View) Nodes() []*pb.Node { return v.nodes.Values() }
+func (v *View) Nodes() []*pb.Node { return tree.Of(v.nodes).Values() }
 
 // contents finds a namespace by its names.
 func (v *View) contents(tenant, namespace string) (*contents, bool) {
-	t, ok := v.tenants.Get(tenant)
+	t, ok := tree.Of(v.tenants).Get(tenant)
 	if !ok {
 		return nil, false
 	}
-	id, ok := v.namespaces.Get(namespaceIndex(t.GetId(), namespace))
+	id, ok := tree.Of(v.namespaces).Get(namespaceIndex(t.GetId(), namespace))
 	if !ok {
 		return nil, false
 	}
-	return v.contentsByID.Get(namespaceIDs{t.GetId(), id}.packed())
+	return tree.Of(v.contentsByID).Get(namespaceIDs{t.GetId(), id}.packed())
 }
 
 // eachNamespace visits the namespaces of a tenant by name.
 func (v *View) eachNamespace(tenant string, visit func(*contents) bool) {
-	t, ok := v.tenants.Get(tenant)
+	t, ok := tree.Of(v.tenants).Get(tenant)
 	if !ok {
 		return
 	}
 	prefix := namespaceIndex(t.GetId(), "")
-	v.namespaces.Ascend(prefix, func(k string, id uint32) bool {
+	tree.Of(v.namespaces).Ascend(prefix, func(k string, id uint32) bool {
 		if k[:len(prefix)] != prefix {
 			return false
 		}
-		s, ok := v.contentsByID.Get(namespaceIDs{t.GetId(), id}.packed())
+		s, ok := tree.Of(v.contentsByID).Get(namespaceIDs{t.GetId(), id}.packed())
 		return !ok || visit(s)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/valid"
 )
@@ -50,7 +51,7 @@ type HostOwners struct {
 // OwnersOf returns the owners of the hosts of a gateway, which may not exist.
 func (v *View) OwnersOf(k GatewayKey) *HostOwners {
 	if tenant, namespace, ok := v.NamespaceIDs(k.Tenant, k.Namespace); ok {
-		if g, ok := v.sharing.Get(sharingIndex(namespaceIDs{tenant, namespace}, k.Name)); ok {
+		if g, ok := tree.Of(v.sharing).Get(sharingIndex(namespaceIDs{tenant, namespace}, k.Name)); ok {
 			return &HostOwners{k.NamespaceKey, g.hosts, g.imported}
 		}
 	}
@@ -75,13 +76,13 @@ func sharingIndex(in namespaceIDs, name string) string {
 func (s *step) share(k *record.Key, now policyView) {
 	g, ok := now.(*GatewayView)
 	shares := ok && len(g.Message.GetServes()) > 0
-	if !shares && s.next.sharing.Len() == 0 {
+	if !shares && tree.Of(s.next.sharing).Len() == 0 {
 		return
 	}
 	in := namespaceIDs{k.Tenant, k.Namespace}
-	s.next.sharing = fork(s.next.sharing)
+	s.next.sharing = tree.Fork(s.next.sharing)
 	if !shares {
-		s.next.sharing.Delete(sharingIndex(in, k.Name))
+		tree.Of(s.next.sharing).Delete(sharingIndex(in, k.Name))
 		return
 	}
 	x := sharedGateway{in, k.Name, g.Message.GetProxies(), g.Message.GetServes(), map[string]*pb.ServedHosts{}, g.Origin != nil}
@@ -90,7 +91,7 @@ func (s *step) share(k *record.Key, now policyView) {
 			x.hosts[h] = e
 		}
 	}
-	s.next.sharing.Set(sharingIndex(in, k.Name), x)
+	tree.Of(s.next.sharing).Set(sharingIndex(in, k.Name), x)
 }
 
 // Serves reports whether a proxy of a tenant, by the name in its certificate, may be a gateway that has hosts of another tenant.
@@ -106,8 +107,8 @@ func (v *View) Serves(own, proxy, tenant string) bool {
 // GatewaysServing lists the namespaces of the local gateways that serve hosts of a tenant and admit a proxy.
 func (v *View) GatewaysServing(tenant, proxy string) iter.Seq[NamespaceKey] {
 	return func(yield func(NamespaceKey) bool) {
-		v.sharing.Scan(func(_ string, g sharedGateway) bool {
-			c, ok := v.contentsByID.Get(g.in.packed())
+		tree.Of(v.sharing).Scan(func(_ string, g sharedGateway) bool {
+			c, ok := tree.Of(v.contentsByID).Get(g.in.packed())
 			serves := ok && c.key.Tenant != "" && !g.imported && (slices.Contains(g.proxies, proxy) || slices.Contains(g.proxies, "*")) &&
 				slices.ContainsFunc(g.serves, func(e *pb.ServedHosts) bool { return e.GetTenant() == tenant })
 			return !serves || yield(c.key)
@@ -117,8 +118,8 @@ func (v *View) GatewaysServing(tenant, proxy string) iter.Seq[NamespaceKey] {
 
 // GuestGateways lists the local gateways of other tenants that serve hosts of a namespace.
 func (v *View) GuestGateways(in NamespaceKey) (all []GatewayKey) {
-	v.sharing.Scan(func(_ string, g sharedGateway) bool {
-		c, ok := v.contentsByID.Get(g.in.packed())
+	tree.Of(v.sharing).Scan(func(_ string, g sharedGateway) bool {
+		c, ok := tree.Of(v.contentsByID).Get(g.in.packed())
 		if ok && c.key.Tenant != "" && c.key.Tenant != in.Tenant && !g.imported &&
 			slices.ContainsFunc(g.serves, func(e *pb.ServedHosts) bool { return servedBy(c.key, e) == in }) {
 			all = append(all, GatewayKey{c.key, g.name})
@@ -130,8 +131,8 @@ func (v *View) GuestGateways(in NamespaceKey) (all []GatewayKey) {
 
 // ServedByOthers reports whether a gateway of another tenant serves hosts of a tenant.
 func (v *View) ServedByOthers(tenant string) (served bool) {
-	v.sharing.Scan(func(_ string, g sharedGateway) bool {
-		c, ok := v.contentsByID.Get(g.in.packed())
+	tree.Of(v.sharing).Scan(func(_ string, g sharedGateway) bool {
+		c, ok := tree.Of(v.contentsByID).Get(g.in.packed())
 		served = ok && c.key.Tenant != tenant && slices.ContainsFunc(g.serves, func(e *pb.ServedHosts) bool { return e.GetTenant() == tenant })
 		return !served
 	})
@@ -147,8 +148,8 @@ func (v *View) NotServed(in NamespaceKey, hosts []string) []string {
 // NotServedNaming is NotServed, but it names only the gateways of the namespaces that named selects.
 func (v *View) NotServedNaming(in NamespaceKey, hosts []string, named func(NamespaceKey) bool) []string {
 	var all []string
-	v.sharing.Scan(func(_ string, g sharedGateway) bool {
-		c, ok := v.contentsByID.Get(g.in.packed())
+	tree.Of(v.sharing).Scan(func(_ string, g sharedGateway) bool {
+		c, ok := tree.Of(v.contentsByID).Get(g.in.packed())
 		if !ok || c.key == (NamespaceKey{}) {
 			return true
 		}

@@ -6,15 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 )
 
 // index finds instances of a namespace by what they have. Its keys are dimension, value, service, and the scope (4
 // bytes) with the id, separated by NUL, which names do not contain; so the instances of one service with a value
 // stand together, in the order of the service.
-type index struct{ keys *btree.Map[string, struct{}] }
+type index struct{ keys *tree.Map[string, struct{}] }
 
 // The dimensions.
 const (
@@ -48,21 +47,21 @@ func indexKey(dimension byte, value string, k *InstanceKey) string {
 func (x index) replace(old, now *InstanceView) {
 	switch {
 	case old == nil:
-		x.each(now, func(k string) { x.keys.Set(k, struct{}{}) })
+		x.each(now, func(k string) { tree.Of(x.keys).Set(k, struct{}{}) })
 	case now == nil:
-		x.each(old, func(k string) { x.keys.Delete(k) })
+		x.each(old, func(k string) { tree.Of(x.keys).Delete(k) })
 	default:
 		if old.Instance != now.Instance {
-			x.labels(old, func(k string) { x.keys.Delete(k) })
-			x.labels(now, func(k string) { x.keys.Set(k, struct{}{}) })
+			x.labels(old, func(k string) { tree.Of(x.keys).Delete(k) })
+			x.labels(now, func(k string) { tree.Of(x.keys).Set(k, struct{}{}) })
 		}
 		if !slices.Equal(old.Checks, now.Checks) || old.Instance != now.Instance {
-			x.checks(old, func(k string) { x.keys.Delete(k) })
-			x.checks(now, func(k string) { x.keys.Set(k, struct{}{}) })
+			x.checks(old, func(k string) { tree.Of(x.keys).Delete(k) })
+			x.checks(now, func(k string) { tree.Of(x.keys).Set(k, struct{}{}) })
 		}
 		if old.Health != now.Health {
-			x.keys.Delete(x.health(old))
-			x.keys.Set(x.health(now), struct{}{})
+			tree.Of(x.keys).Delete(x.health(old))
+			tree.Of(x.keys).Set(x.health(now), struct{}{})
 		}
 	}
 }
@@ -97,7 +96,7 @@ func (x index) health(i *InstanceView) string {
 // scan visits the instances of the keys with a prefix.
 func (x index) scan(prefix string, visit func(at slot) bool) {
 	skip := strings.IndexByte(prefix, 0) + 1
-	x.keys.Ascend(prefix, func(k string, _ struct{}) bool {
+	tree.Of(x.keys).Ascend(prefix, func(k string, _ struct{}) bool {
 		if !strings.HasPrefix(k, prefix) {
 			return false
 		}
@@ -179,7 +178,7 @@ func (v *View) InstancesAt(ns NamespaceKey, address string) iter.Seq[*InstanceVi
 
 // each visits the instances of one service, or of all.
 func (s *contents) each(service string, yield func(*InstanceView) bool) {
-	s.services.Ascend(service, func(name string, sv *ServiceView) bool {
+	tree.Of(s.services).Ascend(service, func(name string, sv *ServiceView) bool {
 		if service != "" && name != service {
 			return false
 		}
@@ -193,7 +192,7 @@ func (s *contents) each(service string, yield func(*InstanceView) bool) {
 }
 
 func (s *contents) instance(at slot) (*InstanceView, bool) {
-	sv, ok := s.services.Get(at.service)
+	sv, ok := tree.Of(s.services).Get(at.service)
 	if !ok {
 		return nil, false
 	}
@@ -210,13 +209,13 @@ func (v *View) ServicesTagged(tenant, namespace, tag string) iter.Seq[*ServiceVi
 		prefix := string(byTag) + tag + "\x00"
 		for from, more := prefix, true; more; {
 			more = false
-			s.index.keys.Ascend(from, func(k string, _ struct{}) bool {
+			tree.Of(s.index.keys).Ascend(from, func(k string, _ struct{}) bool {
 				if !strings.HasPrefix(k, prefix) {
 					return false
 				}
 				service, _, _ := strings.Cut(k[len(prefix):], "\x00")
 				from = prefix + service + "\x01" // past every instance of it
-				if sv, ok := s.services.Get(service); ok {
+				if sv, ok := tree.Of(s.services).Get(service); ok {
 					more = yield(sv)
 				}
 				return false

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/registry/consulname"
 )
 
@@ -111,7 +112,7 @@ func nodeKey(scope uint32, node string) string {
 func (x index) scanNode(scope uint32, node, idPrefix string, visit func(slot) bool) {
 	base := nodeKey(scope, node)
 	prefix := base + idPrefix
-	x.keys.Ascend(prefix, func(k string, _ struct{}) bool {
+	tree.Of(x.keys).Ascend(prefix, func(k string, _ struct{}) bool {
 		if !strings.HasPrefix(k, prefix) {
 			return false
 		}
@@ -137,7 +138,7 @@ func (v *View) InstanceByCheck(ns NamespaceKey, scope uint32, node, checkID stri
 		return nil, false
 	}
 	prefix := checkKey(scope, node, native)
-	s.index.keys.Ascend(prefix, func(k string, _ struct{}) bool {
+	tree.Of(s.index.keys).Ascend(prefix, func(k string, _ struct{}) bool {
 		if rest, ok := strings.CutPrefix(k, prefix); ok {
 			id, service, _ := strings.Cut(rest, "\x00")
 			found, _ = s.instance(slot{scope, service, id})

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 )
 
@@ -34,7 +34,7 @@ func policies[V policyView](v *View, kind record.Kind, tenant, namespace string)
 			return
 		}
 		prefix := policyIndex(kind, "")
-		s.policies.Ascend(prefix, func(at string, p policyView) bool {
+		tree.Of(s.policies).Ascend(prefix, func(at string, p policyView) bool {
 			return at[:len(prefix)] == prefix && yield(p.(V))
 		})
 	}
@@ -43,7 +43,7 @@ func policies[V policyView](v *View, kind record.Kind, tenant, namespace string)
 // findPolicy finds a policy of a kind by name.
 func findPolicy[V policyView](v *View, kind record.Kind, tenant, namespace, name string) (found V, ok bool) {
 	if s, there := v.contents(tenant, namespace); there {
-		if p, has := s.policies.Get(policyIndex(kind, name)); has {
+		if p, has := tree.Of(s.policies).Get(policyIndex(kind, name)); has {
 			return p.(V), true
 		}
 	}
@@ -58,7 +58,7 @@ func takePolicy(s *step, r *record.Record, decode func(*record.Record, Namespace
 		return false
 	}
 	p.ownPolicies()
-	old, _ := p.policies.Set(policyIndex(r.Key.Kind, r.Key.Name), v)
+	old, _ := tree.Of(p.policies).Set(policyIndex(r.Key.Kind, r.Key.Name), v)
 	s.retarget(p, &r.Key, old, v)
 	return true
 }
@@ -74,11 +74,11 @@ type targeted interface{ target() TargetKey }
 // retarget keeps the index of what policies are for, and notes what changed.
 func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 	if t, ok := old.(targeted); ok {
-		p.targets.Delete(targetIndex(k.Kind, t.target(), k.Name))
+		tree.Of(p.targets).Delete(targetIndex(k.Kind, t.target(), k.Name))
 		s.changes.target(t.target())
 	}
 	if t, ok := now.(targeted); ok {
-		p.targets.Set(targetIndex(k.Kind, t.target(), k.Name), struct{}{})
+		tree.Of(p.targets).Set(targetIndex(k.Kind, t.target(), k.Name), struct{}{})
 		s.changes.target(t.target())
 	}
 	if k.Kind == record.KindRollout {
@@ -87,10 +87,10 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 	if k.Kind == record.KindRoute {
 		s.changes.route(p.key.Route(k.Name))
 		for _, at := range routeIndexes(old) {
-			p.targets.Delete(at)
+			tree.Of(p.targets).Delete(at)
 		}
 		for _, at := range routeIndexes(now) {
-			p.targets.Set(at, struct{}{})
+			tree.Of(p.targets).Set(at, struct{}{})
 		}
 	}
 	if k.Kind == record.KindGateway {
@@ -115,7 +115,7 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 func (s *step) removePolicy(k record.Key, _ uint64) {
 	p := s.contentsOf(&k)
 	p.ownPolicies()
-	if old, was := p.policies.Delete(policyIndex(k.Kind, k.Name)); was {
+	if old, was := tree.Of(p.policies).Delete(policyIndex(k.Kind, k.Name)); was {
 		s.retarget(p, &k, old, nil)
 	}
 }
@@ -176,7 +176,7 @@ func (m Meta) writtenAt() uint64 { return m.ModifyRevision }
 // Queries holds the prepared queries of a namespace. It never changes: views with the same queries
 // share one pointer. A nil *Queries is empty.
 type Queries struct {
-	byID     *btree.Map[string, *QueryView]
+	byID     *tree.Map[string, *QueryView]
 	revision uint64
 }
 
@@ -200,7 +200,7 @@ func (q *Queries) Len() int {
 	if q == nil {
 		return 0
 	}
-	return q.byID.Len()
+	return tree.Of(q.byID).Len()
 }
 
 // Revision returns the revision of the last change. It excludes deletions from before the view was built.
@@ -215,26 +215,26 @@ func (q *Queries) Revision() uint64 {
 func (q *Queries) All() iter.Seq[*QueryView] {
 	return func(yield func(*QueryView) bool) {
 		if q != nil {
-			q.byID.Scan(func(_ string, x *QueryView) bool { return yield(x) })
+			tree.Of(q.byID).Scan(func(_ string, x *QueryView) bool { return yield(x) })
 		}
 	}
 }
 
 func (s *step) setQuery(r *record.Record) bool {
-	s.changeQueries(&r.Key, r.ModifyRevision).Set(r.Key.Name, &QueryView{ID: r.Key.Name, Value: string(r.Value), Meta: metaOf(r)})
+	tree.Of(s.changeQueries(&r.Key, r.ModifyRevision)).Set(r.Key.Name, &QueryView{ID: r.Key.Name, Value: string(r.Value), Meta: metaOf(r)})
 	return true
 }
 
 func (s *step) removeQuery(k record.Key, revision uint64) {
-	s.changeQueries(&k, revision).Delete(k.Name)
+	tree.Of(s.changeQueries(&k, revision)).Delete(k.Name)
 }
 
 // changeQueries replaces the queries of a namespace with a copy that the step may write.
-func (s *step) changeQueries(k *record.Key, revision uint64) *btree.Map[string, *QueryView] {
+func (s *step) changeQueries(k *record.Key, revision uint64) *tree.Map[string, *QueryView] {
 	p := s.contentsOf(k)
-	next := &Queries{byID: &btree.Map[string, *QueryView]{}, revision: max(revision, p.queries.Revision())}
+	next := &Queries{byID: &tree.Map[string, *QueryView]{}, revision: max(revision, p.queries.Revision())}
 	if p.queries != nil {
-		next.byID = fork(p.queries.byID)
+		next.byID = tree.Fork(p.queries.byID)
 	}
 	p.queries, s.changes.Queries = next, true
 	return next.byID

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/compat"
 	"supercluster/registry/policy"
@@ -97,7 +98,7 @@ func (v *View) Rollouts(in NamespaceKey) iter.Seq[*RolloutView] {
 // OpenRollouts lists the rollouts of all tenants that run, were rolled back or were stopped.
 func (v *View) OpenRollouts() iter.Seq[*RolloutView] {
 	return func(yield func(*RolloutView) bool) {
-		v.openRollouts.Scan(func(_ string, k record.Key) bool {
+		tree.Of(v.openRollouts).Scan(func(_ string, k record.Key) bool {
 			in, _ := v.NamespaceNamed(k.Tenant, k.Namespace)
 			r, ok := findPolicy[*RolloutView](v, record.KindRollout, in.Tenant, in.Namespace, k.Name)
 			return !ok || yield(r)
@@ -108,7 +109,7 @@ func (v *View) OpenRollouts() iter.Seq[*RolloutView] {
 // RunningRollouts lists the rollouts of all tenants whose candidates proxies may have, beside the stable versions. A change of one
 // names the target of its policy in Changes.Targets.
 func (v *View) RunningRollouts() (all []*RolloutView) {
-	if v.openRollouts.Len() == 0 {
+	if tree.Of(v.openRollouts).Len() == 0 {
 		return nil
 	}
 	for r := range v.OpenRollouts() {
@@ -180,13 +181,13 @@ func setRollout(s *step, r *record.Record) bool { return takePolicy(s, r, decode
 
 // rollout keeps the index of open rollouts, and notes that canaries get another version for the target.
 func (s *step) rollout(k *record.Key, old, now policyView) {
-	s.next.openRollouts = fork(s.next.openRollouts)
+	s.next.openRollouts = tree.Fork(s.next.openRollouts)
 	if r, ok := old.(*RolloutView); ok {
 		s.changes.target(r.Candidate.Target)
-		s.next.openRollouts.Delete(packed(*k))
+		tree.Of(s.next.openRollouts).Delete(packed(*k))
 	}
 	if r, ok := now.(*RolloutView); ok && !r.Promoted() {
 		s.changes.target(r.Candidate.Target)
-		s.next.openRollouts.Set(packed(*k), *k)
+		tree.Of(s.next.openRollouts).Set(packed(*k), *k)
 	}
 }

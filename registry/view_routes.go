@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 )
 
@@ -62,7 +63,7 @@ func (c *contents) routesTo(namespace, service string, names map[string]struct{}
 	if service == "" {
 		prefix = prefix[:len(prefix)-1]
 	}
-	c.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+	tree.Of(c.targets).Ascend(prefix, func(at string, _ struct{}) bool {
 		if !strings.HasPrefix(at, prefix) {
 			return false
 		}
@@ -95,7 +96,7 @@ func (v *View) RoutesOnHosts(in NamespaceKey, hosts []string) iter.Seq[*pb.Route
 	if c, ok := v.contents(in.Tenant, in.Namespace); ok {
 		for _, host := range hosts {
 			prefix := hostIndex(host, "")
-			c.targets.Ascend(prefix, func(at string, _ struct{}) bool {
+			tree.Of(c.targets).Ascend(prefix, func(at string, _ struct{}) bool {
 				name, has := strings.CutPrefix(at, prefix)
 				if has {
 					names = append(names, name)

@@ -1,12 +1,10 @@
 package registry
 
 import (
-	"cmp"
 	"encoding/binary"
 	"maps"
 
-	"github.com/tidwall/btree"
-
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/consulname"
 )
@@ -28,15 +26,8 @@ type step struct {
 // begin starts a step from a view. Copying a map takes constant time: its nodes are copied when written.
 func begin(v *View) *step {
 	next := *v
-	next.contentsByID = fork(v.contentsByID)
+	next.contentsByID = tree.Fork(v.contentsByID)
 	return &step{next: &next, contentsByID: map[uint64]*contentsStep{}}
-}
-
-// fork copies a map of a view without writing to it, which Map.Copy does: previews take steps from the same view as the live runner.
-// The original is never changed again, so only the copy needs a new identity.
-func fork[K cmp.Ordered, V any](m *btree.Map[K, V]) *btree.Map[K, V] {
-	shallow := *m
-	return shallow.Copy()
 }
 
 // ownSystem copies the maps of tenants, namespaces and nodes before the first write to one of them.
@@ -46,21 +37,21 @@ func (s *step) ownSystem() {
 	}
 	s.ownsSystem = true
 	v := s.next
-	v.tenants, v.tenantNames, v.namespaces, v.nodes = fork(v.tenants), fork(v.tenantNames), fork(v.namespaces), fork(v.nodes)
+	v.tenants, v.tenantNames, v.namespaces, v.nodes = tree.Fork(v.tenants), tree.Fork(v.tenantNames), tree.Fork(v.namespaces), tree.Fork(v.nodes)
 }
 
 // mark notes whether a record is kept out of the view.
 func (s *step) mark(k record.Key, bad bool) {
-	if !bad && s.next.undecodable.Len() == 0 {
+	if !bad && tree.Of(s.next.undecodable).Len() == 0 {
 		return
 	}
 	if !s.ownsUndecodable {
-		s.next.undecodable, s.ownsUndecodable = fork(s.next.undecodable), true
+		s.next.undecodable, s.ownsUndecodable = tree.Fork(s.next.undecodable), true
 	}
 	if bad {
-		s.next.undecodable.Set(packed(k), struct{}{})
+		tree.Of(s.next.undecodable).Set(packed(k), struct{}{})
 	} else {
-		s.next.undecodable.Delete(packed(k))
+		tree.Of(s.next.undecodable).Delete(packed(k))
 	}
 }
 
@@ -71,7 +62,7 @@ func (s *step) finish() (*View, Changes) {
 		s.settleNodes(p)
 		p.finish()
 		if p.isEmpty() {
-			s.next.contentsByID.Delete(p.id.packed())
+			tree.Of(s.next.contentsByID).Delete(p.id.packed())
 		}
 	}
 	return s.next, s.changes
@@ -139,14 +130,14 @@ func (s *step) contentsOf(k *record.Key) *contentsStep {
 func (s *step) setNode(r *record.Record) bool {
 	n, ok := decodeNode(r)
 	if ok {
-		s.next.nodes.Set(n.GetName(), n)
+		tree.Of(s.next.nodes).Set(n.GetName(), n)
 		s.changes.Nodes = true
 	}
 	return ok
 }
 
 func (s *step) removeNode(k record.Key, _ uint64) {
-	if _, was := s.next.nodes.Delete(k.Name); was {
+	if _, was := tree.Of(s.next.nodes).Delete(k.Name); was {
 		s.changes.Nodes = true
 	}
 }
@@ -266,10 +257,10 @@ func (s *step) setSlot(p *contentsStep, at slot, revision uint64, now *InstanceV
 	was, _ := p.slot(at)
 	if now.Instance == nil && len(now.parts) > 0 {
 		p.ownOrphans()
-		p.orphans.Set(at.packed(), now)
-	} else if p.orphans.Len() > 0 {
+		tree.Of(p.orphans).Set(at.packed(), now)
+	} else if tree.Of(p.orphans).Len() > 0 {
 		p.ownOrphans()
-		p.orphans.Delete(at.packed())
+		tree.Of(p.orphans).Delete(at.packed())
 	}
 	was, now = present(was), present(now)
 	if was == nil && now == nil {

@@ -4,8 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/tidwall/btree"
 	"google.golang.org/protobuf/proto"
+
+	"supercluster/internal/tree"
 )
 
 // contentsStep is the copy of a namespace that a step writes to.
@@ -23,19 +24,19 @@ type contentsStep struct {
 
 func (p *contentsStep) ownOrphans() {
 	if !p.ownsOrphans {
-		p.orphans, p.ownsOrphans = fork(p.orphans), true
+		p.orphans, p.ownsOrphans = tree.Fork(p.orphans), true
 	}
 }
 
 func (p *contentsStep) ownPolicies() {
 	if !p.ownsPolicies {
-		p.policies, p.targets, p.ownsPolicies = fork(p.policies), fork(p.targets), true
+		p.policies, p.targets, p.ownsPolicies = tree.Fork(p.policies), tree.Fork(p.targets), true
 	}
 }
 
 func (p *contentsStep) ownSummaries() {
 	if !p.ownsSummaries {
-		p.summaries, p.ownsSummaries = fork(p.summaries), true
+		p.summaries, p.ownsSummaries = tree.Fork(p.summaries), true
 	}
 }
 
@@ -45,19 +46,19 @@ func (s *step) contents(id namespaceIDs) *contentsStep {
 		return p
 	}
 	c := &contents{id: id}
-	if old, ok := s.next.contentsByID.Get(id.packed()); ok {
+	if old, ok := tree.Of(s.next.contentsByID).Get(id.packed()); ok {
 		*c = *old
-		c.services = fork(old.services)
-		c.index = index{fork(old.index.keys)}
+		c.services = tree.Fork(old.services)
+		c.index = index{tree.Fork(old.index.keys)}
 	} else {
-		c.services = &btree.Map[string, *ServiceView]{}
-		c.orphans = &btree.Map[string, *InstanceView]{}
-		c.policies = &btree.Map[string, policyView]{}
-		c.targets = &btree.Map[string, struct{}]{}
-		c.summaries = &btree.Map[string, []*SummaryView]{}
-		c.index = index{&btree.Map[string, struct{}]{}}
+		c.services = &tree.Map[string, *ServiceView]{}
+		c.orphans = &tree.Map[string, *InstanceView]{}
+		c.policies = &tree.Map[string, policyView]{}
+		c.targets = &tree.Map[string, struct{}]{}
+		c.summaries = &tree.Map[string, []*SummaryView]{}
+		c.index = index{&tree.Map[string, struct{}]{}}
 	}
-	s.next.contentsByID.Set(id.packed(), c)
+	tree.Of(s.next.contentsByID).Set(id.packed(), c)
 	p := &contentsStep{contents: c, steps: map[string]*serviceStep{}}
 	s.contentsByID[id.packed()] = p
 	s.order = append(s.order, p)
@@ -68,9 +69,9 @@ func (s *step) contents(id namespaceIDs) *contentsStep {
 func (p *contentsStep) finish() {
 	for _, t := range p.order {
 		if len(t.view.Instances) == 0 && t.view.Definition == nil {
-			p.services.Delete(t.view.Key.Name)
+			tree.Of(p.services).Delete(t.view.Key.Name)
 		} else {
-			p.services.Set(t.view.Key.Name, t.view)
+			tree.Of(p.services).Set(t.view.Key.Name, t.view)
 		}
 	}
 }
@@ -80,7 +81,7 @@ func (p *contentsStep) peek(name string) (*ServiceView, bool) {
 	if t, ok := p.steps[name]; ok {
 		return t.view, true
 	}
-	return p.services.Get(name)
+	return tree.Of(p.services).Get(name)
 }
 
 // slot names an instance within a namespace.
@@ -104,10 +105,10 @@ func (p *contentsStep) slot(at slot) (*InstanceView, bool) {
 			return i, true
 		}
 	}
-	if p.orphans.Len() == 0 {
+	if tree.Of(p.orphans).Len() == 0 {
 		return nil, false
 	}
-	return p.orphans.Get(at.packed())
+	return tree.Of(p.orphans).Get(at.packed())
 }
 
 // serviceStep is the copy of a service that a step writes to.
@@ -122,7 +123,7 @@ func (p *contentsStep) service(name string, revision uint64) *serviceStep {
 	t, ok := p.steps[name]
 	if !ok {
 		t = &serviceStep{view: &ServiceView{Key: p.key.Service(name)}}
-		if old, ok := p.services.Get(name); ok {
+		if old, ok := tree.Of(p.services).Get(name); ok {
 			*t.view = *old
 		}
 		p.steps[name] = t
@@ -181,7 +182,7 @@ func (t *serviceStep) count(i *InstanceView, n int) {
 // again. The store creates them before what they hold, so this is rare.
 func (p *contentsStep) rekey(key NamespaceKey) {
 	p.key = key
-	names := p.services.Keys()
+	names := tree.Of(p.services).Keys()
 	for _, t := range p.order {
 		names = append(names, t.view.Key.Name)
 	}
@@ -189,16 +190,16 @@ func (p *contentsStep) rekey(key NamespaceKey) {
 		p.rekeyService(name)
 	}
 	p.ownOrphans()
-	for _, name := range p.orphans.Keys() {
-		i, _ := p.orphans.Get(name)
+	for _, name := range tree.Of(p.orphans).Keys() {
+		i, _ := tree.Of(p.orphans).Get(name)
 		c := *i
 		c.Key.Service.Tenant, c.Key.Service.Namespace = key.Tenant, key.Namespace
-		p.orphans.Set(name, &c)
+		tree.Of(p.orphans).Set(name, &c)
 	}
 	p.ownPolicies()
-	for _, at := range p.policies.Keys() {
-		old, _ := p.policies.Get(at)
-		p.policies.Set(at, old.in(key))
+	for _, at := range tree.Of(p.policies).Keys() {
+		old, _ := tree.Of(p.policies).Get(at)
+		tree.Of(p.policies).Set(at, old.in(key))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 )
 
@@ -12,12 +13,12 @@ func (s *step) setTenant(r *record.Record) bool {
 	if !ok {
 		return false
 	}
-	if old, had := s.next.tenants.Get(t.GetName()); had && old.GetId() != t.GetId() {
+	if old, had := tree.Of(s.next.tenants).Get(t.GetName()); had && old.GetId() != t.GetId() {
 		s.dropTenant(t.GetName())
 	}
 	s.policy().PutTenant(t.GetId(), t.GetName())
-	s.next.tenants.Set(t.GetName(), t)
-	s.next.tenantNames.Set(t.GetId(), t.GetName())
+	tree.Of(s.next.tenants).Set(t.GetName(), t)
+	tree.Of(s.next.tenantNames).Set(t.GetId(), t.GetName())
 	s.changes.Tenancy = true
 	s.renameNamespaces(t.GetId())
 	return true
@@ -26,11 +27,11 @@ func (s *step) setTenant(r *record.Record) bool {
 func (s *step) removeTenant(k record.Key, _ uint64) { s.dropTenant(k.Name) }
 
 func (s *step) dropTenant(name string) {
-	t, had := s.next.tenants.Delete(name)
+	t, had := tree.Of(s.next.tenants).Delete(name)
 	if !had {
 		return
 	}
-	s.next.tenantNames.Delete(t.GetId())
+	tree.Of(s.next.tenantNames).Delete(t.GetId())
 	s.policy().RemoveTenant(name)
 	s.changes.Tenancy = true
 	s.renameNamespaces(t.GetId())
@@ -42,10 +43,10 @@ func (s *step) setNamespace(r *record.Record) bool {
 		return false
 	}
 	at := namespaceIndex(r.Key.Tenant, n.GetName())
-	if old, had := s.next.namespaces.Get(at); had && old != n.GetId() {
+	if old, had := tree.Of(s.next.namespaces).Get(at); had && old != n.GetId() {
 		s.dropNamespace(r.Key.Tenant, n.GetName())
 	}
-	s.next.namespaces.Set(at, n.GetId())
+	tree.Of(s.next.namespaces).Set(at, n.GetId())
 	s.changes.Tenancy = true
 	p := s.contents(namespaceIDs{r.Key.Tenant, n.GetId()})
 	p.namespace = n
@@ -56,7 +57,7 @@ func (s *step) setNamespace(r *record.Record) bool {
 func (s *step) removeNamespace(k record.Key, _ uint64) { s.dropNamespace(k.Tenant, k.Name) }
 
 func (s *step) dropNamespace(tenant uint32, name string) {
-	id, had := s.next.namespaces.Delete(namespaceIndex(tenant, name))
+	id, had := tree.Of(s.next.namespaces).Delete(namespaceIndex(tenant, name))
 	if !had {
 		return
 	}
@@ -70,7 +71,7 @@ func (s *step) dropNamespace(tenant uint32, name string) {
 // renameNamespaces gives the namespaces of a tenant their names anew.
 func (s *step) renameNamespaces(tenant uint32) {
 	var ids []namespaceIDs
-	s.next.contentsByID.Ascend(namespaceIDs{tenant: tenant}.packed(), func(_ uint64, x *contents) bool {
+	tree.Of(s.next.contentsByID).Ascend(namespaceIDs{tenant: tenant}.packed(), func(_ uint64, x *contents) bool {
 		if x.id.tenant != tenant {
 			return false
 		}
@@ -84,7 +85,7 @@ func (s *step) renameNamespaces(tenant uint32) {
 
 // rename gives a namespace the names that it has now: none while it or its tenant has no record.
 func (s *step) rename(p *contentsStep) {
-	tenant, _ := s.next.tenantNames.Get(p.id.tenant)
+	tenant, _ := tree.Of(s.next.tenantNames).Get(p.id.tenant)
 	var key NamespaceKey
 	if p.namespace != nil {
 		p.namespace = withTenant(p.namespace, tenant)
@@ -95,7 +96,7 @@ func (s *step) rename(p *contentsStep) {
 	if key == p.key {
 		return
 	}
-	if p.services.Len() > 0 || len(p.order) > 0 || p.policies.Len() > 0 {
+	if tree.Of(p.services).Len() > 0 || len(p.order) > 0 || tree.Of(p.policies).Len() > 0 {
 		s.changes.All = true
 	}
 	p.rekey(key)
@@ -141,17 +142,17 @@ func (s *step) relabel() {
 	if len(s.renamed) == 0 {
 		return
 	}
-	for _, id := range s.next.contentsByID.Keys() {
-		x, _ := s.next.contentsByID.Get(id)
+	for _, id := range tree.Of(s.next.contentsByID).Keys() {
+		x, _ := tree.Of(s.next.contentsByID).Get(id)
 		p := s.contentsByID[id] // nil: the step has not touched it
-		names := x.services.Keys()
+		names := tree.Of(x.services).Keys()
 		if p != nil {
 			for _, t := range p.order {
 				names = append(names, t.view.Key.Name)
 			}
 		}
 		for _, name := range names {
-			sv, ok := x.services.Get(name)
+			sv, ok := tree.Of(x.services).Get(name)
 			if p != nil {
 				sv, ok = p.peek(name)
 			}

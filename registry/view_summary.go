@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 )
 
@@ -31,7 +32,7 @@ func (v *View) Summaries(k ServiceKey) []*SummaryView {
 	if !ok {
 		return nil
 	}
-	all, _ := s.summaries.Get(k.Name)
+	all, _ := tree.Of(s.summaries).Get(k.Name)
 	return all
 }
 
@@ -52,7 +53,7 @@ func (v *View) KnownServices(tenant, namespace string) iter.Seq[*ServiceView] {
 			return
 		}
 		alone, more := s.onlySummarized(), true
-		s.services.Scan(func(name string, sv *ServiceView) bool {
+		tree.Of(s.services).Scan(func(name string, sv *ServiceView) bool {
 			for more && len(alone) > 0 && alone[0].Key.Name < name {
 				more, alone = yield(alone[0]), alone[1:]
 			}
@@ -67,8 +68,8 @@ func (v *View) KnownServices(tenant, namespace string) iter.Seq[*ServiceView] {
 
 // onlySummarized lists the services of which there is nothing but a summary, by name.
 func (s *contents) onlySummarized() (all []*ServiceView) {
-	s.summaries.Scan(func(name string, _ []*SummaryView) bool {
-		if _, exists := s.services.Get(name); !exists {
+	tree.Of(s.summaries).Scan(func(name string, _ []*SummaryView) bool {
+		if _, exists := tree.Of(s.services).Get(name); !exists {
 			all = append(all, &ServiceView{Key: s.key.Service(name)})
 		}
 		return true
@@ -89,7 +90,7 @@ func (s *step) setSummary(r *record.Record) bool {
 		all = slices.Insert(all, at, sum)
 	}
 	p.ownSummaries()
-	p.summaries.Set(r.Key.Name, all)
+	tree.Of(p.summaries).Set(r.Key.Name, all)
 	return true
 }
 
@@ -101,14 +102,14 @@ func (s *step) removeSummary(k record.Key, _ uint64) {
 	}
 	p.ownSummaries()
 	if len(all) == 1 {
-		p.summaries.Delete(k.Name)
+		tree.Of(p.summaries).Delete(k.Name)
 		return
 	}
-	p.summaries.Set(k.Name, slices.Delete(slices.Clone(all), at, at+1))
+	tree.Of(p.summaries).Set(k.Name, slices.Delete(slices.Clone(all), at, at+1))
 }
 
 func (p *contentsStep) findSummary(service string, alias uint32) (all []*SummaryView, at int, found bool) {
-	all, _ = p.summaries.Get(service)
+	all, _ = tree.Of(p.summaries).Get(service)
 	at, found = slices.BinarySearchFunc(all, alias, func(s *SummaryView, alias uint32) int { return cmp.Compare(s.Alias, alias) })
 	return all, at, found
 }

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -90,7 +91,7 @@ func (p *Policy) bindAdministrator(txn *record.Txn, tokenName string) error {
 		}
 	}
 	name := firstFreeName(func(name string) bool {
-		_, exists := p.rules.bindings.Get(scoped(RegionID, name))
+		_, exists := tree.Of(p.rules.bindings).Get(scoped(RegionID, name))
 		return !exists
 	})
 	key := Key(record.KindBinding, RegionID, name)

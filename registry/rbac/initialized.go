@@ -1,6 +1,9 @@
 package rbac
 
-import "supercluster/region/record"
+import (
+	"supercluster/internal/tree"
+	"supercluster/region/record"
+)
 
 // initializedSetting exists once `rbac init` or `rbac reset` has run. Nothing deletes it.
 const initializedSetting = SettingPrefix + "initialized"
@@ -8,7 +11,7 @@ const initializedSetting = SettingPrefix + "initialized"
 // Initialized reports whether `rbac init` or `rbac reset` has run in the region. From then on, a
 // server without TLS does not treat loopback callers as operators.
 func (p *Policy) Initialized() bool {
-	_, ok := p.settings.Get(initializedSetting)
+	_, ok := tree.Of(p.settings).Get(initializedSetting)
 	return ok
 }
 
@@ -16,7 +19,7 @@ func (p *Policy) Initialized() bool {
 // built from the same policy, only one commits.
 func (p *Policy) Initialize(txn *record.Txn) {
 	key := SettingKey(initializedSetting)
-	current, _ := p.settings.Get(initializedSetting)
+	current, _ := tree.Of(p.settings).Get(initializedSetting)
 	Require(txn, key, current.Revision)
 	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: key})
 }

@@ -1,15 +1,14 @@
 package rbac
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -22,26 +21,26 @@ type Policy struct {
 	// ownsRules is set once this fork has its own copy of rules.
 	ownsRules bool
 
-	tokens *btree.Map[string, *Token] // by accessor
-	named  *btree.Map[string, *Token] // by tenant ID and name
-	logins *btree.Map[string, *Token] // by identity and accessor
+	tokens *tree.Map[string, *Token] // by accessor
+	named  *tree.Map[string, *Token] // by tenant ID and name
+	logins *tree.Map[string, *Token] // by identity and accessor
 	// removals counts the tokens that were removed or replaced.
 	removals uint64
 
-	settings *btree.Map[string, Setting]
+	settings *tree.Map[string, Setting]
 }
 
 // rules holds everything that the rights of an identity depend on.
 type rules struct {
-	tenantNames *btree.Map[uint32, string]
-	tenantIDs   *btree.Map[string, uint32]
+	tenantNames *tree.Map[uint32, string]
+	tenantIDs   *tree.Map[string, uint32]
 	// roles and bindings are indexed by the names of their records.
-	roles    *btree.Map[string, *role]
-	bindings *btree.Map[string, *binding]
+	roles    *tree.Map[string, *role]
+	bindings *tree.Map[string, *binding]
 	// bySubject has an entry for each subject of each binding: subjectKey, then the record name.
-	bySubject *btree.Map[string, *binding]
+	bySubject *tree.Map[string, *binding]
 	// usage is by tenant ID.
-	usage *btree.Map[uint32, usage]
+	usage *tree.Map[uint32, usage]
 }
 
 // usage is what the bindings of a tenant count toward its limits.
@@ -49,11 +48,11 @@ type usage struct{ bindings, grants int }
 
 // count adds a binding to the usage of its tenant if sign is 1, and subtracts it if sign is -1.
 func (r *rules) count(b *binding, sign int) {
-	u, _ := r.usage.Get(b.tenant)
+	u, _ := tree.Of(r.usage).Get(b.tenant)
 	if u = (usage{u.bindings + sign, u.grants + sign*grants(b.Binding)}); u.bindings == 0 {
-		r.usage.Delete(b.tenant)
+		tree.Of(r.usage).Delete(b.tenant)
 	} else {
-		r.usage.Set(b.tenant, u)
+		tree.Of(r.usage).Set(b.tenant, u)
 	}
 }
 
@@ -87,12 +86,12 @@ func Empty(region string) *Policy {
 	return &Policy{
 		region: region,
 		rules: &rules{
-			tenantNames: &btree.Map[uint32, string]{}, tenantIDs: &btree.Map[string, uint32]{},
-			roles: &btree.Map[string, *role]{}, bindings: &btree.Map[string, *binding]{}, bySubject: &btree.Map[string, *binding]{},
-			usage: &btree.Map[uint32, usage]{},
+			tenantNames: &tree.Map[uint32, string]{}, tenantIDs: &tree.Map[string, uint32]{},
+			roles: &tree.Map[string, *role]{}, bindings: &tree.Map[string, *binding]{}, bySubject: &tree.Map[string, *binding]{},
+			usage: &tree.Map[uint32, usage]{},
 		},
-		tokens: &btree.Map[string, *Token]{}, named: &btree.Map[string, *Token]{}, logins: &btree.Map[string, *Token]{},
-		settings: &btree.Map[string, Setting]{},
+		tokens: &tree.Map[string, *Token]{}, named: &tree.Map[string, *Token]{}, logins: &tree.Map[string, *Token]{},
+		settings: &tree.Map[string, Setting]{},
 	}
 }
 
@@ -100,19 +99,13 @@ func Empty(region string) *Policy {
 func (p *Policy) Fork() *Policy {
 	return &Policy{
 		region: p.region, rules: p.rules, removals: p.removals,
-		tokens: fork(p.tokens), named: fork(p.named), logins: fork(p.logins), settings: fork(p.settings),
+		tokens: tree.Fork(p.tokens), named: tree.Fork(p.named), logins: tree.Fork(p.logins), settings: tree.Fork(p.settings),
 	}
-}
-
-// fork copies a map without writing to the original, which Map.Copy does.
-func fork[K cmp.Ordered, V any](m *btree.Map[K, V]) *btree.Map[K, V] {
-	shallow := *m
-	return shallow.Copy()
 }
 
 func (p *Policy) ownRules() *rules {
 	if r := p.rules; !p.ownsRules {
-		p.rules = &rules{fork(r.tenantNames), fork(r.tenantIDs), fork(r.roles), fork(r.bindings), fork(r.bySubject), fork(r.usage)}
+		p.rules = &rules{tree.Fork(r.tenantNames), tree.Fork(r.tenantIDs), tree.Fork(r.roles), tree.Fork(r.bindings), tree.Fork(r.bySubject), tree.Fork(r.usage)}
 		p.ownsRules = true
 	}
 	return p.rules
@@ -134,15 +127,15 @@ func Holds(k record.Key) bool {
 // PutTenant adds a tenant.
 func (p *Policy) PutTenant(id uint32, name string) {
 	r := p.ownRules()
-	r.tenantNames.Set(id, name)
-	r.tenantIDs.Set(name, id)
+	tree.Of(r.tenantNames).Set(id, name)
+	tree.Of(r.tenantIDs).Set(name, id)
 }
 
 // RemoveTenant removes a tenant. Its records remain until they are deleted, but have no effect.
 func (p *Policy) RemoveTenant(name string) {
 	r := p.ownRules()
-	if id, ok := r.tenantIDs.Delete(name); ok {
-		r.tenantNames.Delete(id)
+	if id, ok := tree.Of(r.tenantIDs).Delete(name); ok {
+		tree.Of(r.tenantNames).Delete(id)
 	}
 }
 
@@ -154,7 +147,7 @@ func (p *Policy) TenantID(name string) (uint32, bool) {
 	if name == access.AllTenants {
 		return RegionID, true
 	}
-	return p.rules.tenantIDs.Get(name)
+	return tree.Of(p.rules.tenantIDs).Get(name)
 }
 
 // TenantName is the inverse of TenantID.
@@ -162,7 +155,7 @@ func (p *Policy) TenantName(id uint32) (string, bool) {
 	if id == RegionID {
 		return access.AllTenants, true
 	}
-	return p.rules.tenantNames.Get(id)
+	return tree.Of(p.rules.tenantNames).Get(id)
 }
 
 // Put adds or replaces a record for which Holds is true. It returns false if the record cannot be
@@ -170,7 +163,7 @@ func (p *Policy) TenantName(id uint32) (string, bool) {
 func (p *Policy) Put(r *record.Record) bool {
 	p.Remove(r.Key)
 	if r.Key.Kind == record.KindSetting {
-		p.settings.Set(r.Key.Name, Setting{r.Key.Name, slices.Clone(r.Value), r.ModifyRevision})
+		tree.Of(p.settings).Set(r.Key.Name, Setting{r.Key.Name, slices.Clone(r.Value), r.ModifyRevision})
 		return true
 	}
 	if r.Key.Kind == record.KindToken {
@@ -180,7 +173,7 @@ func (p *Policy) Put(r *record.Record) bool {
 	if r.Key.Kind == record.KindRole {
 		m := &pb.Role{}
 		if ok = ok && proto.Unmarshal(r.Value, m) == nil; ok {
-			p.ownRules().roles.Set(r.Key.Name, &role{r.Key, r.ModifyRevision, access.CompileRules(m.GetRules(), p.region), combinations(m)})
+			tree.Of(p.ownRules().roles).Set(r.Key.Name, &role{r.Key, r.ModifyRevision, access.CompileRules(m.GetRules(), p.region), combinations(m)})
 		}
 		return ok
 	}
@@ -192,10 +185,10 @@ func (p *Policy) Put(r *record.Record) bool {
 	for _, service := range b.GetServices() {
 		b.services = append(b.services, access.ServiceRules(service))
 	}
-	p.ownRules().bindings.Set(r.Key.Name, b)
+	tree.Of(p.ownRules().bindings).Set(r.Key.Name, b)
 	p.rules.count(b, 1)
 	for _, s := range b.GetSubjects() {
-		p.rules.bySubject.Set(subjectKey(s, tenant)+r.Key.Name, b)
+		tree.Of(p.rules.bySubject).Set(subjectKey(s, tenant)+r.Key.Name, b)
 	}
 	return true
 }
@@ -204,23 +197,23 @@ func (p *Policy) Put(r *record.Record) bool {
 func (p *Policy) Remove(k record.Key) {
 	switch {
 	case k.Kind == record.KindSetting:
-		p.settings.Delete(k.Name)
+		tree.Of(p.settings).Delete(k.Name)
 	case k.Kind == record.KindToken:
 		p.removeToken(strings.TrimPrefix(k.Name, tokenRecords))
 	case k.Kind == record.KindRole:
-		p.ownRules().roles.Delete(k.Name)
+		tree.Of(p.ownRules().roles).Delete(k.Name)
 	default:
-		if b, ok := p.ownRules().bindings.Delete(k.Name); ok {
+		if b, ok := tree.Of(p.ownRules().bindings).Delete(k.Name); ok {
 			p.rules.count(b, -1)
 			for _, s := range b.GetSubjects() {
-				p.rules.bySubject.Delete(subjectKey(s, b.tenant) + k.Name)
+				tree.Of(p.rules.bySubject).Delete(subjectKey(s, b.tenant) + k.Name)
 			}
 		}
 	}
 }
 
 // Setting returns the setting with a name.
-func (p *Policy) Setting(name string) (Setting, bool) { return p.settings.Get(name) }
+func (p *Policy) Setting(name string) (Setting, bool) { return tree.Of(p.settings).Get(name) }
 
 // Settings lists the settings whose names start with a prefix, by name.
 func (p *Policy) Settings(prefix string) iter.Seq[Setting] { return under(p.settings, prefix) }
@@ -238,9 +231,9 @@ func (p *Policy) Bindings(tenant uint32) iter.Seq2[*pb.Binding, string] {
 }
 
 // under lists the values whose keys start with a prefix.
-func under[V any](m *btree.Map[string, V], prefix string) iter.Seq[V] {
+func under[V any](m *tree.Map[string, V], prefix string) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		m.Ascend(prefix, func(k string, v V) bool { return strings.HasPrefix(k, prefix) && yield(v) })
+		tree.Of(m).Ascend(prefix, func(k string, v V) bool { return strings.HasPrefix(k, prefix) && yield(v) })
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -75,7 +76,7 @@ func (p *Policy) checkEscalation(writer *access.Principal, txn *record.Txn, k re
 			sources = []access.Source{{Tenant: tenant, Role: name, Rules: r.rules}}
 		}
 	case k.Kind == record.KindBinding:
-		if b, ok := p.rules.bindings.Get(k.Name); ok {
+		if b, ok := tree.Of(p.rules.bindings).Get(k.Name); ok {
 			sources = p.sourcesOf(b)
 			for _, name := range b.GetRoles() {
 				p.role(b.tenant, name).require(txn)

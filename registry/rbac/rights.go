@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
 	"supercluster/registry/access"
 )
 
@@ -98,10 +99,10 @@ func (p *Policy) role(tenant uint32, name string) *role {
 	if set := access.BuiltInRules(name); set != nil {
 		return &role{rules: set}
 	}
-	if r, ok := p.rules.roles.Get(scoped(tenant, name)); ok {
+	if r, ok := tree.Of(p.rules.roles).Get(scoped(tenant, name)); ok {
 		return r
 	}
-	r, _ := p.rules.roles.Get(scoped(RegionID, name))
+	r, _ := tree.Of(p.rules.roles).Get(scoped(RegionID, name))
 	return r
 }
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidwall/btree"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -50,7 +50,7 @@ func (t *Token) SortKey() string {
 	return scoped(t.GetTenantId(), t.GetName())
 }
 
-func (p *Policy) indexOf(t *Token) *btree.Map[string, *Token] {
+func (p *Policy) indexOf(t *Token) *tree.Map[string, *Token] {
 	if t.IsLogin() {
 		return p.logins
 	}
@@ -62,29 +62,29 @@ func (p *Policy) putToken(r *record.Record) bool {
 	if proto.Unmarshal(r.Value, t.StoredToken) != nil {
 		return false
 	}
-	p.tokens.Set(t.Accessor, t)
-	p.indexOf(t).Set(t.SortKey(), t)
+	tree.Of(p.tokens).Set(t.Accessor, t)
+	tree.Of(p.indexOf(t)).Set(t.SortKey(), t)
 	return true
 }
 
 func (p *Policy) removeToken(accessor string) {
-	t, ok := p.tokens.Delete(accessor)
+	t, ok := tree.Of(p.tokens).Delete(accessor)
 	if !ok {
 		return
 	}
 	p.removals++
 	// The same transaction may have given the name to a new token.
-	if current, _ := p.indexOf(t).Get(t.SortKey()); current == t {
-		p.indexOf(t).Delete(t.SortKey())
+	if current, _ := tree.Of(p.indexOf(t)).Get(t.SortKey()); current == t {
+		tree.Of(p.indexOf(t)).Delete(t.SortKey())
 	}
 }
 
 // Token returns the token with an accessor.
-func (p *Policy) Token(accessor string) (*Token, bool) { return p.tokens.Get(accessor) }
+func (p *Policy) Token(accessor string) (*Token, bool) { return tree.Of(p.tokens).Get(accessor) }
 
 // TokenNamed returns the token with a name in a tenant.
 func (p *Policy) TokenNamed(tenant uint32, name string) (*Token, bool) {
-	return p.named.Get(scoped(tenant, name))
+	return tree.Of(p.named).Get(scoped(tenant, name))
 }
 
 // Tokens lists the named tokens of a tenant.
@@ -115,7 +115,7 @@ func (p *Policy) Identity(t *Token) *pb.Identity {
 // Lookup returns the record of a token, which may have expired. It returns nil if this region did
 // not issue the token, or if it was revoked.
 func (p *Policy) Lookup(token string) *Token {
-	t, ok := p.tokens.Get(Accessor(token))
+	t, ok := tree.Of(p.tokens).Get(Accessor(token))
 	if hash := Hash(token); !ok || subtle.ConstantTimeCompare(hash[:], t.GetHash()) != 1 {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (p *Policy) AddToken(txn *record.Txn, token string, stored *pb.StoredToken)
 }
 
 func (p *Policy) makeRoomForLogin(txn *record.Txn, identity string) error {
-	if p.logins.Len() >= MaxLogins {
+	if tree.Of(p.logins).Len() >= MaxLogins {
 		return fault.New(fault.Exhausted, "the region has %d logins, which is the limit", MaxLogins).
 			WithHint("shorten the token lifetime of the issuers, or revoke logins")
 	}
@@ -180,7 +180,7 @@ func (p *Policy) reserveName(txn *record.Txn, stored *pb.StoredToken) error {
 	case exists:
 		return fault.New(fault.Exists, "token %q already exists", stored.GetName()).
 			WithHint("choose another name, or run `supercluster token revoke %s` first", stored.GetName())
-	case p.named.Len() >= MaxTokens && count(p.Tokens(stored.GetTenantId())) >= MaxTokens:
+	case tree.Of(p.named).Len() >= MaxTokens && count(p.Tokens(stored.GetTenantId())) >= MaxTokens:
 		return fault.New(fault.Exhausted, "the tenant has %d tokens, which is the limit", MaxTokens).WithHint("revoke unused tokens")
 	default:
 		Require(txn, key, 0)

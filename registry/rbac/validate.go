@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/valid"
@@ -285,9 +286,9 @@ func (p *Policy) CheckRoom(key record.Key, m proto.Message) error {
 			}
 		}
 	case *pb.Binding:
-		used, _ := p.rules.usage.Get(tenant)
+		used, _ := tree.Of(p.rules.usage).Get(tenant)
 		others, size = used.bindings, used.grants+grants(m)
-		if old, ok := p.rules.bindings.Get(key.Name); ok {
+		if old, ok := tree.Of(p.rules.bindings).Get(key.Name); ok {
 			others, size = others-1, size-grants(old.Binding)
 		}
 	}
