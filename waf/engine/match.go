@@ -3,6 +3,7 @@ package engine
 import (
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 	"github.com/corazawaf/coraza/v3/types"
@@ -16,7 +17,11 @@ var secretPlace = regexp.MustCompile(`(?i)cookie|auth|pass|pwd|token|secret|key|
 
 // fieldName matches names that may be logged. Anything else is content that was parsed as a name,
 // such as JSON that a client sent as a form.
-var fieldName = regexp.MustCompile(`^[\pL\pN_.\[\]$@*/:-]{1,128}$`)
+var fieldName = regexp.MustCompile(`^[\pL\pN_.\[\]$@*/:-]+$`)
+
+// maxFieldName bounds such a name, in characters. As a count in the expression, it would make every
+// start of the program compile the Unicode classes 128 times.
+const maxFieldName = 128
 
 // maxValue bounds what is kept of the text that matched, in bytes.
 const maxValue = 100
@@ -29,7 +34,7 @@ func matchOf(m types.MatchedRule, v plugintypes.TransactionVariables, format rul
 	}
 	collection, key := placeOf(all[0], v, format)
 	out.Where = collection
-	if key != "" && !fieldName.MatchString(key) {
+	if key != "" && (utf8.RuneCountInString(key) > maxFieldName || !fieldName.MatchString(key)) {
 		return out
 	}
 	if key != "" {
