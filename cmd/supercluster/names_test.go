@@ -21,11 +21,11 @@ var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 
 // TestNames: every command line in the documents and in the hints of errors names commands and flags that exist.
 func TestNames(t *testing.T) {
-	found := 0
+	root, found := tree(), 0
 	for path, text := range texts(t) {
 		for _, m := range said.FindAllStringSubmatch(text, -1) {
 			found++
-			if problem := unknownName(shellWord.FindAllString(m[1]+m[2], -1)); problem != "" {
+			if problem := unknownName(root, shellWord.FindAllString(m[1]+m[2], -1)); problem != "" {
 				t.Errorf("%s: %q: %s", path, m[0], problem)
 			}
 		}
@@ -34,7 +34,7 @@ func TestNames(t *testing.T) {
 		t.Errorf("only %d command lines were found", found)
 	}
 	for _, wrong := range []string{"federation stauts", "dev --regoins 3", "region cost dc2 5ms", "backup create -x"} {
-		if unknownName(strings.Fields(wrong)) == "" {
+		if unknownName(root, strings.Fields(wrong)) == "" {
 			t.Errorf("%q is taken for a command line", wrong)
 		}
 	}
@@ -71,8 +71,7 @@ func texts(t *testing.T) map[string]string {
 
 // unknownName tells which word of a command line is no command and no flag. What stands in capitals, and a choice such
 // as status|links, is for people; after the command itself only flags are judged.
-func unknownName(words []string) string {
-	c := tree()
+func unknownName(c *cobra.Command, words []string) string {
 	at := 0
 	for ; at < len(words); at++ {
 		if strings.HasPrefix(words[at], "-") && c.Name() != "dev" && c.Name() != "server" {
