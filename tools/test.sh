@@ -23,8 +23,9 @@ go build -o .tools/testlines ./internal/dev/testlines
 flags=(-timeout 1200s -vet=off -ldflags=-w -exec 'env -u GOGC')
 # Most tests wait for elections, timeouts and other programs, so four packages at a time keep two cores busy.
 run() { go test -json -p "${at_once:-4}" "${flags[@]}" "$@" | .tools/testlines; }
-# The race detector requires cgo.
-race() { at_once=2 CGO_ENABLED=1 run -race "$@"; }
+# The race detector requires cgo, with which Pebble imports a C library for zstd that no test uses. Optimizing it takes a minute.
+with_cgo() { CGO_ENABLED=1 CGO_CFLAGS=-O0 "$@"; }
+race() { at_once=2 with_cgo run -race "$@"; }
 
 # These packages start no goroutines, or only read the source, so the race detector finds nothing in them.
 pure='^supercluster/(api/(origin|refusal|status)|client/flags|cmd/supercluster/(doctor|cli/(auditing|catalog|federation|resource|security))'
@@ -33,12 +34,16 @@ pure+='|internal/(chunks|config|dev/(kindref|lint|testlines)|dialguard|fault|pem
 pure+='|registry(/access|/canary|/format|/plan|/policy|/rbac|/secretspec|/valid)?)$'
 # These packages share no memory between goroutines themselves, so only the long tier runs their tests under the race detector.
 serial='^supercluster/(agent/(consul/(checks|files)|render)|api/(consul/(convert|filter|wire)|etcd/snapshotfile|keyaudit|kv|sweep|vault)'
-serial+='|client/scenario|cmd/supercluster/cli/secrets|federation/channels|secrets/(handover|rekey)|xds/(proxyless|sidecar))$'
+serial+='|api/proxylist|client/scenario|migrate/(conversion|gatewayapi|haproxy)|registry/(discoveryspec|policy/(pattern|template))|xds/balance'
+serial+='|cmd/supercluster/cli/secrets|federation/channels|secrets/(handover|rekey)|xds/(proxyless|sidecar))$'
 largest='^supercluster/(api/server|cmd/supercluster|federation|xds)$'
 
 fast_tier() {
+	# Linking takes a third of the CPU time of a warm run, so the binaries are kept for the next one.
+	local keep=()
+	[ "${KEEP_TEST_BINARIES:-1}" = 0 ] || keep=(-toolexec "'$PWD/tools/link-cache.sh' '$PWD/.tools/test-binaries'")
 	# `go test` starts packages in the order given, so the slowest go first.
-	run -skip "$slow|$long" ./cmd/supercluster ./xds ./federation ./region ./...
+	run ${keep[@]+"${keep[@]}"} -skip "$slow|$long" ./cmd/supercluster ./xds ./federation ./region ./...
 	(cd bench && go test "${flags[@]}" ./unary ./gate ./fleet/...)
 	echo "The slow tests in tools/slow-tests.txt, the race detector and the upgrade tests run in \`make test-all\`."
 }
@@ -64,12 +69,13 @@ slow_tier() {
 	local raced
 	raced=$(go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev)")
 	# The slow tests mostly wait, which leaves time to compile the race build.
-	CGO_ENABLED=1 nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
+	with_cgo nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
 	# `make test-clients` runs TestScenarios, with every library.
 	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(next|released|released_[a-z0-9_]+)$" -skip '^TestDemo$|^TestScenarios$' ./cmd/supercluster $(packages_of slow)
 	wait
 	race -run "$(pattern race)" -skip "$slow|$long" ./api/server ./xds ./federation ./cmd/supercluster
-	race -skip "$slow|$long" ./region $raced
+	# By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
+	GORACE="atexit_sleep_ms=0 ${GORACE:-}" race -skip "$slow|$long" ./region $raced
 	# The demo counts the requests that fail before a failover, so it must not compete with other tests for the CPU.
 	run -run '^TestDemo$' ./chaos/demo
 }
@@ -78,7 +84,7 @@ long_tier() {
 	other_versions
 	at_once=2 run -run "$long" $(packages_of long)
 	race -skip '^TestDemo$' ./cmd/supercluster $(go list ./... | grep -vE "$pure")
-	(cd bench && CGO_ENABLED=1 go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
+	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
 	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run ./client/scenario
 	SUPERCLUSTER_ROTATIONS=200 run -run TestPostgres/load ./secrets/rotation
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
