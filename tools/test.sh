@@ -23,8 +23,8 @@ go build -o .tools/testlines ./internal/dev/testlines
 flags=(-timeout 1200s -vet=off -ldflags=-w -exec 'env -u GOGC')
 # Most tests wait for elections, timeouts and other programs, so four packages at a time keep two cores busy.
 run() { go test -json -p "${at_once:-4}" "${flags[@]}" "$@" | .tools/testlines; }
-# The race detector requires cgo, with which Pebble imports a C library for zstd that no test uses. Optimizing it takes a minute.
-with_cgo() { CGO_ENABLED=1 CGO_CFLAGS=-O0 "$@"; }
+# The race detector requires cgo, with which Pebble imports a C library for zstd that no test uses. Optimizing it is slow.
+with_cgo() { CGO_ENABLED=1 CGO_CFLAGS='-O0 -DZSTD_NO_INLINE' "$@"; }
 race() { at_once=2 with_cgo run -race "$@"; }
 
 # These packages start no goroutines, or only read the source, so the race detector finds nothing in them.
