@@ -36,6 +36,8 @@ type Draft struct {
 	meta   registry.Meta // zero if the secret does not exist
 	writer record.Writer
 	values map[uint64]*pb.SecretValue // nil to remove the record
+	// outdated is set if a value could not be read because the secret has changed since View.
+	outdated bool
 }
 
 // Add appends a version with a value, which becomes the current version. It destroys the versions
@@ -92,7 +94,9 @@ func (d *Draft) Value(ctx context.Context, version uint64) (*pb.SecretValue, err
 	if value := d.values[version]; value != nil {
 		return proto.CloneOf(value), nil
 	}
-	return d.store.open(ctx, d.at, version, d.meta.ModifyRevision)
+	value, err := d.store.open(ctx, d.at, version, d.meta.ModifyRevision)
+	d.outdated = d.outdated || fault.Is(err, fault.Conflict)
+	return value, err
 }
 
 // Current returns the value of the current version, which must be active.

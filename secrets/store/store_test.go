@@ -172,6 +172,29 @@ func TestUpdate_SeveralNodesLoseNoWrite(t *testing.T) {
 	}
 }
 
+func TestUpdate_RetriesIfTheVersionThatItReadsIsGone(t *testing.T) {
+	r := newRegion(t)
+	n, other := newNode(t, r), newNode(t, r)
+	replace := func(d *Draft) error {
+		d.Secret.MaxVersions = 1
+		return adding(text("other"))(d)
+	}
+	other.edit("s", replace)
+	edits := 0
+	n.edit("s", func(d *Draft) error {
+		if edits++; edits <= 3 {
+			other.edit("s", replace)
+		}
+		if _, err := d.Current(t.Context()); err != nil {
+			return err
+		}
+		return adding(text("own"))(d)
+	})
+	if value, err := n.read("s", 5); err != nil || value.GetFields()["password"] != "own" {
+		t.Errorf("%v, %v", value, err)
+	}
+}
+
 // slowRegion delays proposals, as the network does.
 type slowRegion struct {
 	*memoryRegion

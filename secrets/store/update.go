@@ -63,8 +63,13 @@ func (s *Store) Update(ctx context.Context, c Change) (*pb.Secret, record.Result
 	for attempts, caughtUp := 0, false; ; {
 		d, op, err := s.build(ctx, &c)
 		if err != nil || op.Txn == nil {
-			if caughtUp {
+			if caughtUp && (d == nil || !d.outdated) {
 				return s.unchanged(ctx, &c, d, err)
+			}
+			if caughtUp { // another write has removed a version that the edit reads
+				if attempts++; attempts >= maxAttempts {
+					return nil, record.Result{}, contended(c.Ref)
+				}
 			}
 			if err := s.CatchUp(ctx); err != nil {
 				return nil, record.Result{}, err
@@ -78,7 +83,7 @@ func (s *Store) Update(ctx context.Context, c Change) (*pb.Secret, record.Result
 			return s.written(ctx, d, res)
 		case res.Txn == nil || res.Txn.Succeeded:
 			return nil, res, err
-		case attempts == maxAttempts || !s.awaitRetry(ctx, res, attempts):
+		case attempts >= maxAttempts || !s.awaitRetry(ctx, res, attempts):
 			return nil, record.Result{}, contended(c.Ref)
 		}
 	}
