@@ -2,7 +2,9 @@ package connections
 
 import (
 	"net"
+	"os"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc/credentials"
 )
@@ -72,6 +74,8 @@ type pacedConn struct {
 	handshakes              *handshakes
 	turn                    chan bool
 	hasTurn, answered, done bool
+	// deadline is that of the handshake. Time spent waiting for a turn does not count, once the server has begun.
+	deadline time.Time
 }
 
 func (c *pacedConn) Read(p []byte) (int, error) {
@@ -83,10 +87,15 @@ func (c *pacedConn) Read(p []byte) (int, error) {
 	if err != nil {
 		return n, err
 	}
+	began := time.Now()
 	if c.hasTurn = c.handshakes.take(c); !c.hasTurn {
 		return 0, net.ErrClosed
 	}
-	return n, nil
+	if !c.answered && time.Now().After(c.deadline) {
+		return 0, os.ErrDeadlineExceeded // its client has probably given up
+	}
+	c.deadline = c.deadline.Add(time.Since(began))
+	return n, c.SetDeadline(c.deadline)
 }
 
 func (c *pacedConn) Write(p []byte) (int, error) {
@@ -104,18 +113,20 @@ func (c *pacedConn) yield() {
 	}
 }
 
-// PaceHandshakes returns credentials whose handshakes use at most half of the cores.
-func (t *Table) PaceHandshakes(inner credentials.TransportCredentials) credentials.TransportCredentials {
-	return &pacedCredentials{inner, &t.handshakes}
+// PaceHandshakes returns credentials whose handshakes use at most half of the cores. timeout is the server's
+// connection timeout, whose deadline gRPC clears after the handshake.
+func (t *Table) PaceHandshakes(inner credentials.TransportCredentials, timeout time.Duration) credentials.TransportCredentials {
+	return &pacedCredentials{inner, &t.handshakes, timeout}
 }
 
 type pacedCredentials struct {
 	credentials.TransportCredentials
 	handshakes *handshakes
+	timeout    time.Duration
 }
 
 func (p *pacedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	c := &pacedConn{Conn: raw, handshakes: p.handshakes, turn: make(chan bool, 1)}
+	c := &pacedConn{Conn: raw, handshakes: p.handshakes, turn: make(chan bool, 1), deadline: time.Now().Add(p.timeout)}
 	defer func() {
 		c.yield()
 		c.done = true
@@ -124,5 +135,5 @@ func (p *pacedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 }
 
 func (p *pacedCredentials) Clone() credentials.TransportCredentials {
-	return &pacedCredentials{p.TransportCredentials.Clone(), p.handshakes}
+	return &pacedCredentials{p.TransportCredentials.Clone(), p.handshakes, p.timeout}
 }

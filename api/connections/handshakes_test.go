@@ -2,16 +2,20 @@ package connections
 
 import (
 	"crypto/tls"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"net/http/httptest"
+	"os"
 	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/credentials"
+
+	"supercluster/internal/testutil/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -32,7 +36,7 @@ func TestHandshakes_AStalledClientHoldsNoTurn(t *testing.T) {
 	defer source.Close()
 	table := NewTable(16, slog.New(slog.DiscardHandler))
 	table.handshakes.free = 1
-	creds := table.PaceHandshakes(credentials.NewTLS(&tls.Config{Certificates: source.TLS.Certificates, SessionTicketsDisabled: true}))
+	creds := table.PaceHandshakes(credentials.NewTLS(&tls.Config{Certificates: source.TLS.Certificates, SessionTicketsDisabled: true}), time.Minute)
 	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}
 	var handshakes sync.WaitGroup
 	t.Cleanup(handshakes.Wait)
@@ -56,5 +60,56 @@ func TestHandshakes_AStalledClientHoldsNoTurn(t *testing.T) {
 	}
 	if err := tls.Client(connect(), config).HandshakeContext(t.Context()); err != nil {
 		t.Errorf("a handshake after those of stalled clients: %v", err)
+	}
+}
+
+func TestHandshakes_WaitingForATurn(t *testing.T) {
+	const timeout = 10 * time.Second
+	for name, c := range map[string]struct {
+		answered bool
+		wait     time.Duration
+		want     error
+	}{
+		"does not count against the client":   {false, timeout - time.Second, nil},
+		"never ends a handshake that began":   {true, 2 * timeout, nil},
+		"ends a handshake that has not begun": {false, 2 * timeout, os.ErrDeadlineExceeded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				client, server := net.Pipe()
+				paced := &pacedConn{Conn: server, handshakes: &handshakes{}, turn: make(chan bool, 1), answered: c.answered, deadline: time.Now().Add(timeout)}
+				if err := server.SetDeadline(paced.deadline); err != nil {
+					t.Fatal(err)
+				}
+				var sending sync.WaitGroup
+				defer sending.Wait()
+				defer server.Close()
+				sending.Go(func() {
+					_, _ = client.Write([]byte{1})
+					time.Sleep(c.wait)
+					paced.handshakes.release()
+					time.Sleep(timeout / 2)
+					_, _ = client.Write([]byte{2})
+				})
+				if _, err := io.ReadFull(paced, make([]byte, 2)); !errors.Is(err, c.want) {
+					t.Errorf("got %v, want %v", err, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestConn_ClosesAfterAWriteTimesOut(t *testing.T) {
+	table := NewTable(16, slog.New(slog.DiscardHandler))
+	client, server := net.Pipe()
+	c := &conn{Conn: server, open: &table.open, table: table}
+	if err := errors.Join(c.SetDeadline(time.Now()), client.SetDeadline(time.Now().Add(10*time.Second))); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Write([]byte{1}); !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatal(err)
+	}
+	if _, err := client.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("the client read %v, want EOF", err)
 	}
 }

@@ -6,8 +6,10 @@
 package connections
 
 import (
+	"errors"
 	"log/slog"
 	"net"
+	"os"
 	"sync/atomic"
 	"time"
 )
@@ -89,6 +91,16 @@ func (c *conn) Close() error {
 		}
 	}
 	return c.Conn.Close()
+}
+
+// Write closes a gRPC connection after a timeout. gRPC expects its next read to fail too, but a write that misses the deadline of
+// the handshake leaves a connection that receives calls and never answers.
+func (c *conn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if c.table != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+		_ = c.Close()
+	}
+	return n, err
 }
 
 // CloseWrite lets net/http end an answer before it has read the whole request, so that the client gets the answer.

@@ -167,7 +167,7 @@ func transportOptions() []grpc.ServerOption {
 func (s *Server) serverOptions() []grpc.ServerOption {
 	opts := transportOptions()
 	if s.cfg.TLS != nil {
-		opts = append(opts, authn.ServerOptions(s.connections.PaceHandshakes(credentials.NewTLS(s.cfg.TLS)), s.public, s.failures, s.auditTap)...)
+		opts = append(opts, authn.ServerOptions(s.connections.PaceHandshakes(credentials.NewTLS(s.cfg.TLS), handshakeTimeout), s.public, s.failures, s.auditTap)...)
 	}
 	opts = append(opts, s.cfg.ServerOptions...)
 	if s.cfg.TLS != nil {
