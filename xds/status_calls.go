@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
-	dto "github.com/prometheus/client_model/go"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
 	"supercluster/xds/callgraph"
+	"supercluster/xds/envoystats"
+	"supercluster/xds/figures"
 )
 
 func (s *Server) newCalls() *callgraph.Store {
@@ -24,17 +24,17 @@ func (s *Server) newCalls() *callgraph.Store {
 // Calls returns this server's part of the service graph.
 func (s *Server) Calls() *callgraph.Store { return s.calls }
 
-// callReports returns the function that adds a proxy's reports to the service graph. It returns nil
-// unless the proxy's credential allows the identity that it claims.
-func (s *Server) callReports(ctx context.Context, p access.Principal, c *client) func([]*dto.MetricFamily, time.Duration) {
+// followCalls makes the reports of a proxy count for the service graph, if its credential allows the identity that it claims.
+func (s *Server) followCalls(ctx context.Context, p access.Principal, c *client, proxy *figures.Proxy) {
 	name := workload.Name{Tenant: c.namespace.Tenant, Namespace: c.namespace.Namespace, Name: c.claim.service}
 	switch {
 	case s.entitlesGateway(&p, c):
 		name = c.gatewayName()
 	case name.Name == "" || !access.Require(ctx, p, assume(name)).Allow:
-		return nil
+		return
 	}
-	return func(stats []*dto.MetricFamily, period time.Duration) { s.calls.Add(name, stats, period, time.Now()) }
+	proxy.Reported = func(stats []envoystats.Stat, period time.Duration) { s.calls.Add(name, stats, period, time.Now()) }
+	proxy.Skipped = func() { s.calls.Skipped(name.Tenant, time.Now()) }
 }
 
 // bare returns the protocol of a port if its service has instances, and none of them is in the mesh.

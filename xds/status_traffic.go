@@ -44,10 +44,12 @@ func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, e
 	if d := access.Require(ctx, p, c.discover(in.Namespace)); !d.Allow {
 		return figures.Proxy{}, fault.New(fault.Denied, "%q is not allowed to report metrics for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
 	}
-	return figures.Proxy{
+	proxy := figures.Proxy{
 		ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Key: c.key, Sidecar: c.role == ir.RoleSidecar, Stats: c.dialect.Stats,
-		Serves: func(tenant string) bool { return s.serves(c, tenant) }, Reported: s.callReports(ctx, p, c),
-	}, nil
+		Serves: func(tenant string) bool { return s.serves(c, tenant) },
+	}
+	s.followCalls(ctx, p, c, &proxy)
+	return proxy, nil
 }
 
 // serves reports whether a client is a gateway that has hosts of another tenant.

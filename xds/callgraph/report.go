@@ -6,11 +6,10 @@ import (
 	"strings"
 	"time"
 
-	dto "github.com/prometheus/client_model/go"
-
 	"supercluster/registry"
 	"supercluster/registry/valid"
 	"supercluster/registry/workload"
+	"supercluster/xds/envoystats"
 	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 	"supercluster/xds/sidecar"
@@ -36,26 +35,29 @@ type finding struct {
 
 // Add takes a report of a proxy, whose counters cover a period. The caller must have verified that the
 // proxy may assume the identity.
-func (s *Store) Add(identity workload.Name, stats []*dto.MetricFamily, period time.Duration, now time.Time) {
+func (s *Store) Add(identity workload.Name, stats []envoystats.Stat, period time.Duration, now time.Time) {
 	found := map[edgeKey]finding{}
 	for _, f := range stats {
-		if len(f.GetMetric()) != 1 || len(f.GetName()) > maxStatName {
+		n := f.Counter + f.Gauge
+		if math.IsNaN(n) || n < 1 || n > maxCount || len(f.Name) > maxStatName {
 			continue
 		}
-		m := f.GetMetric()[0]
-		n := m.GetCounter().GetValue() + m.GetGauge().GetValue()
-		if math.IsNaN(n) || n < 1 || n > maxCount {
-			continue
-		}
-		if c, ok := sidecar.ParseCount(f.GetName()); ok {
+		if c, ok := sidecar.ParseCount(f.Name); ok {
 			received(found, identity, c, n, period)
 		} else {
-			s.sent(found, identity, f.GetName(), n)
+			s.sent(found, identity, f.Name, n)
 		}
 	}
 	for _, line := range s.record(identity, found, now) {
 		s.cfg.Log.Warn(line.message, line.attributes...)
 	}
+}
+
+// Skipped records that a report of a tenant's proxy was not processed, so that its graph may lack calls.
+func (s *Store) Skipped(tenant string, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tenantOf(tenant).dropped = now
 }
 
 // received notes calls to the reporting sidecar.
@@ -95,7 +97,10 @@ func received(found map[edgeKey]finding, identity workload.Name, c sidecar.Count
 // wellFormed reports whether a text is the ID of a workload. Its parts end up in suggested intentions.
 func wellFormed(id string) bool {
 	domain, n, ok := workload.ParseID(id)
-	for _, label := range append(strings.Split(domain, "."), n.Tenant, n.Namespace, n.Name) {
+	for label := range strings.SplitSeq(domain, ".") {
+		ok = ok && valid.Label("caller", label) == nil
+	}
+	for _, label := range [...]string{n.Tenant, n.Namespace, n.Name} {
 		ok = ok && valid.Label("caller", label) == nil
 	}
 	return ok

@@ -51,7 +51,7 @@ type edge struct {
 
 type tenant struct {
 	edges map[edgeKey]*edge
-	// dropped is the last time at which a limit kept an edge out.
+	// dropped is the last time at which a limit kept an edge out, or a report was skipped.
 	dropped time.Time
 }
 
@@ -82,13 +82,16 @@ func New(cfg Config, now time.Time) (*Store, error) {
 	return s, s.measure(cfg.Meter)
 }
 
+func (s *Store) tenantOf(name string) *tenant {
+	if s.tenants[name] == nil {
+		s.tenants[name] = &tenant{edges: map[edgeKey]*edge{}}
+	}
+	return s.tenants[name]
+}
+
 // edgeOf finds or creates an edge. It returns nil at a limit.
 func (s *Store) edgeOf(reporter registry.ServiceKey, k edgeKey, now time.Time) *edge {
-	t := s.tenants[reporter.Tenant]
-	if t == nil {
-		t = &tenant{edges: map[edgeKey]*edge{}}
-		s.tenants[reporter.Tenant] = t
-	}
+	t := s.tenantOf(reporter.Tenant)
 	if e := t.edges[k]; e != nil {
 		return e
 	}

@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
-	dto "github.com/prometheus/client_model/go"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/workload"
+	"supercluster/xds/envoystats"
 )
 
 var (
@@ -42,7 +42,7 @@ func newStore(t *testing.T, cfg Config) *Store {
 }
 
 func report(s *Store, by workload.Name, stat string, n float64, now time.Time) {
-	s.Add(by, []*dto.MetricFamily{{Name: &stat, Metric: []*dto.Metric{{Counter: &dto.Counter{Value: &n}}}}}, 5*time.Second, now)
+	s.Add(by, []envoystats.Stat{{Name: stat, Counter: n}}, 5*time.Second, now)
 }
 
 // from returns the name of a counter. Its fields precede the caller.

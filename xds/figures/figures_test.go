@@ -25,6 +25,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/telemetry"
+	"supercluster/xds/envoystats"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -206,11 +207,7 @@ func TestFigures_Limits(t *testing.T) {
 // Numbers that no proxy counts do not reach the sums.
 func TestFigures_Nonsense(t *testing.T) {
 	var c counts
-	c.spread(&dto.Histogram{SampleCount: proto.Uint64(5), Bucket: []*dto.Bucket{
-		{UpperBound: proto.Float64(1), CumulativeCount: proto.Uint64(4)},
-		{UpperBound: proto.Float64(3), CumulativeCount: proto.Uint64(2)},
-		{UpperBound: proto.Float64(1e9), CumulativeCount: proto.Uint64(1 << 63)},
-	}})
+	c.spread(&envoystats.Stat{Samples: 5, Buckets: []envoystats.Bucket{{Bound: 1, Count: 4}, {Bound: 3, Count: 2}, {Bound: 1e9, Count: 1 << 63}}})
 	if want := (counts{times: [buckets]float64{1: 4, buckets - 1: 1}}); c != want {
 		t.Errorf("%v, want %v", c, want)
 	}
@@ -237,11 +234,43 @@ func TestFigures_FullTableIsSearchedOnlyWhenANameCanBeIdle(t *testing.T) {
 
 func TestFigures_GaugesNameALimitedNumberOfServices(t *testing.T) {
 	s, p := reporting(t, Limits{Named: 2}, "a")
-	s.add(p, []*dto.MetricFamily{
+	s.addFamilies(t, p, []*dto.MetricFamily{
 		counter("cluster.c.upstream_rq_2xx", 0, 1), counter("cluster.d.upstream_rq_2xx", 5, 1),
 		counter("cluster.a.upstream_rq_2xx", 0, 1), counter("cluster.b.upstream_rq_2xx", 0, 1),
 	})
 	if got := s.namedServices(); len(got) != 2 || got[0].GetName() != "d" || got[1].GetName() != "a" {
 		t.Errorf("got %v, want d, which has requests, and then a", got)
+	}
+}
+
+// addFamilies processes a report of a proxy.
+func (s *Server) addFamilies(t *testing.T, p *proxy, families []*dto.MetricFamily) {
+	t.Helper()
+	report, err := proto.Marshal(&metricsv3.StreamMetricsMessage{EnvoyMetrics: families})
+	if err = errors.Join(err, s.process(p, report)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestFigures_AReportThatWaitsTooLongIsSkipped(t *testing.T) {
+	s, p := reporting(t, Limits{Wait: time.Millisecond}, "a")
+	told := 0
+	p.Skipped = func() { told++ }
+	for range cap(s.decoders) {
+		<-s.decoders
+	}
+	report := []*dto.MetricFamily{counter("cluster.web.upstream_rq_2xx", 5, 1)}
+	s.addFamilies(t, p, report)
+	if rows := s.Traffic(pb.TrafficBy_TRAFFIC_BY_SERVICE); len(rows) != 0 || told != 1 || s.skipped.Load() != 1 {
+		t.Fatalf("without a free decoder: rows %v, %d calls of Skipped, %d counted", rows, told, s.skipped.Load())
+	}
+	s.limits.Wait = time.Hour
+	s.decoders <- &envoystats.Decoder{}
+	s.addFamilies(t, p, report)
+	if rows := s.Traffic(pb.TrafficBy_TRAFFIC_BY_SERVICE); len(rows) != 1 || told != 1 {
+		t.Errorf("with a free decoder: rows %v, %d calls of Skipped", rows, told)
+	}
+	if err := s.process(p, []byte{0x12, 9}); !fault.Is(err, fault.Invalid) || len(s.decoders) != 1 {
+		t.Errorf("a truncated report: %v, %d free decoders", err, len(s.decoders))
 	}
 }

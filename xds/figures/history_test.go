@@ -53,14 +53,14 @@ func TestHistory_AddsUpNodesAndPorts(t *testing.T) {
 		for range 20 * 12 {
 			time.Sleep(1700 * time.Millisecond) // the reports do not line up with the intervals
 			at := time.Now().UnixMilli()
-			a.add(pa, []*dto.MetricFamily{
+			a.addFamilies(t, pa, []*dto.MetricFamily{
 				counter("cluster.web.upstream_rq_2xx", 40, at), counter("cluster.web/default/admin.upstream_rq_2xx", 5, at),
 				took("cluster.web.upstream_rq_time", 45, 10, at), counter("cluster.pay.upstream_rq_2xx", 10, at),
 				counter("vhost.h.route.web.upstream_rq_2xx", 15, at),
 			})
 			time.Sleep(3300 * time.Millisecond)
 			at = time.Now().UnixMilli()
-			b.add(second, []*dto.MetricFamily{counter("cluster.web.upstream_rq_5xx", 5, at), took("cluster.web.upstream_rq_time", 5, 1000, at)})
+			b.addFamilies(t, second, []*dto.MetricFamily{counter("cluster.web.upstream_rq_5xx", 5, at), took("cluster.web.upstream_rq_time", 5, 1000, at)})
 		}
 		points := historyOf(byService, "web", a, b).GetPoints()
 		if len(points) != 90 || len(a.table.history.intervals) > 92 {
@@ -89,7 +89,7 @@ func TestHistory_OutlivesTheProxyAndExpires(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, p := reporting(t, Limits{}, "a")
 		time.Sleep(5 * time.Second)
-		s.add(p, []*dto.MetricFamily{counter("cluster.web.upstream_rq_2xx", 50, 1)})
+		s.addFamilies(t, p, []*dto.MetricFamily{counter("cluster.web.upstream_rq_2xx", 50, 1)})
 		s.forget(p)
 		if got := historyOf(byService, "web", s).GetPoints(); len(got) != 0 {
 			t.Fatalf("an incomplete interval is returned: %v", got)
@@ -116,8 +116,8 @@ func TestHistory_GetsShorterAtItsLimit(t *testing.T) {
 			for n := range 9 {
 				report = append(report, counter(fmt.Sprintf("cluster.s%d.upstream_rq_2xx", n), 5, time.Now().UnixMilli()))
 			}
-			full.add(p, report)
-			roomy.add(q, report)
+			full.addFamilies(t, p, report)
+			roomy.addFamilies(t, q, report)
 			stored := 0
 			for _, in := range full.table.history.intervals {
 				stored += len(in.points)

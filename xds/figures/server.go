@@ -2,19 +2,17 @@ package figures
 
 import (
 	"context"
-	"errors"
-	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	metricsv3 "github.com/envoyproxy/go-control-plane/envoy/service/metrics/v3"
-	dto "github.com/prometheus/client_model/go"
 	"go.opentelemetry.io/otel/metric"
-	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
 	"supercluster/internal/fault"
+	"supercluster/xds/envoystats"
 	"supercluster/xds/resources"
 )
 
@@ -26,8 +24,10 @@ type Proxy struct {
 	Stats                 resources.StatsLevel
 	// Serves reports whether it has requests of another tenant, too; nil: of none.
 	Serves func(tenant string) bool
-	// Reported, if set, also receives each of its messages, with the period that the counters cover.
-	Reported func(stats []*dto.MetricFamily, period time.Duration)
+	// Reported, if set, also receives each of its messages, with the period that the counters cover. It must not keep the slice.
+	Reported func(stats []envoystats.Stat, period time.Duration)
+	// Skipped, if set, is called for each message that the server had no time for.
+	Skipped func()
 }
 
 // Config configures a Server. Identify is required.
@@ -50,6 +50,7 @@ type Limits struct {
 	Silent   time.Duration // how long a proxy may send nothing; default 30 s
 	Idle     time.Duration // how long metrics name what gets no requests; default 1 h
 	Points   int           // points of the history, about 130 bytes each; default 400,000
+	Wait     time.Duration // how long a message may wait for those of other proxies before it is skipped; default 4 s
 }
 
 func (l Limits) withDefaults() Limits {
@@ -61,6 +62,7 @@ func (l Limits) withDefaults() Limits {
 	or(&l.Silent, 30*time.Second)
 	or(&l.Idle, time.Hour)
 	or(&l.Points, 400_000)
+	or(&l.Wait, 4*time.Second)
 	return l
 }
 
@@ -80,6 +82,8 @@ type Server struct {
 	stopping chan struct{}
 	stop     func()
 	running  sync.WaitGroup // streams and their receiving goroutines
+	decoders chan *envoystats.Decoder
+	skipped  atomic.Int64
 
 	mu      sync.Mutex
 	streams int
@@ -88,7 +92,7 @@ type Server struct {
 
 // New creates a Server. An error is of the metrics alone: without them it works.
 func New(cfg Config) (*Server, error) {
-	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), stopping: make(chan struct{})}
+	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), stopping: make(chan struct{}), decoders: newDecoders()}
 	s.stop = sync.OnceFunc(func() { close(s.stopping) })
 	s.table = newTable(&s.limits)
 	return s, s.measure(cfg.Meter)
@@ -138,57 +142,3 @@ func (s *Server) end() {
 }
 
 func errStopping() error { return fault.New(fault.Unavailable, "this server is stopping") }
-
-// take adds what a stream brings until it ends.
-func (s *Server) take(g metricsv3.MetricsService_StreamMetricsServer) error {
-	messages, ended, returned := make(chan *metricsv3.StreamMetricsMessage), make(chan error, 1), make(chan struct{})
-	defer close(returned)
-	s.running.Go(func() {
-		for {
-			m, err := g.Recv()
-			if err != nil {
-				ended <- err
-				return
-			}
-			select {
-			case messages <- m:
-			case <-returned:
-				return
-			}
-		}
-	})
-	var from *proxy
-	defer func() { s.forget(from) }()
-	pace := rate.NewLimiter(rate.Limit(s.limits.Messages), max(1, int(5*s.limits.Messages)))
-	silent := time.NewTimer(s.limits.Silent)
-	defer silent.Stop()
-	for {
-		select {
-		case <-s.stopping:
-			return errStopping()
-		case <-silent.C:
-			return fault.New(fault.Deadline, "the proxy sent nothing for %s", s.limits.Silent)
-		case err := <-ended:
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
-			return err
-		case m := <-messages:
-			if !pace.Allow() {
-				return fault.New(fault.Exhausted, "the proxy sends more than %g messages per second", s.limits.Messages)
-			}
-			if from == nil {
-				who, err := s.cfg.Identify(g.Context(), m.GetIdentifier().GetNode())
-				if err != nil {
-					return err
-				}
-				from = s.join(who)
-			}
-			s.add(from, m.GetEnvoyMetrics())
-			if from.Reported != nil {
-				from.Reported(m.GetEnvoyMetrics(), from.period)
-			}
-			silent.Reset(s.limits.Silent)
-		}
-	}
-}

@@ -6,9 +6,8 @@ import (
 	"time"
 	"unique"
 
-	dto "github.com/prometheus/client_model/go"
-
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/envoystats"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"
 	"supercluster/xds/resources"
@@ -130,36 +129,40 @@ func (s *Server) forget(p *proxy) {
 }
 
 // add takes one message of a proxy. Several may belong to the same moment.
-func (s *Server) add(p *proxy, families []*dto.MetricFamily) {
+func (s *Server) add(p *proxy, stats []envoystats.Stat) {
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, f := range families {
-		if class, ok := resources.ParseSent(f.GetName()); ok && len(f.GetMetric()) == 1 {
-			s.table.advance(p, f.GetMetric()[0].GetTimestampMs(), now)
-			p.sent[class-resources.Answers1xx] += amount(f.GetMetric()[0].GetCounter().GetValue())
+	var own counts // of all services
+	for i := range stats {
+		stat := &stats[i]
+		if class, ok := resources.ParseSent(stat.Name); ok {
+			s.table.advance(p, stat.At, now)
+			p.sent[class-resources.Answers1xx] += amount(stat.Counter)
 			continue
 		}
-		of, route, figure, ok := resources.ParseFigure(f.GetName())
-		if !ok || len(f.GetMetric()) != 1 {
+		of, route, figure, ok := resources.ParseFigure(stat.Name)
+		if !ok {
 			continue
 		}
-		m := f.GetMetric()[0]
-		s.table.advance(p, m.GetTimestampMs(), now)
+		s.table.advance(p, stat.At, now)
 		x := s.table.seriesOf(p, subject{route, of})
 		if x == nil {
 			s.table.dropped++
 			continue
 		}
 		var c counts
-		x.take(figure, m, &c)
+		if x.take(figure, stat, &c); c == (counts{}) {
+			continue
+		}
 		x.add(&c, 1)
 		s.table.count(x.who, &c, now)
 		s.table.history.add(x.key, &c, now, p.period)
 		if !route {
-			s.table.history.add(p.key, &c, now, p.period)
+			own.add(&c, 1)
 		}
 	}
+	s.table.history.add(p.key, &own, now, p.period)
 }
 
 // advance begins the figures of another moment: what was not in the last ones is gone.
@@ -203,18 +206,18 @@ func (t *table) seriesOf(p *proxy, of subject) *series {
 }
 
 // take reads a figure: gauges into the series, what is counted into c.
-func (x *series) take(f resources.Figure, m *dto.Metric, c *counts) {
+func (x *series) take(f resources.Figure, m *envoystats.Stat, c *counts) {
 	switch f {
 	case resources.AnswerTime:
-		c.spread(m.GetHistogram())
+		c.spread(m)
 	case resources.ActiveRequests:
-		x.active = amount(m.GetGauge().GetValue())
+		x.active = amount(m.Gauge)
 	case resources.ActiveConnections:
-		x.connections = amount(m.GetGauge().GetValue())
+		x.connections = amount(m.Gauge)
 	case resources.Ejected:
-		x.ejected = amount(m.GetGauge().GetValue())
+		x.ejected = amount(m.Gauge)
 	default:
-		c.answers[f-resources.Answers1xx] = amount(m.GetCounter().GetValue())
+		c.answers[f-resources.Answers1xx] = amount(m.Counter)
 	}
 }
 
@@ -228,25 +231,22 @@ func amount(v float64) float64 {
 }
 
 // spread takes a histogram, whose buckets count all below their bounds. Bounds that differ from ours fall into the next bucket.
-func (c *counts) spread(h *dto.Histogram) {
+func (c *counts) spread(h *envoystats.Stat) {
 	var below float64
 	at := 0
-	for _, b := range h.GetBucket() {
-		for at < len(resources.FigureBounds) && resources.FigureBounds[at] < b.GetUpperBound() {
+	for _, b := range h.Buckets {
+		for at < len(resources.FigureBounds) && resources.FigureBounds[at] < b.Bound {
 			at++
 		}
-		n := amount(float64(b.GetCumulativeCount()))
+		n := amount(float64(b.Count))
 		c.times[at] += max(0, n-below)
 		below = max(n, below)
 	}
-	c.times[buckets-1] += max(0, amount(float64(h.GetSampleCount()))-below)
+	c.times[buckets-1] += max(0, amount(float64(h.Samples))-below)
 }
 
 // count adds to what metrics say.
 func (t *table) count(w who, c *counts, now time.Time) {
-	if *c == (counts{}) {
-		return
-	}
 	x := t.names[w]
 	if x == nil {
 		if len(t.names) >= t.limits.Named && !t.tidy(now) {
