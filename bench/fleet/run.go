@@ -156,10 +156,10 @@ func (f *fleet) await(ctx context.Context, what string, missing func() int) erro
 		}
 		if time.Since(said) > sayInterval {
 			said = time.Now()
-			f.say("waiting for %d %s%s", n, what, f.lastError())
+			f.say("waiting for %d %s%s%s", n, what, f.lastError(), f.firstWaiting())
 		}
 		if time.Since(changed) > patience {
-			return fmt.Errorf("waited %s for %d %s without progress%s", patience, n, what, f.lastError())
+			return fmt.Errorf("waited %s for %d %s without progress%s%s", patience, n, what, f.lastError(), f.firstWaiting())
 		}
 		if err := errors.Join(f.region.alive(), sleep(ctx, 5*time.Millisecond)); err != nil {
 			return err
@@ -170,6 +170,16 @@ func (f *fleet) await(ctx context.Context, what string, missing func() int) erro
 func (f *fleet) lastError() string {
 	if err := f.counters.LastError.Swap(nil); err != nil {
 		return fmt.Sprintf(" (last error of a sidecar: %v)", *err)
+	}
+	return ""
+}
+
+// firstWaiting describes the first sidecar that waits for resources.
+func (f *fleet) firstWaiting() string {
+	for s, one := range f.sidecars {
+		if awaited := one.Awaited(); awaited != "" {
+			return fmt.Sprintf("; the sidecar of %s, on server %d, waits for %.300s", f.mesh.names[s], one.Server(), awaited)
+		}
 	}
 	return ""
 }

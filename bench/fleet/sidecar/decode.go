@@ -17,9 +17,9 @@ import (
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protopath"
-	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/anypb"
 )
 
 // errInvalid marks a response that Envoy would reject.
@@ -204,12 +204,38 @@ func (r *resource) decode(t Type, value []byte) error {
 	if t != Clusters && t != Listeners {
 		return nil
 	}
-	return protorange.Range(m, func(at protopath.Values) error {
-		if inner, ok := at.Index(-1).Value.Interface().(protoreflect.Message); ok {
-			r.readReference(inner.Interface())
+	return r.findReferences(m.Descriptor(), value)
+}
+
+// findReferences searches an encoded message and those in it. Decoding them all would cost more than the servers need to build them.
+func (r *resource) findReferences(message protoreflect.MessageDescriptor, encoded []byte) error {
+	var m proto.Message
+	switch message.FullName() {
+	case "google.protobuf.Any":
+		m = &anypb.Any{}
+	case "envoy.extensions.transport_sockets.tls.v3.SdsSecretConfig":
+		m = &tlsv3.SdsSecretConfig{}
+	case "envoy.extensions.filters.network.http_connection_manager.v3.Rds":
+		m = &hcmv3.Rds{}
+	default:
+		var inner error
+		err := fields(encoded, func(number protowire.Number, value []byte) {
+			if field := message.Fields().ByNumber(number); inner == nil && field != nil && field.Message() != nil {
+				inner = r.findReferences(field.Message(), value)
+			}
+		})
+		return cmp.Or(err, inner)
+	}
+	if err := proto.Unmarshal(encoded, m); err != nil {
+		return err
+	}
+	if packed, ok := m.(*anypb.Any); ok {
+		if content, err := protoregistry.GlobalTypes.FindMessageByURL(packed.GetTypeUrl()); err == nil {
+			return r.findReferences(content.Descriptor(), packed.GetValue())
 		}
-		return nil
-	})
+	}
+	r.readReference(m)
+	return nil
 }
 
 func (r *resource) readReference(m proto.Message) {

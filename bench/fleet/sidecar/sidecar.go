@@ -5,7 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -76,6 +79,19 @@ func (s *Sidecar) Names(t Type) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state.names(t)
+}
+
+// Awaited describes what the sidecar waits for. It is empty if it waits for nothing.
+func (s *Sidecar) Awaited() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var parts []string
+	for t, sub := range s.state.types {
+		if len(sub.awaited) > 0 {
+			parts = append(parts, fmt.Sprintf("%s %q", messages[t].ProtoReflect().Descriptor().Name(), slices.Sorted(maps.Keys(sub.awaited))))
+		}
+	}
+	return strings.Join(parts, ", ")
 }
 
 // Endpoints returns the endpoints that the sidecar has for a cluster. The caller must not modify them.
