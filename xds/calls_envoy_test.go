@@ -18,6 +18,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/callgraph"
+	"supercluster/xds/figures"
 	"supercluster/xds/resources"
 )
 
@@ -162,7 +163,9 @@ func TestCalls_ReporterNeedsTheIdentity(t *testing.T) {
 	m := newMeshRig(t)
 	c := &client{namespace: registry.NamespaceOf("", ""), claim: meshClaim{service: "db"}}
 	for role, want := range map[access.Role]bool{access.RoleProxy: false, access.RoleReader: false, access.RoleDev: true} {
-		if got := m.callReports(t.Context(), access.Principal{Name: "p", Role: role}, c) != nil; got != want {
+		var proxy figures.Proxy
+		m.followCalls(t.Context(), access.Principal{Name: "p", Role: role}, c, &proxy)
+		if got := proxy.Reported != nil; got != want || (proxy.Skipped != nil) != want {
 			t.Errorf("role %v: the reports count: %t, want %t", role, got, want)
 		}
 	}

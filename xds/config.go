@@ -107,7 +107,7 @@ type Limits struct {
 	Retry          time.Duration // the same after a file was missing or wrong; default 30 s
 	TryAgain       time.Duration // time until a version that clients rejected is sent again; default 10 min
 	Rebalance      time.Duration // time between two comparisons with the streams of other nodes; default 1 s
-	Load           time.Duration // longest wait of a request for a host that its sidecar loads on demand; default 10 s
+	Load           time.Duration // longest wait of a request for a host that its sidecar loads on demand; default 20 s
 	LargeNamespace int           // virtual hosts above which a sidecar loads on demand by default; default 200
 	Join           time.Duration // time that a sidecar gets to open a new port before proxies call it; default 1 s
 }
@@ -129,7 +129,7 @@ func (l Limits) withDefaults() Limits {
 	orDuration(&l.Retry, 30*time.Second)
 	orDuration(&l.TryAgain, 10*time.Minute)
 	orDuration(&l.Rebalance, time.Second)
-	orDuration(&l.Load, 10*time.Second)
+	orDuration(&l.Load, 20*time.Second) // Envoy takes up to 15 s to notice that its server hangs
 	orInt(&l.LargeNamespace, 200)
 	orDuration(&l.Join, ir.DefaultJoinDelay)
 	if l.NewStreams <= 0 {

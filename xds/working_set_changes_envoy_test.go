@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"regexp"
 	"testing"
 	"time"
 
@@ -116,5 +117,23 @@ func TestEnvoy_SurvivesAFloodOfHosts(t *testing.T) {
 	d.first(t, "other", "/", "200")
 	if p := d.Proxies()[0]; p.GetWorkingSet().GetMode() != "all" || !p.GetConnected().AsTime().Equal(connected) || len(p.GetWarnings()) != 1 {
 		t.Errorf("the status is %v", p)
+	}
+}
+
+// A request must outlast the time in which Envoy notices that its server hangs, and then connects to another.
+func TestLimits_LoadOutlastsKeepalive(t *testing.T) {
+	bootstrap, err := resources.EnvoyBootstrap(resources.EnvoyBootstrapOptions{ID: "a", Servers: []string{"127.0.0.1:1"}, Listen: "127.0.0.1:2"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := regexp.MustCompile(`connection_keepalive:\s+interval: (\S+)\s+timeout: (\S+)`).FindSubmatch(bootstrap)
+	if found == nil {
+		t.Fatalf("no keepalive in %s", bootstrap)
+	}
+	interval, _ := time.ParseDuration(string(found[1]))
+	timeout, _ := time.ParseDuration(string(found[2]))
+	const jitter, reconnect = 1.15, 3 * time.Second
+	if load, need := (Limits{}).withDefaults().Load, time.Duration(jitter*float64(interval))+timeout+reconnect; timeout == 0 || load < need {
+		t.Errorf("a request waits %s, but Envoy may need %s", load, need)
 	}
 }

@@ -115,7 +115,14 @@ func TestEnvoy_LoadsOnDemand(t *testing.T) {
 	parts := []struct {
 		name    string
 		prepare func(d *demandRig) func(t *testing.T)
-	}{{"bodies", demandBodies}, {"streams", demandStreams}, {"spellings", demandSpellings}, {"policies", demandPolicies}, {"wildcards", demandWildcards}}
+	}{
+		{"bodies", demandBodies},
+		{"headers", demandHeaders},
+		{"streams", demandStreams},
+		{"spellings", demandSpellings},
+		{"policies", demandPolicies},
+		{"wildcards", demandWildcards},
+	}
 	var checks []func(t *testing.T)
 	for _, p := range parts {
 		checks = append(checks, p.prepare(d))
@@ -142,6 +149,26 @@ func TestEnvoy_LoadsOnDemand(t *testing.T) {
 		t.Errorf("the sidecar ends with %v", w)
 	}
 	d.first(t, "not*valid", "/", "200 any") // it cannot be a domain, so the sidecar gets everything
+}
+
+// The headers that Envoy adds on the way to the second pass do not count toward the limit.
+func demandHeaders(d *demandRig) func(t *testing.T) {
+	d.r.register(d.t, "many-headers", d.app)
+	return func(t *testing.T) {
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+d.listen, nil)
+		req.Host = "many-headers"
+		for n := range 96 { // Go adds up to four
+			req.Header.Set(fmt.Sprint("H", n), "a")
+		}
+		res, err := d.client.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		if res.StatusCode != http.StatusOK {
+			t.Errorf("got %d", res.StatusCode)
+		}
+	}
 }
 
 // Envoy's on_demand filter alone returns 404 for such requests.

@@ -23,6 +23,9 @@ const (
 	maxPassing = 1 << 20
 	// idleTimeout closes an internal connection before the listener does, which would race with a request.
 	idleTimeout = 10 * time.Second
+	// The second pass allows more headers than Envoy's default of 100 and 60 KiB. They have passed that limit already, and Envoy has
+	// added some since.
+	passingHeaders, passingHeaderKiB = 200, 96
 )
 
 // LoaderCluster returns the cluster that leads to the loader.
@@ -51,7 +54,9 @@ func SecondPassCluster(n Names) (*resources.Resource, error) {
 
 // cluster returns a cluster that leads to the internal listener of the same name.
 func cluster(name string, requests uint32, socket *corev3.TransportSocket, protocol *httpv3.HttpProtocolOptions) (*resources.Resource, error) {
-	protocol.CommonHttpProtocolOptions = &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(idleTimeout)}
+	protocol.CommonHttpProtocolOptions = &corev3.HttpProtocolOptions{
+		IdleTimeout: durationpb.New(idleTimeout), MaxHeadersCount: wrapperspb.UInt32(passingHeaders), MaxResponseHeadersKb: wrapperspb.UInt32(passingHeaderKiB),
+	}
 	options, err := envoyconf.Pack(protocol)
 	if err != nil {
 		return nil, err

@@ -1,10 +1,12 @@
 package ondemand
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	headersv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
@@ -13,6 +15,7 @@ import (
 	proxyprotocolv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/proxy_protocol/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/resources"
@@ -65,6 +68,9 @@ func SecondPass(n Names, own *resources.Resource) (*resources.Resource, error) {
 		RequestMutations: []*mutationv3.HeaderMutation{{Action: &mutationv3.HeaderMutation_Remove{Remove: passedHeader}}},
 	}})
 	manager.StatPrefix, manager.HttpFilters = resources.SecondPassStats, slices.Insert(manager.GetHttpFilters(), 0, unmark)
+	manager.MaxRequestHeadersKb = wrapperspb.UInt32(passingHeaderKiB)
+	manager.CommonHttpProtocolOptions = cmp.Or(manager.GetCommonHttpProtocolOptions(), &corev3.HttpProtocolOptions{})
+	manager.CommonHttpProtocolOptions.MaxHeadersCount = wrapperspb.UInt32(passingHeaders)
 	changed, managerErr := resources.NetworkFilter(filter.GetName(), &manager)
 	addresses, err := envoyconf.Pack(&proxyprotocolv3.ProxyProtocol{})
 	if err := errors.Join(unmarkErr, managerErr, err); err != nil {
