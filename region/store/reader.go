@@ -129,7 +129,7 @@ func (r *reader) Scan(from, to []byte, reverse bool) (state.Iterator, error) {
 	if err != nil {
 		return nil, diskFault(err, "cannot read rows")
 	}
-	return &iterator{iter: iter, reverse: reverse}, nil
+	return &iterator{iter: iter, reverse: reverse, counters: len(from) > 0 && from[0] == record.SpaceCounters}, nil
 }
 
 func (r *reader) close() error {
@@ -147,9 +147,12 @@ func (r *reader) close() error {
 type iterator struct {
 	iter    *pebble.Iterator
 	reverse bool
-	started bool
-	value   []byte
-	err     error
+	// counters is set for a scan of rows that nearly every Update replaces. Next would step over each
+	// replaced value in the memory tables, while NextPrefix seeks. These keys are their own prefixes.
+	counters bool
+	started  bool
+	value    []byte
+	err      error
 }
 
 // Next implements state.Iterator.
@@ -160,6 +163,8 @@ func (it *iterator) Next() bool {
 		return false
 	case it.started && it.reverse:
 		valid = it.iter.Prev()
+	case it.started && it.counters:
+		valid = it.iter.NextPrefix()
 	case it.started:
 		valid = it.iter.Next()
 	case it.reverse:
