@@ -162,6 +162,9 @@ func ResourceOf(k record.Kind, m proto.Message) *pb.Resource {
 
 // resourceValue gives the message of a resource and its kind; 0: it has none.
 func resourceValue(in *pb.Resource) (record.Kind, protoreflect.Message) {
+	if c := in.GetConfig(); c != nil { // the most frequent write skips the reflection
+		return record.KindConfig, c.ProtoReflect()
+	}
 	m := in.ProtoReflect()
 	field := m.WhichOneof(m.Descriptor().Oneofs().ByName("value"))
 	if field == nil {
