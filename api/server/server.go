@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"buf.build/go/protovalidate"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/trace"
@@ -158,7 +157,6 @@ func setDefault[T comparable](field *T, value T) {
 type Server struct {
 	cfg       Config
 	log       *slog.Logger
-	validator protovalidate.Validator
 	core      *core.Core
 	native    *native.API
 	keys      *keyspace.Keys
@@ -219,9 +217,6 @@ func New(cfg Config) (*Server, error) {
 	}
 	grpc_health_v1.RegisterHealthServer(s, healthService{s: s, table: &s.methodTable, stopping: s.stopping})
 	reflection.Register(s)
-	if s.validator, err = newValidator(s.services); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot compile the validation rules of the API")
-	}
 	if s.http, err = s.newHTTP(); err != nil {
 		return nil, err
 	}

@@ -3,8 +3,6 @@ package server
 import (
 	"buf.build/go/protovalidate"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"supercluster/api/refusal"
 )
@@ -13,27 +11,10 @@ import (
 // as xDS and health, pass unchecked.
 const validatedPackage = "supercluster.v1"
 
-// newValidator compiles the rules of all requests of the services, so that no call has to.
-func newValidator(services []service) (protovalidate.Validator, error) {
-	var requests []protoreflect.MessageDescriptor
-	for _, svc := range services {
-		name := protoreflect.FullName(svc.desc.ServiceName)
-		if name.Parent() != validatedPackage {
-			continue
-		}
-		d, err := protoregistry.GlobalFiles.FindDescriptorByName(name)
-		if err != nil {
-			return nil, err
-		}
-		methods := d.(protoreflect.ServiceDescriptor).Methods()
-		for i := range methods.Len() {
-			requests = append(requests, methods.Get(i).Input())
-		}
-	}
-	return protovalidate.New(protovalidate.WithMessageDescriptors(requests...), protovalidate.WithDisableLazy(), protovalidate.WithFailFast())
-}
-
 // validate checks a request against the rules in its proto file and names the first field that breaks one.
+//
+// The rules of a message are compiled when it is first validated. Those of all requests take 10 MiB,
+// and most servers receive only a few types.
 func (s *Server) validate(msg proto.Message) error {
 	if sound(msg) {
 		return nil
@@ -41,7 +22,7 @@ func (s *Server) validate(msg proto.Message) error {
 	if msg.ProtoReflect().Descriptor().ParentFile().Package() != validatedPackage {
 		return nil
 	}
-	err := s.validator.Validate(msg)
+	err := protovalidate.Validate(msg, protovalidate.WithFailFast())
 	if err == nil {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"buf.build/go/protovalidate"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
@@ -51,10 +52,9 @@ func genMessage() *rapid.Generator[proto.Message] {
 
 // The checks by hand say exactly what the rules of the proto file say.
 func TestSound_EqualsTheRules(t *testing.T) {
-	v := withADS(t).validator
 	rapid.Check(t, func(t *rapid.T) {
 		msg := genMessage().Draw(t, "message")
-		if rules, byHand := v.Validate(msg) == nil, sound(msg); rules != byHand {
+		if rules, byHand := protovalidate.Validate(msg) == nil, sound(msg); rules != byHand {
 			t.Fatalf("the rules say %v, the checks by hand %v: %v", rules, byHand, msg)
 		}
 	})
