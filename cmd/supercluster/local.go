@@ -22,6 +22,7 @@ func localNode(cmd *cobra.Command, file string) doctor.Local {
 	}
 	if err = cmp.Or(c.Check(), dns.CheckDomains(c.DNS.Domain, c.DNS.Aliases)); err == nil {
 		warn(cmd, append(warnings, c.Warnings()...))
+		warn(cmd, streamLimitWarnings(c.XDS.MaxStreams))
 		err = validateFiles(cmd, c)
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), 3*probeTimeout)

@@ -83,6 +83,7 @@ func validateCommand(file *string) *cobra.Command {
 			if err := validateFiles(cmd, c); err != nil {
 				return err
 			}
+			warn(cmd, streamLimitWarnings(c.XDS.MaxStreams))
 			fmt.Fprintf(cmd.OutOrStdout(), "the configuration of node %s in region %s is valid\n", c.Node, c.Region)
 			return nil
 		},

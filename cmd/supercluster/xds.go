@@ -47,6 +47,15 @@ func streamLimit(configured, grpcConnections int) (int, error) {
 	return configured, nil
 }
 
+// streamLimitWarnings reports an xds.max-streams that a start with the open-file limit of this process would reject.
+// It is not an error, because the server may run on another machine, or under a service manager that sets another limit.
+func streamLimitWarnings(configured int) []string {
+	if _, err := streamLimit(configured, connections.Default()); err != nil {
+		return []string{"the server will not start with the open-file limit of this shell: " + err.Error()}
+	}
+	return nil
+}
+
 // openProxy applies tenant quotas to xDS streams. Streams arrive through the API, so it is assembled.
 func (p *process) openProxy(tenant string) (release func(), err error) {
 	return p.api.OpenProxy(tenant)
