@@ -28,7 +28,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	backup := operate.BackupCommand(a)
 	backup.AddCommand(restoreCommand())
 	return cli.New(a, cli.Commands{
-		Run: []*cobra.Command{devCommand(), serverCommand(), joinCommand(), federation.RegionCommand(a), operate.TLSCommand(a)},
+		Run: []*cobra.Command{devCommand(a), serverCommand(), joinCommand(), federation.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
 			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a), discovery.Command(a),
 			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),

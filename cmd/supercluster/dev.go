@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ var devKeys = []string{
 	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp", "ui.enabled", "ui.dir", "mesh.leaf-ttl", "xds.max-streams", "xds.new-stream-rate",
 }
 
-func devCommand() *cobra.Command {
+func devCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a single-node region on this machine for development",
@@ -69,6 +70,7 @@ sends it light traffic. With --data-dir, a restart keeps your changes to the rou
 		if err := demo.check(cmd); err != nil {
 			return err
 		}
+		warn(cmd, contextWarnings(a))
 		if *regions != 1 {
 			return runDevRegions(cmd, began, *regions, *offset, *delay, demo)
 		}
@@ -76,6 +78,16 @@ sends it light traffic. With --data-dir, a restart keeps your changes to the rou
 	}
 	cmd.AddCommand(controlCommands()...)
 	return noClientFlags(cmd)
+}
+
+// contextWarnings reports a saved context that would send the commands of a tutorial to another region.
+func contextWarnings(a *cli.App) []string {
+	s, err := a.Settings()
+	if err != nil || a.Getenv("SUPERCLUSTER_SERVER") != "" || slices.Equal(s.Servers, []string{cli.DefaultServer}) {
+		return nil // dev does not use the contexts, so it starts even if they are invalid
+	}
+	return []string{fmt.Sprintf("your current context sends commands to %s; to ignore it in another terminal, run: "+
+		`export XDG_CONFIG_HOME="$(mktemp -d)"`, strings.Join(s.Servers, ","))}
 }
 
 func runDev(cmd *cobra.Command, began time.Time, offset int, demo demoFlags) error {
