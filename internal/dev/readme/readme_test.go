@@ -80,7 +80,8 @@ func TestAPIGateway(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", commands(t, "docs/getting-started/api-gateway.md", "gateway")),
+	script := `export PATH="$PWD/bin:$PWD/.tools/bin:$PATH"; mkdir empty; cd empty` + "\n" + commands(t, "docs/getting-started/api-gateway.md", "gateway")
+	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", script),
 		"a wrong key: 401", "the free plan: 200 200 200 429", "an injection: 403", "limit api")
 }
 
