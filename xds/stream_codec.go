@@ -9,9 +9,11 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	pbproto "google.golang.org/protobuf/proto"
+
+	"supercluster/xds/figures"
 )
 
-// codec is gRPC's protobuf codec, except for the three messages of this package: responses are sent as their
+// codec is gRPC's protobuf codec, except for the messages of this package and of figures: responses are sent as their
 // pre-encoded bytes, and requests are decoded without the parts that are not needed. gRPC has no codec per service,
 // so it is set for the whole server, where it does not affect other messages.
 type codec struct{ proto encoding.CodecV2 }
@@ -39,6 +41,9 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 		return r.read(data)
 	case *deltaRequest:
 		return r.read(data)
+	case *figures.Report:
+		r.Set(data.Materialize())
+		return nil
 	default:
 		return c.proto.Unmarshal(data, v)
 	}

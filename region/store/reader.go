@@ -129,7 +129,8 @@ func (r *reader) Scan(from, to []byte, reverse bool) (state.Iterator, error) {
 	if err != nil {
 		return nil, diskFault(err, "cannot read rows")
 	}
-	return &iterator{iter: iter, reverse: reverse, counters: len(from) > 0 && from[0] == record.SpaceCounters}, nil
+	counters := len(from) > 0 && from[0] == record.SpaceCounters && len(to) > 0 && bytes.Compare(to, []byte{record.SpaceCounters + 1}) <= 0
+	return &iterator{iter: iter, reverse: reverse, counters: counters}, nil
 }
 
 func (r *reader) close() error {

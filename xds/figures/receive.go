@@ -24,9 +24,15 @@ func newDecoders() chan *envoystats.Decoder {
 	return decoders
 }
 
-// receive returns the next report of a stream, still encoded: all of its fields are unknown to an empty message.
+// Report is a StreamMetricsMessage that stays encoded, since all of its fields are unknown to an empty message. Any protobuf
+// codec can read it, and one that knows the type can call Set instead.
+type Report struct{ emptypb.Empty }
+
+// Set makes an encoded message the content of the report.
+func (r *Report) Set(encoded []byte) { r.ProtoReflect().SetUnknown(encoded) }
+
 func receive(g grpc.ServerStream) ([]byte, error) {
-	var m emptypb.Empty
+	var m Report
 	err := g.RecvMsg(&m)
 	return m.ProtoReflect().GetUnknown(), err
 }
