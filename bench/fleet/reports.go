@@ -78,6 +78,18 @@ func (r *reports) of(service int, node *corev3.Node) (func(n int) []byte, error)
 		for _, user := range users {
 			parts = append(parts, r.received[user])
 		}
-		return bytes.ReplaceAll(bytes.Join(parts, nil), protowire.AppendVarint(nil, stampPlaceholder), protowire.AppendVarint(nil, uint64(time.Now().UnixMilli())))
+		return stamped(bytes.Join(parts, nil), time.Now())
 	}, err
+}
+
+// stamped replaces the placeholders in a report, in place.
+func stamped(report []byte, now time.Time) []byte {
+	placeholder, stamp := protowire.AppendVarint(nil, stampPlaceholder), protowire.AppendVarint(nil, uint64(now.UnixMilli()))
+	for rest := report; ; {
+		at := bytes.Index(rest, placeholder)
+		if at < 0 {
+			return report
+		}
+		rest = rest[at+copy(rest[at:], stamp):]
+	}
 }

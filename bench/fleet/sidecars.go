@@ -21,8 +21,13 @@ import (
 	"supercluster/internal/testutil/testca"
 )
 
-// connectTimeout is longer than Envoy's, because all sidecars share the processors with the servers.
-const connectTimeout = time.Minute
+const (
+	// connectTimeout is longer than Envoy's, because all sidecars share the processors with the servers.
+	connectTimeout = time.Minute
+	// maxConnecting bounds the TLS handshakes in progress. Real sidecars each have a processor, whereas one process
+	// that begins thousands finishes none before the servers' timeout.
+	maxConnecting = 256
+)
 
 // upstreams returns the values of --upstream for services, on the given local ports.
 func upstreams(services []string, ports []int) []string {
@@ -57,6 +62,7 @@ func localPorts() []int {
 // template returns what simulated sidecars have in common, from a bootstrap that the server generates.
 func (f *fleet) template(ctx context.Context) (sidecar.Config, error) {
 	cfg := sidecar.Config{Node: &corev3.Node{}, Servers: f.region.GRPC, ConnectTimeout: connectTimeout, Decoder: sidecar.NewDecoder(), Counters: &f.counters}
+	cfg.Connecting = make(chan struct{}, maxConnecting)
 	text, err := f.bootstrap(ctx, "template", "template", f.declare(f.mesh.usedBy(0), localPorts())...)
 	if err != nil {
 		return cfg, err

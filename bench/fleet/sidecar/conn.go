@@ -63,6 +63,14 @@ type conn struct {
 }
 
 func dial(ctx context.Context, cfg *Config, address string) (*conn, error) {
+	if cfg.Connecting != nil {
+		select {
+		case cfg.Connecting <- struct{}{}:
+			defer func() { <-cfg.Connecting }()
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: cfg.ConnectTimeout, KeepAlive: -1}, Config: cfg.TLS}
 	socket, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {

@@ -76,19 +76,12 @@ type resource struct {
 // Decoder decodes a resource once for all sidecars. It keeps the latest version of each name.
 type Decoder struct {
 	seed maphash.Seed
-
-	mu     sync.RWMutex
-	latest [typeCount]map[string]*resource
+	// latest maps names to resources. Thousands of goroutines would queue behind a lock whose holder is not scheduled.
+	latest [typeCount]sync.Map
 }
 
 // NewDecoder returns an empty Decoder.
-func NewDecoder() *Decoder {
-	d := &Decoder{seed: maphash.MakeSeed()}
-	for t := range d.latest {
-		d.latest[t] = map[string]*resource{}
-	}
-	return d
-}
+func NewDecoder() *Decoder { return &Decoder{seed: maphash.MakeSeed()} }
 
 // response is a DeltaDiscoveryResponse.
 type response struct {
@@ -163,10 +156,8 @@ func (d *Decoder) resource(t Type, encoded []byte) (*resource, error) {
 		return nil, err
 	}
 	hash := maphash.Bytes(d.seed, packed)
-	d.mu.RLock()
-	known := d.latest[t][string(name)]
-	d.mu.RUnlock()
-	if known != nil && known.hash == hash && known.version == string(version) {
+	found, _ := d.latest[t].Load(string(name))
+	if known, ok := found.(*resource); ok && known.hash == hash && known.version == string(version) {
 		return known, nil
 	}
 	r := &resource{name: string(name), version: string(version), hash: hash}
@@ -178,9 +169,7 @@ func (d *Decoder) resource(t Type, encoded []byte) (*resource, error) {
 	if err = cmp.Or(err, r.decode(t, value)); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.latest[t][r.name] = r
+	d.latest[t].Store(r.name, r)
 	return r, nil
 }
 

@@ -27,6 +27,8 @@ type Config struct {
 	Token string
 	// ConnectTimeout includes the TLS handshake.
 	ConnectTimeout time.Duration
+	// Connecting, if set, is a semaphore that bounds the sidecars that connect at the same time.
+	Connecting chan struct{}
 	// BackoffBase and BackoffMax are those of retry_back_off in a bootstrap.
 	BackoffBase, BackoffMax time.Duration
 	// Report returns the nth StreamMetricsMessage of a stream, encoded. If it is nil, no statistics are sent.
@@ -106,6 +108,8 @@ func (s *Sidecar) Endpoints(cluster string) []Endpoint {
 
 // Run keeps the sidecar connected until ctx ends. It returns early only with a response that Envoy would reject.
 func (s *Sidecar) Run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx) // so that connections do not contend for the lock of a shared context
+	defer cancel()
 	limit := s.cfg.BackoffBase
 	for next := s.cfg.First; ; next++ {
 		answered, err := s.stream(ctx, next%len(s.cfg.Servers))
