@@ -13,11 +13,29 @@ type resource struct {
 	slack, percent int64
 }
 
+// Two things vary by more than the slack within bounds that a server sets. They are deducted as far as they are in use, and only up to
+// those bounds, so that a leak of connections or of memtables still counts.
+const (
+	// A link has one to four connections, depending on its round trip and backlog. A server has a link to and from each of two peers.
+	maxLinkConnections = 4 * 2 * 2
+	// goroutinesPerConnection is the average of a dialed and an accepted extra connection, each with a substream of three classes.
+	goroutinesPerConnection = 17
+	// maxDatabaseBytes is the size of Pebble's cache in region/store, which includes the memtables. They start small and double.
+	maxDatabaseBytes = 64 << 20
+	// heapHeadroom is the factor by which the heap grows between two collections.
+	heapHeadroom = 2
+)
+
+// otherGoroutines returns the goroutines that connections to other regions do not explain.
+func (u usage) otherGoroutines() int64 {
+	return u.Goroutines - goroutinesPerConnection*min(u.Connections, maxLinkConnections)
+}
+
 var resources = []resource{
-	{"goroutines", func(u usage) int64 { return u.Goroutines }, 40, 10},
+	{"goroutines", usage.otherGoroutines, 40, 10},
 	{"descriptors", func(u usage) int64 { return u.Descriptors }, 20, 10},
-	{"heap_bytes", func(u usage) int64 { return u.Heap }, 24 << 20, 25},
-	{"resident_bytes", func(u usage) int64 { return u.Resident }, 64 << 20, 50},
+	{"heap_bytes", func(u usage) int64 { return u.Heap - min(u.Database, maxDatabaseBytes) }, 24 << 20, 25},
+	{"resident_bytes", func(u usage) int64 { return u.Resident - heapHeadroom*min(u.Database, maxDatabaseBytes) }, 64 << 20, 50},
 }
 
 // growth compares the early and the late use of a resource by a process.
@@ -55,7 +73,7 @@ func growths(points []point) (all []growth) {
 			for _, p := range points {
 				series = append(series, r.of(p.Usage[process]))
 			}
-			if early, late := levels(series); early > 0 || late > 0 {
+			if early, late := levels(series); early != 0 || late != 0 {
 				all = append(all, growth{Process: process, Resource: r.name, Early: early, Late: late, Limit: early + max(r.slack, early*r.percent/100)})
 			}
 		}

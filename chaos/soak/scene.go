@@ -106,9 +106,11 @@ func (r *run) play(ctx context.Context) error {
 	r.report.printFeatures(os.Stdout)
 	r.report.judge(&checks)
 	r.report.Passed = err == nil && checks.Failed() == 0
-	path := filepath.Join(r.out, "report.json")
+	path := r.reportPath()
 	return checks.End(errors.Join(err, kept, r.report.save(path)), "chaos soak: seed %d, report in %s;", r.seed, path)
 }
+
+func (r *run) reportPath() string { return filepath.Join(r.out, "report.json") }
 
 func (r *run) say(format string, args ...any) {
 	fmt.Printf("%7s  %s\n", time.Since(r.began).Round(time.Second), fmt.Sprintf(format, args...))
@@ -189,7 +191,7 @@ func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) 
 	u := usages["dc1-n1"]
 	r.say("round %d of %d: recovered in %.1f s; %.2f%% of %d requests succeeded; dc1-n1 has %d goroutines, %d descriptors and a heap of %d MiB",
 		round+1, rounds, recovery.Seconds(), r.report.Total.Percent, r.report.Total.Requests, u.Goroutines, u.Descriptors, u.Heap>>20)
-	return nil
+	return r.report.save(r.reportPath()) // so that a long run can be examined before it ends
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -23,6 +23,9 @@ type usage struct {
 	Heap        int64   `json:"heap_bytes"`
 	Resident    int64   `json:"resident_bytes"`
 	CPUSeconds  float64 `json:"cpu_seconds"`
+	// Connections is a server's connections to other regions, and Database the part of Heap that is memtables and cached blocks.
+	Connections int64 `json:"link_connections,omitempty"`
+	Database    int64 `json:"database_bytes,omitempty"`
 }
 
 // measure returns the usage of each process that is never restarted, and saves the profiles of the servers among them.
@@ -54,14 +57,16 @@ func (r *run) measure(ctx context.Context, round int) (map[string]usage, error) 
 	return all, nil
 }
 
+// lowest merges a reading into the earlier ones. Only the first reading has the heap, since only it follows a collection.
 func lowest(before, u usage) usage {
 	if before == (usage{}) {
 		return u
 	}
-	return usage{
-		Goroutines: min(before.Goroutines, u.Goroutines), Descriptors: min(before.Descriptors, u.Descriptors),
-		Heap: min(before.Heap, u.Heap), Resident: min(before.Resident, u.Resident), CPUSeconds: u.CPUSeconds,
+	if u.otherGoroutines() < before.otherGoroutines() {
+		before.Goroutines, before.Connections = u.Goroutines, u.Connections
 	}
+	before.Descriptors, before.Resident, before.CPUSeconds = min(before.Descriptors, u.Descriptors), min(before.Resident, u.Resident), u.CPUSeconds
+	return before
 }
 
 func readProcess(p *procs.Process) (usage, error) {
@@ -85,38 +90,52 @@ func (w *world) readProgram(ctx context.Context, p *program) (usage, error) {
 	return u, err
 }
 
-// readServer measures the first node. If collect is set, it first collects the garbage and saves profiles under a path prefix.
+// readServer measures the first node. If collect is set, it also saves profiles under a path prefix, and measures the heap.
 func (r *region) readServer(ctx context.Context, collect bool, prefix string) (usage, error) {
 	u, err := readProcess(r.Servers[0])
 	if err != nil {
 		return u, err
 	}
-	err = eventually(ctx, func(ctx context.Context) error {
+	err = eventually(ctx, func(ctx context.Context) (err error) {
 		if collect {
+			if u.Heap, u.Database, err = r.readHeap(ctx); err != nil {
+				return err
+			}
 			if err := r.saveProfiles(ctx, prefix); err != nil {
 				return err
 			}
 		}
-		got, err := r.admin.fetchFrom(ctx, 0, "http", http.MethodGet, "/metrics", "")
-		if err := got.is(err, http.StatusOK); err != nil {
-			return err
+		text, err := r.profile(ctx, "goroutine?debug=1")
+		if err == nil {
+			u.Goroutines, u.Connections, err = countGoroutines(text)
 		}
-		if u.Goroutines, err = metric(got.body, "go_goroutines"); err != nil {
-			return err
-		}
-		u.Heap, err = metric(got.body, "go_memstats_heap_alloc_bytes")
 		return err
 	})
 	return u, err
 }
 
+// profile returns a profile of the first node.
+func (r *region) profile(ctx context.Context, query string) (string, error) {
+	got, err := r.world.fetch(ctx, http.MethodGet, "http://"+r.Listen[0]["admin"]+"/debug/pprof/"+query, "")
+	return string(got.body), got.is(err, http.StatusOK)
+}
+
+// readHeap collects the garbage, and returns the size of the heap and of the database's part of it.
+func (r *region) readHeap(ctx context.Context) (heap, database int64, err error) {
+	text, err := r.profile(ctx, "heap?gc=1&debug=1")
+	if err != nil {
+		return 0, 0, err
+	}
+	return sumHeap(text)
+}
+
 func (r *region) saveProfiles(ctx context.Context, prefix string) error {
-	for _, profile := range []string{"goroutine", "heap"} {
-		got, err := r.world.fetch(ctx, http.MethodGet, "http://"+r.Listen[0]["admin"]+"/debug/pprof/"+profile+"?gc=1", "")
-		if err := got.is(err, http.StatusOK); err != nil {
+	for _, name := range []string{"goroutine", "heap"} {
+		profile, err := r.profile(ctx, name)
+		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(prefix+"."+profile, got.body, 0o600); err != nil {
+		if err := os.WriteFile(prefix+"."+name, []byte(profile), 0o600); err != nil {
 			return err
 		}
 	}
