@@ -13,7 +13,7 @@ type resource struct {
 	slack, percent int64
 }
 
-// Two things vary by more than the slack within bounds that a server sets. They are deducted as far as they are in use, and only up to
+// Some things vary by more than the slack within bounds that a server sets. They are deducted as far as they are in use, and only up to
 // those bounds, so that a leak of connections or of memtables still counts.
 const (
 	// A link has one to four connections, depending on its round trip and backlog. A server has a link to and from each of two peers.
@@ -22,6 +22,8 @@ const (
 	goroutinesPerConnection = 17
 	// maxDatabaseBytes is the size of Pebble's cache in region/store, which includes the memtables. They start small and double.
 	maxDatabaseBytes = 64 << 20
+	// maxTailBytes is how much of the newest log entries region/schedule has a node keep.
+	maxTailBytes = 64 << 20
 	// heapHeadroom is the factor by which the heap grows between two collections.
 	heapHeadroom = 2
 )
@@ -31,11 +33,16 @@ func (u usage) otherGoroutines() int64 {
 	return u.Goroutines - goroutinesPerConnection*min(u.Connections, maxLinkConnections)
 }
 
+// boundedBytes returns the part of the heap that fills up to a bound.
+func (u usage) boundedBytes() int64 {
+	return min(u.Database, maxDatabaseBytes) + min(u.Tail, maxTailBytes)
+}
+
 var resources = []resource{
 	{"goroutines", usage.otherGoroutines, 40, 10},
 	{"descriptors", func(u usage) int64 { return u.Descriptors }, 20, 10},
-	{"heap_bytes", func(u usage) int64 { return u.Heap - min(u.Database, maxDatabaseBytes) }, 24 << 20, 25},
-	{"resident_bytes", func(u usage) int64 { return u.Resident - heapHeadroom*min(u.Database, maxDatabaseBytes) }, 64 << 20, 50},
+	{"heap_bytes", func(u usage) int64 { return u.Heap - u.boundedBytes() }, 24 << 20, 25},
+	{"resident_bytes", func(u usage) int64 { return u.Resident - heapHeadroom*u.boundedBytes() }, 64 << 20, 50},
 }
 
 // growth compares the early and the late use of a resource by a process.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"strings"
 )
 
@@ -14,6 +15,9 @@ const (
 	// databaseAllocator allocates Pebble's memtables and cached blocks. With cgo they are not on the heap, and it is in no profile.
 	databaseAllocator = "github.com/cockroachdb/pebble/v2/internal/manual.New+"
 )
+
+// tailAllocators allocate the log entries that a node keeps for incremental backups, and the list of them.
+var tailAllocators = regexp.MustCompile(`bytes\.Clone\+.*\n.*region/store\.\(\*Store\)\.apply\+|region/store\.\(\*Tail\)\.add\+`)
 
 // countGoroutines returns the number of goroutines and of connections to other regions, from the text of a goroutine profile.
 func countGoroutines(profile string) (goroutines, connections int64, err error) {
@@ -34,14 +38,15 @@ func countGoroutines(profile string) (goroutines, connections int64, err error) 
 	return goroutines, connections, nil
 }
 
-// sumHeap estimates the live heap, and the part of it that is memtables and cached blocks, from the text of a heap profile. Unlike the
-// runtime's own figure, this excludes what was allocated during the collection, which on a busy machine is tens of megabytes.
-func sumHeap(profile string) (heap, database int64, err error) {
+// readHeap estimates the live heap and its parts from the text of a heap profile. Unlike the runtime's own figure, this excludes what was
+// allocated during the collection, which on a busy machine is tens of megabytes.
+func (u *usage) readHeap(profile string) error {
+	u.Heap, u.Database, u.Tail = 0, 0, 0
 	header, stacks, _ := strings.Cut(profile, "\n")
 	_, period, _ := strings.Cut(header, " @ ")
 	var twiceTheRate float64
 	if _, err := fmt.Sscanf(period, "heap/%f", &twiceTheRate); err != nil {
-		return 0, 0, fmt.Errorf("read the heap profile: %w", err)
+		return fmt.Errorf("read the heap profile: %w", err)
 	}
 	for stack := range strings.SplitSeq(stacks, "\n\n") {
 		var objects, bytes float64
@@ -50,12 +55,15 @@ func sumHeap(profile string) (heap, database int64, err error) {
 		}
 		// The text has the samples only, so each is divided by the probability of being sampled.
 		size := int64(bytes / -math.Expm1(-2*bytes/objects/twiceTheRate))
-		if heap += size; strings.Contains(stack, databaseAllocator) {
-			database += size
+		u.Heap += size
+		if strings.Contains(stack, databaseAllocator) {
+			u.Database += size
+		} else if tailAllocators.MatchString(stack) {
+			u.Tail += size
 		}
 	}
-	if heap == 0 {
-		return 0, 0, errors.New("the heap profile has no samples")
+	if u.Heap == 0 {
+		return errors.New("the heap profile has no samples")
 	}
-	return heap, database, nil
+	return nil
 }

@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"fmt"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
@@ -38,7 +39,7 @@ func TestCountGoroutines(t *testing.T) {
 }
 
 // The profile is real, so this test notices if its format or the name of Pebble's allocator changes.
-func TestSumHeap(t *testing.T) {
+func TestUsage_ReadHeap(t *testing.T) {
 	const memTable, others = 16 << 20, 128 << 20
 	db, err := pebble.Open("", &pebble.Options{FS: vfs.NewMem(), MemTableSize: memTable, DisableWAL: true})
 	if err != nil {
@@ -55,16 +56,38 @@ func TestSumHeap(t *testing.T) {
 		small[i] = make([]byte, 1<<10)
 	}
 	runtime.GC()
-	heap, database, err := sumHeap(profileText(t, "heap"))
+	var u usage
+	err = u.readHeap(profileText(t, "heap"))
 	runtime.KeepAlive(small)
-	if rest := heap - database; err != nil || rest < others/2 || rest > 2*others {
+	if rest := u.Heap - u.Database; err != nil || rest < others/2 || rest > 2*others {
 		t.Errorf("the heap without the database is %d (%v), want about %d", rest, err, others)
 	}
 	info, _ := debug.ReadBuildInfo()
-	if onHeap := slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}); onHeap != (database >= memTable) {
-		t.Errorf("the database has %d bytes of the heap, with a memtable of %d; built without cgo: %v", database, memTable, onHeap)
+	if onHeap := slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}); onHeap != (u.Database >= memTable) {
+		t.Errorf("the database has %d bytes of the heap, with a memtable of %d; built without cgo: %v", u.Database, memTable, onHeap)
 	}
-	if _, _, err := sumHeap("heap profile: 0: 0 [0: 0] @ heap/1048576\n"); err == nil {
+	if err := u.readHeap("heap profile: 0: 0 [0: 0] @ heap/1048576\n"); err == nil {
 		t.Error("a profile without samples was accepted")
+	}
+}
+
+func TestUsage_ReadHeap_Tail(t *testing.T) {
+	const apply = "supercluster/region/store.(*Store).apply"
+	profile := "heap profile: 0: 0 [0: 0] @ heap/2\n"
+	for bytes, stack := range map[int][]string{
+		100:    {"bytes.Clone", apply},
+		2000:   {"supercluster/region/store.(*Tail).add", apply},
+		30000:  {"bytes.Clone", "supercluster/region/state.(*Scratch).Apply", apply},
+		400000: {apply},
+	} {
+		profile += fmt.Sprintf("1: %d [1: %[1]d] @ 0x1\n", bytes)
+		for _, function := range stack {
+			profile += "#\t0x1\t" + function + "+0x1\tfile.go:1\n"
+		}
+		profile += "\n"
+	}
+	var u usage
+	if err := u.readHeap(profile); err != nil || u != (usage{Heap: 432100, Tail: 2100}) {
+		t.Errorf("got %+v (%v), want a heap of 432100 bytes and a tail of 2100", u, err)
 	}
 }

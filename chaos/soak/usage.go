@@ -2,6 +2,7 @@ package soak
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -23,9 +24,11 @@ type usage struct {
 	Heap        int64   `json:"heap_bytes"`
 	Resident    int64   `json:"resident_bytes"`
 	CPUSeconds  float64 `json:"cpu_seconds"`
-	// Connections is a server's connections to other regions, and Database the part of Heap that is memtables and cached blocks.
+	// Connections is a server's connections to other regions.
 	Connections int64 `json:"link_connections,omitempty"`
-	Database    int64 `json:"database_bytes,omitempty"`
+	// Database is the part of Heap that is memtables and cached blocks, and Tail the part that is log entries for incremental backups.
+	Database int64 `json:"database_bytes,omitempty"`
+	Tail     int64 `json:"tail_bytes,omitempty"`
 }
 
 // measure returns the usage of each process that is never restarted, and saves the profiles of the servers among them.
@@ -96,12 +99,13 @@ func (r *region) readServer(ctx context.Context, collect bool, prefix string) (u
 	if err != nil {
 		return u, err
 	}
-	err = eventually(ctx, func(ctx context.Context) (err error) {
+	err = eventually(ctx, func(ctx context.Context) error {
 		if collect {
-			if u.Heap, u.Database, err = r.readHeap(ctx); err != nil {
+			text, err := r.profile(ctx, "heap?gc=1&debug=1")
+			if err != nil {
 				return err
 			}
-			if err := r.saveProfiles(ctx, prefix); err != nil {
+			if err := errors.Join(u.readHeap(text), r.saveProfiles(ctx, prefix)); err != nil {
 				return err
 			}
 		}
@@ -118,15 +122,6 @@ func (r *region) readServer(ctx context.Context, collect bool, prefix string) (u
 func (r *region) profile(ctx context.Context, query string) (string, error) {
 	got, err := r.world.fetch(ctx, http.MethodGet, "http://"+r.Listen[0]["admin"]+"/debug/pprof/"+query, "")
 	return string(got.body), got.is(err, http.StatusOK)
-}
-
-// readHeap collects the garbage, and returns the size of the heap and of the database's part of it.
-func (r *region) readHeap(ctx context.Context) (heap, database int64, err error) {
-	text, err := r.profile(ctx, "heap?gc=1&debug=1")
-	if err != nil {
-		return 0, 0, err
-	}
-	return sumHeap(text)
 }
 
 func (r *region) saveProfiles(ctx context.Context, prefix string) error {
