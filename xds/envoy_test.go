@@ -339,15 +339,17 @@ func TestEnvoy_GracefulLeavesFailNoRequest(t *testing.T) {
 	for i := 0; i < 40 || i < 1000 && p.sent.Load() < 500; i++ {
 		port := ports[i%len(ports)]
 		r.register(t, "web", port, draining)
-		time.Sleep(20 * time.Millisecond)
+		s.awaitPublished(t)
 		s.acknowledged(t)
 		r.deregister(t, "web", port)
-		time.Sleep(10 * time.Millisecond)
+		s.awaitPublished(t)
 		s.acknowledged(t)
+		// Envoy acknowledges before its workers have the change, and requests that chose the instance are still in flight.
+		sent := p.sent.Load()
+		eventually(t, "later requests", func() bool { return p.sent.Load() >= sent+16 })
 		f.leave(port)
 		f.up(port)
 		r.register(t, "web", port)
-		time.Sleep(10 * time.Millisecond)
 	}
 	p.stop()
 	t.Logf("%d requests, %d failed", p.sent.Load(), p.failed.Load())

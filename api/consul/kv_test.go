@@ -263,7 +263,13 @@ func TestKV_DeletesTreesOfAnySize(t *testing.T) {
 		_, err := c.region.Propose(t.Context(), record.Op{Type: record.OpTxn, Txn: txn})
 		c.must(err)
 	}
-	c.do(http.MethodPut, "/v1/txn", `[{"KV":{"Verb":"delete-tree","Key":"big/"}}]`).want(http.StatusRequestEntityTooLarge, "10000")
+	const deleteTree = `[{"KV":{"Verb":"delete-tree","Key":"big/"}}]`
+	rejected := c.do(http.MethodPut, "/v1/txn", deleteTree)
+	// If a slow node proposes it again, the region has kept the status of the first attempt but not its reason.
+	for n := 0; n < 10 && strings.Contains(rejected.body, "when it was first sent"); n++ {
+		rejected = c.do(http.MethodPut, "/v1/txn", deleteTree)
+	}
+	rejected.want(http.StatusRequestEntityTooLarge, "10000")
 	c.writeKey(http.MethodDelete, "big/?recurse", "", true)
 	c.get("/v1/kv/?keys").want(http.StatusOK, "[]")
 }
