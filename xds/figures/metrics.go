@@ -21,7 +21,7 @@ type instruments struct {
 	answers, times      [2]metric.Int64ObservableCounter // of services and of routes
 	active, connections metric.Int64ObservableGauge
 	backends, proxies   metric.Int64ObservableGauge
-	dropped, skipped    metric.Int64ObservableCounter
+	dropped             metric.Int64ObservableCounter
 }
 
 func (s *Server) measure(m metric.Meter) error {
@@ -53,8 +53,7 @@ func (s *Server) measure(m metric.Meter) error {
 	i.backends = gauge("supercluster.traffic.backends", "{instance}",
 		"Instances of services that receive requests, by state. healthy: all instances eligible for requests; ejected: the largest number that a single Envoy has ejected for failures.")
 	i.proxies = gauge("supercluster.traffic.proxies", "{proxy}", "Envoy proxies that send their metrics to this node.")
-	i.dropped = counter("supercluster.traffic.dropped", "{figure}", "Envoy metrics dropped because they exceeded a limit.")
-	i.skipped = counter("supercluster.traffic.skipped", "{report}", "Reports of Envoy metrics that this node skipped because it had no CPU time for them.")
+	i.dropped = counter("supercluster.traffic.dropped", "{figure}", "Envoy metrics dropped because they exceeded a limit, and reports skipped for lack of CPU time.")
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		s.observe(o, &i)
 		return nil
@@ -75,8 +74,7 @@ func (s *Server) observe(o metric.Observer, i *instruments) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o.ObserveInt64(i.proxies, int64(len(s.table.proxies)))
-	o.ObserveInt64(i.dropped, s.table.dropped)
-	o.ObserveInt64(i.skipped, s.skipped.Load())
+	o.ObserveInt64(i.dropped, s.table.dropped+s.skipped.Load())
 	for w, x := range s.table.names {
 		at, n := attributes(w), 0
 		if w.route {
