@@ -156,6 +156,11 @@ func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
 	c.cli(0, 0, "", "diff", "secret", "db/main")
 	c.cli(0, 0, "", "secret", "destroy", "by-vault")
 	for region, r := range d.all {
+		testreceiver.Eventually(t, "the control entry in "+r.config.Region, func() bool {
+			var entry lockedBuffer
+			client(t, &entry, r.config.Listen.GRPC, "", "config", "get", "control")
+			return strings.Contains(entry.String(), c.control)
+		})
 		for _, command := range []string{"get secret", "secret list", "audit list", "status", "secret keys"} {
 			c.cli(region, 0, "", append(strings.Fields(command), "-o", "json")...)
 		}
