@@ -3,8 +3,8 @@ package xds
 import (
 	"fmt"
 	"net/http"
-	"sync"
 	"regexp"
+	"sync"
 	"testing"
 	"time"
 
