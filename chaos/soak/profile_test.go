@@ -34,7 +34,7 @@ func TestCountGoroutines(t *testing.T) {
 		t.Errorf("this process has %d goroutines and %d connections (%v)", goroutines, connections, err)
 	}
 	if _, _, err := countGoroutines("not found"); err == nil {
-		t.Error("a text that is no profile was accepted")
+		t.Error("text that is not a profile was accepted")
 	}
 }
 
