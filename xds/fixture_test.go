@@ -2,6 +2,7 @@ package xds
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -260,7 +261,8 @@ func startWith(t testing.TB, cfg Config, options ...grpc.ServerOption) *running 
 		}
 	})
 	parts.Go(func() {
-		if err := g.Serve(l); err != nil {
+		// A short test can end before this goroutine runs.
+		if err := g.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			t.Errorf("serve: %v", err)
 		}
 	})
