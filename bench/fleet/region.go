@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -33,13 +32,11 @@ const (
 // region is the servers, and an operator's access to them.
 type region struct {
 	*procs.Region
+	client
 	group  *procs.Group
 	binary string
 	ca     *testca.Authority
 	tls    *tls.Config
-	conns  []*grpc.ClientConn
-	// current is the node that receives calls.
-	current atomic.Int32
 	// spent is the CPU time of the server processes that have ended.
 	spent time.Duration
 }
@@ -72,43 +69,6 @@ func startRegion(ctx context.Context, group *procs.Group, binary string) (*regio
 }
 
 func (r *region) file(name string) string { return filepath.Join(r.group.Dir, name) }
-
-func (r *region) close() {
-	for _, conn := range r.conns {
-		_ = conn.Close()
-	}
-}
-
-// call makes an idempotent call. Like a client library, it tries the next node after an error that may pass.
-func (r *region) call(ctx context.Context, fn func(context.Context, *grpc.ClientConn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	for {
-		node := r.current.Load()
-		err := fn(ctx, r.conns[node])
-		switch status.Code(err) {
-		case codes.Unavailable, codes.DeadlineExceeded, codes.Aborted, codes.Unknown:
-		case codes.ResourceExhausted:
-			if strings.Contains(err.Error(), "limit") {
-				return err
-			}
-		default:
-			return err
-		}
-		r.conns[node].ResetConnectBackoff()
-		r.current.CompareAndSwap(node, (node+1)%Nodes)
-		if sleep(ctx, 20*time.Millisecond) != nil {
-			return err
-		}
-	}
-}
-
-func (r *region) register(ctx context.Context, instance *pb.Instance) error {
-	return r.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
-		_, err := pb.NewRegistryServiceClient(conn).RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: instance})
-		return err
-	})
-}
 
 // leader returns the index of the node that leads, and directs further calls to it.
 func (r *region) leader(ctx context.Context) (node int, err error) {

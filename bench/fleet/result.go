@@ -52,11 +52,16 @@ type Restart struct {
 	// Took lasts from the signal until every sidecar has a later change. Traffic includes that change.
 	Took time.Duration
 	Traffic
-	// Writes and Heartbeats are the latencies of those calls in the meantime, including retries.
+	Probes
+	Streams [Nodes]int
+}
+
+// Probes is what an API client saw during a restart.
+type Probes struct {
+	// Writes and Heartbeats are the latencies of those calls, including retries.
 	Writes, Heartbeats measure.Sample
 	// Unhealthy counts how often the instance that sent the heartbeats was not seen as passing.
 	Unhealthy int
-	Streams   [Nodes]int
 }
 
 // Command is a command of an operator, with its duration and the size of its output.

@@ -16,6 +16,8 @@ import (
 type Options struct {
 	// Binary and Envoy are the paths of the programs.
 	Binary, Envoy string
+	// Prober is the command of a process that calls Probe.
+	Prober []string
 	// Services is the number of services, and of simulated sidecars.
 	Services int
 	// Upstreams makes sidecars declare their services with --upstream instead of --listen and --uses.

@@ -20,6 +20,7 @@ const (
 	fleetRequests  = "requests through the real Envoys"
 	fleetFailed    = "failed requests"
 	fleetFirstLoad = "first load"
+	proberFlag     = "fleet-prober"
 )
 
 // fleetSizes returns the numbers of services: the one of -services, or a tenth and the full size.
@@ -40,7 +41,12 @@ func fleetRow(services int, name string) string {
 
 // benchFleet measures a fleet at each size, and how its cost grows.
 func benchFleet(ctx context.Context, opt options) ([]measure.Row, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
 	run := fleet.Options{
+		Prober: []string{self, "-" + proberFlag},
 		Binary: opt.binary, Envoy: procs.FindEnvoy("", "."), Upstreams: opt.upstreams, Profile: opt.profile, Progress: os.Stdout,
 		Changes: 100, Rate: 1000, Duration: 5 * opt.round, Rebalance: 2 * time.Minute,
 	}

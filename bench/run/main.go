@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/bench/fleet"
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
 )
@@ -85,10 +86,17 @@ func main() {
 	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
 	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
 	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
+	prober := flag.Bool(proberFlag, false, "internal: the process that writes while fleet restarts servers")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := runAll(ctx, opt, flag.Args()); err != nil {
+	var err error
+	if *prober {
+		err = fleet.Probe(ctx, os.Stdin, os.Stdout)
+	} else {
+		err = runAll(ctx, opt, flag.Args())
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		os.Exit(1)
 	}

@@ -1,0 +1,177 @@
+package fleet
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/bench/measure"
+	"supercluster/internal/testutil/procs"
+)
+
+const (
+	// HealthTTL is the TTL of the health check that is kept alive during restarts.
+	HealthTTL     = 10 * time.Second
+	probeInterval = 100 * time.Millisecond
+	probeService  = "probe"
+)
+
+// proberConfig is the input of Probe.
+type proberConfig struct {
+	Servers       []string
+	CA, Cert, Key string // paths
+}
+
+// startProber starts the process that runs Probe. stop ends it and stores its result. In this process the probes would
+// wait behind the goroutines of all sidecars, and measure the simulator instead of the servers.
+func (f *fleet) startProber(ctx context.Context, out *Probes) (stop func() error, err error) {
+	cmd := exec.CommandContext(ctx, f.opt.Prober[0], f.opt.Prober[1:]...)
+	cmd.Stderr = f.opt.Progress
+	in, inErr := cmd.StdinPipe()
+	pipe, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr); err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	r, results := f.region, json.NewDecoder(pipe)
+	stop = func() error {
+		if err := errors.Join(in.Close(), results.Decode(out), cmd.Wait()); err != nil {
+			return fmt.Errorf("the prober failed: %w", err)
+		}
+		return nil
+	}
+	cfg := proberConfig{Servers: r.GRPC, CA: r.file("ca.pem"), Cert: r.file(operator + ".pem"), Key: r.file(operator + ".key")}
+	if err := errors.Join(json.NewEncoder(in).Encode(cfg), results.Decode(out)); err != nil {
+		return nil, errors.Join(err, stop())
+	}
+	return stop, nil
+}
+
+// Probe writes an instance and keeps a TTL check alive until its input ends. It prints empty Probes as JSON when it has
+// begun, and the result at the end.
+func Probe(ctx context.Context, in io.Reader, out io.Writer) error {
+	var cfg proberConfig
+	if err := json.NewDecoder(in).Decode(&cfg); err != nil {
+		return err
+	}
+	c, err := cfg.connect()
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	var result Probes
+	if err := errors.Join(c.addCheck(ctx), json.NewEncoder(out).Encode(result)); err != nil {
+		return err
+	}
+	done := make(chan struct{})
+	var group errgroup.Group
+	group.Go(func() error {
+		return repeat(done, &result.Writes, func(n int) error {
+			return c.register(ctx, &pb.Instance{Service: probeService, Id: "written", Address: "127.0.0.1", Port: 2, Weight: uint32(1 + n%1000)})
+		})
+	})
+	group.Go(func() error {
+		return repeat(done, &result.Heartbeats, func(int) error {
+			if !c.passing(ctx) {
+				result.Unhealthy++
+			}
+			return c.heartbeat(ctx)
+		})
+	})
+	_, err = io.Copy(io.Discard, in)
+	close(done)
+	if err := errors.Join(err, group.Wait()); err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(result)
+}
+
+func (cfg proberConfig) connect() (*client, error) {
+	ca, caErr := os.ReadFile(cfg.CA)
+	own, ownErr := tls.LoadX509KeyPair(cfg.Cert, cfg.Key)
+	if err := errors.Join(caErr, ownErr); err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	place := procs.Place{TLS: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{own}, MinVersion: tls.VersionTLS13}}
+	c := &client{}
+	for _, address := range cfg.Servers {
+		conns, err := place.Connect(address, 1)
+		if err != nil {
+			c.close()
+			return nil, err
+		}
+		conns[0].Connect()
+		c.conns = append(c.conns, conns...)
+	}
+	return c, nil
+}
+
+// repeat runs a step until done is closed, and summarizes its durations.
+func repeat(done <-chan struct{}, result *measure.Sample, step func(n int) error) error {
+	var took []time.Duration
+	for {
+		began := time.Now()
+		if err := step(len(took)); err != nil {
+			return err
+		}
+		took = append(took, time.Since(began))
+		select {
+		case <-done:
+			*result = measure.Summary(took, 0)
+			return nil
+		case <-time.After(probeInterval):
+		}
+	}
+}
+
+// addCheck registers the instance with the TTL check, and waits until it passes.
+func (c *client) addCheck(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := c.register(ctx, &pb.Instance{Service: probeService, Id: "checked", Address: "127.0.0.1", Port: 1, Checks: []*pb.Check{
+		{Id: "alive", Type: pb.CheckType_CHECK_TYPE_TTL, Ttl: durationpb.New(HealthTTL)},
+	}})
+	for err == nil {
+		if err = c.heartbeat(ctx); err == nil && c.passing(ctx) {
+			return nil
+		}
+		err = errors.Join(err, sleep(ctx, probeInterval))
+	}
+	return fmt.Errorf("waiting for the TTL check to pass: %w", err)
+}
+
+func (c *client) heartbeat(ctx context.Context) error {
+	return c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, err := pb.NewRegistryServiceClient(conn).Heartbeat(ctx, &pb.HeartbeatRequest{
+			Targets: []*pb.HeartbeatTarget{{Service: probeService, Instance: "checked", Check: "alive"}},
+		})
+		return err
+	})
+}
+
+// passing reports whether the instance with the TTL check is listed as passing.
+func (c *client) passing(ctx context.Context) bool {
+	var answer *pb.ListInstancesResponse
+	err := c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		answer, err = pb.NewRegistryServiceClient(conn).ListInstances(ctx, &pb.ListInstancesRequest{Service: probeService, Health: pb.Health_HEALTH_PASSING})
+		return err
+	})
+	return err == nil && slices.ContainsFunc(answer.GetInstances(), func(i *pb.Instance) bool { return i.GetId() == "checked" })
+}
