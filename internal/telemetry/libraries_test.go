@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	stdlog "log"
@@ -58,6 +59,7 @@ func TestTraces_Sampling(t *testing.T) {
 func TestLog_HasTheMessagesOfLibraries(t *testing.T) {
 	var out bytes.Buffer
 	make1(t, Config{Output: &out})
+	otel.Handle(context.Canceled) // a shutdown has interrupted a collection, which is not worth a line
 	otel.Handle(errors.New("traces export: no collector"))
 	stdlog.Print("a plain line")
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")

@@ -2,6 +2,7 @@ package otlp
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 
@@ -25,7 +26,12 @@ func Quietly(construct func()) {
 // exported, because a message about the export of logs would cause the next one.
 func CaptureSDKLog(local *slog.Logger) {
 	log := slog.New(mutable{local.Handler()})
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn("OpenTelemetry reported an error", "error", err) }))
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
+		// A shutdown cancels the periodic collection of metrics, and then collects them once more.
+		if !errors.Is(err, context.Canceled) {
+			log.Warn("OpenTelemetry reported an error", "error", err)
+		}
+	}))
 	otel.SetLogger(logr.FromSlogHandler(log.Handler()))
 }
 
