@@ -105,7 +105,7 @@ func (u *Uplink) forward(ctx context.Context, payload []byte) ([]byte, error) {
 	case err == nil:
 		return a.Body, a.Err
 	case fault.Is(err, fault.OutcomeUnknown):
-		return nil, fault.Wrap(fault.OutcomeUnknown, err, "the link to region %q closed before it responded: the request may have been applied", name).
+		return nil, fault.Wrap(fault.OutcomeUnknown, err, "region %q did not respond in time, or the link to it closed: the request may have been applied", name).
 			WithHint("retry with the same request id, or read the record to check the outcome")
 	case fault.Is(err, fault.TooLarge):
 		return nil, err
