@@ -25,8 +25,15 @@ cp -r api/proto/. "$scratch/own/"
 chmod -R u+w "$scratch"
 cp tools/buf.yaml "$scratch/buf.yaml"
 
-buf() { go tool -modfile=tools/go.mod buf "$@"; }
-(cd "$scratch" && go tool -modfile=../tools/go.mod buf lint own)
+# Compiling buf takes a minute, so its authors' build of the same version is used where npm can install it.
+version=$(cd tools && go list -m -f '{{.Version}}' github.com/bufbuild/buf)
+prefix=$PWD/.tools/buf-$version
+program=$prefix/node_modules/.bin/buf
+[ -x "$program" ] ||
+  npm install --silent --no-audit --no-fund --ignore-scripts --prefix "$prefix" "@bufbuild/buf@${version#v}" >/dev/null 2>&1 ||
+  program=$(go tool -modfile=tools/go.mod -n buf)
+buf() { "$program" "$@"; }
+(cd "$scratch" && buf lint own)
 
 if [ "$out" = --breaking ]; then
   mkdir -p "$scratch/released/own"

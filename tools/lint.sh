@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=810831a # also in .golangci.yml
-golangci_version=v2.15.0
+golangci_version=2.12.2
 
 if ! git rev-parse --quiet --verify "$release^{commit}" >/dev/null; then
 	echo "make lint compares with commit $release, which this clone does not have: run git fetch --unshallow" >&2
@@ -13,8 +13,11 @@ fi
 
 tools/generate.sh --breaking "$release"
 
-golangci=$PWD/.tools/golangci-lint-$golangci_version
-[ -x "$golangci/golangci-lint" ] ||
-	GOBIN=$golangci go install -ldflags=-w "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$golangci_version"
-"$golangci/golangci-lint" run ./...
-(cd bench && "$golangci/golangci-lint" run ./...)
+# Compiling it takes a minute, so conda-forge's build is used where micromamba is installed.
+prefix=$PWD/.tools/golangci-lint-$golangci_version
+golangci=$prefix/bin/golangci-lint
+[ -x "$golangci" ] ||
+	micromamba create -y -q -p "$prefix" --override-channels -c conda-forge "golangci-lint=$golangci_version" >/dev/null 2>&1 ||
+	GOBIN=$prefix/bin go install -ldflags=-w "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$golangci_version"
+"$golangci" run ./...
+(cd bench && "$golangci" run ./...)
