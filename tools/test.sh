@@ -4,7 +4,7 @@
 #   tools/test.sh       every package, except the tests in tools/slow-tests.txt and tools/long-tests.txt
 #   tools/test.sh all   the slow tests, upgrades from each release, and the race detector (see tools/race-tests.txt)
 #   tools/test.sh long  the long tests, every test under the race detector, and all seeds
-#   tools/test.sh compile  only builds the other versions that `all` needs
+#   tools/test.sh compile  only builds the releases that `all` needs
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -48,13 +48,10 @@ fast_tier() {
 	echo "The slow tests in tools/slow-tests.txt, the race detector and the upgrade tests run in \`make test-all\`."
 }
 
-# other_versions builds the releases, and a build that imitates the next one.
-other_versions() {
-	go build -ldflags=-w -overlay "$(tools/overlay.sh next_release .generate/next_release)" -o bin/supercluster-next ./cmd/supercluster
+build_releases() {
 	tools/released.sh bin/supercluster-released 770a1c6
 	tools/released.sh bin/supercluster-level5 810831a
-	export NEXT_SUPERCLUSTER="$PWD/bin/supercluster-next" RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released"
-	export LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
+	export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released" LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
 }
 
 # packages_of prints the packages that define the tests in a list, which saves linking the others.
@@ -65,24 +62,26 @@ packages_of() {
 }
 
 slow_tier() {
-	other_versions
+	build_releases
 	local raced
 	raced=$(go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev)")
 	# The slow tests mostly wait, which leaves time to compile the race build.
 	with_cgo nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
 	# `make test-clients` runs TestScenarios, with every library.
-	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(next|released|released_[a-z0-9_]+)$" -skip '^TestDemo$|^TestScenarios$' ./cmd/supercluster $(packages_of slow)
+	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(released|released_[a-z0-9_]+)$" -skip '^TestScenarios$' ./cmd/supercluster $(packages_of slow)
 	wait
 	race -run "$(pattern race)" -skip "$slow|$long" ./api/server ./xds ./federation ./cmd/supercluster
 	# By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
 	GORACE="atexit_sleep_ms=0 ${GORACE:-}" race -skip "$slow|$long" ./region $raced
-	# The demo counts the requests that fail before a failover, so it must not compete with other tests for the CPU.
-	run -run '^TestDemo$' ./chaos/demo
 }
 
 long_tier() {
-	other_versions
-	at_once=2 run -run "$long" $(packages_of long)
+	build_releases
+	go build -ldflags=-w -overlay "$(tools/overlay.sh next_release .generate/next_release)" -o bin/supercluster-next ./cmd/supercluster
+	export NEXT_SUPERCLUSTER="$PWD/bin/supercluster-next"
+	at_once=2 run -run "$long" -skip '^TestDemo$' $(packages_of long)
+	# The demo counts the requests that fail before a failover, so it must not compete with other tests for the CPU.
+	run -run '^TestDemo$' ./chaos/demo
 	race -skip '^TestDemo$' ./cmd/supercluster $(go list ./... | grep -vE "$pure")
 	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
 	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run ./client/scenario
@@ -98,6 +97,6 @@ case "${1:-}" in
 '') fast_tier ;;
 all) slow_tier ;;
 long) long_tier ;;
-compile) other_versions ;;
+compile) build_releases ;;
 *) echo "usage: tools/test.sh [all|long|compile]" >&2 && exit 2 ;;
 esac

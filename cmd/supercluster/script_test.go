@@ -101,7 +101,7 @@ func condition(cond string) (bool, error) {
 // withOthers leaves the scripts about other versions out when there is no build of those, and says so.
 func withOthers(t *testing.T, scripts []string) []string {
 	for _, other := range []struct{ script, variable, missing string }{
-		{"next.txtar", "NEXT_SUPERCLUSTER", "no build of the next release: run `make test-all`"},
+		{"next.txtar", "NEXT_SUPERCLUSTER", "no build of the next release: run `make test-full`"},
 		{"released.txtar", "RELEASED_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_level5.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_secrets.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
