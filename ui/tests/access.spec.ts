@@ -47,7 +47,7 @@ test("tenants and namespaces are created and deleted, and the commands do the sa
   await expect(page.getByRole("alert")).toHaveCount(0);
 });
 
-test("a quota shows its usage, and an edit changes only the edited limits", async ({ page, dev }) => {
+test("a quota shows its usage, and an edit changes only the edited limits @long", async ({ page, dev }) => {
   await dev.apply(`{kind: tenant, name: mill, description: ${JSON.stringify(description)}}
 ---
 {kind: config, tenant: mill, name: a, value: "1"}
@@ -188,7 +188,7 @@ test("a token's secret is shown once, and the token is granted a role and revoke
   await expect(token).toBeHidden();
 });
 
-test("an operator of the region manages tenants, but not access", async ({ page, dev }) => {
+test("an operator of the region manages tenants, but not access @long", async ({ page, dev }) => {
   await page.goto(dev.url(`access#as=${await dev.token("access-operator", "*", "operator")}`));
   await expect(tabs(page)).toHaveText(["Tenants", "Your identity"]);
   for (const name of ["Create tenant", "Create namespace", "Edit quota"])

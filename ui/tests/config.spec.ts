@@ -129,7 +129,7 @@ test("a value of 1 MiB is saved, and a larger one is rejected @long", async ({ p
   expect((await entries.get("large")) === `x${text}`).toBe(true);
 });
 
-test("the second of two editors sees the other's change and chooses", async ({ page, dev }) => {
+test("the second of two editors sees the other's change and chooses @long", async ({ page, dev }) => {
   const entries = await namespace(dev, "config-conflict");
   await entries.put("app", "limit: 1\n", "FORMAT_YAML");
   await page.goto(entries.url("app"));
@@ -161,7 +161,7 @@ test("the second of two editors sees the other's change and chooses", async ({ p
   expect(await entries.get("app")).toBe("mine: true\nlimit: 3\n");
 });
 
-test("a new entry does not replace an existing one, and an empty one can be edited", async ({ page, dev }) => {
+test("a new entry does not replace an existing one, and an empty one can be edited @long", async ({ page, dev }) => {
   const entries = await namespace(dev, "config-exists");
   await entries.put("app", "");
   await page.goto(`${entries.url()}&new`);
@@ -182,7 +182,7 @@ test("a new entry does not replace an existing one, and an empty one can be edit
   expect(await page.evaluate(() => sessionStorage.length)).toBe(0);
 });
 
-test("unsaved text survives a reload and an expired session, and leaving asks first", async ({ page, dev }) => {
+test("unsaved text survives a reload and an expired session, and leaving asks first @long", async ({ page, dev }) => {
   const entries = await namespace(dev, "config-draft");
   await entries.put("app", "stored");
   const [first, second] = await Promise.all(["draft-1", "draft-2"].map((name) => dev.token(name, "default", "editor")));
@@ -253,7 +253,7 @@ test("the tree shows and searches 10,000 entries, whatever their names @long", a
   }
 });
 
-test("an entry of another region names its home, and is saved there", async ({ page, demo }) => {
+test("an entry of another region names its home, and is saved there @long", async ({ page, demo }) => {
   await demo.sh("supercluster config put editor-test one");
   await page.goto(demo.url("config/editor-test", 2));
   await expect(page.getByText("Owned by dc1")).toBeVisible();

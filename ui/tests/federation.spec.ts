@@ -6,7 +6,7 @@ let regions: Server;
 test.beforeAll(async () => void (regions = await Server.dev("--regions", "3")));
 test.afterAll(() => regions.close());
 
-test("channels, quarantine, verification and a cut link in three regions", async ({ page }) => {
+test("channels, quarantine, verification and a cut link in three regions @long", async ({ page }) => {
   const dev = `--admin 127.0.0.1:${8505 + regions.offset}`;
   await page.goto(regions.url("federation"));
   await expect(page.getByRole("row", { name: /^dc[23] up/ })).toHaveCount(2);

@@ -24,7 +24,7 @@ test("seven tabs share one stream, which passes on when its tab is closed @long"
   await expect.poll(() => streams).toBe(2);
 });
 
-test("a tab from before an upgrade keeps working and offers to reload", async ({ page }) => {
+test("a tab from before an upgrade keeps working and offers to reload @long", async ({ page }) => {
   const server = new Server(await freeOffset());
   const dir = join(server.dir, "ui");
   cpSync(resolve(process.env.UI_DIR ?? join(import.meta.dirname, "../dist")), dir, { recursive: true });

@@ -32,7 +32,7 @@ async function cancel(page: Page): Promise<string> {
   return command!;
 }
 
-test("a region without an identity says how to federate", async ({ page }) => {
+test("a region without an identity says how to federate @long", async ({ page }) => {
   await page.goto(nodes[0].url("federation"));
   await expect(page.getByText("This region has no identity")).toBeVisible();
   await expect(page.getByText(/supercluster region init .* --region-id [0-9a-f]{32}/)).toBeVisible();
@@ -95,7 +95,7 @@ test("backups show their schedules and problems, and a reader can change nothing
   await expect(page.getByText("No backups are scheduled")).toBeVisible();
 });
 
-test("certificates are listed with their expiry", async ({ page, dev }) => {
+test("certificates are listed with their expiry @long", async ({ page, dev }) => {
   await dev.sh(`supercluster namespace create expiry
     supercluster tls ca --out expiry
     supercluster tls issue shop --host shop.example --lifetime 240h --out expiry

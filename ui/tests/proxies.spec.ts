@@ -1,7 +1,7 @@
 import { freePort, test } from "./envoy";
 import { expect, hostile, review } from "./fixtures";
 
-test("a rejection by Envoy is shown with its reason until it is fixed", async ({ page, dev, programs }) => {
+test("a rejection by Envoy is shown with its reason until it is fixed @long", async ({ page, dev, programs }) => {
   await dev.apply(`{kind: namespace, name: proxies}
 ---
 {kind: route, namespace: proxies, name: hello, hosts: ["*"], answer: {status: 200}}`);

@@ -66,7 +66,7 @@ test("a region-wide role has the tenant *", async ({ page, dev }) => {
   await expect(editor(page)).toBeHidden();
 });
 
-test("every kind can be opened and saved unchanged, which keeps its write-only fields", async ({ page, dev }) => {
+test("every kind can be opened and saved unchanged, which keeps its write-only fields @long", async ({ page, dev }) => {
   const receiver = createServer((_, response) => response.end()).listen(0, "127.0.0.1");
   await once(receiver.unref(), "listening");
   const [key, chain] = (

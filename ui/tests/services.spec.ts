@@ -1,6 +1,6 @@
 import { confirm, expect, hostile, review, test } from "./fixtures";
 
-test("the list is filtered, is navigated by keyboard, and refreshes only changed rows", async ({ page, dev }) => {
+test("the list is filtered, is navigated by keyboard, and refreshes only changed rows @long", async ({ page, dev }) => {
   await dev.sh("supercluster tenant create fleet; supercluster namespace create other -t fleet");
   await page.goto(dev.url("services?tenant=fleet"));
   await expect(page.getByText("There are no services in this namespace")).toBeVisible();
@@ -88,7 +88,10 @@ test("an instance is registered, drained and deregistered, and the commands do t
   await expect(row).toBeHidden();
 });
 
-test("a service shows checks, routes, policies and history, and a reader gets no actions", async ({ page, dev }) => {
+test("a service shows checks, routes, policies and history, and a reader gets no actions @long", async ({
+  page,
+  dev,
+}) => {
   const text = `${hostile.markup} ${hostile.rightToLeft} ${hostile.long}`;
   const policy = (name: string, target: string) =>
     `{kind: resilience, name: ${name}, target: ${target}, timeouts: {total: 3s}}`;
@@ -143,7 +146,7 @@ test("a service shows checks, routes, policies and history, and a reader gets no
   );
 });
 
-test("the regions of a service are shown in order, with reasons", async ({ page, demo }) => {
+test("the regions of a service are shown in order, with reasons @long", async ({ page, demo }) => {
   const at = (region: number) => ({ SUPERCLUSTER_SERVER: `127.0.0.1:${8492 + 10 * region + demo.offset}` });
   for (const region of [1, 2]) {
     await demo.sh(
@@ -209,7 +212,10 @@ test("the search finds a proxy", async ({ page, demo }) => {
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(id);
 });
 
-test("instances from Consul show their node and long tags, and enter and leave maintenance", async ({ page, dev }) => {
+test("instances from Consul show their node and long tags, and enter and leave maintenance @long", async ({
+  page,
+  dev,
+}) => {
   await dev.sh("supercluster namespace create depot");
   const tag = `traefik.http.routers.shop.rule=Host(\`${hostile.long}\`)`;
   const registered = await page.request.put(dev.url("../v1/catalog/register?ns=depot"), {

@@ -93,7 +93,7 @@ test("a refusal and a response with the wrong state sign nobody in", async ({ pa
   await expect(signInForm(page)).toBeVisible();
 });
 
-test("unsaved text survives an expired token and single sign-on", async ({ page, context, region }) => {
+test("unsaved text survives an expired token and single sign-on @long", async ({ page, context, region }) => {
   await region.apply(`{kind: binding, tenant: "*", name: brief, roles: [admin], subjects: [{token: brief}]}`);
   await page.goto(region.url(`access#as=${await region.token("patient", "*", "admin")}`));
   await draftTenant(page, "unsaved");
@@ -124,7 +124,11 @@ test("supercluster ui lends the certificate of the CLI only to the holder of its
   expect(region.process?.exitCode).toBe(0);
 });
 
-test("pages stay live when their server is lost, also through supercluster ui", async ({ page, context, region }) => {
+test("pages stay live when their server is lost, also through supercluster ui @long", async ({
+  page,
+  context,
+  region,
+}) => {
   const token = await region.token("bound", "shop", "admin");
   const proxied = await context.newPage();
   await proxied.goto((await region.openUI(token)).replace("/ui/", "/ui/access"));

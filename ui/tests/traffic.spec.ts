@@ -131,7 +131,7 @@ test("the firewall's events are listed and filtered", async ({ page, dev, progra
 });
 
 // This test is last, so that the demo has had time to collect a history.
-test("the flow and the charts show the traffic of the demo's Envoy", async ({ page, demo }) => {
+test("the flow and the charts show the traffic of the demo's Envoy @long", async ({ page, demo }) => {
   const scripts: string[] = [];
   page.on("request", (request) => scripts.push(request.url()));
   await page.goto(demo.url("traffic"));
