@@ -62,13 +62,16 @@ func TestEnvoy_RoutesAndPolicies(t *testing.T) {
 	requireNoNacks(t, server)
 }
 
-// sync waits until Envoy has all earlier writes: it receives changes in order.
+// sync waits until Envoy has all earlier writes: it receives changes in order. Its main thread passes a change to one
+// worker after another, so only a second change shows that it has passed the first to all of them.
 func (s *edgeSite) sync(t *testing.T) {
 	t.Helper()
-	s.syncs++
-	want := fmt.Sprint(s.syncs)
-	s.routing(t, "sync", &pb.Route{Prefix: "/sync", Answer: &pb.Answer{Status: 200, Body: want}})
-	eventually(t, "the latest routes", func() bool { _, body := s.get("shop.example", "/sync"); return body == want })
+	for range 2 {
+		s.syncs++
+		want := fmt.Sprint(s.syncs)
+		s.routing(t, "sync", &pb.Route{Prefix: "/sync", Answer: &pb.Answer{Status: 200, Body: want}})
+		eventually(t, "the latest routes", func() bool { _, body := s.get("shop.example", "/sync"); return body == want })
+	}
 }
 
 // attach writes the policy of a kind for a target.
