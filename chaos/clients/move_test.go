@@ -103,8 +103,10 @@ func startSecure(ctx context.Context, t *testing.T, group *procs.Group, binary, 
 	if address == "" {
 		address = at(0)
 	}
+	// The group removes its directory only after it has stopped the server.
+	data := filepath.Join(group.Dir, fmt.Sprint("data-", ports[1]))
 	config, err := json.Marshal(map[string]any{
-		"region": "dc1", "node": "n1", "data-dir": t.TempDir(), "members": map[string]string{"n1": at(1)},
+		"region": "dc1", "node": "n1", "data-dir": data, "members": map[string]string{"n1": at(1)},
 		"listen":    map[string]string{"grpc": address, "http": at(2), "dns": at(3), "probe": at(4), "admin": at(5)},
 		"tls":       map[string]string{"cert": filepath.Join(dir, "n1.pem"), "key": filepath.Join(dir, "n1.key"), "client-ca": filepath.Join(dir, "ca.pem")},
 		"operators": []string{"ops.test"}, "proxies": []string{"client.test=default"},
