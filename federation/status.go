@@ -60,6 +60,10 @@ func (a Admin) Status(context.Context) (*pb.GetFederationResponse, error) {
 		}
 		out.Disagreements, err = a.Table.Disagreements(r)
 		out.Disagreements = append(a.f.peers.SharedNames(), out.Disagreements...)
+		if err != nil {
+			return err
+		}
+		out.Problems, err = a.f.problems(r)
 		return err
 	})
 	for _, p := range peers {

@@ -1373,7 +1373,9 @@ paths:
         post:
             tags:
                 - FederationService
-            description: Unfence lifts the fence of a region that detected a running clone of itself.
+            description: |-
+                Unfence lifts the fence of a region that detected a running clone of itself, or that cannot
+                 finish healing. The latter accepts the loss that `recovery` in GetFederation describes.
             operationId: FederationService_Unfence
             requestBody:
                 content:
@@ -8840,6 +8842,22 @@ components:
             description: |-
                 A fault policy injects delays and errors into requests, to test how clients handle failures. It
                  expires automatically. At least one of `delay` and `status` must be set.
+        FederationProblem:
+            type: object
+            properties:
+                code:
+                    type: string
+                    description: The type of the problem, such as `recovery-blocked`. The federation runbook lists the codes.
+                region:
+                    type: string
+                    description: The other region that is involved. Empty if there is none.
+                summary:
+                    type: string
+                    description: What is wrong, and its effect.
+                command:
+                    type: string
+                    description: The command to run next.
+            description: FederationProblem is a state that lasts until an operator acts.
         Files:
             type: object
             properties:
@@ -9505,6 +9523,15 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Reachability'
                     description: The regions that this region can reach, and the regions that each of them reports as reachable.
+                problems:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FederationProblem'
+                    description: The states that need an operator.
+                recovery:
+                    allOf:
+                        - $ref: '#/components/schemas/Recovery'
+                    description: The progress of the healing. Absent unless the fence is FENCE_HEALING.
         GetIssuerResponse:
             type: object
             properties:
@@ -12248,6 +12275,31 @@ components:
                     description: The age of the local copy of the peer's records. Absent if there has never been any contact.
                 quarantined:
                     type: string
+        PeerSetup:
+            type: object
+            properties:
+                id:
+                    type: string
+                    description: The ID of the peer.
+                name:
+                    type: string
+                    description: The name that the peer had when it joined.
+                feed_key:
+                    type: string
+                    description: The peer's feed key. Empty if the peer was removed.
+                    format: bytes
+                removed:
+                    type: boolean
+                links:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: 'The tenant links: the UID of the local tenant, by the UID of the peer''s tenant.'
+                import_selector:
+                    type: string
+                    description: The import selector in its stored encoding. Empty if there is none.
+                    format: bytes
+            description: PeerSetup holds a region's settings for one of its peers.
         PeerTrust:
             type: object
             properties:
@@ -13111,6 +13163,42 @@ components:
                 deleted:
                     type: boolean
             description: RecordChange names a record that was written or deleted.
+        RecoveredIncarnation:
+            type: object
+            properties:
+                incarnation:
+                    type: string
+                revision:
+                    type: string
+                    description: |-
+                        The revision of the restored backup. No write up to it was lost, whether it was replicated or
+                         not. 0 if the region was not restored from a backup of this incarnation.
+                channels:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: For each channel, by ID, the revision up to which its writes were recovered from peers.
+            description: RecoveredIncarnation states which writes of an earlier incarnation the region still has.
+        Recovery:
+            type: object
+            properties:
+                restored:
+                    type: string
+                    description: The number of records that have been recovered so far.
+                unrecovered:
+                    type: string
+                    description: The number of records that peers are known to have and that could not be recovered.
+                awaited:
+                    type: array
+                    items:
+                        type: string
+                    description: The peers that have not responded. They may have further records.
+                obstacles:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FederationProblem'
+                    description: What keeps the healing from finishing.
+            description: Recovery describes a healing that has not finished.
         Redirect:
             type: object
             properties:
@@ -13236,6 +13324,15 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/MeshTrust'
                     description: The roots of the region's workload CA. Absent if it has none.
+                setup:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionSetup'
+                    description: The federation settings that the region takes back from its peers after a restore or a rebuild.
+                recovered:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RecoveredIncarnation'
+                    description: How much of its earlier incarnations the region has recovered, oldest first.
             description: Region describes this region or one of its peers.
         RegionCost:
             type: object
@@ -13319,6 +13416,20 @@ components:
                         How far the region's clock is ahead of the local clock, accurate to half a round trip. Negative
                          if it is behind, and absent if unknown.
             description: RegionReach describes the reachability of another region from this region.
+        RegionSetup:
+            type: object
+            properties:
+                tenants:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: The names of the tenants that are linked or have a federated namespace, by UID.
+                peers:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/PeerSetup'
+                    description: The current and the removed peers.
+            description: RegionSetup holds the federation settings of a region that are not in its placements or channels.
         RegionSubject:
             type: object
             properties:
@@ -16408,6 +16519,10 @@ components:
             properties:
                 incarnation:
                     type: string
+                recovery:
+                    allOf:
+                        - $ref: '#/components/schemas/Recovery'
+                    description: The state of the healing that the call ended. Absent if the fence was that of a clone.
         VerifyAuditLogResponse:
             type: object
             properties:

@@ -3,12 +3,15 @@ package record
 // Limits that all versions must apply alike. A refusal names its limit.
 const (
 	// FeatureLevel is the highest level of entries that this version can apply.
-	FeatureLevel uint32 = 6
+	FeatureLevel uint32 = 7
 	// BaseLevel is the level of released versions that do not report theirs. Every node of a region can apply it.
 	BaseLevel uint32 = 4
 	// LevelHardened is the first level that release 810831a cannot apply. docs/formats.md lists the
 	// operations and fields that need it.
 	LevelHardened uint32 = 6
+	// LevelRecovery is the feature level from which restores, rebuilds and changes of the federation
+	// keep the records and protections that they would otherwise drop.
+	LevelRecovery uint32 = 7
 
 	// MaxOps bounds the operations of an entry and of each list of a transaction.
 	MaxOps = 1024

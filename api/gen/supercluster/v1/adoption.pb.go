@@ -470,7 +470,9 @@ type StoredAdoption struct {
 	// The incarnation of the new home, set once its channels contain all records.
 	Incarnation uint64 `protobuf:"varint,103,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// The sequence number of each channel of the new home at that point.
-	Sequences     map[uint32]uint64 `protobuf:"bytes,104,rep,name=sequences,proto3" json:"sequences,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Sequences map[uint32]uint64 `protobuf:"bytes,104,rep,name=sequences,proto3" json:"sequences,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The adoptions that led to this placement, oldest first. The last one is this adoption.
+	Steps         []*AdoptionStep `protobuf:"bytes,105,rep,name=steps,proto3" json:"steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -540,6 +542,147 @@ func (x *StoredAdoption) GetSequences() map[uint32]uint64 {
 	return nil
 }
 
+func (x *StoredAdoption) GetSteps() []*AdoptionStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+// AdoptionStep is one change of the home in the history of a placement.
+type AdoptionStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The IDs of the former and the new home.
+	From []byte `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	Home []byte `protobuf:"bytes,2,opt,name=home,proto3" json:"home,omitempty"`
+	// The time and the principal of the request, as in StoredAdoption.
+	Time      int64  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
+	// How far the new home had imported each channel of the former home, by channel ID. Later writes
+	// of the former home were not adopted.
+	Adopted       map[uint32]*AdoptedPosition `protobuf:"bytes,5,rep,name=adopted,proto3" json:"adopted,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptionStep) Reset() {
+	*x = AdoptionStep{}
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptionStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptionStep) ProtoMessage() {}
+
+func (x *AdoptionStep) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptionStep.ProtoReflect.Descriptor instead.
+func (*AdoptionStep) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *AdoptionStep) GetFrom() []byte {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *AdoptionStep) GetHome() []byte {
+	if x != nil {
+		return x.Home
+	}
+	return nil
+}
+
+func (x *AdoptionStep) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *AdoptionStep) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *AdoptionStep) GetAdopted() map[uint32]*AdoptedPosition {
+	if x != nil {
+		return x.Adopted
+	}
+	return nil
+}
+
+// AdoptedPosition is a revision in an incarnation of a former home.
+type AdoptedPosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation   uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdoptedPosition) Reset() {
+	*x = AdoptedPosition{}
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdoptedPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdoptedPosition) ProtoMessage() {}
+
+func (x *AdoptedPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdoptedPosition.ProtoReflect.Descriptor instead.
+func (*AdoptedPosition) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *AdoptedPosition) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *AdoptedPosition) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 var File_supercluster_v1_adoption_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_adoption_proto_rawDesc = "" +
@@ -574,16 +717,29 @@ const file_supercluster_v1_adoption_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
 	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\"9\n" +
 	"\x19DiscardSupersededResponse\x12\x1c\n" +
-	"\tdiscarded\x18\x01 \x01(\x04R\tdiscarded\"\x84\x02\n" +
+	"\tdiscarded\x18\x01 \x01(\x04R\tdiscarded\"\xb9\x02\n" +
 	"\x0eStoredAdoption\x12\x12\n" +
 	"\x04from\x18d \x01(\fR\x04from\x12\x12\n" +
 	"\x04time\x18e \x01(\x03R\x04time\x12\x1c\n" +
 	"\tprincipal\x18f \x01(\tR\tprincipal\x12 \n" +
 	"\vincarnation\x18g \x01(\x04R\vincarnation\x12L\n" +
-	"\tsequences\x18h \x03(\v2..supercluster.v1.StoredAdoption.SequencesEntryR\tsequences\x1a<\n" +
+	"\tsequences\x18h \x03(\v2..supercluster.v1.StoredAdoption.SequencesEntryR\tsequences\x123\n" +
+	"\x05steps\x18i \x03(\v2\x1d.supercluster.v1.AdoptionStepR\x05steps\x1a<\n" +
 	"\x0eSequencesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x012\x9d\x03\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8c\x02\n" +
+	"\fAdoptionStep\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\fR\x04from\x12\x12\n" +
+	"\x04home\x18\x02 \x01(\fR\x04home\x12\x12\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x1c\n" +
+	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12D\n" +
+	"\aadopted\x18\x05 \x03(\v2*.supercluster.v1.AdoptionStep.AdoptedEntryR\aadopted\x1a\\\n" +
+	"\fAdoptedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\v2 .supercluster.v1.AdoptedPositionR\x05value:\x028\x01\"O\n" +
+	"\x0fAdoptedPosition\x12 \n" +
+	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision2\x9d\x03\n" +
 	"\x0fAdoptionService\x12k\n" +
 	"\x05Adopt\x12\x1d.supercluster.v1.AdoptRequest\x1a\x1e.supercluster.v1.AdoptResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/api/v1/federation/adopt\x12\x88\x01\n" +
 	"\x0eListSuperseded\x12&.supercluster.v1.ListSupersededRequest\x1a'.supercluster.v1.ListSupersededResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/federation/superseded\x12\x91\x01\n" +
@@ -602,7 +758,7 @@ func file_supercluster_v1_adoption_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_adoption_proto_rawDescData
 }
 
-var file_supercluster_v1_adoption_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_supercluster_v1_adoption_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_supercluster_v1_adoption_proto_goTypes = []any{
 	(*AdoptRequest)(nil),              // 0: supercluster.v1.AdoptRequest
 	(*AdoptResponse)(nil),             // 1: supercluster.v1.AdoptResponse
@@ -612,30 +768,36 @@ var file_supercluster_v1_adoption_proto_goTypes = []any{
 	(*DiscardSupersededRequest)(nil),  // 5: supercluster.v1.DiscardSupersededRequest
 	(*DiscardSupersededResponse)(nil), // 6: supercluster.v1.DiscardSupersededResponse
 	(*StoredAdoption)(nil),            // 7: supercluster.v1.StoredAdoption
-	nil,                               // 8: supercluster.v1.StoredAdoption.SequencesEntry
-	(*Placement)(nil),                 // 9: supercluster.v1.Placement
-	(*ReadHeader)(nil),                // 10: supercluster.v1.ReadHeader
-	(*Resource)(nil),                  // 11: supercluster.v1.Resource
+	(*AdoptionStep)(nil),              // 8: supercluster.v1.AdoptionStep
+	(*AdoptedPosition)(nil),           // 9: supercluster.v1.AdoptedPosition
+	nil,                               // 10: supercluster.v1.StoredAdoption.SequencesEntry
+	nil,                               // 11: supercluster.v1.AdoptionStep.AdoptedEntry
+	(*Placement)(nil),                 // 12: supercluster.v1.Placement
+	(*ReadHeader)(nil),                // 13: supercluster.v1.ReadHeader
+	(*Resource)(nil),                  // 14: supercluster.v1.Resource
 }
 var file_supercluster_v1_adoption_proto_depIdxs = []int32{
-	9,  // 0: supercluster.v1.AdoptRequest.placement:type_name -> supercluster.v1.Placement
-	9,  // 1: supercluster.v1.AdoptResponse.placement:type_name -> supercluster.v1.Placement
+	12, // 0: supercluster.v1.AdoptRequest.placement:type_name -> supercluster.v1.Placement
+	12, // 1: supercluster.v1.AdoptResponse.placement:type_name -> supercluster.v1.Placement
 	4,  // 2: supercluster.v1.ListSupersededResponse.records:type_name -> supercluster.v1.Superseded
-	10, // 3: supercluster.v1.ListSupersededResponse.header:type_name -> supercluster.v1.ReadHeader
-	11, // 4: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
-	11, // 5: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
-	8,  // 6: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
-	0,  // 7: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
-	2,  // 8: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
-	5,  // 9: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
-	1,  // 10: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
-	3,  // 11: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
-	6,  // 12: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	13, // 3: supercluster.v1.ListSupersededResponse.header:type_name -> supercluster.v1.ReadHeader
+	14, // 4: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
+	14, // 5: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
+	10, // 6: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
+	8,  // 7: supercluster.v1.StoredAdoption.steps:type_name -> supercluster.v1.AdoptionStep
+	11, // 8: supercluster.v1.AdoptionStep.adopted:type_name -> supercluster.v1.AdoptionStep.AdoptedEntry
+	9,  // 9: supercluster.v1.AdoptionStep.AdoptedEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	0,  // 10: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
+	2,  // 11: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
+	5,  // 12: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
+	1,  // 13: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
+	3,  // 14: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
+	6,  // 15: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
+	13, // [13:16] is the sub-list for method output_type
+	10, // [10:13] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_adoption_proto_init() }
@@ -652,7 +814,7 @@ func file_supercluster_v1_adoption_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_adoption_proto_rawDesc), len(file_supercluster_v1_adoption_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -193,7 +193,11 @@ type GetFederationResponse struct {
 	// leader.
 	Healing *Healing `protobuf:"bytes,10,opt,name=healing,proto3" json:"healing,omitempty"`
 	// The regions that this region can reach, and the regions that each of them reports as reachable.
-	Reachability  *Reachability `protobuf:"bytes,11,opt,name=reachability,proto3" json:"reachability,omitempty"`
+	Reachability *Reachability `protobuf:"bytes,11,opt,name=reachability,proto3" json:"reachability,omitempty"`
+	// The states that need an operator.
+	Problems []*FederationProblem `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The progress of the healing. Absent unless the fence is FENCE_HEALING.
+	Recovery      *Recovery `protobuf:"bytes,13,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -305,6 +309,290 @@ func (x *GetFederationResponse) GetReachability() *Reachability {
 	return nil
 }
 
+func (x *GetFederationResponse) GetProblems() []*FederationProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *GetFederationResponse) GetRecovery() *Recovery {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+// FederationProblem is a state that lasts until an operator acts.
+type FederationProblem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The type of the problem, such as `recovery-blocked`. The federation runbook lists the codes.
+	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	// The other region that is involved. Empty if there is none.
+	Region string `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	// What is wrong, and its effect.
+	Summary string `protobuf:"bytes,3,opt,name=summary,proto3" json:"summary,omitempty"`
+	// The command to run next.
+	Command       string `protobuf:"bytes,4,opt,name=command,proto3" json:"command,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FederationProblem) Reset() {
+	*x = FederationProblem{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FederationProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FederationProblem) ProtoMessage() {}
+
+func (x *FederationProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FederationProblem.ProtoReflect.Descriptor instead.
+func (*FederationProblem) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *FederationProblem) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
+func (x *FederationProblem) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *FederationProblem) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *FederationProblem) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
+// Recovery describes a healing that has not finished.
+type Recovery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of records that have been recovered so far.
+	Restored uint64 `protobuf:"varint,1,opt,name=restored,proto3" json:"restored,omitempty"`
+	// The number of records that peers are known to have and that could not be recovered.
+	Unrecovered uint64 `protobuf:"varint,2,opt,name=unrecovered,proto3" json:"unrecovered,omitempty"`
+	// The peers that have not responded. They may have further records.
+	Awaited []string `protobuf:"bytes,3,rep,name=awaited,proto3" json:"awaited,omitempty"`
+	// What keeps the healing from finishing.
+	Obstacles     []*FederationProblem `protobuf:"bytes,4,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Recovery) Reset() {
+	*x = Recovery{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Recovery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Recovery) ProtoMessage() {}
+
+func (x *Recovery) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
+func (*Recovery) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Recovery) GetRestored() uint64 {
+	if x != nil {
+		return x.Restored
+	}
+	return 0
+}
+
+func (x *Recovery) GetUnrecovered() uint64 {
+	if x != nil {
+		return x.Unrecovered
+	}
+	return 0
+}
+
+func (x *Recovery) GetAwaited() []string {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+func (x *Recovery) GetObstacles() []*FederationProblem {
+	if x != nil {
+		return x.Obstacles
+	}
+	return nil
+}
+
+// StoredRecovery is the state of a healing, which a new leader continues. It never appears in
+// responses.
+type StoredRecovery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time of the fence in Unix nanoseconds. It identifies the healing.
+	FencedAt int64 `protobuf:"varint,1,opt,name=fenced_at,json=fencedAt,proto3" json:"fenced_at,omitempty"`
+	// The revisions of the data and system shards at which the region started from old data.
+	StartedData   uint64 `protobuf:"varint,2,opt,name=started_data,json=startedData,proto3" json:"started_data,omitempty"`
+	StartedSystem uint64 `protobuf:"varint,3,opt,name=started_system,json=startedSystem,proto3" json:"started_system,omitempty"`
+	// The highest incarnation that any peer has shown.
+	Seen uint64 `protobuf:"varint,4,opt,name=seen,proto3" json:"seen,omitempty"`
+	// For each channel, by ID, the signed head of the newest copy that was recovered completely.
+	Heads map[uint32][]byte `protobuf:"bytes,5,rep,name=heads,proto3" json:"heads,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The IDs of the peers that were asked, and whether they have responded.
+	Asked     map[string]bool         `protobuf:"bytes,6,rep,name=asked,proto3" json:"asked,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Recovered []*RecoveredIncarnation `protobuf:"bytes,7,rep,name=recovered,proto3" json:"recovered,omitempty"`
+	Report    *Healing                `protobuf:"bytes,8,opt,name=report,proto3" json:"report,omitempty"`
+	Status    *Recovery               `protobuf:"bytes,9,opt,name=status,proto3" json:"status,omitempty"`
+	// The IDs of the channels that did not exist in the old data.
+	Recreated     []uint32 `protobuf:"varint,10,rep,packed,name=recreated,proto3" json:"recreated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredRecovery) Reset() {
+	*x = StoredRecovery{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredRecovery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredRecovery) ProtoMessage() {}
+
+func (x *StoredRecovery) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredRecovery.ProtoReflect.Descriptor instead.
+func (*StoredRecovery) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *StoredRecovery) GetFencedAt() int64 {
+	if x != nil {
+		return x.FencedAt
+	}
+	return 0
+}
+
+func (x *StoredRecovery) GetStartedData() uint64 {
+	if x != nil {
+		return x.StartedData
+	}
+	return 0
+}
+
+func (x *StoredRecovery) GetStartedSystem() uint64 {
+	if x != nil {
+		return x.StartedSystem
+	}
+	return 0
+}
+
+func (x *StoredRecovery) GetSeen() uint64 {
+	if x != nil {
+		return x.Seen
+	}
+	return 0
+}
+
+func (x *StoredRecovery) GetHeads() map[uint32][]byte {
+	if x != nil {
+		return x.Heads
+	}
+	return nil
+}
+
+func (x *StoredRecovery) GetAsked() map[string]bool {
+	if x != nil {
+		return x.Asked
+	}
+	return nil
+}
+
+func (x *StoredRecovery) GetRecovered() []*RecoveredIncarnation {
+	if x != nil {
+		return x.Recovered
+	}
+	return nil
+}
+
+func (x *StoredRecovery) GetReport() *Healing {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *StoredRecovery) GetStatus() *Recovery {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+func (x *StoredRecovery) GetRecreated() []uint32 {
+	if x != nil {
+		return x.Recreated
+	}
+	return nil
+}
+
 // Reachability is this region's view of which regions are reachable. It affects only their order: a
 // region that is away is used last, but none of its records are removed.
 type Reachability struct {
@@ -325,7 +613,7 @@ type Reachability struct {
 
 func (x *Reachability) Reset() {
 	*x = Reachability{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[2]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +625,7 @@ func (x *Reachability) String() string {
 func (*Reachability) ProtoMessage() {}
 
 func (x *Reachability) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[2]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +638,7 @@ func (x *Reachability) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reachability.ProtoReflect.Descriptor instead.
 func (*Reachability) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Reachability) GetIsland() bool {
@@ -400,7 +688,7 @@ type NodeClock struct {
 
 func (x *NodeClock) Reset() {
 	*x = NodeClock{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[3]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -412,7 +700,7 @@ func (x *NodeClock) String() string {
 func (*NodeClock) ProtoMessage() {}
 
 func (x *NodeClock) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[3]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -425,7 +713,7 @@ func (x *NodeClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClock.ProtoReflect.Descriptor instead.
 func (*NodeClock) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NodeClock) GetNode() string {
@@ -486,7 +774,7 @@ type RegionReach struct {
 
 func (x *RegionReach) Reset() {
 	*x = RegionReach{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[4]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +786,7 @@ func (x *RegionReach) String() string {
 func (*RegionReach) ProtoMessage() {}
 
 func (x *RegionReach) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[4]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +799,7 @@ func (x *RegionReach) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionReach.ProtoReflect.Descriptor instead.
 func (*RegionReach) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RegionReach) GetRegion() string {
@@ -656,7 +944,7 @@ type ReachRow struct {
 
 func (x *ReachRow) Reset() {
 	*x = ReachRow{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[5]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -668,7 +956,7 @@ func (x *ReachRow) String() string {
 func (*ReachRow) ProtoMessage() {}
 
 func (x *ReachRow) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[5]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -681,7 +969,7 @@ func (x *ReachRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachRow.ProtoReflect.Descriptor instead.
 func (*ReachRow) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReachRow) GetRegion() string {
@@ -731,7 +1019,7 @@ type ReachSeen struct {
 
 func (x *ReachSeen) Reset() {
 	*x = ReachSeen{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[6]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -743,7 +1031,7 @@ func (x *ReachSeen) String() string {
 func (*ReachSeen) ProtoMessage() {}
 
 func (x *ReachSeen) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[6]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -756,7 +1044,7 @@ func (x *ReachSeen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReachSeen.ProtoReflect.Descriptor instead.
 func (*ReachSeen) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReachSeen) GetRegion() string {
@@ -813,7 +1101,7 @@ type Healing struct {
 
 func (x *Healing) Reset() {
 	*x = Healing{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[7]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -825,7 +1113,7 @@ func (x *Healing) String() string {
 func (*Healing) ProtoMessage() {}
 
 func (x *Healing) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[7]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -838,7 +1126,7 @@ func (x *Healing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healing.ProtoReflect.Descriptor instead.
 func (*Healing) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Healing) GetAt() *timestamppb.Timestamp {
@@ -908,7 +1196,7 @@ type Disagreement struct {
 
 func (x *Disagreement) Reset() {
 	*x = Disagreement{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[8]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -920,7 +1208,7 @@ func (x *Disagreement) String() string {
 func (*Disagreement) ProtoMessage() {}
 
 func (x *Disagreement) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[8]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -933,7 +1221,7 @@ func (x *Disagreement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disagreement.ProtoReflect.Descriptor instead.
 func (*Disagreement) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Disagreement) GetRegion() string {
@@ -975,7 +1263,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[9]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1275,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[9]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1288,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Peer) GetRegion() *Region {
@@ -1053,7 +1341,7 @@ type ListLinksRequest struct {
 
 func (x *ListLinksRequest) Reset() {
 	*x = ListLinksRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[10]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1353,7 @@ func (x *ListLinksRequest) String() string {
 func (*ListLinksRequest) ProtoMessage() {}
 
 func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[10]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1366,7 @@ func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksRequest.ProtoReflect.Descriptor instead.
 func (*ListLinksRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{13}
 }
 
 type Link struct {
@@ -1105,7 +1393,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[11]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1405,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[11]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1418,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Link) GetRegion() string {
@@ -1249,7 +1537,7 @@ type ListLinksResponse struct {
 
 func (x *ListLinksResponse) Reset() {
 	*x = ListLinksResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[12]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1549,7 @@ func (x *ListLinksResponse) String() string {
 func (*ListLinksResponse) ProtoMessage() {}
 
 func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[12]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1562,7 @@ func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksResponse.ProtoReflect.Descriptor instead.
 func (*ListLinksResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListLinksResponse) GetLinks() []*Link {
@@ -1307,7 +1595,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[13]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1319,7 +1607,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[13]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1332,7 +1620,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Term) GetNamespace() string {
@@ -1382,7 +1670,7 @@ type Channel struct {
 
 func (x *Channel) Reset() {
 	*x = Channel{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[14]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1682,7 @@ func (x *Channel) String() string {
 func (*Channel) ProtoMessage() {}
 
 func (x *Channel) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[14]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1695,7 @@ func (x *Channel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Channel.ProtoReflect.Descriptor instead.
 func (*Channel) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Channel) GetId() uint32 {
@@ -1495,7 +1783,7 @@ type ChannelStatus struct {
 
 func (x *ChannelStatus) Reset() {
 	*x = ChannelStatus{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[15]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1795,7 @@ func (x *ChannelStatus) String() string {
 func (*ChannelStatus) ProtoMessage() {}
 
 func (x *ChannelStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[15]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1808,7 @@ func (x *ChannelStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChannelStatus.ProtoReflect.Descriptor instead.
 func (*ChannelStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ChannelStatus) GetRegion() string {
@@ -1664,7 +1952,7 @@ type ListChannelsRequest struct {
 
 func (x *ListChannelsRequest) Reset() {
 	*x = ListChannelsRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[16]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1964,7 @@ func (x *ListChannelsRequest) String() string {
 func (*ListChannelsRequest) ProtoMessage() {}
 
 func (x *ListChannelsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[16]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1977,7 @@ func (x *ListChannelsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChannelsRequest.ProtoReflect.Descriptor instead.
 func (*ListChannelsRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{19}
 }
 
 type ListChannelsResponse struct {
@@ -1701,7 +1989,7 @@ type ListChannelsResponse struct {
 
 func (x *ListChannelsResponse) Reset() {
 	*x = ListChannelsResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[17]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +2001,7 @@ func (x *ListChannelsResponse) String() string {
 func (*ListChannelsResponse) ProtoMessage() {}
 
 func (x *ListChannelsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[17]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +2014,7 @@ func (x *ListChannelsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChannelsResponse.ProtoReflect.Descriptor instead.
 func (*ListChannelsResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListChannelsResponse) GetChannels() []*ChannelStatus {
@@ -1745,7 +2033,7 @@ type PutChannelRequest struct {
 
 func (x *PutChannelRequest) Reset() {
 	*x = PutChannelRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[18]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +2045,7 @@ func (x *PutChannelRequest) String() string {
 func (*PutChannelRequest) ProtoMessage() {}
 
 func (x *PutChannelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[18]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +2058,7 @@ func (x *PutChannelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChannelRequest.ProtoReflect.Descriptor instead.
 func (*PutChannelRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutChannelRequest) GetChannel() *Channel {
@@ -1791,7 +2079,7 @@ type PutChannelResponse struct {
 
 func (x *PutChannelResponse) Reset() {
 	*x = PutChannelResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[19]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +2091,7 @@ func (x *PutChannelResponse) String() string {
 func (*PutChannelResponse) ProtoMessage() {}
 
 func (x *PutChannelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[19]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +2104,7 @@ func (x *PutChannelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChannelResponse.ProtoReflect.Descriptor instead.
 func (*PutChannelResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutChannelResponse) GetChannel() *Channel {
@@ -1843,7 +2131,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[20]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1855,7 +2143,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[20]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1868,7 +2156,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *VerifyRequest) GetTimeout() *durationpb.Duration {
@@ -1894,7 +2182,7 @@ type VerifyResult struct {
 
 func (x *VerifyResult) Reset() {
 	*x = VerifyResult{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[21]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +2194,7 @@ func (x *VerifyResult) String() string {
 func (*VerifyResult) ProtoMessage() {}
 
 func (x *VerifyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[21]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2207,7 @@ func (x *VerifyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResult.ProtoReflect.Descriptor instead.
 func (*VerifyResult) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VerifyResult) GetRegion() string {
@@ -1988,7 +2276,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[22]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2288,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[22]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2301,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VerifyResponse) GetResults() []*VerifyResult {
@@ -2041,7 +2329,7 @@ type PutImportRequest struct {
 
 func (x *PutImportRequest) Reset() {
 	*x = PutImportRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[23]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2053,7 +2341,7 @@ func (x *PutImportRequest) String() string {
 func (*PutImportRequest) ProtoMessage() {}
 
 func (x *PutImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[23]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2066,7 +2354,7 @@ func (x *PutImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImportRequest.ProtoReflect.Descriptor instead.
 func (*PutImportRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PutImportRequest) GetRegion() string {
@@ -2093,7 +2381,7 @@ type PutImportResponse struct {
 
 func (x *PutImportResponse) Reset() {
 	*x = PutImportResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[24]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2105,7 +2393,7 @@ func (x *PutImportResponse) String() string {
 func (*PutImportResponse) ProtoMessage() {}
 
 func (x *PutImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[24]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2118,7 +2406,7 @@ func (x *PutImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImportResponse.ProtoReflect.Descriptor instead.
 func (*PutImportResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{24}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PutImportResponse) GetWarnings() []string {
@@ -2137,7 +2425,7 @@ type ListQuarantineRequest struct {
 
 func (x *ListQuarantineRequest) Reset() {
 	*x = ListQuarantineRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[25]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2149,7 +2437,7 @@ func (x *ListQuarantineRequest) String() string {
 func (*ListQuarantineRequest) ProtoMessage() {}
 
 func (x *ListQuarantineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[25]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2162,7 +2450,7 @@ func (x *ListQuarantineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantineRequest.ProtoReflect.Descriptor instead.
 func (*ListQuarantineRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{25}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListQuarantineRequest) GetLimit() int32 {
@@ -2188,7 +2476,7 @@ type QuarantinedRecord struct {
 
 func (x *QuarantinedRecord) Reset() {
 	*x = QuarantinedRecord{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[26]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2200,7 +2488,7 @@ func (x *QuarantinedRecord) String() string {
 func (*QuarantinedRecord) ProtoMessage() {}
 
 func (x *QuarantinedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[26]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2213,7 +2501,7 @@ func (x *QuarantinedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantinedRecord.ProtoReflect.Descriptor instead.
 func (*QuarantinedRecord) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{26}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *QuarantinedRecord) GetRegion() string {
@@ -2275,7 +2563,7 @@ type ListQuarantineResponse struct {
 
 func (x *ListQuarantineResponse) Reset() {
 	*x = ListQuarantineResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[27]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2575,7 @@ func (x *ListQuarantineResponse) String() string {
 func (*ListQuarantineResponse) ProtoMessage() {}
 
 func (x *ListQuarantineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[27]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2588,7 @@ func (x *ListQuarantineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuarantineResponse.ProtoReflect.Descriptor instead.
 func (*ListQuarantineResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{27}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListQuarantineResponse) GetRecords() []*QuarantinedRecord {
@@ -2329,7 +2617,7 @@ type CreateInvitationRequest struct {
 
 func (x *CreateInvitationRequest) Reset() {
 	*x = CreateInvitationRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[28]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2629,7 @@ func (x *CreateInvitationRequest) String() string {
 func (*CreateInvitationRequest) ProtoMessage() {}
 
 func (x *CreateInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[28]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2642,7 @@ func (x *CreateInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInvitationRequest.ProtoReflect.Descriptor instead.
 func (*CreateInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{28}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CreateInvitationRequest) GetLifetime() *durationpb.Duration {
@@ -2381,7 +2669,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[29]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2393,7 +2681,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[29]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2406,7 +2694,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{29}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Invitation) GetRegionId() string {
@@ -2467,7 +2755,7 @@ type CreateInvitationResponse struct {
 
 func (x *CreateInvitationResponse) Reset() {
 	*x = CreateInvitationResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[30]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2767,7 @@ func (x *CreateInvitationResponse) String() string {
 func (*CreateInvitationResponse) ProtoMessage() {}
 
 func (x *CreateInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[30]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2780,7 @@ func (x *CreateInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInvitationResponse.ProtoReflect.Descriptor instead.
 func (*CreateInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{30}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateInvitationResponse) GetInvitation() *Invitation {
@@ -2511,7 +2799,7 @@ type AcceptInvitationRequest struct {
 
 func (x *AcceptInvitationRequest) Reset() {
 	*x = AcceptInvitationRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[31]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2811,7 @@ func (x *AcceptInvitationRequest) String() string {
 func (*AcceptInvitationRequest) ProtoMessage() {}
 
 func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[31]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2824,7 @@ func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{31}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AcceptInvitationRequest) GetInvitation() *Invitation {
@@ -2555,7 +2843,7 @@ type AcceptInvitationResponse struct {
 
 func (x *AcceptInvitationResponse) Reset() {
 	*x = AcceptInvitationResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[32]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2855,7 @@ func (x *AcceptInvitationResponse) String() string {
 func (*AcceptInvitationResponse) ProtoMessage() {}
 
 func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[32]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2868,7 @@ func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{32}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AcceptInvitationResponse) GetPeer() *Peer {
@@ -2598,7 +2886,7 @@ type ListPeersRequest struct {
 
 func (x *ListPeersRequest) Reset() {
 	*x = ListPeersRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2610,7 +2898,7 @@ func (x *ListPeersRequest) String() string {
 func (*ListPeersRequest) ProtoMessage() {}
 
 func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2623,7 +2911,7 @@ func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersRequest.ProtoReflect.Descriptor instead.
 func (*ListPeersRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{33}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{36}
 }
 
 type ListPeersResponse struct {
@@ -2635,7 +2923,7 @@ type ListPeersResponse struct {
 
 func (x *ListPeersResponse) Reset() {
 	*x = ListPeersResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2935,7 @@ func (x *ListPeersResponse) String() string {
 func (*ListPeersResponse) ProtoMessage() {}
 
 func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2948,7 @@ func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersResponse.ProtoReflect.Descriptor instead.
 func (*ListPeersResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{34}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListPeersResponse) GetPeers() []*Peer {
@@ -2679,7 +2967,7 @@ type RemovePeerRequest struct {
 
 func (x *RemovePeerRequest) Reset() {
 	*x = RemovePeerRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +2979,7 @@ func (x *RemovePeerRequest) String() string {
 func (*RemovePeerRequest) ProtoMessage() {}
 
 func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +2992,7 @@ func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerRequest.ProtoReflect.Descriptor instead.
 func (*RemovePeerRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{35}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemovePeerRequest) GetRegion() string {
@@ -2725,7 +3013,7 @@ type RemovePeerResponse struct {
 
 func (x *RemovePeerResponse) Reset() {
 	*x = RemovePeerResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2737,7 +3025,7 @@ func (x *RemovePeerResponse) String() string {
 func (*RemovePeerResponse) ProtoMessage() {}
 
 func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2750,7 +3038,7 @@ func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerResponse.ProtoReflect.Descriptor instead.
 func (*RemovePeerResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{36}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RemovePeerResponse) GetWarnings() []string {
@@ -2773,7 +3061,7 @@ type SetRegionCostRequest struct {
 
 func (x *SetRegionCostRequest) Reset() {
 	*x = SetRegionCostRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +3073,7 @@ func (x *SetRegionCostRequest) String() string {
 func (*SetRegionCostRequest) ProtoMessage() {}
 
 func (x *SetRegionCostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +3086,7 @@ func (x *SetRegionCostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionCostRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionCostRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{37}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetRegionCostRequest) GetRegion() string {
@@ -2825,7 +3113,7 @@ type SetRegionCostResponse struct {
 
 func (x *SetRegionCostResponse) Reset() {
 	*x = SetRegionCostResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +3125,7 @@ func (x *SetRegionCostResponse) String() string {
 func (*SetRegionCostResponse) ProtoMessage() {}
 
 func (x *SetRegionCostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +3138,7 @@ func (x *SetRegionCostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionCostResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionCostResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{38}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetRegionCostResponse) GetCosts() []*RegionCost {
@@ -2869,7 +3157,7 @@ type RenameRegionRequest struct {
 
 func (x *RenameRegionRequest) Reset() {
 	*x = RenameRegionRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +3169,7 @@ func (x *RenameRegionRequest) String() string {
 func (*RenameRegionRequest) ProtoMessage() {}
 
 func (x *RenameRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +3182,7 @@ func (x *RenameRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRegionRequest.ProtoReflect.Descriptor instead.
 func (*RenameRegionRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{39}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RenameRegionRequest) GetName() string {
@@ -2913,7 +3201,7 @@ type RenameRegionResponse struct {
 
 func (x *RenameRegionResponse) Reset() {
 	*x = RenameRegionResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2925,7 +3213,7 @@ func (x *RenameRegionResponse) String() string {
 func (*RenameRegionResponse) ProtoMessage() {}
 
 func (x *RenameRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2938,7 +3226,7 @@ func (x *RenameRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRegionResponse.ProtoReflect.Descriptor instead.
 func (*RenameRegionResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{40}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RenameRegionResponse) GetRegion() *Region {
@@ -2956,7 +3244,7 @@ type UnfenceRequest struct {
 
 func (x *UnfenceRequest) Reset() {
 	*x = UnfenceRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2968,7 +3256,7 @@ func (x *UnfenceRequest) String() string {
 func (*UnfenceRequest) ProtoMessage() {}
 
 func (x *UnfenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2981,19 +3269,21 @@ func (x *UnfenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceRequest.ProtoReflect.Descriptor instead.
 func (*UnfenceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{41}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{44}
 }
 
 type UnfenceResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Incarnation   uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// The state of the healing that the call ended. Absent if the fence was that of a clone.
+	Recovery      *Recovery `protobuf:"bytes,2,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UnfenceResponse) Reset() {
 	*x = UnfenceResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3005,7 +3295,7 @@ func (x *UnfenceResponse) String() string {
 func (*UnfenceResponse) ProtoMessage() {}
 
 func (x *UnfenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3018,7 +3308,7 @@ func (x *UnfenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceResponse.ProtoReflect.Descriptor instead.
 func (*UnfenceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{42}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *UnfenceResponse) GetIncarnation() uint64 {
@@ -3026,6 +3316,13 @@ func (x *UnfenceResponse) GetIncarnation() uint64 {
 		return x.Incarnation
 	}
 	return 0
+}
+
+func (x *UnfenceResponse) GetRecovery() *Recovery {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
 }
 
 type LinkTenantRequest struct {
@@ -3042,7 +3339,7 @@ type LinkTenantRequest struct {
 
 func (x *LinkTenantRequest) Reset() {
 	*x = LinkTenantRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3054,7 +3351,7 @@ func (x *LinkTenantRequest) String() string {
 func (*LinkTenantRequest) ProtoMessage() {}
 
 func (x *LinkTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3067,7 +3364,7 @@ func (x *LinkTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkTenantRequest.ProtoReflect.Descriptor instead.
 func (*LinkTenantRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{43}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LinkTenantRequest) GetTenant() string {
@@ -3108,7 +3405,7 @@ type LinkTenantResponse struct {
 
 func (x *LinkTenantResponse) Reset() {
 	*x = LinkTenantResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3120,7 +3417,7 @@ func (x *LinkTenantResponse) String() string {
 func (*LinkTenantResponse) ProtoMessage() {}
 
 func (x *LinkTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3133,7 +3430,7 @@ func (x *LinkTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkTenantResponse.ProtoReflect.Descriptor instead.
 func (*LinkTenantResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{44}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LinkTenantResponse) GetWarnings() []string {
@@ -3178,7 +3475,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3190,7 +3487,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3203,7 +3500,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{45}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Placement) GetTenant() string {
@@ -3260,7 +3557,7 @@ type PutPlacementRequest struct {
 
 func (x *PutPlacementRequest) Reset() {
 	*x = PutPlacementRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3569,7 @@ func (x *PutPlacementRequest) String() string {
 func (*PutPlacementRequest) ProtoMessage() {}
 
 func (x *PutPlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3582,7 @@ func (x *PutPlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPlacementRequest.ProtoReflect.Descriptor instead.
 func (*PutPlacementRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{46}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutPlacementRequest) GetPlacement() *Placement {
@@ -3313,7 +3610,7 @@ type PutPlacementResponse struct {
 
 func (x *PutPlacementResponse) Reset() {
 	*x = PutPlacementResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3622,7 @@ func (x *PutPlacementResponse) String() string {
 func (*PutPlacementResponse) ProtoMessage() {}
 
 func (x *PutPlacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3635,7 @@ func (x *PutPlacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPlacementResponse.ProtoReflect.Descriptor instead.
 func (*PutPlacementResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{47}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PutPlacementResponse) GetPlacement() *Placement {
@@ -3369,7 +3666,7 @@ type DeletePlacementRequest struct {
 
 func (x *DeletePlacementRequest) Reset() {
 	*x = DeletePlacementRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3381,7 +3678,7 @@ func (x *DeletePlacementRequest) String() string {
 func (*DeletePlacementRequest) ProtoMessage() {}
 
 func (x *DeletePlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3394,7 +3691,7 @@ func (x *DeletePlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePlacementRequest.ProtoReflect.Descriptor instead.
 func (*DeletePlacementRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{48}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeletePlacementRequest) GetTenant() string {
@@ -3433,7 +3730,7 @@ type DeletePlacementResponse struct {
 
 func (x *DeletePlacementResponse) Reset() {
 	*x = DeletePlacementResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3445,7 +3742,7 @@ func (x *DeletePlacementResponse) String() string {
 func (*DeletePlacementResponse) ProtoMessage() {}
 
 func (x *DeletePlacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3458,7 +3755,7 @@ func (x *DeletePlacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePlacementResponse.ProtoReflect.Descriptor instead.
 func (*DeletePlacementResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{49}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{52}
 }
 
 type ListPlacementsRequest struct {
@@ -3470,7 +3767,7 @@ type ListPlacementsRequest struct {
 
 func (x *ListPlacementsRequest) Reset() {
 	*x = ListPlacementsRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3779,7 @@ func (x *ListPlacementsRequest) String() string {
 func (*ListPlacementsRequest) ProtoMessage() {}
 
 func (x *ListPlacementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3792,7 @@ func (x *ListPlacementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPlacementsRequest.ProtoReflect.Descriptor instead.
 func (*ListPlacementsRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{50}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListPlacementsRequest) GetTenant() string {
@@ -3514,7 +3811,7 @@ type ListPlacementsResponse struct {
 
 func (x *ListPlacementsResponse) Reset() {
 	*x = ListPlacementsResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3823,7 @@ func (x *ListPlacementsResponse) String() string {
 func (*ListPlacementsResponse) ProtoMessage() {}
 
 func (x *ListPlacementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3836,7 @@ func (x *ListPlacementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPlacementsResponse.ProtoReflect.Descriptor instead.
 func (*ListPlacementsResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{51}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ListPlacementsResponse) GetPlacements() []*Placement {
@@ -3586,7 +3883,7 @@ type ForwardedCall struct {
 
 func (x *ForwardedCall) Reset() {
 	*x = ForwardedCall{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3598,7 +3895,7 @@ func (x *ForwardedCall) String() string {
 func (*ForwardedCall) ProtoMessage() {}
 
 func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3611,7 +3908,7 @@ func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedCall.ProtoReflect.Descriptor instead.
 func (*ForwardedCall) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{52}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ForwardedCall) GetPrincipal() string {
@@ -3720,7 +4017,7 @@ type ForwardedScope struct {
 
 func (x *ForwardedScope) Reset() {
 	*x = ForwardedScope{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3732,7 +4029,7 @@ func (x *ForwardedScope) String() string {
 func (*ForwardedScope) ProtoMessage() {}
 
 func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3745,7 +4042,7 @@ func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedScope.ProtoReflect.Descriptor instead.
 func (*ForwardedScope) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ForwardedScope) GetRole() string {
@@ -3780,7 +4077,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +4089,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +4102,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *JoinRequest) GetSecret() []byte {
@@ -3831,7 +4128,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3843,7 +4140,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3856,7 +4153,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *JoinResponse) GetRegion() *SignedRegion {
@@ -3880,7 +4177,7 @@ type SignedRegion struct {
 
 func (x *SignedRegion) Reset() {
 	*x = SignedRegion{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +4189,7 @@ func (x *SignedRegion) String() string {
 func (*SignedRegion) ProtoMessage() {}
 
 func (x *SignedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +4202,7 @@ func (x *SignedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedRegion.ProtoReflect.Descriptor instead.
 func (*SignedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{56}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SignedRegion) GetDocument() []byte {
@@ -3927,7 +4224,7 @@ var File_supercluster_v1_federation_proto protoreflect.FileDescriptor
 const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
 	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\"\x16\n" +
-	"\x14GetFederationRequest\"\xa1\x04\n" +
+	"\x14GetFederationRequest\"\x98\x05\n" +
 	"\x15GetFederationResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12 \n" +
@@ -3940,7 +4237,39 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\rdisagreements\x18\t \x03(\v2\x1d.supercluster.v1.DisagreementR\rdisagreements\x122\n" +
 	"\ahealing\x18\n" +
 	" \x01(\v2\x18.supercluster.v1.HealingR\ahealing\x12A\n" +
-	"\freachability\x18\v \x01(\v2\x1d.supercluster.v1.ReachabilityR\freachability\"\xec\x01\n" +
+	"\freachability\x18\v \x01(\v2\x1d.supercluster.v1.ReachabilityR\freachability\x12>\n" +
+	"\bproblems\x18\f \x03(\v2\".supercluster.v1.FederationProblemR\bproblems\x125\n" +
+	"\brecovery\x18\r \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"s\n" +
+	"\x11FederationProblem\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
+	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
+	"\asummary\x18\x03 \x01(\tR\asummary\x12\x18\n" +
+	"\acommand\x18\x04 \x01(\tR\acommand\"\xa4\x01\n" +
+	"\bRecovery\x12\x1a\n" +
+	"\brestored\x18\x01 \x01(\x04R\brestored\x12 \n" +
+	"\vunrecovered\x18\x02 \x01(\x04R\vunrecovered\x12\x18\n" +
+	"\aawaited\x18\x03 \x03(\tR\aawaited\x12@\n" +
+	"\tobstacles\x18\x04 \x03(\v2\".supercluster.v1.FederationProblemR\tobstacles\"\xcb\x04\n" +
+	"\x0eStoredRecovery\x12\x1b\n" +
+	"\tfenced_at\x18\x01 \x01(\x03R\bfencedAt\x12!\n" +
+	"\fstarted_data\x18\x02 \x01(\x04R\vstartedData\x12%\n" +
+	"\x0estarted_system\x18\x03 \x01(\x04R\rstartedSystem\x12\x12\n" +
+	"\x04seen\x18\x04 \x01(\x04R\x04seen\x12@\n" +
+	"\x05heads\x18\x05 \x03(\v2*.supercluster.v1.StoredRecovery.HeadsEntryR\x05heads\x12@\n" +
+	"\x05asked\x18\x06 \x03(\v2*.supercluster.v1.StoredRecovery.AskedEntryR\x05asked\x12C\n" +
+	"\trecovered\x18\a \x03(\v2%.supercluster.v1.RecoveredIncarnationR\trecovered\x120\n" +
+	"\x06report\x18\b \x01(\v2\x18.supercluster.v1.HealingR\x06report\x121\n" +
+	"\x06status\x18\t \x01(\v2\x19.supercluster.v1.RecoveryR\x06status\x12\x1c\n" +
+	"\trecreated\x18\n" +
+	" \x03(\rR\trecreated\x1a8\n" +
+	"\n" +
+	"HeadsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"AskedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xec\x01\n" +
 	"\fReachability\x12\x16\n" +
 	"\x06island\x18\x01 \x01(\bR\x06island\x12+\n" +
 	"\x03for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03for\x126\n" +
@@ -4145,9 +4474,10 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\"G\n" +
 	"\x14RenameRegionResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\"\x10\n" +
-	"\x0eUnfenceRequest\"3\n" +
+	"\x0eUnfenceRequest\"j\n" +
 	"\x0fUnfenceResponse\x12 \n" +
-	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\"\x85\x01\n" +
+	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x125\n" +
+	"\brecovery\x18\x02 \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"\x85\x01\n" +
 	"\x11LinkTenantRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06tenant\x12\x1f\n" +
 	"\x06region\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06region\x12\x16\n" +
@@ -4257,177 +4587,192 @@ func file_supercluster_v1_federation_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_federation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_supercluster_v1_federation_proto_goTypes = []any{
 	(Fence)(0),                       // 0: supercluster.v1.Fence
 	(ReachState)(0),                  // 1: supercluster.v1.ReachState
 	(*GetFederationRequest)(nil),     // 2: supercluster.v1.GetFederationRequest
 	(*GetFederationResponse)(nil),    // 3: supercluster.v1.GetFederationResponse
-	(*Reachability)(nil),             // 4: supercluster.v1.Reachability
-	(*NodeClock)(nil),                // 5: supercluster.v1.NodeClock
-	(*RegionReach)(nil),              // 6: supercluster.v1.RegionReach
-	(*ReachRow)(nil),                 // 7: supercluster.v1.ReachRow
-	(*ReachSeen)(nil),                // 8: supercluster.v1.ReachSeen
-	(*Healing)(nil),                  // 9: supercluster.v1.Healing
-	(*Disagreement)(nil),             // 10: supercluster.v1.Disagreement
-	(*Peer)(nil),                     // 11: supercluster.v1.Peer
-	(*ListLinksRequest)(nil),         // 12: supercluster.v1.ListLinksRequest
-	(*Link)(nil),                     // 13: supercluster.v1.Link
-	(*ListLinksResponse)(nil),        // 14: supercluster.v1.ListLinksResponse
-	(*Term)(nil),                     // 15: supercluster.v1.Term
-	(*Channel)(nil),                  // 16: supercluster.v1.Channel
-	(*ChannelStatus)(nil),            // 17: supercluster.v1.ChannelStatus
-	(*ListChannelsRequest)(nil),      // 18: supercluster.v1.ListChannelsRequest
-	(*ListChannelsResponse)(nil),     // 19: supercluster.v1.ListChannelsResponse
-	(*PutChannelRequest)(nil),        // 20: supercluster.v1.PutChannelRequest
-	(*PutChannelResponse)(nil),       // 21: supercluster.v1.PutChannelResponse
-	(*VerifyRequest)(nil),            // 22: supercluster.v1.VerifyRequest
-	(*VerifyResult)(nil),             // 23: supercluster.v1.VerifyResult
-	(*VerifyResponse)(nil),           // 24: supercluster.v1.VerifyResponse
-	(*PutImportRequest)(nil),         // 25: supercluster.v1.PutImportRequest
-	(*PutImportResponse)(nil),        // 26: supercluster.v1.PutImportResponse
-	(*ListQuarantineRequest)(nil),    // 27: supercluster.v1.ListQuarantineRequest
-	(*QuarantinedRecord)(nil),        // 28: supercluster.v1.QuarantinedRecord
-	(*ListQuarantineResponse)(nil),   // 29: supercluster.v1.ListQuarantineResponse
-	(*CreateInvitationRequest)(nil),  // 30: supercluster.v1.CreateInvitationRequest
-	(*Invitation)(nil),               // 31: supercluster.v1.Invitation
-	(*CreateInvitationResponse)(nil), // 32: supercluster.v1.CreateInvitationResponse
-	(*AcceptInvitationRequest)(nil),  // 33: supercluster.v1.AcceptInvitationRequest
-	(*AcceptInvitationResponse)(nil), // 34: supercluster.v1.AcceptInvitationResponse
-	(*ListPeersRequest)(nil),         // 35: supercluster.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),        // 36: supercluster.v1.ListPeersResponse
-	(*RemovePeerRequest)(nil),        // 37: supercluster.v1.RemovePeerRequest
-	(*RemovePeerResponse)(nil),       // 38: supercluster.v1.RemovePeerResponse
-	(*SetRegionCostRequest)(nil),     // 39: supercluster.v1.SetRegionCostRequest
-	(*SetRegionCostResponse)(nil),    // 40: supercluster.v1.SetRegionCostResponse
-	(*RenameRegionRequest)(nil),      // 41: supercluster.v1.RenameRegionRequest
-	(*RenameRegionResponse)(nil),     // 42: supercluster.v1.RenameRegionResponse
-	(*UnfenceRequest)(nil),           // 43: supercluster.v1.UnfenceRequest
-	(*UnfenceResponse)(nil),          // 44: supercluster.v1.UnfenceResponse
-	(*LinkTenantRequest)(nil),        // 45: supercluster.v1.LinkTenantRequest
-	(*LinkTenantResponse)(nil),       // 46: supercluster.v1.LinkTenantResponse
-	(*Placement)(nil),                // 47: supercluster.v1.Placement
-	(*PutPlacementRequest)(nil),      // 48: supercluster.v1.PutPlacementRequest
-	(*PutPlacementResponse)(nil),     // 49: supercluster.v1.PutPlacementResponse
-	(*DeletePlacementRequest)(nil),   // 50: supercluster.v1.DeletePlacementRequest
-	(*DeletePlacementResponse)(nil),  // 51: supercluster.v1.DeletePlacementResponse
-	(*ListPlacementsRequest)(nil),    // 52: supercluster.v1.ListPlacementsRequest
-	(*ListPlacementsResponse)(nil),   // 53: supercluster.v1.ListPlacementsResponse
-	(*ForwardedCall)(nil),            // 54: supercluster.v1.ForwardedCall
-	(*ForwardedScope)(nil),           // 55: supercluster.v1.ForwardedScope
-	(*JoinRequest)(nil),              // 56: supercluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 57: supercluster.v1.JoinResponse
-	(*SignedRegion)(nil),             // 58: supercluster.v1.SignedRegion
-	(*Region)(nil),                   // 59: supercluster.v1.Region
-	(*timestamppb.Timestamp)(nil),    // 60: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 61: google.protobuf.Duration
-	(*RegionCost)(nil),               // 62: supercluster.v1.RegionCost
-	(*Meta)(nil),                     // 63: supercluster.v1.Meta
-	(*Identity)(nil),                 // 64: supercluster.v1.Identity
+	(*FederationProblem)(nil),        // 4: supercluster.v1.FederationProblem
+	(*Recovery)(nil),                 // 5: supercluster.v1.Recovery
+	(*StoredRecovery)(nil),           // 6: supercluster.v1.StoredRecovery
+	(*Reachability)(nil),             // 7: supercluster.v1.Reachability
+	(*NodeClock)(nil),                // 8: supercluster.v1.NodeClock
+	(*RegionReach)(nil),              // 9: supercluster.v1.RegionReach
+	(*ReachRow)(nil),                 // 10: supercluster.v1.ReachRow
+	(*ReachSeen)(nil),                // 11: supercluster.v1.ReachSeen
+	(*Healing)(nil),                  // 12: supercluster.v1.Healing
+	(*Disagreement)(nil),             // 13: supercluster.v1.Disagreement
+	(*Peer)(nil),                     // 14: supercluster.v1.Peer
+	(*ListLinksRequest)(nil),         // 15: supercluster.v1.ListLinksRequest
+	(*Link)(nil),                     // 16: supercluster.v1.Link
+	(*ListLinksResponse)(nil),        // 17: supercluster.v1.ListLinksResponse
+	(*Term)(nil),                     // 18: supercluster.v1.Term
+	(*Channel)(nil),                  // 19: supercluster.v1.Channel
+	(*ChannelStatus)(nil),            // 20: supercluster.v1.ChannelStatus
+	(*ListChannelsRequest)(nil),      // 21: supercluster.v1.ListChannelsRequest
+	(*ListChannelsResponse)(nil),     // 22: supercluster.v1.ListChannelsResponse
+	(*PutChannelRequest)(nil),        // 23: supercluster.v1.PutChannelRequest
+	(*PutChannelResponse)(nil),       // 24: supercluster.v1.PutChannelResponse
+	(*VerifyRequest)(nil),            // 25: supercluster.v1.VerifyRequest
+	(*VerifyResult)(nil),             // 26: supercluster.v1.VerifyResult
+	(*VerifyResponse)(nil),           // 27: supercluster.v1.VerifyResponse
+	(*PutImportRequest)(nil),         // 28: supercluster.v1.PutImportRequest
+	(*PutImportResponse)(nil),        // 29: supercluster.v1.PutImportResponse
+	(*ListQuarantineRequest)(nil),    // 30: supercluster.v1.ListQuarantineRequest
+	(*QuarantinedRecord)(nil),        // 31: supercluster.v1.QuarantinedRecord
+	(*ListQuarantineResponse)(nil),   // 32: supercluster.v1.ListQuarantineResponse
+	(*CreateInvitationRequest)(nil),  // 33: supercluster.v1.CreateInvitationRequest
+	(*Invitation)(nil),               // 34: supercluster.v1.Invitation
+	(*CreateInvitationResponse)(nil), // 35: supercluster.v1.CreateInvitationResponse
+	(*AcceptInvitationRequest)(nil),  // 36: supercluster.v1.AcceptInvitationRequest
+	(*AcceptInvitationResponse)(nil), // 37: supercluster.v1.AcceptInvitationResponse
+	(*ListPeersRequest)(nil),         // 38: supercluster.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),        // 39: supercluster.v1.ListPeersResponse
+	(*RemovePeerRequest)(nil),        // 40: supercluster.v1.RemovePeerRequest
+	(*RemovePeerResponse)(nil),       // 41: supercluster.v1.RemovePeerResponse
+	(*SetRegionCostRequest)(nil),     // 42: supercluster.v1.SetRegionCostRequest
+	(*SetRegionCostResponse)(nil),    // 43: supercluster.v1.SetRegionCostResponse
+	(*RenameRegionRequest)(nil),      // 44: supercluster.v1.RenameRegionRequest
+	(*RenameRegionResponse)(nil),     // 45: supercluster.v1.RenameRegionResponse
+	(*UnfenceRequest)(nil),           // 46: supercluster.v1.UnfenceRequest
+	(*UnfenceResponse)(nil),          // 47: supercluster.v1.UnfenceResponse
+	(*LinkTenantRequest)(nil),        // 48: supercluster.v1.LinkTenantRequest
+	(*LinkTenantResponse)(nil),       // 49: supercluster.v1.LinkTenantResponse
+	(*Placement)(nil),                // 50: supercluster.v1.Placement
+	(*PutPlacementRequest)(nil),      // 51: supercluster.v1.PutPlacementRequest
+	(*PutPlacementResponse)(nil),     // 52: supercluster.v1.PutPlacementResponse
+	(*DeletePlacementRequest)(nil),   // 53: supercluster.v1.DeletePlacementRequest
+	(*DeletePlacementResponse)(nil),  // 54: supercluster.v1.DeletePlacementResponse
+	(*ListPlacementsRequest)(nil),    // 55: supercluster.v1.ListPlacementsRequest
+	(*ListPlacementsResponse)(nil),   // 56: supercluster.v1.ListPlacementsResponse
+	(*ForwardedCall)(nil),            // 57: supercluster.v1.ForwardedCall
+	(*ForwardedScope)(nil),           // 58: supercluster.v1.ForwardedScope
+	(*JoinRequest)(nil),              // 59: supercluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 60: supercluster.v1.JoinResponse
+	(*SignedRegion)(nil),             // 61: supercluster.v1.SignedRegion
+	nil,                              // 62: supercluster.v1.StoredRecovery.HeadsEntry
+	nil,                              // 63: supercluster.v1.StoredRecovery.AskedEntry
+	(*Region)(nil),                   // 64: supercluster.v1.Region
+	(*timestamppb.Timestamp)(nil),    // 65: google.protobuf.Timestamp
+	(*RecoveredIncarnation)(nil),     // 66: supercluster.v1.RecoveredIncarnation
+	(*durationpb.Duration)(nil),      // 67: google.protobuf.Duration
+	(*RegionCost)(nil),               // 68: supercluster.v1.RegionCost
+	(*Meta)(nil),                     // 69: supercluster.v1.Meta
+	(*Identity)(nil),                 // 70: supercluster.v1.Identity
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
-	59, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
+	64, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
 	0,  // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
-	60, // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
-	11, // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
-	10, // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
-	9,  // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
-	4,  // 6: supercluster.v1.GetFederationResponse.reachability:type_name -> supercluster.v1.Reachability
-	61, // 7: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
-	6,  // 8: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
-	7,  // 9: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
-	5,  // 10: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	61, // 11: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
-	1,  // 12: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	61, // 13: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	61, // 14: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	61, // 15: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	61, // 16: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	61, // 17: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	61, // 18: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	61, // 19: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	61, // 20: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	61, // 21: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	61, // 22: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	61, // 23: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
-	8,  // 24: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	60, // 25: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	61, // 26: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	60, // 27: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	59, // 28: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	61, // 29: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	60, // 30: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	61, // 31: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
-	13, // 32: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
-	15, // 33: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
-	16, // 34: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	61, // 35: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
-	17, // 36: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
-	16, // 37: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
-	16, // 38: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	61, // 39: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
-	23, // 40: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
-	15, // 41: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
-	28, // 42: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	61, // 43: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	60, // 44: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	31, // 45: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
-	31, // 46: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
-	11, // 47: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
-	11, // 48: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	61, // 49: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	62, // 50: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	59, // 51: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
-	63, // 52: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
-	47, // 53: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
-	47, // 54: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
-	47, // 55: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	61, // 56: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	55, // 57: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	64, // 58: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	58, // 59: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	58, // 60: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	2,  // 61: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	12, // 62: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	18, // 63: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	20, // 64: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	22, // 65: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	25, // 66: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	27, // 67: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	30, // 68: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	33, // 69: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	35, // 70: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	37, // 71: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	39, // 72: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	41, // 73: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	43, // 74: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	45, // 75: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	48, // 76: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	50, // 77: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	52, // 78: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,  // 79: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	14, // 80: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	19, // 81: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	21, // 82: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	24, // 83: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	26, // 84: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	29, // 85: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	32, // 86: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	34, // 87: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	36, // 88: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	38, // 89: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	40, // 90: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	42, // 91: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	44, // 92: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	46, // 93: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	49, // 94: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	51, // 95: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	53, // 96: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	79, // [79:97] is the sub-list for method output_type
-	61, // [61:79] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	65, // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
+	14, // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
+	13, // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
+	12, // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
+	7,  // 6: supercluster.v1.GetFederationResponse.reachability:type_name -> supercluster.v1.Reachability
+	4,  // 7: supercluster.v1.GetFederationResponse.problems:type_name -> supercluster.v1.FederationProblem
+	5,  // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
+	4,  // 9: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
+	62, // 10: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
+	63, // 11: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
+	66, // 12: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	12, // 13: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
+	5,  // 14: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
+	67, // 15: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	9,  // 16: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
+	10, // 17: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
+	8,  // 18: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
+	67, // 19: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	1,  // 20: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
+	67, // 21: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	67, // 22: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	67, // 23: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	67, // 24: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	67, // 25: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	67, // 26: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	67, // 27: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	67, // 28: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	67, // 29: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	67, // 30: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	67, // 31: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	11, // 32: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
+	65, // 33: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	67, // 34: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	65, // 35: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	64, // 36: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	67, // 37: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	65, // 38: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	67, // 39: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	16, // 40: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
+	18, // 41: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
+	19, // 42: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
+	67, // 43: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	20, // 44: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
+	19, // 45: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
+	19, // 46: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
+	67, // 47: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	26, // 48: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
+	18, // 49: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
+	31, // 50: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
+	67, // 51: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	65, // 52: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	34, // 53: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
+	34, // 54: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
+	14, // 55: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
+	14, // 56: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
+	67, // 57: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	68, // 58: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	64, // 59: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	5,  // 60: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
+	69, // 61: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	50, // 62: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
+	50, // 63: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
+	50, // 64: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
+	67, // 65: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	58, // 66: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	70, // 67: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	61, // 68: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	61, // 69: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	2,  // 70: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15, // 71: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21, // 72: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23, // 73: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25, // 74: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28, // 75: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30, // 76: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33, // 77: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	36, // 78: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	38, // 79: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	40, // 80: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	42, // 81: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	44, // 82: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	46, // 83: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	48, // 84: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	51, // 85: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	53, // 86: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	55, // 87: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,  // 88: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17, // 89: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22, // 90: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24, // 91: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27, // 92: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29, // 93: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32, // 94: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	35, // 95: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	37, // 96: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	39, // 97: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	41, // 98: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	43, // 99: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	45, // 100: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	47, // 101: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	49, // 102: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	52, // 103: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	54, // 104: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	56, // 105: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	88, // [88:106] is the sub-list for method output_type
+	70, // [70:88] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -4443,7 +4788,7 @@ func file_supercluster_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_federation_proto_rawDesc), len(file_supercluster_v1_federation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   57,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

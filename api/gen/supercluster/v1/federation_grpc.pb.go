@@ -76,7 +76,8 @@ type FederationServiceClient interface {
 	SetRegionCost(ctx context.Context, in *SetRegionCostRequest, opts ...grpc.CallOption) (*SetRegionCostResponse, error)
 	// RenameRegion renames this region. The old name remains as an alias.
 	RenameRegion(ctx context.Context, in *RenameRegionRequest, opts ...grpc.CallOption) (*RenameRegionResponse, error)
-	// Unfence lifts the fence of a region that detected a running clone of itself.
+	// Unfence lifts the fence of a region that detected a running clone of itself, or that cannot
+	// finish healing. The latter accepts the loss that `recovery` in GetFederation describes.
 	Unfence(ctx context.Context, in *UnfenceRequest, opts ...grpc.CallOption) (*UnfenceResponse, error)
 	// LinkTenant makes the records of a tenant in another region visible under a tenant of this
 	// region.
@@ -314,7 +315,8 @@ type FederationServiceServer interface {
 	SetRegionCost(context.Context, *SetRegionCostRequest) (*SetRegionCostResponse, error)
 	// RenameRegion renames this region. The old name remains as an alias.
 	RenameRegion(context.Context, *RenameRegionRequest) (*RenameRegionResponse, error)
-	// Unfence lifts the fence of a region that detected a running clone of itself.
+	// Unfence lifts the fence of a region that detected a running clone of itself, or that cannot
+	// finish healing. The latter accepts the loss that `recovery` in GetFederation describes.
 	Unfence(context.Context, *UnfenceRequest) (*UnfenceResponse, error)
 	// LinkTenant makes the records of a tenant in another region visible under a tenant of this
 	// region.

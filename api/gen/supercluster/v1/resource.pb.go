@@ -2819,7 +2819,11 @@ type Region struct {
 	// The public key with which other regions encrypt secrets for this region. Empty if it has none.
 	SecretsKey []byte `protobuf:"bytes,11,opt,name=secrets_key,json=secretsKey,proto3" json:"secrets_key,omitempty"`
 	// The roots of the region's workload CA. Absent if it has none.
-	Mesh          *MeshTrust `protobuf:"bytes,12,opt,name=mesh,proto3" json:"mesh,omitempty"`
+	Mesh *MeshTrust `protobuf:"bytes,12,opt,name=mesh,proto3" json:"mesh,omitempty"`
+	// The federation settings that the region takes back from its peers after a restore or a rebuild.
+	Setup *RegionSetup `protobuf:"bytes,13,opt,name=setup,proto3" json:"setup,omitempty"`
+	// How much of its earlier incarnations the region has recovered, oldest first.
+	Recovered     []*RecoveredIncarnation `protobuf:"bytes,14,rep,name=recovered,proto3" json:"recovered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2938,6 +2942,229 @@ func (x *Region) GetMesh() *MeshTrust {
 	return nil
 }
 
+func (x *Region) GetSetup() *RegionSetup {
+	if x != nil {
+		return x.Setup
+	}
+	return nil
+}
+
+func (x *Region) GetRecovered() []*RecoveredIncarnation {
+	if x != nil {
+		return x.Recovered
+	}
+	return nil
+}
+
+// RegionSetup holds the federation settings of a region that are not in its placements or channels.
+type RegionSetup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The names of the tenants that are linked or have a federated namespace, by UID.
+	Tenants map[string]string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The current and the removed peers.
+	Peers         []*PeerSetup `protobuf:"bytes,2,rep,name=peers,proto3" json:"peers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegionSetup) Reset() {
+	*x = RegionSetup{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegionSetup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegionSetup) ProtoMessage() {}
+
+func (x *RegionSetup) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegionSetup.ProtoReflect.Descriptor instead.
+func (*RegionSetup) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RegionSetup) GetTenants() map[string]string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+func (x *RegionSetup) GetPeers() []*PeerSetup {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
+// PeerSetup holds a region's settings for one of its peers.
+type PeerSetup struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the peer.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The name that the peer had when it joined.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The peer's feed key. Empty if the peer was removed.
+	FeedKey []byte `protobuf:"bytes,3,opt,name=feed_key,json=feedKey,proto3" json:"feed_key,omitempty"`
+	Removed bool   `protobuf:"varint,4,opt,name=removed,proto3" json:"removed,omitempty"`
+	// The tenant links: the UID of the local tenant, by the UID of the peer's tenant.
+	Links map[string]string `protobuf:"bytes,5,rep,name=links,proto3" json:"links,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The import selector in its stored encoding. Empty if there is none.
+	ImportSelector []byte `protobuf:"bytes,6,opt,name=import_selector,json=importSelector,proto3" json:"import_selector,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *PeerSetup) Reset() {
+	*x = PeerSetup{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerSetup) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerSetup) ProtoMessage() {}
+
+func (x *PeerSetup) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerSetup.ProtoReflect.Descriptor instead.
+func (*PeerSetup) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *PeerSetup) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *PeerSetup) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PeerSetup) GetFeedKey() []byte {
+	if x != nil {
+		return x.FeedKey
+	}
+	return nil
+}
+
+func (x *PeerSetup) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+func (x *PeerSetup) GetLinks() map[string]string {
+	if x != nil {
+		return x.Links
+	}
+	return nil
+}
+
+func (x *PeerSetup) GetImportSelector() []byte {
+	if x != nil {
+		return x.ImportSelector
+	}
+	return nil
+}
+
+// RecoveredIncarnation states which writes of an earlier incarnation the region still has.
+type RecoveredIncarnation struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Incarnation uint64                 `protobuf:"varint,1,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// The revision of the restored backup. No write up to it was lost, whether it was replicated or
+	// not. 0 if the region was not restored from a backup of this incarnation.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// For each channel, by ID, the revision up to which its writes were recovered from peers.
+	Channels      map[uint32]uint64 `protobuf:"bytes,3,rep,name=channels,proto3" json:"channels,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveredIncarnation) Reset() {
+	*x = RecoveredIncarnation{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveredIncarnation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveredIncarnation) ProtoMessage() {}
+
+func (x *RecoveredIncarnation) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveredIncarnation.ProtoReflect.Descriptor instead.
+func (*RecoveredIncarnation) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *RecoveredIncarnation) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *RecoveredIncarnation) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *RecoveredIncarnation) GetChannels() map[uint32]uint64 {
+	if x != nil {
+		return x.Channels
+	}
+	return nil
+}
+
 // MeshTrust is what a region publishes about its workload CA.
 type MeshTrust struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2958,7 +3185,7 @@ type MeshTrust struct {
 
 func (x *MeshTrust) Reset() {
 	*x = MeshTrust{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2970,7 +3197,7 @@ func (x *MeshTrust) String() string {
 func (*MeshTrust) ProtoMessage() {}
 
 func (x *MeshTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2983,7 +3210,7 @@ func (x *MeshTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeshTrust.ProtoReflect.Descriptor instead.
 func (*MeshTrust) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MeshTrust) GetDomains() []*TrustDomain {
@@ -3026,7 +3253,7 @@ type TrustDomain struct {
 
 func (x *TrustDomain) Reset() {
 	*x = TrustDomain{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3038,7 +3265,7 @@ func (x *TrustDomain) String() string {
 func (*TrustDomain) ProtoMessage() {}
 
 func (x *TrustDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3051,7 +3278,7 @@ func (x *TrustDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomain.ProtoReflect.Descriptor instead.
 func (*TrustDomain) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TrustDomain) GetName() string {
@@ -3080,7 +3307,7 @@ type RegionCost struct {
 
 func (x *RegionCost) Reset() {
 	*x = RegionCost{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3319,7 @@ func (x *RegionCost) String() string {
 func (*RegionCost) ProtoMessage() {}
 
 func (x *RegionCost) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3332,7 @@ func (x *RegionCost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionCost.ProtoReflect.Descriptor instead.
 func (*RegionCost) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RegionCost) GetRegion() string {
@@ -3135,7 +3362,7 @@ type CapacitySummary struct {
 
 func (x *CapacitySummary) Reset() {
 	*x = CapacitySummary{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3147,7 +3374,7 @@ func (x *CapacitySummary) String() string {
 func (*CapacitySummary) ProtoMessage() {}
 
 func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3160,7 +3387,7 @@ func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacitySummary.ProtoReflect.Descriptor instead.
 func (*CapacitySummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CapacitySummary) GetService() string {
@@ -3191,7 +3418,7 @@ type ZoneCapacity struct {
 
 func (x *ZoneCapacity) Reset() {
 	*x = ZoneCapacity{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3430,7 @@ func (x *ZoneCapacity) String() string {
 func (*ZoneCapacity) ProtoMessage() {}
 
 func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3443,7 @@ func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCapacity.ProtoReflect.Descriptor instead.
 func (*ZoneCapacity) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{25}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ZoneCapacity) GetZone() string {
@@ -3459,7 +3686,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
 	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
 	"\fetcd_address\x18\n" +
-	" \x01(\tR\vetcdAddress\"\xd7\x04\n" +
+	" \x01(\tR\vetcdAddress\"\xd0\x05\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
@@ -3475,7 +3702,33 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	" \x03(\v2\x1b.supercluster.v1.RegionCostB\t\xbaH\x06\x92\x01\x03\x10\x80\x02R\x05costs\x12)\n" +
 	"\vsecrets_key\x18\v \x01(\fB\b\xbaH\x05z\x03\x18\x80\x10R\n" +
 	"secretsKey\x12.\n" +
-	"\x04mesh\x18\f \x01(\v2\x1a.supercluster.v1.MeshTrustR\x04mesh\"\xf1\x02\n" +
+	"\x04mesh\x18\f \x01(\v2\x1a.supercluster.v1.MeshTrustR\x04mesh\x122\n" +
+	"\x05setup\x18\r \x01(\v2\x1c.supercluster.v1.RegionSetupR\x05setup\x12C\n" +
+	"\trecovered\x18\x0e \x03(\v2%.supercluster.v1.RecoveredIncarnationR\trecovered\"\xc0\x01\n" +
+	"\vRegionSetup\x12C\n" +
+	"\atenants\x18\x01 \x03(\v2).supercluster.v1.RegionSetup.TenantsEntryR\atenants\x120\n" +
+	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x1a:\n" +
+	"\fTenantsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x84\x02\n" +
+	"\tPeerSetup\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\bfeed_key\x18\x03 \x01(\fR\afeedKey\x12\x18\n" +
+	"\aremoved\x18\x04 \x01(\bR\aremoved\x12;\n" +
+	"\x05links\x18\x05 \x03(\v2%.supercluster.v1.PeerSetup.LinksEntryR\x05links\x12'\n" +
+	"\x0fimport_selector\x18\x06 \x01(\fR\x0eimportSelector\x1a8\n" +
+	"\n" +
+	"LinksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe2\x01\n" +
+	"\x14RecoveredIncarnation\x12 \n" +
+	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12O\n" +
+	"\bchannels\x18\x03 \x03(\v23.supercluster.v1.RecoveredIncarnation.ChannelsEntryR\bchannels\x1a;\n" +
+	"\rChannelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf1\x02\n" +
 	"\tMeshTrust\x126\n" +
 	"\adomains\x18\x01 \x03(\v2\x1c.supercluster.v1.TrustDomainR\adomains\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12P\n" +
@@ -3552,7 +3805,7 @@ func file_supercluster_v1_resource_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_supercluster_v1_resource_proto_goTypes = []any{
 	(Protocol)(0),                 // 0: supercluster.v1.Protocol
 	(ProxyProtocol)(0),            // 1: supercluster.v1.ProxyProtocol
@@ -3580,96 +3833,108 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	(*Schema)(nil),                // 23: supercluster.v1.Schema
 	(*Node)(nil),                  // 24: supercluster.v1.Node
 	(*Region)(nil),                // 25: supercluster.v1.Region
-	(*MeshTrust)(nil),             // 26: supercluster.v1.MeshTrust
-	(*TrustDomain)(nil),           // 27: supercluster.v1.TrustDomain
-	(*RegionCost)(nil),            // 28: supercluster.v1.RegionCost
-	(*CapacitySummary)(nil),       // 29: supercluster.v1.CapacitySummary
-	(*ZoneCapacity)(nil),          // 30: supercluster.v1.ZoneCapacity
-	nil,                           // 31: supercluster.v1.Service.MetadataEntry
-	nil,                           // 32: supercluster.v1.Instance.PortsEntry
-	nil,                           // 33: supercluster.v1.Instance.MetadataEntry
-	nil,                           // 34: supercluster.v1.MeshTrust.AcknowledgedEntry
-	nil,                           // 35: supercluster.v1.MeshTrust.TenantsEntry
-	(*durationpb.Duration)(nil),   // 36: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
-	(*ConsulService)(nil),         // 38: supercluster.v1.ConsulService
-	(*ConsulNode)(nil),            // 39: supercluster.v1.ConsulNode
-	(*ConsulCheck)(nil),           // 40: supercluster.v1.ConsulCheck
-	(*RouteMatch)(nil),            // 41: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 42: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 43: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 44: supercluster.v1.Redirect
-	(*Answer)(nil),                // 45: supercluster.v1.Answer
-	(*Mirror)(nil),                // 46: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 47: supercluster.v1.Timeouts
-	(*Files)(nil),                 // 48: supercluster.v1.Files
+	(*RegionSetup)(nil),           // 26: supercluster.v1.RegionSetup
+	(*PeerSetup)(nil),             // 27: supercluster.v1.PeerSetup
+	(*RecoveredIncarnation)(nil),  // 28: supercluster.v1.RecoveredIncarnation
+	(*MeshTrust)(nil),             // 29: supercluster.v1.MeshTrust
+	(*TrustDomain)(nil),           // 30: supercluster.v1.TrustDomain
+	(*RegionCost)(nil),            // 31: supercluster.v1.RegionCost
+	(*CapacitySummary)(nil),       // 32: supercluster.v1.CapacitySummary
+	(*ZoneCapacity)(nil),          // 33: supercluster.v1.ZoneCapacity
+	nil,                           // 34: supercluster.v1.Service.MetadataEntry
+	nil,                           // 35: supercluster.v1.Instance.PortsEntry
+	nil,                           // 36: supercluster.v1.Instance.MetadataEntry
+	nil,                           // 37: supercluster.v1.RegionSetup.TenantsEntry
+	nil,                           // 38: supercluster.v1.PeerSetup.LinksEntry
+	nil,                           // 39: supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	nil,                           // 40: supercluster.v1.MeshTrust.AcknowledgedEntry
+	nil,                           // 41: supercluster.v1.MeshTrust.TenantsEntry
+	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
+	(*ConsulService)(nil),         // 44: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 45: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 46: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 47: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 48: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 49: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 50: supercluster.v1.Redirect
+	(*Answer)(nil),                // 51: supercluster.v1.Answer
+	(*Mirror)(nil),                // 52: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 53: supercluster.v1.Timeouts
+	(*Files)(nil),                 // 54: supercluster.v1.Files
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
-	36, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
-	36, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	42, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
+	42, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
 	8,  // 2: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
 	5,  // 3: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
 	5,  // 4: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
 	0,  // 5: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
 	0,  // 6: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
 	11, // 7: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
-	31, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
+	34, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
 	18, // 9: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
 	5,  // 10: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
 	6,  // 11: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
 	1,  // 12: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
-	32, // 13: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
-	33, // 14: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
+	35, // 13: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
+	36, // 14: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
 	15, // 15: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
 	5,  // 16: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
 	2,  // 17: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
 	20, // 18: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	37, // 19: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	43, // 19: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
 	6,  // 20: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	36, // 21: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	38, // 22: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	39, // 23: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	42, // 21: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	44, // 22: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	45, // 23: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
 	14, // 24: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
 	3,  // 25: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	36, // 26: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	36, // 27: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	36, // 28: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	42, // 26: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	42, // 27: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	42, // 28: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
 	18, // 29: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
 	19, // 30: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
 	16, // 31: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
 	17, // 32: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	40, // 33: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	46, // 33: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
 	2,  // 34: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	37, // 35: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	41, // 36: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	42, // 37: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	43, // 38: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	44, // 39: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	45, // 40: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	46, // 41: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	43, // 35: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	47, // 36: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	48, // 37: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	49, // 38: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	50, // 39: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	51, // 40: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	52, // 41: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
 	5,  // 42: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
 	6,  // 43: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	47, // 44: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	48, // 45: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	53, // 44: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	54, // 45: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
 	4,  // 46: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	37, // 47: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	43, // 47: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
 	5,  // 48: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
 	6,  // 49: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
 	5,  // 50: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
 	6,  // 51: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	37, // 52: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
-	28, // 53: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
-	26, // 54: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
-	27, // 55: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	34, // 56: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	35, // 57: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	36, // 58: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	30, // 59: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	43, // 52: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	31, // 53: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
+	29, // 54: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
+	26, // 55: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
+	28, // 56: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	37, // 57: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
+	27, // 58: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
+	38, // 59: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	39, // 60: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	30, // 61: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	40, // 62: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	41, // 63: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	42, // 64: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	33, // 65: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	66, // [66:66] is the sub-list for method output_type
+	66, // [66:66] is the sub-list for method input_type
+	66, // [66:66] is the sub-list for extension type_name
+	66, // [66:66] is the sub-list for extension extendee
+	0,  // [0:66] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -3685,7 +3950,7 @@ func file_supercluster_v1_resource_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resource_proto_rawDesc), len(file_supercluster_v1_resource_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   31,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

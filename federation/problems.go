@@ -1,0 +1,23 @@
+package federation
+
+import (
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/state"
+)
+
+// problemSource lists the states of one part that need an operator. It runs for each status request
+// and each collection of metrics, so its cost must not grow with the number of healthy records.
+type problemSource func(r state.Reader) ([]*pb.FederationProblem, error)
+
+// problems lists the states that need an operator. The status, doctor, the metrics and the UI all
+// report this list.
+func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err error) {
+	for _, source := range []problemSource{} {
+		some, err := source(r)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
