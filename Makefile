@@ -118,6 +118,8 @@ chaos: build tools ## run 20 fault plans in one process, then leader failures, u
 	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster
 	test -x bin/supercluster-level5 || tools/released.sh bin/supercluster-level5 810831a
 	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster --released bin/supercluster-level5
+	test -x bin/supercluster-level6 || tools/released.sh bin/supercluster-level6 5ca196e
+	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster --released bin/supercluster-level6
 	go run -pgo="$(PGO)" ./chaos catch-up --binary bin/supercluster --records 100000
 	go run -pgo="$(PGO)" ./chaos rates --binary bin/supercluster --rate 500 --window 8s
 

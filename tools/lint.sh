@@ -1,15 +1,18 @@
 #!/usr/bin/env bash
-# The checks of `make lint` that compare the checkout with the last release: golangci-lint on new
-# code, and `buf breaking` on the API.
+# The checks of `make lint` that compare the checkout with a release: `buf breaking` on the API of
+# the last one, and golangci-lint on the code since the earlier one that .golangci.yml names.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=810831a # also in .golangci.yml
+release=5ca196e
+linted_since=$(sed -n 's/^ *new-from-rev: //p' .golangci.yml)
 golangci_version=2.12.2
 
-if ! git rev-parse --quiet --verify "$release^{commit}" >/dev/null; then
-	echo "make lint compares with commit $release, which this clone does not have: run git fetch --unshallow" >&2
-	exit 1
-fi
+for commit in "$release" "$linted_since"; do
+	if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null; then
+		echo "make lint compares with commit $commit, which this clone does not have: run git fetch --unshallow" >&2
+		exit 1
+	fi
+done
 
 tools/generate.sh --breaking "$release"
 

@@ -51,7 +51,9 @@ fast_tier() {
 build_releases() {
 	tools/released.sh bin/supercluster-released 770a1c6
 	tools/released.sh bin/supercluster-level5 810831a
+	tools/released.sh bin/supercluster-level6 5ca196e
 	export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released" LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
+	export LEVEL6_SUPERCLUSTER="$PWD/bin/supercluster-level6"
 }
 
 # packages_of prints the packages that define the tests in a list, which saves linking the others.

@@ -23,7 +23,7 @@ func fromEachRelease(t *testing.T, test func(t *testing.T, released, current str
 	for _, release := range []struct {
 		commit, variable string
 		level            uint32
-	}{{"770a1c6", "RELEASED_SUPERCLUSTER", 4}, {"810831a", "LEVEL5_SUPERCLUSTER", 5}} {
+	}{{"770a1c6", "RELEASED_SUPERCLUSTER", 4}, {"810831a", "LEVEL5_SUPERCLUSTER", 5}, {"5ca196e", "LEVEL6_SUPERCLUSTER", 6}} {
 		t.Run(release.commit, func(t *testing.T) {
 			released, current := binaries(t, release.variable)
 			test(t, released, current, release.level)

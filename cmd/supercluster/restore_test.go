@@ -40,7 +40,7 @@ func newDrill(t *testing.T, place procs.Place) *drill {
 	t.Cleanup(d.group.Close)
 	d.region, err = d.group.StartRegionAt(t.Context(), "supercluster", 1, place)
 	d.check(err)
-	d.await(`"feature_level": *6`, "status", "-o", "json")
+	d.await(`"feature_level": *7`, "status", "-o", "json")
 	return d
 }
 

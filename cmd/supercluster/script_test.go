@@ -104,6 +104,7 @@ func withOthers(t *testing.T, scripts []string) []string {
 		{"next.txtar", "NEXT_SUPERCLUSTER", "no build of the next release: run `make test-full`"},
 		{"released.txtar", "RELEASED_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_level5.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
+		{"released_level6.txtar", "LEVEL6_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_secrets.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_access.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_mesh.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
@@ -152,7 +153,7 @@ func setup(env *testscript.Env) error {
 	env.Setenv("XDG_CONFIG_HOME", filepath.Join(env.WorkDir, "xdg"))
 	env.Setenv("TMPDIR", env.WorkDir)
 	env.Setenv("GOGC", "400") // collecting garbage is a third of the CPU time of a short command
-	for _, other := range []string{"NEXT_SUPERCLUSTER", "RELEASED_SUPERCLUSTER", "LEVEL5_SUPERCLUSTER"} {
+	for _, other := range []string{"NEXT_SUPERCLUSTER", "RELEASED_SUPERCLUSTER", "LEVEL5_SUPERCLUSTER", "LEVEL6_SUPERCLUSTER"} {
 		env.Setenv(other, os.Getenv(other))
 	}
 	env.Defer(func() {
