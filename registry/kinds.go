@@ -111,6 +111,7 @@ var kinds = [...]Kind{
 		Resource{placementPrefix, normalPlacement, putPlacement, showPlacement, &apart{NamespaceOf, placementsAt, everyName, removePlacement}},
 	},
 	record.KindInvitation: {Words{"invitation", "invitation", "invitations", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindDropped:    {Words{"dropped record", "dropped record", "dropped records", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindSuperseded: {Words{"superseded record", "superseded record", "superseded records", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
 	record.KindSetting:    {Words{"setting", "setting", "settings", nil}, nil, inPolicy, nil, Watch{}, Resource{}},
 	record.KindToken: {

@@ -83,6 +83,9 @@ const (
 	KindEvent         Kind = 46 // one of the recent user events of the Consul API
 
 	KindDiscovery Kind = 47 // name = the provider's name
+
+	// KindDropped is a copy of another region's record that its home has lost; see Dropped.
+	KindDropped Kind = 48
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -156,6 +159,7 @@ var kinds = [...]KindRow{
 	KindConsumer:    {"consumer", "consumers", ScopePlaced, ClassConfig, LevelHistory, LevelKinds, Neutral},
 	KindRollout:     {"rollout", "rollouts", ScopeRegion, NeverLeaves, 0, LevelKinds, Neutral},
 
+	KindDropped:        {"dropped", "dropped", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
 	KindSuperseded:     {"superseded", "superseded", ScopeRegion, ClassConfig, 0, LevelAdoption, Neutral},
 	KindBackupSchedule: {"backup-schedule", "backup-schedules", ScopeRegion, NeverLeaves, LevelHistory, LevelKinds, Neutral},
 

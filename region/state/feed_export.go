@@ -193,12 +193,15 @@ func (m *machine) setExported(c *ownChannel, row *exportRow, sequence uint64) er
 	return m.kv.Set(m.key, m.row)
 }
 
-// exportable reports whether any channel would export a planned change.
+// exportable reports whether any channel would export a planned change that a fence holds back.
 func (m *machine) exportable() (bool, error) {
 	for i := range m.plan.changes {
 		e, ok, err := m.exportOf(&m.plan.changes[i].record)
 		if err != nil {
 			return false, err
+		}
+		if e.class.Registers() && m.head.Level >= record.LevelRecovery {
+			continue
 		}
 		if ok && (e.mine || e.deleted) && slices.ContainsFunc(m.fed.channels, func(c ownChannel) bool { return c.doc.Class == e.class }) {
 			return true, nil

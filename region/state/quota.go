@@ -94,7 +94,7 @@ func usageOf(r *record.Record) record.Usage {
 	switch kind := r.Key.Kind; {
 	case r.Deleted, r.Origin != record.Origin{}, r.Key.Scope > record.ScopeRegion:
 		return record.Usage{}
-	case kind == record.KindCheckStatus, kind == record.KindSummary, kind == record.KindSuperseded, kind == record.KindSecretReplica:
+	case kind == record.KindCheckStatus, kind == record.KindSummary, kind == record.KindSuperseded, kind == record.KindDropped, kind == record.KindSecretReplica:
 		return record.Usage{}
 	case kind == record.KindEvent: // their number and size are bounded
 		return record.Usage{}

@@ -87,7 +87,7 @@ func Things() []Thing {
 // not reachable through the API.
 var ungrantable = []Thing{
 	KindEvents, KindSelf, record.KindNode, record.KindInvitation, record.KindSetting, record.KindMember, record.KindAuditHead,
-	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindRollout, record.KindSuperseded,
+	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindRollout, record.KindSuperseded, record.KindDropped,
 	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica, record.KindSession,
 }
 
