@@ -1245,6 +1245,33 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/preview:
+        post:
+            tags:
+                - RetentionService
+            description: |-
+                PreviewChange counts the records that a change would hide or retain. It changes nothing, and
+                 requires the same permission as the change.
+            operationId: RetentionService_PreviewChange
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/PreviewChangeRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/PreviewChangeResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/quarantine:
         get:
             tags:
@@ -1264,6 +1291,86 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/ListQuarantineResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/federation/retained:
+        get:
+            tags:
+                - RetentionService
+            description: ListRetained lists the retained records of a namespace.
+            operationId: RetentionService_ListRetained
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: prefix
+                  in: query
+                  description: Includes only names with this prefix.
+                  schema:
+                    type: string
+                - name: region
+                  in: query
+                  description: Includes only the records of the region with this name or ID, which can be a removed peer.
+                  schema:
+                    type: string
+                - name: page_token
+                  in: query
+                  description: The `next_page_token` of the previous response.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListRetainedResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        delete:
+            tags:
+                - RetentionService
+            description: DiscardRetained deletes retained records in this region, which ends their protection.
+            operationId: RetentionService_DiscardRetained
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: prefix
+                  in: query
+                  description: Includes only names with this prefix.
+                  schema:
+                    type: string
+                - name: region
+                  in: query
+                  description: Includes only the records of the region with this name or ID, which can be a removed peer.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DiscardRetainedResponse'
                 default:
                     description: Default error response
                     content:
@@ -5914,6 +6021,24 @@ components:
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+        AffectedRecords:
+            type: object
+            properties:
+                home:
+                    type: string
+                    description: The region that wrote the records.
+                region:
+                    type: string
+                    description: The region in which they are affected. Counts for a peer are estimates.
+                kind:
+                    type: string
+                hidden:
+                    type: string
+                    description: The number of records that are no longer visible afterwards.
+                retained:
+                    type: string
+                    description: The number of records that stay in force without further updates.
+            description: AffectedRecords counts the records of one kind and home that a change affects in one region.
         Answer:
             type: object
             properties:
@@ -7789,7 +7914,12 @@ components:
                          with the number of affected records.
         DeletePlacementResponse:
             type: object
-            properties: {}
+            properties:
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Warnings with the number of records that the change hides or retains.
         DeleteResourceResponse:
             type: object
             properties:
@@ -7891,6 +8021,11 @@ components:
                 about:
                     type: string
                 problem:
+                    type: string
+        DiscardRetainedResponse:
+            type: object
+            properties:
+                discarded:
                     type: string
         DiscardSupersededResponse:
             type: object
@@ -11440,6 +11575,19 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+        ListRetainedResponse:
+            type: object
+            properties:
+                records:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Retained'
+                    description: A page of at most 1,000 records or about 1 MiB.
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                next_page_token:
+                    type: string
+                    description: The token for the next page. Empty on the last page.
         ListRolloutsResponse:
             type: object
             properties:
@@ -12427,6 +12575,36 @@ components:
             description: |-
                 PostgresRotation writes the fields `user` and `password`. PostgreSQL has one password for each
                  role, so each version is a login of its own that acts as `role`.
+        PreviewChangeRequest:
+            type: object
+            properties:
+                remove_peer:
+                    $ref: '#/components/schemas/RemovePeerRequest'
+                link_tenant:
+                    $ref: '#/components/schemas/LinkTenantRequest'
+                put_import:
+                    $ref: '#/components/schemas/PutImportRequest'
+                put_channel:
+                    $ref: '#/components/schemas/PutChannelRequest'
+                put_placement:
+                    $ref: '#/components/schemas/PutPlacementRequest'
+                delete_placement:
+                    $ref: '#/components/schemas/DeletePlacementRequest'
+        PreviewChangeResponse:
+            type: object
+            properties:
+                affected:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/AffectedRecords'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: The same counts as sentences, and other consequences of the change.
+                requires_force:
+                    type: boolean
+                    description: True if the change is rejected without `force`.
         PreviewTrafficRequest:
             type: object
             properties:
@@ -13572,6 +13750,11 @@ components:
         RemoveMemberResponse:
             type: object
             properties: {}
+        RemovePeerRequest:
+            type: object
+            properties:
+                region:
+                    type: string
         RemovePeerResponse:
             type: object
             properties:
@@ -13774,6 +13957,20 @@ components:
                     type: boolean
                     description: The version records a deletion. `resource` contains only the names, revisions and author.
             description: ResourceVersion is a retained version of a resource.
+        Retained:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The region that wrote the record.
+                resource:
+                    $ref: '#/components/schemas/Resource'
+                reason:
+                    type: string
+                    description: |-
+                        One of `peer-removed`, `tenant-unlinked`, `home-changed`, `not-selected`, `not-exported` and
+                         `lost`.
+            description: Retained is a record that stays in force without updates from its home.
         Retry:
             type: object
             properties:
@@ -17306,6 +17503,10 @@ tags:
          region-wide roles and bindings. The name of a placement is its prefix, or `/` for a whole
          namespace. The revisions of tenants, namespaces, placements, backup schedules, roles and bindings
          refer to shard 0 (system).
+    - name: RetentionService
+      description: |-
+        RetentionService manages retained records: imported policies, and the records that they depend
+         on, which stay in force although this region no longer receives them from their home.
     - name: RolloutService
       description: |-
         RolloutService lists and controls rollouts. A rollout starts when a policy with `rollout` is

@@ -32,6 +32,7 @@ const (
 	SpaceFederated    Space = 18 // federated namespaces and their placements
 	SpaceLocks        Space = 19 // the contenders for each lock
 	SpaceLockDelays   Space = 20 // the keys that no session can acquire yet
+	SpaceRetained     Space = 21 // marks of retained records, and what is kept about former peers
 
 	// SpaceLocal and above are local to a node: they are in no snapshot and no hash, and Apply never uses them.
 	SpaceLocal Space = 0xf0

@@ -67,6 +67,11 @@ func (m *machine) takeEvents(n int) []record.Event {
 // writeVersion writes the row of one change, and updates counters and history.
 func (m *machine) writeVersion(c *change) error {
 	k := c.record.Key
+	if c.before.head.Imported() {
+		if err := (retention{m}).unmark(k); err != nil {
+			return err
+		}
+	}
 	m.key = record.AppendVersionKey(m.key[:0], k, c.record.ModifyRevision)
 	m.row = record.AppendVersion(m.row[:0], &c.record, c.ordinal)
 	if err := m.kv.Set(m.key, m.row); err != nil {

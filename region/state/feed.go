@@ -169,6 +169,9 @@ func (m *machine) peer(op *record.Op, r *record.Result) error {
 		f.dirty = true
 	}
 	r.ID = alias
+	if err := (formerPeers{m}).keepDocument(alias, b); err != nil {
+		return err
+	}
 	if known == nil || known.Removed != b.Removed {
 		if err := m.setRegion(alias, &record.Region{ID: b.RegionID, Removed: b.Removed}); err != nil {
 			return err
@@ -231,56 +234,6 @@ func (m *machine) alias(id [16]byte) (uint32, *record.Region, error) {
 		return 0, nil, err
 	}
 	return alias, &g, nil
-}
-
-// link shows a tenant of another region under one of this region, or ends that.
-func (m *machine) link(op *record.Op, r *record.Result) error {
-	b := op.Link
-	alias, known, err := m.alias(b.RegionID)
-	if err != nil {
-		return err
-	}
-	if known == nil || alias == AliasSelf {
-		refuse(r, record.StatusNotFound, "there is no peer region %x", b.RegionID)
-		return nil
-	}
-	key := record.AppendLinkKey(nil, alias, b.Remote)
-	if b.Tenant == 0 {
-		if err := m.kv.Delete(key); err != nil {
-			return err
-		}
-		if err := m.startRemap(alias); err != nil {
-			return err
-		}
-		return m.note(op, linkName(b), nil, &b.Writer)
-	}
-	t, err := m.tally(b.Tenant, 0)
-	if err != nil {
-		return err
-	}
-	if !t.exists {
-		refuse(r, record.StatusNotFound, "there is no tenant with id %d", b.Tenant)
-		return nil
-	}
-	taken, err := m.linkedTo(alias, b)
-	if err != nil {
-		return err
-	}
-	if taken {
-		refuse(r, record.StatusExists, "another tenant of that region is linked to the tenant; unlink it first")
-		return nil
-	}
-	if err := m.kv.Set(key, record.AppendAlias(nil, b.Tenant)); err != nil {
-		return err
-	}
-	if err := m.startRemap(alias); err != nil {
-		return err
-	}
-	return m.note(op, linkName(b), record.AppendAlias(nil, b.Tenant), &b.Writer)
-}
-
-func linkName(b *record.Link) string {
-	return "link/" + hex.EncodeToString(b.RegionID[:]) + "/" + hex.EncodeToString(b.Remote[:])
 }
 
 // note records who changed a setting of the exchange with other regions, and its value; nil if it was removed.

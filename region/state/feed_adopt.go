@@ -48,7 +48,7 @@ func (m *machine) placementOf(k record.Key) (record.Placement, error) {
 
 // handOver runs before the changes in in.shown are committed, for those under an adopted placement:
 //
-//   - The new home makes a copy that is about to be hidden its own record.
+//   - The new home makes a copy that is about to be hidden, or was hidden with its home, its own record.
 //   - A third region shows the new home's record in place of such a copy.
 //   - The former home sets aside its own record that the new home's is about to replace.
 //
@@ -92,6 +92,13 @@ func (m *machine) rewrite(all []*shownChange, origin [16]byte, why string, plan 
 	for len(all) > 0 {
 		m.beginPlan(record.ShardData, record.Writer{Time: m.entry.Time, Actor: "federation", Message: why}, record.Trace{}, "")
 		for size := 0; len(all) > 0 && size < maxBackfillBytes && len(m.plan.changes) < record.MaxBackfill; all = all[1:] {
+			if e := all[0].stored; e != nil {
+				size += len(all[0].key.Name) + len(e.Value)
+				if err := plan(all[0], &record.Record{Key: all[0].key, Value: e.Value, Attributes: e.Attributes, Version: e.Version}); err != nil {
+					return err
+				}
+				continue
+			}
 			v, row, err := m.newest(all[0].key)
 			if err != nil {
 				return err

@@ -27,6 +27,9 @@ type inbound struct {
 	siblings     []uint32 // all imported channels of the region
 	links        []TenantLink
 	siblingsRead bool
+
+	protection         Protection
+	replacedGeneration uint64 // of the channel, before the snapshot that is being imported
 }
 
 type rowBefore struct {
@@ -259,9 +262,12 @@ func (m *machine) importRecord(in *inbound, rec *record.FeedRecord, encoded []by
 	for i := range rec.Changes {
 		c := &rec.Changes[i]
 		var err error
-		if c.Op == record.FeedPut {
+		switch c.Op {
+		case record.FeedPut:
 			err = m.putImported(in, rec.Sequence, c.Key, c.Entry)
-		} else {
+		case record.FeedDelete:
+			err = retention{m}.deleteImported(in, c.Key)
+		default:
 			err = m.dropImported(in, c.Key)
 		}
 		if err != nil {

@@ -57,6 +57,9 @@ func (m *machine) place(op *record.Op, r *record.Result) error {
 			return err
 		}
 		f.namespaces = nil
+		if err := (formerPeers{m}).beginAdoption(b, home, from); err != nil {
+			return err
+		}
 		m.startBackfills()
 		if err := m.startAllRemaps(); err != nil {
 			return err
@@ -159,6 +162,9 @@ func (m *machine) home(op *record.TxnOp, r *record.Result) (bool, error) {
 		}
 		if err != nil || own {
 			return own, err
+		}
+		if retained, err := (retention{m}).discardable(op.Key); err != nil || retained {
+			return retained, err
 		}
 	}
 	g, _, err := readRegion(m.kv, away)

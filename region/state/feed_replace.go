@@ -40,6 +40,9 @@ func (m *machine) replace(b *record.Replace, r *record.Result) error {
 		return nil
 	}
 	in.incarnation = target.Position.Incarnation
+	if doc, err := record.DecodeChannelDocument(in.state.Document); err == nil {
+		in.replacedGeneration = doc.Channel.Generation
+	}
 	if err := m.replaceItems(in, b, gone, target); err != nil {
 		return err
 	}
@@ -214,6 +217,9 @@ func (m *machine) remapImport(alias uint32, b *record.Backfill, r *record.Result
 		if err := m.remapRow(in, rows[i].key, &rows[i].row); err != nil {
 			return err
 		}
+	}
+	if err := (formerPeers{m}).adoptRows(in, rows, next == nil); err != nil {
+		return err
 	}
 	s.Next, s.Backfilling = next, next != nil
 	if err := m.setFeedState(alias, b.Channel, s); err != nil {

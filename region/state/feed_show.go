@@ -14,6 +14,14 @@ type shownChange struct {
 	entry    *record.FeedEntry // nil to delete the record
 	sequence uint64
 	feed     record.FeedKey // feed key of the deleted record
+	// deleted is set if the home has deleted the record. Otherwise it is only hidden, and is retained
+	// if a protection needs it.
+	deleted bool
+	// retain is set if the home has lost the record. If a protection needs it, it is retained until it
+	// is replaced or discarded, even though the home confirms that it does not have it.
+	retain bool
+	// stored is a hidden record that this region adopts.
+	stored *record.FeedEntry
 }
 
 // hideMoved hides an imported record where it was shown, unless it is still shown there.
@@ -181,7 +189,7 @@ func (m *machine) commitShown(in *inbound, w record.Writer, t record.Trace, revi
 	}
 	clear(in.shown)
 	in.shown, in.lookup.found = in.shown[:0], false // the commit may have changed the record
-	m.scratch.shown = in.shown
+	m.scratch.shown, in.protection = in.shown, Protection{}
 	return nil
 }
 
@@ -206,11 +214,17 @@ func (m *machine) planShown(in *inbound, s *shownChange) error {
 		if !mine {
 			return nil
 		}
+		if Retainable(s.key.Kind) {
+			rec.Value = bytes.Clone(rec.Value) // further reads invalidate the row
+		}
 		if entry, sequence, incarnation, err = m.shownElsewhere(in, s); err != nil {
 			return err
 		}
 		switch {
 		case entry == nil:
+			if kept, err := (retention{m}).keep(in, s, &rec); kept || err != nil {
+				return err
+			}
 			m.addDelete(s.key, before)
 			m.plan.changes[len(m.plan.changes)-1].deletedOrigin = deletionOrigin(m.plan.home, m.plan.homeAt.Revision, in.incarnation, &rec.Origin)
 			return nil

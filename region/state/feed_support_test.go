@@ -355,6 +355,12 @@ func checkFeed(t testing.TB, w *replica) {
 			t.Fatal(err)
 		}
 		rec, found, err := state.Get(w.kv, k, 0)
+		if mark, _ := state.ReadRetention(w.kv, k); mark.Alias != 0 {
+			if !found || rec.Origin.Home != regions[mark.Alias-1].ID {
+				t.Fatalf("%s has the mark %+v", formatRecord(rec), mark)
+			}
+			return
+		}
 		if err != nil || found && rec.Origin != (record.Origin{}) && !slices.ContainsFunc(shown[k], func(e record.FeedEntry) bool { return shows(&rec, &e) }) {
 			t.Fatalf("%s is not what a channel carries: %+v (%v)", formatRecord(rec), shown[k], err)
 		}

@@ -113,6 +113,9 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	m.txnResults = append(m.txnResults, record.TxnResult{Succeeded: holds, Changed: len(m.plan.changes) > 0 && m.plan.extended, Ops: answers})
 	r.Txn = &m.txnResults[len(m.txnResults)-1]
 	m.answered += m.plan.answered
+	if err := (retention{m}).uncover(); err != nil {
+		return err
+	}
 	if err := m.commit(); err != nil {
 		return err
 	}

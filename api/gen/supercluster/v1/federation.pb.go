@@ -3723,7 +3723,9 @@ func (x *DeletePlacementRequest) GetForce() bool {
 }
 
 type DeletePlacementResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Warnings with the number of records that the change hides or retains.
+	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3756,6 +3758,13 @@ func (x *DeletePlacementResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use DeletePlacementResponse.ProtoReflect.Descriptor instead.
 func (*DeletePlacementResponse) Descriptor() ([]byte, []int) {
 	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *DeletePlacementResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type ListPlacementsRequest struct {
@@ -4502,8 +4511,9 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x1f\n" +
 	"\x06prefix\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06prefix\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force\"\x19\n" +
-	"\x17DeletePlacementResponse\"/\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\"5\n" +
+	"\x17DeletePlacementResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"/\n" +
 	"\x15ListPlacementsRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"T\n" +
 	"\x16ListPlacementsResponse\x12:\n" +

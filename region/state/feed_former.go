@@ -1,0 +1,128 @@
+package state
+
+import (
+	"bytes"
+
+	"supercluster/region/record"
+)
+
+// formerPeers lets this region adopt from a home that it has removed or unlinked. The records of
+// such a home are hidden, but its imported rows are still stored. The remap that an adoption starts
+// passes them to handOver once, so that a later remap cannot bring back a deleted record.
+//
+// All methods do nothing below record.LevelRecovery.
+type formerPeers struct{ *machine }
+
+// keepDocument stores the document of a peer that is being removed, for its name.
+func (m formerPeers) keepDocument(alias uint32, b *record.Peer) error {
+	if !b.Removed || m.head.Level < record.LevelRecovery {
+		return nil
+	}
+	doc, found, err := Get(m.kv, regionKey(b.RegionID), 0)
+	if err != nil || !found {
+		return err
+	}
+	return m.kv.Set(record.AppendFormerPeerKey(nil, alias), doc.Value)
+}
+
+// keepLink stores a tenant link that is about to change.
+func (m formerPeers) keepLink(alias uint32, b *record.Link) error {
+	if m.head.Level < record.LevelRecovery {
+		return nil
+	}
+	tenant, found, err := readLink(m.kv, alias, b.Remote)
+	if err != nil || !found || tenant == b.Tenant {
+		return err
+	}
+	return m.kv.Set(record.AppendFormerLinkKey(nil, alias, tenant), b.Remote[:])
+}
+
+// beginAdoption notes an adoption in each channel of a former home whose records are hidden.
+func (m formerPeers) beginAdoption(b *record.Place, home, from uint32) error {
+	if home != AliasSelf || from == 0 || m.head.Level < record.LevelRecovery {
+		return nil
+	}
+	g, _, err := readRegion(m.kv, from)
+	if err != nil {
+		return err
+	}
+	remote, linked, err := LinkedTenant(m.kv, from, b.Tenant)
+	if err != nil || linked && !g.Removed {
+		return err
+	}
+	if !linked {
+		former, found, err := m.kv.Get(record.AppendFormerLinkKey(nil, from, b.Tenant))
+		if err != nil || !found {
+			return err
+		}
+		copy(remote[:], former)
+	}
+	a := record.HiddenAdoption{Remote: remote, Tenant: b.Tenant, Namespace: b.Namespace, Prefix: b.Prefix, Revision: m.head.Positions.Data}
+	return eachFeedState(m.kv, from, func(channel uint32, s *record.FeedState) error {
+		key := record.AppendHiddenAdoptionsKey(nil, from, channel)
+		all, err := m.pending(key)
+		if err != nil || m.withdrawn(&inbound{state: *s}) {
+			return err
+		}
+		return m.kv.Set(key, record.AppendHiddenAdoptions(nil, append(all, a)))
+	})
+}
+
+func (m formerPeers) pending(key []byte) ([]record.HiddenAdoption, error) {
+	b, found, err := m.kv.Get(key)
+	if err != nil || !found {
+		return nil, err
+	}
+	return record.DecodeHiddenAdoptions(bytes.Clone(b))
+}
+
+// adoptRows adds the rows of a remap step that pending adoptions cover to in.shown.
+func (m formerPeers) adoptRows(in *inbound, rows []importedRow, last bool) error {
+	if m.head.Level < record.LevelRecovery {
+		return nil
+	}
+	key := record.AppendHiddenAdoptionsKey(nil, in.alias, in.channel)
+	all, err := m.pending(key)
+	for a := range all {
+		for i := 0; err == nil && i < len(rows); i++ {
+			err = m.adoptRow(in, &all[a], &rows[i])
+		}
+	}
+	if err != nil || !last || len(all) == 0 {
+		return err
+	}
+	return m.kv.Delete(key)
+}
+
+func (m formerPeers) adoptRow(in *inbound, a *record.HiddenAdoption, r *importedRow) error {
+	ns, err := m.federatedNamespace(a.Tenant, a.Namespace)
+	if err != nil || ns == nil {
+		return err
+	}
+	k, keyErr := record.DecodeFeedKey(r.key)
+	entry, entryErr := record.DecodeFeedEntry(r.row.Entry)
+	kind, p := k.Kind.At(m.head.Level), ns.Home(k.Name)
+	valid := keyErr == nil && entryErr == nil && k.Kind >= record.FirstDataKind && !k.Regional &&
+		kind.Scope == record.ScopePlaced && kind.Class != record.NeverLeaves
+	covered := k.Tenant == a.Remote && k.Namespace == ns.Namespace && p.Prefix == a.Prefix && p.Home == AliasSelf && p.From == in.alias
+	if !valid || !covered || !in.selector.Picks(&k) {
+		return nil
+	}
+	local := localKey(in, &k, &record.Imported{Tenant: a.Tenant, Namespace: a.Namespace})
+	v, _, err := m.newest(local)
+	if own := v.live() && !v.head.Imported(); err == nil && !own && v.revision <= a.Revision {
+		in.shown = append(in.shown, shownChange{key: local, feed: k, stored: &entry})
+	}
+	return err
+}
+
+// LinkedTenant returns the tenant of a region that is linked to a local tenant.
+func LinkedTenant(r Reader, alias, tenant uint32) (remote [16]byte, found bool, err error) {
+	links, err := Links(r, alias)
+	for _, l := range links {
+		if l.Tenant == tenant {
+			return l.Remote, true, err
+		}
+	}
+	return remote, false, err
+}
