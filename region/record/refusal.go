@@ -37,7 +37,9 @@ func (r *Result) Fault(op *Op) error {
 	if r.Status == StatusStale && op.race() {
 		kind = fault.Conflict
 	}
-	if r.Detail != "" {
+	if r.Duplicate && r.Detail != "" { // only the status of the first attempt is stored
+		text = detailReplacer.Replace(r.Detail) + ": " + text
+	} else if r.Detail != "" {
 		text = detailReplacer.Replace(r.Detail)
 	}
 	return fault.New(kind, "%s", text).WithRevision(r.Revision)

@@ -94,6 +94,9 @@ func (m *machine) rememberRequest(op *record.Op, r *record.Result, outcome byte,
 	if op.RequestID == "" || r.Duplicate || len(op.RequestID) > record.MaxRequestID || mayRunAgain(r, outcome) {
 		return nil
 	}
+	if m.head.Level >= record.LevelRecovery && isTemporary(r.Status) {
+		return nil
+	}
 	if t, err := m.tally(op.Tenant, 0); err != nil || !t.exists {
 		return err
 	}
@@ -130,6 +133,15 @@ func mayRunAgain(r *record.Result, outcome byte) bool {
 	}
 	status, moved, succeeded := record.SplitOutcome(outcome)
 	return status == record.StatusOK && r.Txn != nil && !moved && !succeeded
+}
+
+// isTemporary reports whether the cause of a rejection can end without a change to the request.
+func isTemporary(s record.Status) bool {
+	switch s {
+	case record.StatusFenced, record.StatusNotHome, record.StatusFuture, record.StatusStale, record.StatusLocked:
+		return true
+	}
+	return false
 }
 
 // forgetRequests removes the oldest request ids while there are too many or they are too old. Age alone removes none
