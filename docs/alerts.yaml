@@ -188,7 +188,7 @@ groups:
         expr: supercluster_federation_names_shared > 0
         for: 1m
         annotations:
-          summary: "Two regions have the same name, so the name resolves to neither"
+          summary: "Two regions have the same name, so the name resolves to neither: run `supercluster region rename NAME` in one of them"
           runbook: docs/operations/runbook-federation.md#duplicate-region-name
       - alert: FederationFenced
         expr: supercluster_federation_fence == 1
@@ -207,14 +207,20 @@ groups:
       - alert: FederationClone
         expr: supercluster_federation_fence == 2
         annotations:
-          summary: "Another copy of this region is running; this copy exports nothing"
+          summary: "Another copy of this region is running; this copy exports nothing. Stop the other copy, then run `supercluster region unfence`"
           runbook: docs/operations/runbook-federation.md#cloned-region
       - alert: FederationQuarantine
         expr: supercluster_federation_quarantined > 0
         for: 15m
         annotations:
-          summary: "{{ $value }} records from {{ $labels.region }} are quarantined"
+          summary: "{{ $value }} records from {{ $labels.region }} are quarantined: `supercluster federation quarantine` lists them"
           runbook: docs/operations/runbook-federation.md#quarantine-and-disagreements
+      - alert: FederationNeedsOperator # the excluded codes have their own alerts above
+        expr: max by (job, code) (supercluster_federation_problems{code!~"clone-fence|shared-name|quarantined-records"}) > 0
+        for: 2m
+        annotations:
+          summary: "The federation needs an operator ({{ $labels.code }}): `supercluster federation status` shows the next command"
+          runbook: docs/operations/runbook-federation.md#problem-codes
   - name: supercluster-backup
     rules:
       - alert: BackupOld

@@ -16,8 +16,8 @@ import (
 
 // gauges show the imported channels and the links by peer, and the fence of this region.
 type gauges struct {
-	age                                    metric.Float64ObservableGauge
-	behind, up, fence, quarantined, shared metric.Int64ObservableGauge
+	age                                              metric.Float64ObservableGauge
+	behind, up, fence, quarantined, shared, problems metric.Int64ObservableGauge
 }
 
 // newGauges registers the gauges.
@@ -37,6 +37,7 @@ func newGauges(m metric.Meter, f *Federation) (metric.Registration, error) {
 		{&c.up, "supercluster.federation.link.up", "1 if the link to a peer is up, otherwise 0. Reported by the leader."},
 		{&c.fence, "supercluster.federation.fence", "Fence state: 0 if the region is exporting, 1 if it is healing, 2 if a clone of it is running."},
 		{&c.quarantined, "supercluster.federation.quarantined", "Imported records that are stored but hidden, by region."},
+		{&c.problems, "supercluster.federation.problems", "States that need an operator, by code. A code without problems has no series. Reported by the leader."},
 		{&c.shared, "supercluster.federation.names.shared", "Names that several regions share and that therefore resolve to none of them."},
 	} {
 		if *g.to, err = m.Int64ObservableGauge(g.name, metric.WithDescription(g.help)); err != nil {
@@ -48,7 +49,7 @@ func newGauges(m metric.Meter, f *Federation) (metric.Registration, error) {
 		// While the store is not open there are no values.
 		_ = f.here.Read(func(r state.Reader) error { return c.observe(o, f, r) })
 		return nil
-	}, c.age, c.behind, c.up, c.fence, c.quarantined, c.shared)
+	}, c.age, c.behind, c.up, c.fence, c.quarantined, c.shared, c.problems)
 }
 
 func (c *gauges) observe(o metric.Observer, f *Federation, r state.Reader) error {
@@ -73,7 +74,22 @@ func (c *gauges) observe(o metric.Observer, f *Federation, r state.Reader) error
 			c.observeLink(o, f, p, had)
 		}
 	}
-	return nil
+	if !leads {
+		return nil
+	}
+	return c.observeProblems(o, f, r)
+}
+
+func (c *gauges) observeProblems(o metric.Observer, f *Federation, r state.Reader) error {
+	problems, err := f.problems(r)
+	counts := map[string]int64{}
+	for _, p := range problems {
+		counts[p.GetCode()]++
+	}
+	for code, n := range counts {
+		o.ObserveInt64(c.problems, n, metric.WithAttributes(attribute.String("code", code)))
+	}
+	return err
 }
 
 // observeLink sets the gauges that only the leader knows, because it has the links.

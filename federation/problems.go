@@ -12,7 +12,12 @@ type problemSource func(r state.Reader) ([]*pb.FederationProblem, error)
 // problems lists the states that need an operator. The status, doctor, the metrics and the UI all
 // report this list.
 func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err error) {
-	for _, source := range []problemSource{} {
+	for _, source := range []problemSource{
+		cloneProblem,
+		f.sharedNameProblems,
+		f.placements.DisagreementProblems,
+		f.quarantineProblems,
+	} {
 		some, err := source(r)
 		if err != nil {
 			return nil, err

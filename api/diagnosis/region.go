@@ -90,9 +90,7 @@ func (s *Survey) peers(c *Check) {
 		c.Add(Skipped, status, "%v", s.FederationErr)
 	}
 	f := s.Federation
-	if f.GetFence() > pb.Fence_FENCE_NONE {
-		c.Add(Failed, status, "the region is fenced and exports nothing: %s", f.GetFenceReason())
-	}
+	s.federationProblems(c, status)
 	for _, p := range f.GetPeers() {
 		name, current := p.GetRegion().GetName(), p.GetAge() != nil && p.GetAge().AsDuration() <= maxCopyAge
 		const links = "allow UDP traffic to its federation port; `supercluster federation links` shows the last error"
@@ -103,12 +101,6 @@ func (s *Survey) peers(c *Check) {
 		}
 	}
 	s.reachability(c)
-	for _, d := range f.GetDisagreements() {
-		c.Add(Warning, status, "%s disagrees about %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
-	}
-	if f.GetQuarantined() > 0 {
-		c.Add(Warning, status, "imported records in quarantine: %d", f.GetQuarantined())
-	}
 	if len(f.GetPeers()) == 0 {
 		c.Pass("none")
 	}

@@ -2,11 +2,6 @@ package placement
 
 import (
 	"context"
-	"encoding/hex"
-	"fmt"
-	"strings"
-
-	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
@@ -82,64 +77,4 @@ func (tb *Table) Linked(region [16]byte, tenant uint32) (remote [16]byte, found 
 		return err
 	})
 	return remote, found, err
-}
-
-// Disagreements lists placements of peers that name another home than this region does.
-func (tb *Table) Disagreements(r state.Reader) (all []*pb.Disagreement, err error) {
-	known, _ := tb.peers.List()
-	for _, p := range known {
-		rng := record.Range{Shard: record.ShardSystem, Kind: record.KindPlacement, Scope: p.Alias, Limit: 10_000}
-		theirs, err := state.ReadRange(r, rng, 0)
-		if err != nil {
-			return nil, err
-		}
-		links, err := state.Links(r, p.Alias)
-		if err != nil {
-			return nil, err
-		}
-		for i := range theirs.Records {
-			if d := tb.disagreement(r, p, links, &theirs.Records[i]); d != nil {
-				all = append(all, d)
-			}
-		}
-	}
-	return all, nil
-}
-
-// disagreement compares one placement of a peer with the home that this region has for the same names. It is nil if they agree.
-func (tb *Table) disagreement(r state.Reader, p *peering.Peer, links []state.TenantLink, rec *record.Record) *pb.Disagreement {
-	said := &pb.Placement{}
-	uid, _, _ := strings.Cut(rec.Key.Name, "/")
-	remote, err := hex.DecodeString(uid)
-	if err != nil || len(remote) != 16 || proto.Unmarshal(rec.Value, said) != nil {
-		return nil
-	}
-	for _, l := range links {
-		if l.Remote != [16]byte(remote) {
-			continue
-		}
-		var mine string
-		_ = state.EachFederated(r, func(tenant, _ uint32, s *record.FederatedNamespace) error {
-			if tenant != l.Tenant || s.Namespace != said.GetNamespace() {
-				return nil
-			}
-			regions, err := state.Regions(r)
-			if n := int(s.Home(said.GetPrefix()).Home); err == nil && n >= 1 && n <= len(regions) {
-				mine = hex.EncodeToString(regions[n-1].ID[:])
-			}
-			return err
-		})
-		if mine != "" && mine != said.GetHome() {
-			advice := ""
-			if adopted := new(pb.StoredAdoption); proto.Unmarshal(rec.Value, adopted) == nil && len(adopted.GetFrom()) > 0 {
-				advice = "; this is an adoption: to follow it, set the same home here with --adopt"
-			}
-			return &pb.Disagreement{
-				Region:  tb.peers.Name(p.ID),
-				About:   fmt.Sprintf("namespace %s, prefix %q", said.GetNamespace(), said.GetPrefix()),
-				Problem: fmt.Sprintf("the peer has region %s as the home, but this region has %s%s", said.GetHome(), mine, advice),
-			}
-		}
-	}
-	return nil
 }

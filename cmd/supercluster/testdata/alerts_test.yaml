@@ -219,6 +219,19 @@ tests:
           - {labels: '{alertname="FederationQuarantine"}', value: 1}
           - {labels: '{alertname="FederationPulledAnew"}', value: 1}
           - {labels: '{alertname="FederationLinkStalls"}', value: 1}
+  - name: a problem lasts across a change of the leader, until an operator resolves it
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_federation_problems{job="dc1",instance="n1",code="recovery-blocked"}', values: '_x10 1 1 stale'}
+      - {series: 'supercluster_federation_problems{job="dc1",instance="n2",code="recovery-blocked"}', values: '_x12 1x5 stale'}
+      - {series: 'supercluster_federation_problems{job="dc1",instance="n2",code="shared-name"}', values: '1x25'}
+    promql_expr_test:
+      - {eval_time: 11m, expr: *firing}
+      - eval_time: 13m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="FederationNeedsOperator"}', value: 1}
+      - {eval_time: 20m, expr: *firing}
   - name: a region finds at its start, before the first scrape, that its data is old; later a copy of it shows up
     interval: 1m
     input_series:

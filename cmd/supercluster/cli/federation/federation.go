@@ -49,6 +49,10 @@ func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
 	t.Add("addresses", cli.OrDash(strings.Join(r.GetAddresses(), ", ")))
 	t.Add("incarnation", fmt.Sprint(s.GetIncarnation()))
 	t.Add("fence", fenceText(s))
+	if r := s.GetRecovery(); r != nil {
+		t.Add("recovery", fmt.Sprintf("%s recovered, %d not recovered; waiting for: %s", cli.CountText(r.GetRestored(), "record"), r.GetUnrecovered(),
+			cmp.Or(strings.Join(r.GetAwaited(), ", "), "no peer")))
+	}
 	for _, p := range s.GetPeers() {
 		t.Add("peer "+p.GetRegion().GetName(), fmt.Sprintf("link %s, age %s", cmp.Or(p.GetLink(), "unknown"), cli.AgeText(p.GetAge())))
 	}
@@ -66,6 +70,12 @@ func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
 	}
 	for _, d := range s.GetDisagreements() {
 		t.Note("region %s, %s: %s", d.GetRegion(), d.GetAbout(), d.GetProblem())
+	}
+	for _, p := range s.GetProblems() {
+		t.Note("problem %s: %s", p.GetCode(), p.GetSummary())
+		if p.GetCommand() != "" {
+			t.Note("  next: %s", p.GetCommand())
+		}
 	}
 	if len(s.GetPeers()) == 0 {
 		t.Note("This region has no peers. Create an invitation with `supercluster region peer invite`.")
