@@ -126,6 +126,27 @@ func (t *regions) moved(next *regions) []uint32 {
 	return out
 }
 
+// localNames returns the configured, current and former names that refer to this region, sorted.
+func (t *regions) localNames() []string {
+	self, _ := t.alias(record.ScopeRegion)
+	names := append([]string{self.Name, self.Region.GetName()}, self.Region.GetAliases()...)
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return t.named[name] != self })
+}
+
+// CurrentName returns the name of this region after its last rename. Region returns the configured
+// name, which labels records and Envoy localities and so must not change while a server runs.
+func (v *View) CurrentName() string {
+	self, _ := v.regions.alias(record.ScopeRegion)
+	return cmp.Or(self.Region.GetName(), v.region)
+}
+
+// IsLocalRegion reports whether a current name, a former name or an ID refers to this region.
+func (v *View) IsLocalRegion(name string) bool {
+	r, ok := v.RegionNamed(strings.ToLower(name))
+	return ok && r.IsLocal()
+}
+
 // Regions lists the regions that the view knows: this one, then the peers by alias.
 func (v *View) Regions() iter.Seq[*RegionView] { return slices.Values(v.regions.all) }
 

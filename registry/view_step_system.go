@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -132,6 +134,9 @@ func (s *step) removeRegion(k record.Key, _ uint64) {
 // setRegions takes a new table. What stands under a name that changed gets it when the step ends, once for all.
 func (s *step) setRegions(next *regions) {
 	s.renamed = append(s.renamed, s.next.regions.moved(next)...)
+	if names := next.localNames(); !slices.Equal(names, s.next.regions.localNames()) {
+		s.policy().SetRegionNames(names)
+	}
 	s.next.regions = next
 	s.changes.Regions = true
 }

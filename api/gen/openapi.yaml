@@ -13511,6 +13511,13 @@ components:
                     items:
                         $ref: '#/components/schemas/RecoveredIncarnation'
                     description: How much of its earlier incarnations the region has recovered, oldest first.
+                milestones:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RegionMilestone'
+                    description: |-
+                        The positions by which the region's healings had ended and it had followed adoptions of its
+                         records. Session reads use them to tell lost writes from later ones.
             description: Region describes this region or one of its peers.
         RegionCost:
             type: object
@@ -13522,6 +13529,17 @@ components:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
             description: RegionCost is the cost of reaching a region. Regions with a lower cost are preferred.
+        RegionMilestone:
+            type: object
+            properties:
+                event:
+                    type: string
+                    description: Either `healing/ID` or `adoption/TIME`.
+                incarnation:
+                    type: string
+                revision:
+                    type: string
+            description: RegionMilestone is a position in a region's history by which an event had ended.
         RegionReach:
             type: object
             properties:
@@ -17326,6 +17344,11 @@ components:
                     format: date-time
                 region:
                     type: string
+                configured_region:
+                    type: string
+                    description: |-
+                        The region name in this server's configuration, with which it labels the region's records. It
+                         differs from `region` after a rename, until the configuration is changed.
         WorkingSet:
             type: object
             properties:

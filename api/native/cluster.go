@@ -36,7 +36,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 	}
 	st := k.api.cfg.Region.Status()
 	resp := &pb.GetStatusResponse{
-		Region: st.Region, RegionId: hex.EncodeToString(st.RegionID[:]), Node: st.Node, Version: k.api.cfg.Version,
+		Region: k.api.cfg.Views.View().CurrentName(), RegionId: hex.EncodeToString(st.RegionID[:]), Node: st.Node, Version: k.api.cfg.Version,
 		Leader: st.Leader, Term: st.Term, AppliedIndex: st.Applied,
 		Revision: st.Positions.Data, CompactedRevision: st.Compacted.Data, PurgedRevision: st.Purged.Data,
 		Age: durationpb.New(st.Age), Keys: st.Keys, Bytes: st.Bytes,
@@ -70,7 +70,7 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 func (k clusterService) basicStatus() *pb.GetStatusResponse {
 	st := k.api.cfg.Region.Status()
 	resp := &pb.GetStatusResponse{
-		Region: st.Region, RegionId: hex.EncodeToString(st.RegionID[:]), Node: st.Node, Version: k.api.cfg.Version, Leader: st.Leader,
+		Region: k.api.cfg.Views.View().CurrentName(), RegionId: hex.EncodeToString(st.RegionID[:]), Node: st.Node, Version: k.api.cfg.Version, Leader: st.Leader,
 		Revision: st.Positions.Data, CompactedRevision: st.Compacted.Data, PurgedRevision: st.Purged.Data,
 		Age: durationpb.New(st.Age), Dev: k.api.cfg.Dev, FeatureLevel: st.FeatureLevel,
 	}

@@ -22,7 +22,7 @@ func (r rbacService) WhoAmI(ctx context.Context, _ *pb.WhoAmIRequest) (*pb.WhoAm
 	p := &core.CallFrom(ctx).Principal
 	resp := &pb.WhoAmIResponse{
 		Name: p.Name, Method: r.method(p), Tenant: p.Tenant, Groups: rbac.Groups(p.Identity),
-		Accessor: p.Credential.Accessor, Region: r.api.cfg.RegionName,
+		Accessor: p.Credential.Accessor, Region: r.api.cfg.Views.View().CurrentName(), ConfiguredRegion: r.api.cfg.RegionName,
 	}
 	if tenant := p.Identity.GetTenant(); tenant != "" && tenant != access.AllTenants {
 		resp.Tenant = tenant

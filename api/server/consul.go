@@ -72,6 +72,7 @@ func (s *Server) createConsul() (err error) {
 	s.consul = h
 	h.handler, err = endpoint.NewHandler(endpoint.Config{
 		Endpoints: endpoints, Gate: h, DefaultPolicy: policy, Datacenter: func() string { return cfg.RegionName },
+		IsLocal: func(name string) bool { return cfg.Views.View().IsLocalRegion(name) },
 		Freshness: func() (bool, time.Duration) {
 			return cfg.Region.Leaderless() == 0, time.Duration(cfg.Region.Freshness().AgeNanos)
 		},

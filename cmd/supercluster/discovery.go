@@ -33,7 +33,7 @@ var discoveryFactories = map[string]discovery.Factory{
 func (p *process) makeDiscovery() (err error) {
 	c, t := p.config, p.telemetry
 	p.discovery, err = discovery.New(discovery.Config{
-		Region: p.region, Views: p.live, Factories: discoveryFactories, Secret: p.readProviderSecret,
+		Region: p.region, Views: p.live, Factories: discoveryFactories, Secret: p.readProviderSecret, OwnerName: firstName(c, p.identity),
 		Node: c.Node, Paused: c.Discovery.Paused, InCluster: c.Discovery.InCluster, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.isOwnServer,
 		Log: t.Log().With("part", "discovery"), Meter: t.Meter("discovery"),
 	})

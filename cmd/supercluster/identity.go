@@ -1,16 +1,20 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/tlsfiles"
 	"supercluster/region"
 	"supercluster/secrets/ca"
@@ -45,25 +49,77 @@ func misfits(c config.Server, id *tlsfiles.Identity, now time.Time) (certain, li
 	return certain, id.CheckHost(host)
 }
 
-// loadIdentity reads the files of identity.*; nil when none is named.
+// loadIdentity reads the files of identity.*; nil when none is named. They hold the first name of
+// the region. Another configured name is accepted if the data directory proves that the files are
+// the right ones, and checkRegionName verifies it when the data can be read.
 func loadIdentity(c config.Server, now time.Time) (*ca.Identity, error) {
-	i := c.Identity
-	if i.Empty() {
+	id, err := readIdentity(c, now)
+	if err != nil || id == nil || id.Name == c.Region {
+		return id, err
+	}
+	if stored, err := region.StoredID(c.DataDir); err == nil && stored == id.RegionID {
+		return id, nil
+	}
+	return nil, otherRegionName(c, id)
+}
+
+// readIdentity does not compare names. A join or a restore compares the region's ID instead.
+func readIdentity(c config.Server, now time.Time) (*ca.Identity, error) {
+	if c.Identity.Empty() {
 		return nil, nil
 	}
-	paths := ca.Paths{Region: i.Region, FeedKey: i.FeedKey, CAKey: i.CAKey, CACert: i.CACert}
+	return ca.Load(identityPaths(c.Identity), now)
+}
+
+func identityPaths(i config.Identity) ca.Paths {
 	if i.Dir != "" {
-		paths = ca.In(i.Dir)
+		return ca.In(i.Dir)
 	}
-	id, err := ca.Load(paths, now)
+	return ca.Paths{Region: i.Region, FeedKey: i.FeedKey, CAKey: i.CAKey, CACert: i.CACert}
+}
+
+func otherRegionName(c config.Server, id *ca.Identity) error {
+	return fault.New(fault.Invalid, "region file %s belongs to region %q, but this server is configured for region %q", identityPaths(c.Identity).Region, id.Name, c.Region).
+		WithHint("set region: %s, or use the identity of region %s; a new name is accepted once the region's data has it", id.Name, c.Region)
+}
+
+// firstName returns the name with which the region was created. Data directories, join tokens and
+// the connections between nodes keep it, so that nodes can be configured with different names.
+func firstName(c config.Server, id *ca.Identity) string {
+	if id == nil {
+		return c.Region
+	}
+	return id.Name
+}
+
+// checkRegionName stops a server that is configured with a name that its region never had.
+func (p *process) checkRegionName(ctx context.Context) error {
+	for p.config.Region != firstName(p.config, p.identity) {
+		known, final := p.hasConfiguredName(ctx)
+		if !known && final {
+			return otherRegionName(p.config, p.identity)
+		}
+		if known || !lifecycle.Sleep(ctx, time.Second) {
+			break
+		}
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// hasConfiguredName reports whether the region has or had the configured name. The result is not
+// final while this node is behind, or while a healing may still bring a rename back.
+func (p *process) hasConfiguredName(ctx context.Context) (known, final bool) {
+	if _, err := p.region.Linearize(ctx); err != nil {
+		return false, false
+	}
+	status, err := p.federation.Admin().Status(ctx)
 	if err != nil {
-		return nil, err
+		return false, false
 	}
-	if id.Name != c.Region {
-		return nil, fault.New(fault.Invalid, "region file %s belongs to region %q, but this server is configured for region %q", paths.Region, id.Name, c.Region).
-			WithHint("set region: %s, or use the identity of region %s", id.Name, c.Region)
-	}
-	return id, nil
+	doc, _, err := p.federation.Admin().StoredSelf()
+	known = doc.GetName() == p.config.Region || slices.Contains(doc.GetAliases(), p.config.Region)
+	return known, err == nil && status.GetFence() != pb.Fence_FENCE_HEALING
 }
 
 // regionID is the id that the identity gives the region; 0 without one.

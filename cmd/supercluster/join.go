@@ -95,7 +95,7 @@ func useToken(ctx context.Context, c config.Server, token *roster.Token) (_ uint
 	if p.tlsFiles, err = loadTLS(c, now); err != nil {
 		return 0, err
 	}
-	if p.identity, err = loadIdentity(c, now); err != nil {
+	if p.identity, err = readIdentity(c, now); err != nil {
 		return 0, err
 	}
 	certain, likely := misfits(c, p.tlsFiles, now)
@@ -116,7 +116,7 @@ func useToken(ctx context.Context, c config.Server, token *roster.Token) (_ uint
 func (p *process) memberConfig() region.Config {
 	c := p.config
 	cfg := region.Config{
-		Region: c.Region, ID: p.regionID(), Node: c.Node, Members: c.Members, DataDir: c.DataDir,
+		Region: firstName(c, p.identity), ID: p.regionID(), Node: c.Node, Members: c.Members, DataDir: c.DataDir,
 		ServerTLS: p.serverTLS(), ClientTLS: p.clientTLS(), NodeCAs: p.nodeCAs(),
 		Standby: roster.Role(c.Role) == roster.Standby, ManualFinish: c.Upgrade.Finish == "manual",
 	}

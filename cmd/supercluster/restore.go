@@ -76,13 +76,13 @@ from its peers the records that it exported after the backup, and then starts a 
 
 // restoreMember restores the member that c configures, and returns what will not work on it.
 func restoreMember(cmd *cobra.Command, choice *restoreChoice, from string, c config.Server) (r region.Restored, warnings []string, err error) {
-	identity, err := loadIdentity(c, time.Now())
+	identity, err := readIdentity(c, time.Now())
 	if err != nil {
 		return r, nil, err
 	}
 	inspected := newInspectedRows()
 	cfg := region.RestoreConfig{
-		DataDir: c.DataDir, Region: c.Region, Node: c.Node, Members: slices.Collect(maps.Keys(c.Members)), Observe: inspected.add,
+		DataDir: c.DataDir, Region: firstName(c, identity), Node: c.Node, Members: slices.Collect(maps.Keys(c.Members)), Observe: inspected.add,
 		Progress: func(step string) { fmt.Fprintln(cmd.ErrOrStderr(), fault.Visible(step)) },
 	}
 	if identity != nil {

@@ -36,11 +36,17 @@ func CompileRules(rules []*pb.RoleRule, region string) *RuleSet {
 	return new(RuleSet).compile(rules, region)
 }
 
+// CompileRulesIn is CompileRules for a region with several names.
+func CompileRulesIn(rules []*pb.RoleRule, names []string) *RuleSet {
+	return new(RuleSet).compile(rules, names...)
+}
+
 // compile adds the permissions of rules, and builds the tables.
-func (set *RuleSet) compile(rules []*pb.RoleRule, region string) *RuleSet {
+func (set *RuleSet) compile(rules []*pb.RoleRule, regionNames ...string) *RuleSet {
+	here := func(name string) bool { return slices.Contains(regionNames, name) }
 	set.table, set.slots = table{}, slots{}
 	for _, rule := range rules {
-		if len(rule.GetRegions()) > 0 && !slices.Contains(rule.GetRegions(), region) {
+		if len(rule.GetRegions()) > 0 && !slices.ContainsFunc(rule.GetRegions(), here) {
 			continue
 		}
 		for _, kindName := range rule.GetKinds() {

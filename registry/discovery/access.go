@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -92,7 +93,7 @@ func (a *access) use(fn func(Provider) error) (err error) {
 	p, err := factory(proto.CloneOf(a.spec), Environment{
 		Dial: a.dial, Secret: a.secret, TLS: a.tls, Imported: a.imported, Log: log,
 		Selects: func(service string) bool { return discoveryspec.Selects(a.spec, service) },
-		Owner:   strings.Join([]string{a.cfg.Views.View().Region(), a.ref.Tenant, a.ref.Namespace, a.ref.Name}, "/"),
+		Owner:   strings.Join([]string{cmp.Or(a.cfg.OwnerName, a.cfg.Views.View().Region()), a.ref.Tenant, a.ref.Namespace, a.ref.Name}, "/"),
 	})
 	if err != nil {
 		return err

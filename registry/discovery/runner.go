@@ -50,6 +50,9 @@ type Config struct {
 	Secret func(ctx context.Context, actor string, ref registry.Ref) (*pb.SecretValue, error)
 
 	Node string
+	// OwnerName marks what this region registers in a source, so it must survive a rename. The default
+	// is the name of the region in the view.
+	OwnerName string
 	// Paused suspends all providers while this node leads.
 	Paused bool
 	// InCluster allows providers to use the service account of this server's pod.

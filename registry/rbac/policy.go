@@ -16,8 +16,9 @@ import (
 // Policy holds the access control records of a region. Only the owner of a Fork may change it, and
 // only until it is published.
 type Policy struct {
-	region string
-	rules  *rules
+	// regionNames are the names by which rules can refer to this region.
+	regionNames []string
+	rules       *rules
 	// ownsRules is set once this fork has its own copy of rules.
 	ownsRules bool
 
@@ -62,6 +63,8 @@ type role struct {
 	rules    *access.RuleSet
 	// combinations counts toward the limit of the tenant.
 	combinations int
+	// regional holds the source of rules if any of them is limited to regions.
+	regional []*pb.RoleRule
 }
 
 type binding struct {
@@ -84,7 +87,7 @@ type Setting struct {
 // Empty returns the policy of a region without records.
 func Empty(region string) *Policy {
 	return &Policy{
-		region: region,
+		regionNames: []string{region},
 		rules: &rules{
 			tenantNames: &tree.Map[uint32, string]{}, tenantIDs: &tree.Map[string, uint32]{},
 			roles: &tree.Map[string, *role]{}, bindings: &tree.Map[string, *binding]{}, bySubject: &tree.Map[string, *binding]{},
@@ -98,7 +101,7 @@ func Empty(region string) *Policy {
 // Fork returns a copy that can be changed. It takes constant time.
 func (p *Policy) Fork() *Policy {
 	return &Policy{
-		region: p.region, rules: p.rules, removals: p.removals,
+		regionNames: p.regionNames, rules: p.rules, removals: p.removals,
 		tokens: tree.Fork(p.tokens), named: tree.Fork(p.named), logins: tree.Fork(p.logins), settings: tree.Fork(p.settings),
 	}
 }
@@ -122,6 +125,18 @@ func Holds(k record.Key) bool {
 	return k.Kind == record.KindRole || k.Kind == record.KindBinding ||
 		k.Kind == record.KindToken && strings.HasPrefix(k.Name, tokenRecords) ||
 		k.Kind == record.KindSetting && strings.HasPrefix(k.Name, SettingPrefix)
+}
+
+// SetRegionNames sets the names of this region, and compiles the roles that depend on them again.
+func (p *Policy) SetRegionNames(names []string) {
+	p.regionNames = names
+	for _, name := range tree.Of(p.rules.roles).Keys() {
+		if old, _ := tree.Of(p.rules.roles).Get(name); old.regional != nil {
+			next := *old
+			next.rules = access.CompileRulesIn(old.regional, names)
+			tree.Of(p.ownRules().roles).Set(name, &next)
+		}
+	}
 }
 
 // PutTenant adds a tenant.
@@ -173,7 +188,11 @@ func (p *Policy) Put(r *record.Record) bool {
 	if r.Key.Kind == record.KindRole {
 		m := &pb.Role{}
 		if ok = ok && proto.Unmarshal(r.Value, m) == nil; ok {
-			tree.Of(p.ownRules().roles).Set(r.Key.Name, &role{r.Key, r.ModifyRevision, access.CompileRules(m.GetRules(), p.region), combinations(m)})
+			compiled := &role{r.Key, r.ModifyRevision, access.CompileRulesIn(m.GetRules(), p.regionNames), combinations(m), nil}
+			if slices.ContainsFunc(m.GetRules(), func(rule *pb.RoleRule) bool { return len(rule.GetRegions()) > 0 }) {
+				compiled.regional = m.GetRules()
+			}
+			tree.Of(p.ownRules().roles).Set(r.Key.Name, compiled)
 		}
 		return ok
 	}

@@ -105,6 +105,9 @@ func (cfg Config) heartbeat(ctx context.Context, r *endpoint.Request) (endpoint.
 		return endpoint.Response{}, err
 	}
 	m := Membership{Datacenter: cfg.Datacenter, Partition: r.Namespace.Tenant, Namespace: r.Namespace.Namespace}
+	if h.Node.Datacenter != "" { // the agent keeps the name of the region that its clients use
+		m.Datacenter = strings.ToLower(h.Node.Datacenter)
+	}
 	node, _ := cfg.Views.View().Instance(key)
 	if m.Registered = !h.describes(node) || !isAlive(node); m.Registered {
 		if _, err := cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) { return h.claim(v, r.Namespace, key) }); err != nil {
@@ -140,7 +143,7 @@ func (cfg Config) validate(h Heartbeat) error {
 		return endpoint.Errorf(http.StatusBadRequest, "A field of the process can have at most %d bytes", maxProcessField)
 	case time.Duration(h.TTL) < MinTTL || time.Duration(h.TTL) > MaxTTL:
 		return endpoint.Errorf(http.StatusBadRequest, "The TTL of a node must be between %v and %v", MinTTL, MaxTTL)
-	case n.Datacenter != "" && !strings.EqualFold(n.Datacenter, cfg.Datacenter):
+	case n.Datacenter != "" && !strings.EqualFold(n.Datacenter, cfg.Datacenter) && !cfg.Views.View().IsLocalRegion(n.Datacenter):
 		return endpoint.Errorf(http.StatusBadRequest, "The agent is configured for the datacenter %q, but the servers are in %q", n.Datacenter, cfg.Datacenter)
 	case slices.ContainsFunc(cfg.Servers(), func(s wire.Server) bool { return strings.EqualFold(s.Name, n.Node) }):
 		return endpoint.Errorf(http.StatusConflict, "Node name %q is reserved by a server; start the agent with another --node", n.Node)

@@ -24,6 +24,8 @@ type Config struct {
 	Gate      Gate
 	// Datacenter returns the name of this region. If it is nil or returns "", `dc` is passed on unchecked.
 	Datacenter func() string
+	// IsLocal reports whether another name also refers to this region. It may be nil.
+	IsLocal func(name string) bool
 	// Freshness returns whether this node knows a leader, and how long ago it knew that its state was
 	// current. If it is nil, the state is always current.
 	Freshness func() (knownLeader bool, age time.Duration)
@@ -211,6 +213,10 @@ func (x *exchange) tooStale() bool {
 	}
 	_, age := x.h.cfg.Freshness()
 	return max(age, x.response.Age) > x.maxStale
+}
+
+func (h *Handler) isLocal(name string) bool {
+	return strings.EqualFold(name, h.datacenter()) || h.cfg.IsLocal != nil && h.cfg.IsLocal(name)
 }
 
 func (h *Handler) datacenter() string {

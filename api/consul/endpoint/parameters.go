@@ -80,7 +80,7 @@ func (x *exchange) parse() (err error) {
 			return Errorf(http.StatusBadRequest, "The parameter ?%s is not supported: %s", p.name, p.alternative)
 		}
 	}
-	if dc := cmp.Or(r.Query.Get("datacenter"), r.Query.Get("dc")); dc != "" && !strings.EqualFold(dc, x.h.datacenter()) {
+	if dc := cmp.Or(r.Query.Get("datacenter"), r.Query.Get("dc")); dc != "" && !x.h.isLocal(dc) {
 		r.Datacenter = strings.ToLower(dc)
 	}
 	if err := x.parseConsistency(); err != nil {

@@ -41,7 +41,7 @@ func (g *Registrar) catalogEndpoints() []endpoint.Endpoint {
 }
 
 func (g *Registrar) validateDatacenter(name string) error {
-	if name != "" && !strings.EqualFold(name, g.cfg.Datacenter) {
+	if name != "" && !strings.EqualFold(name, g.cfg.Datacenter) && !g.cfg.Views.View().IsLocalRegion(name) {
 		return rejected("No path to datacenter: this server writes only to %q; send the request to a server of %q", g.cfg.Datacenter, name)
 	}
 	return nil

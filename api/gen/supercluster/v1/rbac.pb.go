@@ -1485,10 +1485,13 @@ type WhoAmIResponse struct {
 	// The public part of the token. Empty for other credentials.
 	Accessor string `protobuf:"bytes,6,opt,name=accessor,proto3" json:"accessor,omitempty"`
 	// Not set if the credential is not a token, or does not expire.
-	Expires       *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=expires,proto3" json:"expires,omitempty"`
-	Region        string                 `protobuf:"bytes,8,opt,name=region,proto3" json:"region,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Expires *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=expires,proto3" json:"expires,omitempty"`
+	Region  string                 `protobuf:"bytes,8,opt,name=region,proto3" json:"region,omitempty"`
+	// The region name in this server's configuration, with which it labels the region's records. It
+	// differs from `region` after a rename, until the configuration is changed.
+	ConfiguredRegion string `protobuf:"bytes,9,opt,name=configured_region,json=configuredRegion,proto3" json:"configured_region,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *WhoAmIResponse) Reset() {
@@ -1573,6 +1576,13 @@ func (x *WhoAmIResponse) GetExpires() *timestamppb.Timestamp {
 func (x *WhoAmIResponse) GetRegion() string {
 	if x != nil {
 		return x.Region
+	}
+	return ""
+}
+
+func (x *WhoAmIResponse) GetConfiguredRegion() string {
+	if x != nil {
+		return x.ConfiguredRegion
 	}
 	return ""
 }
@@ -2004,7 +2014,7 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\x13RevokeTokenResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12.\n" +
 	"\x06tokens\x18\x02 \x03(\v2\x16.supercluster.v1.TokenR\x06tokens\"\x0f\n" +
-	"\rWhoAmIRequest\"\x88\x02\n" +
+	"\rWhoAmIRequest\"\xb5\x02\n" +
 	"\x0eWhoAmIResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x16\n" +
@@ -2013,7 +2023,8 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\x05roles\x18\x05 \x03(\v2\x1a.supercluster.v1.RoleGrantR\x05roles\x12\x1a\n" +
 	"\baccessor\x18\x06 \x01(\tR\baccessor\x124\n" +
 	"\aexpires\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x16\n" +
-	"\x06region\x18\b \x01(\tR\x06region\"\xd9\x01\n" +
+	"\x06region\x18\b \x01(\tR\x06region\x12+\n" +
+	"\x11configured_region\x18\t \x01(\tR\x10configuredRegion\"\xd9\x01\n" +
 	"\x12CheckAccessRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x12\n" +

@@ -2823,7 +2823,10 @@ type Region struct {
 	// The federation settings that the region takes back from its peers after a restore or a rebuild.
 	Setup *RegionSetup `protobuf:"bytes,13,opt,name=setup,proto3" json:"setup,omitempty"`
 	// How much of its earlier incarnations the region has recovered, oldest first.
-	Recovered     []*RecoveredIncarnation `protobuf:"bytes,14,rep,name=recovered,proto3" json:"recovered,omitempty"`
+	Recovered []*RecoveredIncarnation `protobuf:"bytes,14,rep,name=recovered,proto3" json:"recovered,omitempty"`
+	// The positions by which the region's healings had ended and it had followed adoptions of its
+	// records. Session reads use them to tell lost writes from later ones.
+	Milestones    []*RegionMilestone `protobuf:"bytes,20,rep,name=milestones,proto3" json:"milestones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2956,6 +2959,75 @@ func (x *Region) GetRecovered() []*RecoveredIncarnation {
 	return nil
 }
 
+func (x *Region) GetMilestones() []*RegionMilestone {
+	if x != nil {
+		return x.Milestones
+	}
+	return nil
+}
+
+// RegionMilestone is a position in a region's history by which an event had ended.
+type RegionMilestone struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Either `healing/ID` or `adoption/TIME`.
+	Event         string `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
+	Incarnation   uint64 `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegionMilestone) Reset() {
+	*x = RegionMilestone{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegionMilestone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegionMilestone) ProtoMessage() {}
+
+func (x *RegionMilestone) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegionMilestone.ProtoReflect.Descriptor instead.
+func (*RegionMilestone) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *RegionMilestone) GetEvent() string {
+	if x != nil {
+		return x.Event
+	}
+	return ""
+}
+
+func (x *RegionMilestone) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *RegionMilestone) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 // RegionSetup holds the federation settings of a region that are not in its placements or channels.
 type RegionSetup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2969,7 +3041,7 @@ type RegionSetup struct {
 
 func (x *RegionSetup) Reset() {
 	*x = RegionSetup{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3053,7 @@ func (x *RegionSetup) String() string {
 func (*RegionSetup) ProtoMessage() {}
 
 func (x *RegionSetup) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3066,7 @@ func (x *RegionSetup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSetup.ProtoReflect.Descriptor instead.
 func (*RegionSetup) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RegionSetup) GetTenants() map[string]string {
@@ -3031,7 +3103,7 @@ type PeerSetup struct {
 
 func (x *PeerSetup) Reset() {
 	*x = PeerSetup{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3043,7 +3115,7 @@ func (x *PeerSetup) String() string {
 func (*PeerSetup) ProtoMessage() {}
 
 func (x *PeerSetup) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3056,7 +3128,7 @@ func (x *PeerSetup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetup.ProtoReflect.Descriptor instead.
 func (*PeerSetup) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PeerSetup) GetId() string {
@@ -3116,7 +3188,7 @@ type RecoveredIncarnation struct {
 
 func (x *RecoveredIncarnation) Reset() {
 	*x = RecoveredIncarnation{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3128,7 +3200,7 @@ func (x *RecoveredIncarnation) String() string {
 func (*RecoveredIncarnation) ProtoMessage() {}
 
 func (x *RecoveredIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,7 +3213,7 @@ func (x *RecoveredIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredIncarnation.ProtoReflect.Descriptor instead.
 func (*RecoveredIncarnation) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecoveredIncarnation) GetIncarnation() uint64 {
@@ -3185,7 +3257,7 @@ type MeshTrust struct {
 
 func (x *MeshTrust) Reset() {
 	*x = MeshTrust{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3197,7 +3269,7 @@ func (x *MeshTrust) String() string {
 func (*MeshTrust) ProtoMessage() {}
 
 func (x *MeshTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3210,7 +3282,7 @@ func (x *MeshTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeshTrust.ProtoReflect.Descriptor instead.
 func (*MeshTrust) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MeshTrust) GetDomains() []*TrustDomain {
@@ -3253,7 +3325,7 @@ type TrustDomain struct {
 
 func (x *TrustDomain) Reset() {
 	*x = TrustDomain{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3337,7 @@ func (x *TrustDomain) String() string {
 func (*TrustDomain) ProtoMessage() {}
 
 func (x *TrustDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3350,7 @@ func (x *TrustDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomain.ProtoReflect.Descriptor instead.
 func (*TrustDomain) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{25}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TrustDomain) GetName() string {
@@ -3307,7 +3379,7 @@ type RegionCost struct {
 
 func (x *RegionCost) Reset() {
 	*x = RegionCost{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3319,7 +3391,7 @@ func (x *RegionCost) String() string {
 func (*RegionCost) ProtoMessage() {}
 
 func (x *RegionCost) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3332,7 +3404,7 @@ func (x *RegionCost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionCost.ProtoReflect.Descriptor instead.
 func (*RegionCost) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{26}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RegionCost) GetRegion() string {
@@ -3362,7 +3434,7 @@ type CapacitySummary struct {
 
 func (x *CapacitySummary) Reset() {
 	*x = CapacitySummary{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3446,7 @@ func (x *CapacitySummary) String() string {
 func (*CapacitySummary) ProtoMessage() {}
 
 func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3459,7 @@ func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacitySummary.ProtoReflect.Descriptor instead.
 func (*CapacitySummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{27}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CapacitySummary) GetService() string {
@@ -3418,7 +3490,7 @@ type ZoneCapacity struct {
 
 func (x *ZoneCapacity) Reset() {
 	*x = ZoneCapacity{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3430,7 +3502,7 @@ func (x *ZoneCapacity) String() string {
 func (*ZoneCapacity) ProtoMessage() {}
 
 func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3443,7 +3515,7 @@ func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCapacity.ProtoReflect.Descriptor instead.
 func (*ZoneCapacity) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{28}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ZoneCapacity) GetZone() string {
@@ -3686,7 +3758,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
 	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
 	"\fetcd_address\x18\n" +
-	" \x01(\tR\vetcdAddress\"\xd0\x05\n" +
+	" \x01(\tR\vetcdAddress\"\x92\x06\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
@@ -3704,7 +3776,14 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"secretsKey\x12.\n" +
 	"\x04mesh\x18\f \x01(\v2\x1a.supercluster.v1.MeshTrustR\x04mesh\x122\n" +
 	"\x05setup\x18\r \x01(\v2\x1c.supercluster.v1.RegionSetupR\x05setup\x12C\n" +
-	"\trecovered\x18\x0e \x03(\v2%.supercluster.v1.RecoveredIncarnationR\trecovered\"\xc0\x01\n" +
+	"\trecovered\x18\x0e \x03(\v2%.supercluster.v1.RecoveredIncarnationR\trecovered\x12@\n" +
+	"\n" +
+	"milestones\x18\x14 \x03(\v2 .supercluster.v1.RegionMilestoneR\n" +
+	"milestones\"e\n" +
+	"\x0fRegionMilestone\x12\x14\n" +
+	"\x05event\x18\x01 \x01(\tR\x05event\x12 \n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xc0\x01\n" +
 	"\vRegionSetup\x12C\n" +
 	"\atenants\x18\x01 \x03(\v2).supercluster.v1.RegionSetup.TenantsEntryR\atenants\x120\n" +
 	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x1a:\n" +
@@ -3805,7 +3884,7 @@ func file_supercluster_v1_resource_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_supercluster_v1_resource_proto_goTypes = []any{
 	(Protocol)(0),                 // 0: supercluster.v1.Protocol
 	(ProxyProtocol)(0),            // 1: supercluster.v1.ProxyProtocol
@@ -3833,108 +3912,110 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	(*Schema)(nil),                // 23: supercluster.v1.Schema
 	(*Node)(nil),                  // 24: supercluster.v1.Node
 	(*Region)(nil),                // 25: supercluster.v1.Region
-	(*RegionSetup)(nil),           // 26: supercluster.v1.RegionSetup
-	(*PeerSetup)(nil),             // 27: supercluster.v1.PeerSetup
-	(*RecoveredIncarnation)(nil),  // 28: supercluster.v1.RecoveredIncarnation
-	(*MeshTrust)(nil),             // 29: supercluster.v1.MeshTrust
-	(*TrustDomain)(nil),           // 30: supercluster.v1.TrustDomain
-	(*RegionCost)(nil),            // 31: supercluster.v1.RegionCost
-	(*CapacitySummary)(nil),       // 32: supercluster.v1.CapacitySummary
-	(*ZoneCapacity)(nil),          // 33: supercluster.v1.ZoneCapacity
-	nil,                           // 34: supercluster.v1.Service.MetadataEntry
-	nil,                           // 35: supercluster.v1.Instance.PortsEntry
-	nil,                           // 36: supercluster.v1.Instance.MetadataEntry
-	nil,                           // 37: supercluster.v1.RegionSetup.TenantsEntry
-	nil,                           // 38: supercluster.v1.PeerSetup.LinksEntry
-	nil,                           // 39: supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	nil,                           // 40: supercluster.v1.MeshTrust.AcknowledgedEntry
-	nil,                           // 41: supercluster.v1.MeshTrust.TenantsEntry
-	(*durationpb.Duration)(nil),   // 42: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
-	(*ConsulService)(nil),         // 44: supercluster.v1.ConsulService
-	(*ConsulNode)(nil),            // 45: supercluster.v1.ConsulNode
-	(*ConsulCheck)(nil),           // 46: supercluster.v1.ConsulCheck
-	(*RouteMatch)(nil),            // 47: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 48: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 49: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 50: supercluster.v1.Redirect
-	(*Answer)(nil),                // 51: supercluster.v1.Answer
-	(*Mirror)(nil),                // 52: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 53: supercluster.v1.Timeouts
-	(*Files)(nil),                 // 54: supercluster.v1.Files
+	(*RegionMilestone)(nil),       // 26: supercluster.v1.RegionMilestone
+	(*RegionSetup)(nil),           // 27: supercluster.v1.RegionSetup
+	(*PeerSetup)(nil),             // 28: supercluster.v1.PeerSetup
+	(*RecoveredIncarnation)(nil),  // 29: supercluster.v1.RecoveredIncarnation
+	(*MeshTrust)(nil),             // 30: supercluster.v1.MeshTrust
+	(*TrustDomain)(nil),           // 31: supercluster.v1.TrustDomain
+	(*RegionCost)(nil),            // 32: supercluster.v1.RegionCost
+	(*CapacitySummary)(nil),       // 33: supercluster.v1.CapacitySummary
+	(*ZoneCapacity)(nil),          // 34: supercluster.v1.ZoneCapacity
+	nil,                           // 35: supercluster.v1.Service.MetadataEntry
+	nil,                           // 36: supercluster.v1.Instance.PortsEntry
+	nil,                           // 37: supercluster.v1.Instance.MetadataEntry
+	nil,                           // 38: supercluster.v1.RegionSetup.TenantsEntry
+	nil,                           // 39: supercluster.v1.PeerSetup.LinksEntry
+	nil,                           // 40: supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	nil,                           // 41: supercluster.v1.MeshTrust.AcknowledgedEntry
+	nil,                           // 42: supercluster.v1.MeshTrust.TenantsEntry
+	(*durationpb.Duration)(nil),   // 43: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
+	(*ConsulService)(nil),         // 45: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 46: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 47: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 48: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 49: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 50: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 51: supercluster.v1.Redirect
+	(*Answer)(nil),                // 52: supercluster.v1.Answer
+	(*Mirror)(nil),                // 53: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 54: supercluster.v1.Timeouts
+	(*Files)(nil),                 // 55: supercluster.v1.Files
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
-	42, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
-	42, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	43, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
+	43, // 1: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
 	8,  // 2: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
 	5,  // 3: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
 	5,  // 4: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
 	0,  // 5: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
 	0,  // 6: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
 	11, // 7: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
-	34, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
+	35, // 8: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
 	18, // 9: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
 	5,  // 10: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
 	6,  // 11: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
 	1,  // 12: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
-	35, // 13: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
-	36, // 14: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
+	36, // 13: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
+	37, // 14: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
 	15, // 15: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
 	5,  // 16: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
 	2,  // 17: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
 	20, // 18: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	43, // 19: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	44, // 19: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
 	6,  // 20: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	42, // 21: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	44, // 22: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	45, // 23: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	43, // 21: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	45, // 22: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	46, // 23: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
 	14, // 24: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
 	3,  // 25: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	42, // 26: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	42, // 27: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	42, // 28: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	43, // 26: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	43, // 27: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	43, // 28: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
 	18, // 29: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
 	19, // 30: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
 	16, // 31: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
 	17, // 32: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	46, // 33: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	47, // 33: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
 	2,  // 34: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	43, // 35: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	47, // 36: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	48, // 37: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	49, // 38: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	50, // 39: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	51, // 40: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	52, // 41: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	44, // 35: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	48, // 36: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	49, // 37: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	50, // 38: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	51, // 39: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	52, // 40: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	53, // 41: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
 	5,  // 42: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
 	6,  // 43: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	53, // 44: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	54, // 45: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	54, // 44: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	55, // 45: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
 	4,  // 46: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	43, // 47: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	44, // 47: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
 	5,  // 48: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
 	6,  // 49: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
 	5,  // 50: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
 	6,  // 51: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	43, // 52: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
-	31, // 53: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
-	29, // 54: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
-	26, // 55: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
-	28, // 56: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
-	37, // 57: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
-	27, // 58: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
-	38, // 59: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	39, // 60: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	30, // 61: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	40, // 62: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	41, // 63: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	42, // 64: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	33, // 65: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	66, // [66:66] is the sub-list for method output_type
-	66, // [66:66] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	44, // 52: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	32, // 53: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
+	30, // 54: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
+	27, // 55: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
+	29, // 56: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	26, // 57: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
+	38, // 58: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
+	28, // 59: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
+	39, // 60: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	40, // 61: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	31, // 62: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	41, // 63: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	42, // 64: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	43, // 65: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	34, // 66: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -3950,7 +4031,7 @@ func file_supercluster_v1_resource_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resource_proto_rawDesc), len(file_supercluster_v1_resource_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
