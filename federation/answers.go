@@ -24,7 +24,7 @@ func (f *Federation) accept(ctx context.Context, c *link.Conn) error {
 	f.uplinks.Retry(c.Peer().Region) // the peer is reachable and trusts this region, so the own link need not wait
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		if lifecycle.Sleep(ctx, becomePeer) && f.peers.Find(c.Peer().Region) == nil {
+		if lifecycle.Sleep(ctx, becomePeer) && !f.trusts(c) {
 			return fault.New(fault.Denied, "the region is no longer a peer")
 		}
 		return nil
@@ -50,6 +50,16 @@ func (f *Federation) accept(ctx context.Context, c *link.Conn) error {
 		}
 	})
 	return g.Wait()
+}
+
+// trusts reports whether the other end of a connection is a peer and has that peer's current CA.
+func (f *Federation) trusts(c *link.Conn) bool {
+	p := f.peers.Find(c.Peer().Region)
+	if p == nil || f.here.Identity.Claimed == nil {
+		return p != nil
+	}
+	_, err := f.here.Identity.Claimed(c.TLS(), p.Doc.GetCaCertificates())
+	return err == nil
 }
 
 // ended returns err, or nil if ctx has ended.
@@ -91,6 +101,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return nil, f.fence.JudgeAll(ctx, payload)
 	case rpc.Leader:
 		return []byte(f.leaderAddress()), nil
+	case rpc.Addresses:
+		return f.peers.AnswerAddresses(ctx, peer, payload)
 	case rpc.Forward:
 		return f.answerForward(ctx, peer, payload)
 	default:

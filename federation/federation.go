@@ -97,6 +97,7 @@ type Federation struct {
 	placements *placement.Table
 	adopter    *adoption.Adopter
 	verifier   *heal.Verifier
+	contact    *contact
 	gauges     metric.Registration
 	forwards   atomic.Int64 // forwarded calls of peers that are being executed
 }
@@ -134,18 +135,19 @@ func (f *Federation) makeParts() (err error) {
 	f.admission = peering.NewAdmission(here, f.peers, func(ctx context.Context, region [16]byte, address string) (*link.Conn, error) {
 		return f.endpoint.DialJoin(ctx, region, address)
 	})
+	f.contact = &contact{f: f, shown: map[uint32]record.FeedPosition{}}
 	f.progress = progress.New(here, f.peers)
 	if f.fence, err = heal.NewFence(here, f.peers.Signed); err != nil {
 		return err
 	}
 	if f.uplinks, err = imports.New(imports.Config{
-		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.fence.Judge,
+		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead,
 		NewLink: func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
 	}); err != nil {
 		return err
 	}
 	if f.exports, err = exports.New(exports.Config{
-		Here: here, Ages: f.progress.Ages, Judge: f.fence.Judge, Newest: f.uplinks.NewestHead, SendOnce: f.cfg.SendOnce,
+		Here: here, Ages: f.progress.Ages, Judge: f.checkHead, Newest: f.uplinks.NewestHead, SendOnce: f.cfg.SendOnce,
 	}); err != nil {
 		return err
 	}
@@ -161,11 +163,11 @@ func (f *Federation) makeParts() (err error) {
 	return err
 }
 
-// parted closes the connections of a region that is no longer a peer, and removes its ages.
+// parted closes the connections of a region that is no longer a peer or has new keys, and removes its ages.
 func (f *Federation) parted(region [16]byte) {
 	f.progress.Ages.Forget(func(n feed.ChannelID) bool { return n.Region == region })
 	for _, c := range f.endpoint.Conns() {
-		if c.Peer().Region == region {
+		if c.Peer().Region == region && !c.Joining() {
 			c.Close(fault.New(fault.Denied, "this region is no longer a peer of %s", f.peers.Name(f.here.Identity.RegionID)))
 		}
 	}
@@ -179,7 +181,7 @@ func (f *Federation) Run(ctx context.Context) error {
 	defer func() { _ = f.gauges.Unregister() }() // fails if the meter is already closed at shutdown
 	g, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
-		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.exports.Run,
+		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.exports.Run, f.contact.run,
 	} {
 		g.Go(func() error { return part(ctx) })
 	}

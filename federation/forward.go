@@ -151,6 +151,9 @@ func (f *Federation) answerForward(ctx context.Context, from [16]byte, payload [
 	if err := proto.Unmarshal(payload, m); err != nil || len(m.GetTenant()) != 16 {
 		return nil, fault.New(fault.Invalid, "a forwarded call is malformed")
 	}
+	if err := f.rejectWhileHealing(); err != nil {
+		return nil, err
+	}
 	tenant, err := f.linkedTenant(from, [16]byte(m.GetTenant()))
 	if err != nil {
 		return nil, err
@@ -171,6 +174,18 @@ func (f *Federation) answerForward(ctx context.Context, from [16]byte, payload [
 		Origin: from, OriginName: f.peers.Name(from), RuleName: f.peers.RuleName(from), Principal: m.GetPrincipal(), Role: m.GetRole(), RequestID: m.GetRequestId(),
 		Method: m.GetMethod(), Request: m.GetRequest(), TraceParent: m.GetTraceParent(), Tenant: tenant, Timeout: timeout,
 		Groups: m.GetGroups(), Scope: m.GetScope(),
+	})
+}
+
+// rejectWhileHealing fails while the records, peers and bindings of this region may be outdated.
+func (f *Federation) rejectWhileHealing() error {
+	return f.here.Read(func(r state.Reader) error {
+		row, _, err := state.ReadFederation(r)
+		if err != nil || row.Fence != record.FenceHealing {
+			return err
+		}
+		return fault.New(fault.Unavailable, "region %q is fenced while it recovers its records from its peers; nothing was changed", f.peers.Name(f.here.Identity.RegionID)).
+			WithHint("try again later; `supercluster federation status` in that region shows what it is waiting for").WithRetryAfter(time.Second)
 	})
 }
 

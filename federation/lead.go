@@ -103,6 +103,9 @@ func (f *Federation) peerDuty(ctx context.Context) error {
 	if err := f.channels.MakeFirst(ctx); err != nil {
 		return err
 	}
+	if err := f.peers.RestrictAudiences(ctx); err != nil {
+		return err
+	}
 	if err := f.peers.KeepJoinedNames(ctx); err != nil { // before Adopt replaces the names
 		return err
 	}

@@ -17,6 +17,7 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		f.sharedNameProblems,
 		f.placements.DisagreementProblems,
 		f.quarantineProblems,
+		f.contact.problems,
 	} {
 		some, err := source(r)
 		if err != nil {

@@ -5690,6 +5690,12 @@ components:
             properties:
                 invitation:
                     $ref: '#/components/schemas/Invitation'
+                replace_keys:
+                    type: string
+                    description: |-
+                        The name or ID of the region that has new keys. If it is the inviting region, its new keys
+                         replace its current ones. If it is this region, it confirms that `replaced_key` was its feed
+                         key. Requires the verb `delete` on that region.
         AcceptInvitationResponse:
             type: object
             properties:
@@ -7742,6 +7748,11 @@ components:
                         How long the invitation is valid.
                          Default: 10m.
                          Limit: at most 24h.
+                replace_keys:
+                    type: string
+                    description: |-
+                        The name or ID of a peer that has new keys. Only that region can use the invitation, and the
+                         keys that it presents replace its current ones. Requires the verb `delete` on the peer.
         CreateInvitationResponse:
             type: object
             properties:
@@ -10598,6 +10609,10 @@ components:
                         type: string
                         format: bytes
                     description: The region's CA certificates, in DER format. `fingerprint` refers to the first one.
+                replaced_key:
+                    type: string
+                    description: 'For an invitation with `replace_keys`: the public feed key that is replaced.'
+                    format: bytes
             description: Invitation is the content of the file that an operator transfers to the other region.
         IssueCertificateRequest:
             type: object
@@ -15121,6 +15136,11 @@ components:
                     description: |-
                         The reason why a read-only copy does not follow its home, or the other regions whose secrets of
                          the same name this secret hides. Empty if there is no such problem.
+                restore_problem:
+                    type: string
+                    description: |-
+                        How the secret differed from its copies after this region was restored, and what to do. The next
+                         write of its value or settings clears it.
             description: SecretStatus is the part of a secret that the server maintains.
         SecretValue:
             type: object

@@ -7,6 +7,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/record"
 	"supercluster/registry/access"
 )
 
@@ -152,12 +153,44 @@ func (f federationService) CreateInvitation(ctx context.Context, req *pb.CreateI
 	if err != nil {
 		return nil, err
 	}
+	keys, region, err := f.replacing(ctx, req.GetReplaceKeys())
+	if err != nil {
+		return nil, err
+	}
 	resp := &pb.CreateInvitationResponse{}
 	if asked, err := f.api.askLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
-	resp.Invitation, err = fed.Invite(ctx, req.GetLifetime().AsDuration(), f.api.core.Writes.Of(ctx, c.Caller, nil).Writer)
+	w := f.api.core.Writes.Of(ctx, c.Caller, nil).Writer
+	if keys != nil {
+		resp.Invitation, err = keys.InviteNewKeys(ctx, region, req.GetLifetime().AsDuration(), w)
+	} else {
+		resp.Invitation, err = fed.Invite(ctx, req.GetLifetime().AsDuration(), w)
+	}
 	return resp, err
+}
+
+// keyReplacer is implemented by a Federation that can replace the keys of a region.
+type keyReplacer interface {
+	InviteNewKeys(ctx context.Context, region [16]byte, lifetime time.Duration, w record.Writer) (*pb.Invitation, error)
+	AcceptNewKeys(ctx context.Context, region [16]byte, inv *pb.Invitation, w record.Writer) (*pb.Peer, error)
+}
+
+// replacing authorizes and resolves the field replace_keys. It returns nil if the field is empty.
+func (f federationService) replacing(ctx context.Context, name string) (keys keyReplacer, region [16]byte, err error) {
+	if name == "" {
+		return nil, region, nil
+	}
+	_, fed, err := f.begin(ctx, access.Request{Verb: access.VerbDelete, Kind: access.KindRegion, Name: name})
+	if err != nil {
+		return nil, region, err
+	}
+	keys, ok := fed.(keyReplacer)
+	if !ok {
+		return nil, region, fault.New(fault.Unsupported, "this server cannot replace the keys of a region")
+	}
+	region, err = f.regionNamed(ctx, "replace_keys", name)
+	return keys, region, err
 }
 
 func (f federationService) AcceptInvitation(ctx context.Context, req *pb.AcceptInvitationRequest) (*pb.AcceptInvitationResponse, error) {
@@ -165,9 +198,15 @@ func (f federationService) AcceptInvitation(ctx context.Context, req *pb.AcceptI
 	if err != nil {
 		return nil, err
 	}
+	keys, region, err := f.replacing(ctx, req.GetReplaceKeys())
+	if err != nil {
+		return nil, err
+	}
 	resp := &pb.AcceptInvitationResponse{}
 	asked, err := f.api.askLeader(ctx, c, req, resp)
-	if err == nil && !asked {
+	if err == nil && !asked && keys != nil {
+		resp.Peer, err = keys.AcceptNewKeys(ctx, region, req.GetInvitation(), f.api.core.Writes.Of(ctx, c.Caller, nil).Writer)
+	} else if err == nil && !asked {
 		resp.Peer, err = fed.Accept(ctx, req.GetInvitation(), f.api.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	}
 	if err != nil {

@@ -92,7 +92,7 @@ func (cs *Set) channelDoc(c *record.Channel) *pb.Channel {
 	for _, t := range c.Selector {
 		m.Selector = append(m.Selector, &pb.Term{Namespace: t.Namespace, Kind: kindName(t.Kind), Name: t.Name, Exact: t.Exact})
 	}
-	for _, a := range c.Audience {
+	for _, a := range c.ConfiguredAudience() {
 		m.Audience = append(m.Audience, cs.peers.Name(a))
 	}
 	return m

@@ -2,6 +2,7 @@ package exports
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -33,6 +34,7 @@ type Server struct {
 	streams *exportStreams
 	tails   *tails
 	records metric.Int64Counter
+	probes  atomic.Uint64
 }
 
 // New returns a Server. Run must run while it serves.
@@ -52,6 +54,10 @@ func New(cfg Config) (*Server, error) {
 
 // Run follows the store, so that new records are sent, until ctx ends.
 func (x *Server) Run(ctx context.Context) error { return x.tails.run(ctx) }
+
+// Probes counts the probes for channels of this region. A peer that imports from this node sends
+// them regularly.
+func (x *Server) Probes() uint64 { return x.probes.Load() }
 
 // ageOf returns the age of a channel that this region passes on with an answer. That of its own channels is 0, because a probe is answered only when this
 // node has made sure that it is not behind its region.
@@ -103,7 +109,7 @@ func (x *Server) Offers(to [16]byte, wish []byte) (b []byte, err error) {
 					head = x.cfg.Newest(feed.ChannelID{Region: id, Channel: channel}, s.Position, head)
 				}
 				doc, err := record.DecodeChannelDocument(s.Document)
-				if err == nil && (id == to || doc.Channel.MayHave(to)) {
+				if err == nil && (id == to || doc.Channel.Admits(to)) {
 					b = feed.AppendOffer(b, feed.Offer{Document: s.Document, Head: head})
 				}
 				return nil

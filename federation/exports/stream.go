@@ -115,6 +115,9 @@ func (o *exportStream) take(ctx context.Context, m *feed.Message) error {
 		e.Credit(m.Credit)
 	case m.Type == feed.TypeProbe:
 		e.Probe(m.Stamp)
+		if name.Region == o.server.here.Identity.RegionID {
+			o.server.probes.Add(1)
+		}
 	case m.Type == feed.TypeStop:
 		o.drop(name)
 	default:

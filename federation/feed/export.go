@@ -77,7 +77,7 @@ func (s *Server) channelState(r state.Reader, region [16]byte, channel uint32) (
 func (st *channelState) judge(r state.Reader, p *Pull, peer [16]byte) (snapshot bool, refused Refusal, err error) {
 	at := st.state.Position
 	switch {
-	case !st.document.MayHave(peer) && peer != p.Region: // its own it may always see
+	case !st.document.Admits(peer) && peer != p.Region: // its own it may always see
 		return false, RefusedAudience, nil
 	case st.fence != record.FenceNone:
 		return false, RefusedFenced, nil
@@ -206,7 +206,7 @@ func (e *Exporter) message(r state.Reader, now, age int64, snapshot func() (stat
 		switch {
 		case !ok:
 			return e.end(r, &st, RefusedUnknown)
-		case !st.document.MayHave(e.peer):
+		case !st.document.Admits(e.peer) && e.peer != e.region:
 			return e.end(r, &st, RefusedAudience)
 		case st.fence != record.FenceNone:
 			return e.end(r, &st, RefusedFenced)

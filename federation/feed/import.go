@@ -35,7 +35,8 @@ func (i *Importer) Pull(r state.Reader, now int64, credit uint32) (*Message, err
 		return nil, err
 	}
 	p.Cursor, p.Head = s.Position, s.Head
-	if doc, err := record.DecodeChannelDocument(s.Document); err == nil {
+	// A document that a replaced key has signed is requested again, because it cannot be relayed.
+	if doc, genuine := i.Keys.verifyDocument(s.Document); genuine {
 		p.Generation = doc.Channel.Generation
 	}
 	resync, under, err := state.ReadResync(r, alias, i.Channel)

@@ -9,10 +9,10 @@ import (
 )
 
 // Kept returns the signed document of a channel that a peer may no longer have, if it is newer than the one that the peer has; otherwise nil. A fenced region
-// returns none, since its documents may be old.
+// returns none, since its documents may be old. A removed peer gets none either, and keeps its copies.
 func (s *Server) Kept(r state.Reader, peer, region [16]byte, channel uint32, generation uint64) ([]byte, error) {
 	st, ok, err := s.channelState(r, region, channel)
-	if err != nil || !ok || st.fence != record.FenceNone || st.document.MayHave(peer) || st.document.Generation <= generation {
+	if err != nil || !ok || st.fence != record.FenceNone || st.document.MayHave(peer) || st.document.Suspends(peer) || st.document.Generation <= generation {
 		return nil, err
 	}
 	return s.documentOf(&st, region), nil
@@ -33,7 +33,7 @@ func (s *Server) Offers(r state.Reader, peer [16]byte, now int64) ([]Offer, erro
 	}
 	var all []Offer
 	for i := range docs {
-		if !docs[i].MayHave(peer) {
+		if !docs[i].Admits(peer) {
 			continue
 		}
 		head, err := state.OwnHead(r, s.Self, &docs[i])

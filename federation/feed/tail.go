@@ -96,7 +96,7 @@ func (t *Tail) after(p record.FeedPosition) ([]state.FeedLogEntry, bool) {
 func (e *Exporter) NextFrom(t *Tail) (m *Message, ok bool) {
 	switch {
 	case t == nil || e.snapshot != nil || t.fence != record.FenceNone || t.resync || t.document.Generation != e.generation ||
-		!t.document.MayHave(e.peer) && e.peer != e.region || !e.answered:
+		!t.document.Admits(e.peer) && e.peer != e.region || !e.answered:
 		return nil, false
 	case e.sent == t.at:
 		return nil, true

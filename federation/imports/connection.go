@@ -24,11 +24,17 @@ type connection struct {
 	group *errgroup.Group
 	ctx   context.Context
 
-	judged map[feed.ChannelID]feed.Offer // the last offer of each channel with valid signatures
-	asked  int                           // number of questions for offers
+	judged map[feed.ChannelID]verifiedOffer // the last offer of each channel with valid signatures
+	asked  int                              // number of questions for offers
 
 	mu      sync.Mutex
 	streams map[link.Class]*importStream
+}
+
+// verifiedOffer is an offer and the feed key that has signed it.
+type verifiedOffer struct {
+	feed.Offer
+	key []byte
 }
 
 // follow asks the peer periodically which channels it offers, and starts to import those that shall come from it.
@@ -186,7 +192,13 @@ func (c *connection) consider(ctx context.Context, o *feed.Offer) error {
 
 // genuine verifies the signatures of an offer. It remembers valid ones and does not verify them again.
 func (c *connection) genuine(name feed.ChannelID, o *feed.Offer, head *record.FeedHead, doc *record.ChannelDocument) bool {
-	last := c.judged[name]
+	last, home := c.judged[name], c.u.all.peers.Find(name.Region)
+	if home == nil {
+		return false
+	}
+	if key := home.Doc.GetFeedKey(); !bytes.Equal(last.key, key) {
+		last = verifiedOffer{key: key}
+	}
 	verify := c.u.all.peers.Signed
 	if !bytes.Equal(last.Document, o.Document) {
 		if doc.Region != name.Region || doc.Channel.ID != name.Channel || !verify(doc.Region, doc.Signed(), doc.Signature) {

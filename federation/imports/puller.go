@@ -20,6 +20,9 @@ type puller struct {
 	name  feed.ChannelID
 	claim *claim
 
+	// whole asks for a snapshot. The log of a relay can have heads that a replaced key has signed,
+	// but its snapshot ends with the newest head.
+	whole  bool
 	chunks uint64 // number of applied chunks of snapshots
 	// The current pull: its stamp, and whether the peer has started to answer it.
 	asked  int64
@@ -85,6 +88,7 @@ func (p *puller) run(ctx context.Context) error {
 		if errors.Is(err, errFenced) {
 			break // the peer offers the channel again when its fence ends; until then another peer may send it
 		}
+		p.whole = fault.Is(err, fault.Denied) && p.opened && p.u.Peer.ID != p.name.Region
 		p.all.metrics.repulled(err)
 		p.all.here.Log.Debug("pulling a channel again", "region", p.all.peers.Name(p.name.Region), "channel", p.name.Channel,
 			"via", p.all.peers.Name(p.u.Peer.ID), "reason", err)
@@ -123,7 +127,7 @@ func (p *puller) pull(ctx context.Context) error {
 		return fault.New(fault.NotFound, "the region is no longer known")
 	}
 	p.all.routes.applied(p.name, ask.Pull.Cursor)
-	p.asked = ask.Pull.Stamp
+	p.asked, ask.Pull.Whole = ask.Pull.Stamp, ask.Pull.Whole || p.whole
 	if err := p.ask(ctx, ask); err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ import (
 type routes struct {
 	mu     sync.Mutex
 	route  map[feed.ChannelID]*route
-	wanted chan struct{} // closed and replaced when a channel stalls, so that other peers are asked for it
+	keys   map[[16]byte][]byte // the feed key of each region, which has signed the heads in route
+	wanted chan struct{}       // closed and replaced when a channel stalls, so that other peers are asked for it
 }
 
 // route is the state of one channel.
@@ -41,7 +42,7 @@ type route struct {
 const holdTimes = 2
 
 func newRoutes() *routes {
-	return &routes{route: map[feed.ChannelID]*route{}, wanted: make(chan struct{})}
+	return &routes{route: map[feed.ChannelID]*route{}, keys: map[[16]byte][]byte{}, wanted: make(chan struct{})}
 }
 
 func (r *routes) of(name feed.ChannelID) *route {
@@ -177,6 +178,26 @@ func (r *routes) drop(via [16]byte) {
 			at.vacate()
 		}
 	}
+}
+
+// setKey records the feed key of a region and reports whether it replaces another one. In that case,
+// it forgets the heads that the old key has signed, and ends the imports that are in progress.
+func (r *routes) setKey(region [16]byte, key []byte) (replaced bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before, known := r.keys[region]
+	if r.keys[region] = key; !known || bytes.Equal(before, key) {
+		return false
+	}
+	for name, at := range r.route {
+		if name.Region == region {
+			if at.claim != nil {
+				at.claim.revoke()
+			}
+			delete(r.route, name)
+		}
+	}
+	return true
 }
 
 // connected lets a region with a new connection take its channels back from relays at once.

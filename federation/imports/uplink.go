@@ -26,6 +26,8 @@ type Uplink struct {
 	calls   *rpc.Caller // of the current connection; nil while there is none
 	conn    *link.Conn
 	current *connection
+	hints   map[[16]byte][]string        // the addresses that the peer has for unreachable regions
+	dialed  []string                     // the addresses of the peer when redialMoved last ran
 	behind  map[feed.ChannelID]bool      // channels with a backlog
 	late    map[feed.ChannelID]time.Time // when the last late answer for a channel came
 }
@@ -39,12 +41,13 @@ func (u *Uplink) handle(ctx context.Context, conn *link.Conn) error {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	c := &connection{u: u, conn: conn, group: g, ctx: ctx, streams: map[link.Class]*importStream{}, judged: map[feed.ChannelID]feed.Offer{}}
+	c := &connection{u: u, conn: conn, group: g, ctx: ctx, streams: map[link.Class]*importStream{}, judged: map[feed.ChannelID]verifiedOffer{}}
 	calls := rpc.NewCaller(stream)
 	g.Go(func() error { return calls.Run(ctx) })
 	u.up(calls, c)
 	defer u.up(nil, nil)
 	g.Go(func() error { return c.follow(ctx, calls) })
+	g.Go(func() error { return u.exchangeAddresses(ctx, calls) })
 	err = g.Wait()
 	calls.End(err)
 	return err

@@ -62,6 +62,10 @@ func (l *Uplinks) Lead(ctx context.Context) error {
 		now := map[[16]byte]bool{}
 		for _, p := range peers {
 			now[p.ID] = true
+			if l.routes.setKey(p.ID, p.Doc.GetFeedKey()) && ends[p.ID] != nil {
+				ends[p.ID]() // a handshake under the old keys may still be in flight
+				delete(ends, p.ID)
+			}
 			if ends[p.ID] != nil {
 				continue
 			}
@@ -79,6 +83,7 @@ func (l *Uplinks) Lead(ctx context.Context) error {
 				delete(ends, id)
 			}
 		}
+		l.redialMoved()
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -89,16 +94,11 @@ func (l *Uplinks) Lead(ctx context.Context) error {
 
 // run keeps the link to a peer until ctx ends.
 func (l *Uplinks) run(ctx context.Context, p *peering.Peer) error {
-	u := &Uplink{all: l, Peer: p, behind: map[feed.ChannelID]bool{}, late: map[feed.ChannelID]time.Time{}}
+	u := &Uplink{all: l, Peer: p, dialed: p.DialAddresses(), behind: map[feed.ChannelID]bool{}, late: map[feed.ChannelID]time.Time{}}
 	kept, err := l.cfg.NewLink(link.LinkConfig{
-		Region: p.ID,
-		Addresses: func() []string {
-			if now := l.peers.Find(p.ID); now != nil {
-				return now.Doc.GetAddresses()
-			}
-			return nil
-		},
-		Handler: u.handle, Extra: u.extra, Quiet: u.quiet,
+		Region:    p.ID,
+		Addresses: func() []string { return l.addresses(p.ID) },
+		Handler:   u.handle, Extra: u.extra, Quiet: u.quiet,
 	})
 	if err != nil {
 		return err

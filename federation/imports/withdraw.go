@@ -86,6 +86,9 @@ func (c *connection) withdraw(ctx context.Context, asked []feed.Held, document [
 	if err != nil || doc.Channel.MayHave(up.here.Identity.RegionID) || !up.peers.Signed(doc.Region, doc.Signed(), doc.Signature) {
 		return nil // not signed by its home, or this region is still in the audience
 	}
+	if doc.Channel.Suspends(up.here.Identity.RegionID) {
+		return nil // the home has removed this region, which keeps its copies so that it can adopt them
+	}
 	name := feed.ChannelID{Region: doc.Region, Channel: doc.Channel.ID}
 	for _, h := range asked {
 		if h.Name != name || doc.Channel.Generation <= h.Generation {

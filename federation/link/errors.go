@@ -97,6 +97,12 @@ func ResetByPeer(err error) bool {
 	return errors.As(err, &stream) && stream.Remote
 }
 
+// RejectedByPeer reports whether an error means that the other end aborted the TLS handshake.
+func RejectedByPeer(err error) bool {
+	var transport *quic.TransportError
+	return errors.As(err, &transport) && transport.Remote && transport.ErrorCode.IsCryptoError()
+}
+
 // ListenFault explains why a UDP port could not be opened.
 func ListenFault(address string, err error) error {
 	switch {

@@ -24,6 +24,9 @@ func (e *Endpoint) DialJoin(ctx context.Context, region [16]byte, address string
 	return e.dialWith(ctx, region, address, joinConfig(e.cfg.JoinTLS), func(c *Conn) { c.joining = true })
 }
 
+// Joining reports whether the connection was opened with DialJoin, so that TLS has not verified it.
+func (c *Conn) Joining() bool { return c.joining }
+
 // TLS returns the TLS state of the connection, with the peer's certificates.
 func (c *Conn) TLS() tls.ConnectionState { return c.raw.ConnectionState().TLS }
 

@@ -81,7 +81,8 @@ type Link struct {
 	watchdog      watchdog
 	lastProgress  time.Time // last call of Progress, or begin of the connection
 	backlog       bool
-	firstAddress  int // index of the address that is tried first
+	firstAddress  int      // index of the address that is tried first
+	tried         []string // the addresses of the last round of attempts
 
 	preferred   string    // address that Prefer named
 	preferAfter time.Time // earliest time of the next attempt to reach it
@@ -127,7 +128,7 @@ func (l *Link) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		if l.hasReplacement() {
+		if l.hasReplacement() || errors.Is(err, errMoved) {
 			continue
 		}
 		pause := backoff
@@ -169,15 +170,19 @@ func wake(c chan<- struct{}) {
 // error, or else the last one, so that a timeout at one server does not hide a refusal by another.
 func (l *Link) dialAny(ctx context.Context) (*Conn, string, error) {
 	addresses := l.cfg.Addresses()
+	if len(addresses) > 0 && len(l.tried) > 0 && !slices.Contains(l.tried, addresses[0]) {
+		l.firstAddress = 0 // the peer has moved
+	}
+	l.tried = addresses
 	var failure error = fault.New(fault.Unavailable, "the peer has no address").WithHint("set the addresses of the peer")
 	for i := range addresses {
 		at := (l.firstAddress + i) % len(addresses)
-		conn, err := l.dial(ctx, addresses[at])
+		conn, err := l.dial(ctx, addresses[at], addresses)
 		if err == nil {
 			l.firstAddress = at
 			return conn, addresses[at], nil
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || errors.Is(err, errMoved) {
 			return nil, "", err
 		}
 		if i == 0 || !permanent(failure) {
@@ -187,11 +192,18 @@ func (l *Link) dialAny(ctx context.Context) (*Conn, string, error) {
 	return nil, "", failure
 }
 
-func (l *Link) dial(ctx context.Context, address string) (*Conn, error) {
+var errMoved = errors.New("the addresses of the peer have changed")
+
+// dial dials one of some addresses. It returns errMoved if Redial is called after they have changed.
+func (l *Link) dial(ctx context.Context, address string, of []string) (*Conn, error) {
 	for {
 		conn, again, err := l.attempt(ctx, address)
 		if !again || err == nil {
 			return conn, err
+		}
+		if now := l.cfg.Addresses(); !slices.Equal(now, of) {
+			l.firstAddress = max(slices.IndexFunc(now, func(a string) bool { return !slices.Contains(of, a) }), 0)
+			return nil, errMoved
 		}
 	}
 }

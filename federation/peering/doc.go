@@ -10,6 +10,7 @@
 //	I2 an invitation is used once, by one region, and only its hash is stored
 //	I3 a region joins with a feed key that it has and by a certificate of its own CA: both documents are signed
 //	I4 rules of this region go by the name that a peer had when it joined; a name that several regions have stands for none
+//	I5 only an operator of this region replaces the feed key of a peer; no imported document does
 //
 // All methods may be called concurrently; Run once.
 package peering

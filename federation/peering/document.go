@@ -18,8 +18,10 @@ import (
 const documentContext = "supercluster region document\x00"
 
 // signedDocument returns this region's document and its signature.
-func (g *Registry) signedDocument() (*pb.SignedRegion, error) {
-	document, err := local.Encode(g.FullDocument())
+func (g *Registry) signedDocument() (*pb.SignedRegion, error) { return g.sign(g.FullDocument()) }
+
+func (g *Registry) sign(doc *pb.Region) (*pb.SignedRegion, error) {
+	document, err := local.Encode(doc)
 	if err != nil {
 		return nil, err
 	}

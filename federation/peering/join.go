@@ -28,6 +28,7 @@ const (
 	defaultLifetime = 10 * time.Minute
 	maxLifetime     = 24 * time.Hour
 	secretBytes     = 32
+	expiryBytes     = 8 // of its record; the ID of the peer whose keys it replaces may follow
 )
 
 // Admission joins regions: it makes and redeems invitations of this region, and accepts those of others.
@@ -44,6 +45,10 @@ func NewAdmission(here *local.Region, peers *Registry, dial func(ctx context.Con
 
 // Invite makes an invitation for one region. The store keeps only a hash of its secret. A lifetime of 0 means 10 minutes.
 func (a *Admission) Invite(ctx context.Context, lifetime time.Duration, w record.Writer) (*pb.Invitation, error) {
+	return a.invite(ctx, lifetime, nil, w)
+}
+
+func (a *Admission) invite(ctx context.Context, lifetime time.Duration, newKeys []byte, w record.Writer) (*pb.Invitation, error) {
 	if lifetime == 0 {
 		lifetime = defaultLifetime
 	}
@@ -56,7 +61,7 @@ func (a *Admission) Invite(ctx context.Context, lifetime time.Duration, w record
 	}
 	expires := a.here.Now().Add(lifetime)
 	put := record.TxnOp{
-		Type: record.TxnPut, Key: invitationKey(secret), Value: binary.BigEndian.AppendUint64(nil, uint64(expires.UnixNano())),
+		Type: record.TxnPut, Key: invitationKey(secret), Value: append(binary.BigEndian.AppendUint64(nil, uint64(expires.UnixNano())), newKeys...),
 	}
 	if err := a.peers.system(ctx, w, nil, put); err != nil {
 		return nil, err
@@ -103,7 +108,7 @@ func (a *Admission) redeem(ctx context.Context, secret []byte) (inviter string, 
 	}); err != nil {
 		return "", err
 	}
-	if !found || len(rec.Value) != 8 {
+	if !found || len(rec.Value) < expiryBytes {
 		return "", refused
 	}
 	w := record.Writer{Actor: inviter, Message: "the invitation was used", Time: a.here.Now().UnixNano()}
@@ -167,7 +172,7 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 	if hex.EncodeToString(who.Region[:]) != doc.GetId() {
 		return nil, fault.New(fault.Denied, "the certificate of the joining region belongs to region %x, not %s", who.Region, doc.GetId())
 	}
-	if err := a.peers.fits(who.Region, doc); err != nil {
+	if err := a.mayJoin(ctx, who.Region, doc, m); err != nil {
 		return nil, err
 	}
 	if err := a.peers.nameIsFree(doc.GetId(), doc.GetName()); err != nil {
@@ -178,7 +183,7 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 		return nil, err
 	}
 	w := record.Writer{Actor: inviter, Message: "the region joined with an invitation", Time: a.here.Now().UnixNano()}
-	if err := a.peers.addPeer(ctx, who.Region, doc, w); err != nil {
+	if err := a.peers.admitPeer(ctx, who.Region, doc, w); err != nil {
 		return nil, err
 	}
 	a.here.Log.Info("a region joined", "region", doc.GetName(), "id", doc.GetId(), "ca", a.here.Identity.Fingerprints(doc.GetCaCertificates()))
@@ -190,22 +195,30 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 }
 
 // fits fails if a region cannot become a peer by its document. nameIsFree judges its name.
-func (g *Registry) fits(id [16]byte, doc *pb.Region) error {
+func (g *Registry) fits(id [16]byte, doc *pb.Region, newKeys bool) error {
 	if id == g.here.Identity.RegionID {
 		return fault.New(fault.Invalid, "a region cannot be its own peer")
 	}
 	if len(doc.GetFeedKey()) != 32 || len(doc.GetCaCertificates()) == 0 || doc.GetName() == "" || len(doc.GetAddresses()) == 0 {
 		return fault.New(fault.Invalid, "the region document is missing its name, addresses, feed key or CA")
 	}
-	if p := g.Find(id); p != nil && !sameKeys(p.Doc, doc) {
+	switch p := g.Find(id); {
+	case p == nil:
+	case !newKeys && !p.hasCA() && bytes.Equal(p.Doc.GetFeedKey(), doc.GetFeedKey()):
+	case !newKeys && !sameKeys(p.Doc, doc):
 		return otherKeys(p)
+	case newKeys && (bytes.Equal(p.Doc.GetFeedKey(), doc.GetFeedKey()) || sameCA(p.Doc.GetCaCertificates(), doc.GetCaCertificates())):
+		return keysUnchanged(p.Doc.GetName())
 	}
 	return nil
 }
 
+// hasCA is false for nil, and for a peer of which a healing has recovered only the feed key.
+func (p *Peer) hasCA() bool { return p != nil && len(p.Doc.GetCaCertificates()) > 0 }
+
 func otherKeys(p *Peer) error {
 	return fault.New(fault.Exists, "region %q is already a peer with a different feed key or CA", p.Doc.GetName()).
-		WithHint("if the region was recreated, remove the peer before it joins again")
+		WithHint("if the region has a new identity, add `--replace-keys %s` to the invite or accept command in its peer", p.Doc.GetName())
 }
 
 // sameKeys reports whether two documents have the same feed key and at least one CA certificate in common.
@@ -226,6 +239,9 @@ func (g *Registry) addPeer(ctx context.Context, id [16]byte, doc *pb.Region, w r
 	if err != nil {
 		return err
 	}
+	if err := g.markReplaced(ctx, id, doc, w); err != nil {
+		return err
+	}
 	if err := g.keepJoinedName(ctx, id, doc.GetName(), w); err != nil {
 		return err
 	}
@@ -237,6 +253,11 @@ func (g *Registry) addPeer(ctx context.Context, id [16]byte, doc *pb.Region, w r
 
 // Accept joins this region with the one that made an invitation.
 func (a *Admission) Accept(ctx context.Context, inv *pb.Invitation, w record.Writer) (*pb.Peer, error) {
+	return a.accept(ctx, inv, [16]byte{}, w)
+}
+
+// accept is Accept. newKeys is the region that has new keys according to the operator, or zero.
+func (a *Admission) accept(ctx context.Context, inv *pb.Invitation, newKeys [16]byte, w record.Writer) (*pb.Peer, error) {
 	var region [16]byte
 	id, err := hex.DecodeString(inv.GetRegionId())
 	if err != nil || len(id) != len(region) || len(inv.GetCaCertificates()) == 0 || len(inv.GetAddresses()) == 0 || len(inv.GetSecret()) == 0 {
@@ -251,7 +272,10 @@ func (a *Admission) Accept(ctx context.Context, inv *pb.Invitation, w record.Wri
 		return nil, fault.New(fault.Invalid, "the invitation was created by this region").
 			WithHint("accept it in the other region")
 	}
-	if err := a.mayAccept(region, inv); err != nil {
+	if err := a.mayAccept(region, inv, newKeys == region); err != nil {
+		return nil, err
+	}
+	if err := a.peers.confirmFormerKey(ctx, inv.GetReplacedKey(), newKeys == a.peers.self); err != nil {
 		return nil, err
 	}
 	doc, err := a.knock(ctx, region, inv)
@@ -261,10 +285,10 @@ func (a *Admission) Accept(ctx context.Context, inv *pb.Invitation, w record.Wri
 	if doc.GetId() != inv.GetRegionId() {
 		return nil, fault.New(fault.Denied, "the responding region is %s, not %s", doc.GetId(), inv.GetRegionId())
 	}
-	if err := a.peers.fits(region, doc); err != nil {
+	if err := a.peers.fits(region, doc, newKeys == region); err != nil {
 		return nil, err
 	}
-	if err := a.peers.addPeer(ctx, region, doc, w); err != nil {
+	if err := a.peers.admitPeer(ctx, region, doc, w); err != nil {
 		return nil, err
 	}
 	return &pb.Peer{Region: doc, Fingerprints: a.here.Identity.Fingerprints(doc.GetCaCertificates())}, nil
@@ -272,8 +296,11 @@ func (a *Admission) Accept(ctx context.Context, inv *pb.Invitation, w record.Wri
 
 // mayAccept judges the inviting region before the invitation is sent there: the answer uses the invitation up and makes this region a peer of the
 // other one, so it is too late to refuse then. If the other region was renamed after it made the invitation, its new name is not checked.
-func (a *Admission) mayAccept(region [16]byte, inv *pb.Invitation) error {
-	if p := a.peers.Find(region); p != nil && !sameCA(p.Doc.GetCaCertificates(), inv.GetCaCertificates()) {
+func (a *Admission) mayAccept(region [16]byte, inv *pb.Invitation, newKeys bool) error {
+	if p := a.peers.Find(region); p.hasCA() && sameCA(p.Doc.GetCaCertificates(), inv.GetCaCertificates()) == newKeys {
+		if newKeys {
+			return keysUnchanged(p.Doc.GetName())
+		}
 		return otherKeys(p)
 	}
 	return a.peers.nameIsFree(inv.GetRegionId(), inv.GetRegion())
@@ -317,7 +344,11 @@ func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string
 	if err != nil {
 		return nil, false, err
 	}
-	payload, err := local.Encode(&pb.JoinRequest{Secret: inv.GetSecret(), Region: own})
+	request := &pb.JoinRequest{Secret: inv.GetSecret(), Region: own}
+	if p := a.peers.Find(region); p.hasCA() && !sameCA(p.Doc.GetCaCertificates(), inv.GetCaCertificates()) {
+		request.ReplacedKey = p.Doc.GetFeedKey()
+	}
+	payload, err := local.Encode(request)
 	if err != nil {
 		return nil, false, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry"
 )
 
 // A region chooses its own name and can change it at any time, so a name must not grant rights. Rules that name another region, such as
@@ -44,7 +45,7 @@ func readJoinedName(r state.Reader, region [16]byte) (name string, kept bool, er
 	if err != nil || found {
 		return string(rec.Value), found, err
 	}
-	doc, err := regionDocument(r, region, record.ScopeRegion)
+	doc, _, err := readDocument(r, registry.RegionRecordKey(region))
 	return doc.GetName(), false, err
 }
 

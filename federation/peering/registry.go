@@ -13,7 +13,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/internal/fault"
-	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
@@ -27,6 +26,11 @@ type Peer struct {
 	// joined is the name that the region had when it joined; kept reports whether the store has that name.
 	joined string
 	kept   bool
+	// stored is this region's record of the peer. imported is the document from its control channel,
+	// or nil if there is no valid one.
+	stored, imported *pb.Region
+	// revision is that of stored, and announced that of the announced addresses, or 0.
+	revision, announced uint64
 }
 
 // Config is what a Registry needs.
@@ -34,7 +38,8 @@ type Config struct {
 	Here *local.Region
 	// Addresses returns the host:port of this region's federation listeners, ProbeAddresses that of its probe listeners. The latter may be nil.
 	Addresses, ProbeAddresses func() []string
-	// Parted is called for each region that was removed from the peers, after its certificates lost their trust. It may be nil.
+	// Parted is called for each region that was removed from the peers or has new keys, after its
+	// certificates lost their trust. It may be nil.
 	Parted func(region [16]byte)
 }
 
@@ -48,9 +53,10 @@ type Registry struct {
 
 	read chan struct{} // closed after the regions were loaded for the first time
 
-	mu    sync.RWMutex
-	peers map[[16]byte]*Peer
-	own   *pb.Region
+	mu     sync.RWMutex
+	peers  map[[16]byte]*Peer
+	own    *pb.Region
+	former []formerKey
 	// shared maps each name that several regions have to their ids, sorted.
 	shared  map[string][]string
 	changed chan struct{} // closed and replaced when peers or spaces change
@@ -80,7 +86,8 @@ func (g *Registry) Signed(region [16]byte, message []byte, signature [64]byte) b
 		}
 		key = p.Doc.GetFeedKey()
 	}
-	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, message, signature[:])
+	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, message, signature[:]) ||
+		region == g.self && signedByAny(g.formerKeysThat(true), message, signature)
 }
 
 // Find returns a peer, or nil.
@@ -192,19 +199,21 @@ func (g *Registry) load(r state.Reader) error {
 	own := g.ownDocument()
 	for i, region := range regions {
 		alias := uint32(i + 1)
-		doc, err := regionDocument(r, region.ID, alias)
-		switch {
+		if region.Removed {
+			continue
+		}
+		switch p, err := readPeer(r, region.ID, alias); {
 		case err != nil:
 			return err
-		case alias == state.AliasSelf && doc != nil:
-			own = doc
-		case alias != state.AliasSelf && doc != nil && !region.Removed:
-			p := &Peer{ID: region.ID, Alias: alias, Doc: doc}
-			if p.joined, p.kept, err = readJoinedName(r, region.ID); err != nil {
-				return err
-			}
+		case p != nil && alias == state.AliasSelf:
+			own = p.stored
+		case p != nil:
 			peers[region.ID] = p
 		}
+	}
+	former, err := g.readFormerKeys(r, own)
+	if err != nil {
+		return err
 	}
 	spaces, err := readSpaces(r, regions)
 	if err != nil {
@@ -213,36 +222,17 @@ func (g *Registry) load(r state.Reader) error {
 	g.trust(peers)
 	before, _ := g.List()
 	for _, p := range before {
-		if peers[p.ID] == nil && g.cfg.Parted != nil {
+		if now := peers[p.ID]; (now == nil || !bytes.Equal(now.Doc.GetFeedKey(), p.Doc.GetFeedKey())) && g.cfg.Parted != nil {
 			g.cfg.Parted(p.ID)
 		}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.peers, g.own, g.spaces = peers, own, spaces
+	g.peers, g.own, g.spaces, g.former = peers, own, spaces, former
 	g.shared = sharedNames(own, peers)
 	close(g.changed)
 	g.changed = make(chan struct{})
 	return nil
-}
-
-func regionDocument(r state.Reader, id [16]byte, alias uint32) (*pb.Region, error) {
-	k := record.Key{Shard: record.ShardSystem, Kind: record.KindRegion, Scope: alias, Name: hex.EncodeToString(id[:])}
-	rec, found, err := state.Get(r, k, 0)
-	if err != nil {
-		return nil, err
-	}
-	if !found {
-		k.Scope = record.ScopeRegion
-		if rec, found, err = state.Get(r, k, 0); err != nil || !found {
-			return nil, err
-		}
-	}
-	doc := &pb.Region{}
-	if proto.Unmarshal(rec.Value, doc) != nil {
-		return nil, nil // written by a later version: the region is left out and its record stays
-	}
-	return doc, nil
 }
 
 // trust makes the CAs of exactly these peers trusted for connections.
@@ -262,37 +252,4 @@ func (g *Registry) trust(peers map[[16]byte]*Peer) {
 			g.here.Log.Warn("a peer's certificates are not usable; rejecting its servers", "region", p.Doc.GetName(), "error", err)
 		}
 	}
-}
-
-// Adopt copies the documents that peers replicate, for example with a new name, into the records that the API of this region shows.
-func (g *Registry) Adopt(ctx context.Context) error {
-	peers, _ := g.List()
-	for _, p := range peers {
-		var newer []byte
-		if err := g.here.Read(func(r state.Reader) error {
-			k := record.Key{Shard: record.ShardSystem, Kind: record.KindRegion, Scope: p.Alias, Name: p.Doc.GetId()}
-			theirs, found, err := state.Get(r, k, 0)
-			if err != nil || !found {
-				return err
-			}
-			k.Scope = record.ScopeRegion
-			ours, _, err := state.Get(r, k, 0)
-			if !bytes.Equal(ours.Value, theirs.Value) {
-				newer = theirs.Value
-			}
-			return err
-		}); err != nil {
-			return err
-		}
-		if newer == nil {
-			continue
-		}
-		op := record.Op{Type: record.OpPeer, Peer: &record.Peer{
-			RegionID: p.ID, Value: newer, Writer: record.Writer{Actor: "federation", Message: "updated from the region's own document"},
-		}}
-		if _, err := g.here.Propose(ctx, op); err != nil {
-			return err
-		}
-	}
-	return nil
 }

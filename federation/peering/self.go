@@ -66,6 +66,9 @@ func (g *Registry) ChangeSelf(ctx context.Context, w record.Writer, change func(
 		if err != nil {
 			return nil, err
 		}
+		if err := g.keepFormerKey(ctx, have.GetFeedKey(), false); err != nil {
+			return nil, err
+		}
 		want := proto.CloneOf(have)
 		g.complete(want)
 		if err := change(want); err != nil {

@@ -25,6 +25,8 @@ const (
 	Kept    Method = 7 // return the documents of channels that the caller has and may no longer have
 	Shown   Method = 8 // check heads that the answering region signed according to others
 	Leader  Method = 9 // return the address of the leader
+
+	Addresses Method = 11 // exchange the addresses of both regions, and return those of others
 )
 
 // Message types on a stream of calls.

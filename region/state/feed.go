@@ -180,6 +180,13 @@ func (m *machine) peer(op *record.Op, r *record.Result) error {
 			return err
 		}
 	}
+	changed, err := restrictChannels(m.kv, m.head.Level, f)
+	if err == nil && changed {
+		err = m.writeChannels(f)
+	}
+	if err != nil {
+		return err
+	}
 	return m.describe(op, regionKey(b.RegionID), b.Value, b.Removed, uint64(alias), b.Writer, b.Trace)
 }
 

@@ -345,8 +345,11 @@ func (m *machine) dropImported(in *inbound, key []byte) error {
 // importHead completes an import. It stores the signed head, for relays and for the next pull.
 func (m *machine) importHead(in *inbound, head record.FeedHead, b *record.Import) error {
 	s := &in.state
+	before := s.Document
 	in.document(b.Document)
-	if last, err := record.DecodeFeedHead(s.Head); err == nil && len(b.Records) == 0 && last.Time >= head.Time {
+	// The head that comes with another document may be signed with a new key, whatever its time.
+	renewed := len(b.Document) > 0 && m.head.Level >= record.LevelRecovery && !bytes.Equal(before, s.Document)
+	if last, err := record.DecodeFeedHead(s.Head); err == nil && !renewed && len(b.Records) == 0 && last.Time >= head.Time {
 		return m.setFeedState(in.alias, in.channel, s) // an older head without records has no news
 	}
 	s.Position, s.Revision, s.Head = head.Position, head.Revision, b.Head

@@ -274,6 +274,9 @@ func validChannel(c *record.Channel, f *federation, r *record.Result) bool {
 }
 
 func (m *machine) writeChannels(f *federation) error {
+	if _, err := restrictChannels(m.kv, m.head.Level, f); err != nil {
+		return err
+	}
 	docs := make([]record.Channel, len(f.channels))
 	for i := range f.channels {
 		docs[i] = f.channels[i].doc

@@ -2610,7 +2610,10 @@ type CreateInvitationRequest struct {
 	// How long the invitation is valid.
 	// Default: 10m.
 	// Limit: at most 24h.
-	Lifetime      *durationpb.Duration `protobuf:"bytes,1,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
+	Lifetime *durationpb.Duration `protobuf:"bytes,1,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
+	// The name or ID of a peer that has new keys. Only that region can use the invitation, and the
+	// keys that it presents replace its current ones. Requires the verb `delete` on the peer.
+	ReplaceKeys   string `protobuf:"bytes,2,opt,name=replace_keys,json=replaceKeys,proto3" json:"replace_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2652,6 +2655,13 @@ func (x *CreateInvitationRequest) GetLifetime() *durationpb.Duration {
 	return nil
 }
 
+func (x *CreateInvitationRequest) GetReplaceKeys() string {
+	if x != nil {
+		return x.ReplaceKeys
+	}
+	return ""
+}
+
 // Invitation is the content of the file that an operator transfers to the other region.
 type Invitation struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -2663,8 +2673,10 @@ type Invitation struct {
 	Expires     *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expires,proto3" json:"expires,omitempty"`
 	// The region's CA certificates, in DER format. `fingerprint` refers to the first one.
 	CaCertificates [][]byte `protobuf:"bytes,7,rep,name=ca_certificates,json=caCertificates,proto3" json:"ca_certificates,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For an invitation with `replace_keys`: the public feed key that is replaced.
+	ReplacedKey   []byte `protobuf:"bytes,8,opt,name=replaced_key,json=replacedKey,proto3" json:"replaced_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Invitation) Reset() {
@@ -2746,6 +2758,13 @@ func (x *Invitation) GetCaCertificates() [][]byte {
 	return nil
 }
 
+func (x *Invitation) GetReplacedKey() []byte {
+	if x != nil {
+		return x.ReplacedKey
+	}
+	return nil
+}
+
 type CreateInvitationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Invitation    *Invitation            `protobuf:"bytes,1,opt,name=invitation,proto3" json:"invitation,omitempty"`
@@ -2791,8 +2810,12 @@ func (x *CreateInvitationResponse) GetInvitation() *Invitation {
 }
 
 type AcceptInvitationRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Invitation    *Invitation            `protobuf:"bytes,1,opt,name=invitation,proto3" json:"invitation,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Invitation *Invitation            `protobuf:"bytes,1,opt,name=invitation,proto3" json:"invitation,omitempty"`
+	// The name or ID of the region that has new keys. If it is the inviting region, its new keys
+	// replace its current ones. If it is this region, it confirms that `replaced_key` was its feed
+	// key. Requires the verb `delete` on that region.
+	ReplaceKeys   string `protobuf:"bytes,2,opt,name=replace_keys,json=replaceKeys,proto3" json:"replace_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2832,6 +2855,13 @@ func (x *AcceptInvitationRequest) GetInvitation() *Invitation {
 		return x.Invitation
 	}
 	return nil
+}
+
+func (x *AcceptInvitationRequest) GetReplaceKeys() string {
+	if x != nil {
+		return x.ReplaceKeys
+	}
+	return ""
 }
 
 type AcceptInvitationResponse struct {
@@ -4077,9 +4107,11 @@ func (x *ForwardedScope) GetNamespace() string {
 
 // JoinRequest introduces a region that accepts an invitation.
 type JoinRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Secret        []byte                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
-	Region        *SignedRegion          `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Secret []byte                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
+	Region *SignedRegion          `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
+	// The feed key of the inviting region that the joining region is about to replace, if any.
+	ReplacedKey   []byte `protobuf:"bytes,4,opt,name=replaced_key,json=replacedKey,proto3" json:"replaced_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4128,6 +4160,13 @@ func (x *JoinRequest) GetRegion() *SignedRegion {
 	return nil
 }
 
+func (x *JoinRequest) GetReplacedKey() []byte {
+	if x != nil {
+		return x.ReplacedKey
+	}
+	return nil
+}
+
 type JoinResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Region        *SignedRegion          `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
@@ -4172,6 +4211,62 @@ func (x *JoinResponse) GetRegion() *SignedRegion {
 	return nil
 }
 
+// AddressExchange is the request and the response with which peers tell each other their addresses.
+type AddressExchange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sender's ID, name, feed key and addresses. Absent in a request if they have not changed.
+	Region *SignedRegion `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// In a request, the IDs of the regions that the sender cannot reach. In a response, their IDs
+	// and addresses.
+	Others        []*Region `protobuf:"bytes,2,rep,name=others,proto3" json:"others,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddressExchange) Reset() {
+	*x = AddressExchange{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddressExchange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddressExchange) ProtoMessage() {}
+
+func (x *AddressExchange) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddressExchange.ProtoReflect.Descriptor instead.
+func (*AddressExchange) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *AddressExchange) GetRegion() *SignedRegion {
+	if x != nil {
+		return x.Region
+	}
+	return nil
+}
+
+func (x *AddressExchange) GetOthers() []*Region {
+	if x != nil {
+		return x.Others
+	}
+	return nil
+}
+
 // SignedRegion is a region's own signed description.
 type SignedRegion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4186,7 +4281,7 @@ type SignedRegion struct {
 
 func (x *SignedRegion) Reset() {
 	*x = SignedRegion{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4293,7 @@ func (x *SignedRegion) String() string {
 func (*SignedRegion) ProtoMessage() {}
 
 func (x *SignedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4211,7 +4306,7 @@ func (x *SignedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedRegion.ProtoReflect.Descriptor instead.
 func (*SignedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{59}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SignedRegion) GetDocument() []byte {
@@ -4444,9 +4539,10 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\bsequence\x18\a \x01(\x04R\bsequence\"l\n" +
 	"\x16ListQuarantineResponse\x12<\n" +
 	"\arecords\x18\x01 \x03(\v2\".supercluster.v1.QuarantinedRecordR\arecords\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x04R\x05total\"P\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05total\"|\n" +
 	"\x17CreateInvitationRequest\x125\n" +
-	"\blifetime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\blifetime\"\xf8\x01\n" +
+	"\blifetime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12*\n" +
+	"\freplace_keys\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\vreplaceKeys\"\xa4\x02\n" +
 	"\n" +
 	"Invitation\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\tR\bregionId\x12\x16\n" +
@@ -4455,15 +4551,17 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\vfingerprint\x18\x04 \x01(\tR\vfingerprint\x12\x16\n" +
 	"\x06secret\x18\x05 \x01(\fR\x06secret\x124\n" +
 	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12'\n" +
-	"\x0fca_certificates\x18\a \x03(\fR\x0ecaCertificates\"W\n" +
+	"\x0fca_certificates\x18\a \x03(\fR\x0ecaCertificates\x12*\n" +
+	"\freplaced_key\x18\b \x01(\fB\a\xbaH\x04z\x02\x18 R\vreplacedKey\"W\n" +
 	"\x18CreateInvitationResponse\x12;\n" +
 	"\n" +
 	"invitation\x18\x01 \x01(\v2\x1b.supercluster.v1.InvitationR\n" +
-	"invitation\"^\n" +
+	"invitation\"\x8a\x01\n" +
 	"\x17AcceptInvitationRequest\x12C\n" +
 	"\n" +
 	"invitation\x18\x01 \x01(\v2\x1b.supercluster.v1.InvitationB\x06\xbaH\x03\xc8\x01\x01R\n" +
-	"invitation\"E\n" +
+	"invitation\x12*\n" +
+	"\freplace_keys\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\vreplaceKeys\"E\n" +
 	"\x18AcceptInvitationResponse\x12)\n" +
 	"\x04peer\x18\x01 \x01(\v2\x15.supercluster.v1.PeerR\x04peer\"\x12\n" +
 	"\x10ListPeersRequest\"@\n" +
@@ -4539,12 +4637,16 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x0eForwardedScope\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"b\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\x85\x01\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x125\n" +
-	"\x06region\x18\x03 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06regionJ\x04\b\x02\x10\x03\"K\n" +
+	"\x06region\x18\x03 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12!\n" +
+	"\freplaced_key\x18\x04 \x01(\fR\vreplacedKeyJ\x04\b\x02\x10\x03\"K\n" +
 	"\fJoinResponse\x125\n" +
-	"\x06region\x18\x02 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06regionJ\x04\b\x01\x10\x02\"H\n" +
+	"\x06region\x18\x02 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06regionJ\x04\b\x01\x10\x02\"y\n" +
+	"\x0fAddressExchange\x125\n" +
+	"\x06region\x18\x01 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12/\n" +
+	"\x06others\x18\x02 \x03(\v2\x17.supercluster.v1.RegionR\x06others\"H\n" +
 	"\fSignedRegion\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1c\n" +
 	"\tsignature\x18\x02 \x01(\fR\tsignature*R\n" +
@@ -4597,7 +4699,7 @@ func file_supercluster_v1_federation_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_federation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
 var file_supercluster_v1_federation_proto_goTypes = []any{
 	(Fence)(0),                       // 0: supercluster.v1.Fence
 	(ReachState)(0),                  // 1: supercluster.v1.ReachState
@@ -4660,21 +4762,22 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	(*ForwardedScope)(nil),           // 58: supercluster.v1.ForwardedScope
 	(*JoinRequest)(nil),              // 59: supercluster.v1.JoinRequest
 	(*JoinResponse)(nil),             // 60: supercluster.v1.JoinResponse
-	(*SignedRegion)(nil),             // 61: supercluster.v1.SignedRegion
-	nil,                              // 62: supercluster.v1.StoredRecovery.HeadsEntry
-	nil,                              // 63: supercluster.v1.StoredRecovery.AskedEntry
-	(*Region)(nil),                   // 64: supercluster.v1.Region
-	(*timestamppb.Timestamp)(nil),    // 65: google.protobuf.Timestamp
-	(*RecoveredIncarnation)(nil),     // 66: supercluster.v1.RecoveredIncarnation
-	(*durationpb.Duration)(nil),      // 67: google.protobuf.Duration
-	(*RegionCost)(nil),               // 68: supercluster.v1.RegionCost
-	(*Meta)(nil),                     // 69: supercluster.v1.Meta
-	(*Identity)(nil),                 // 70: supercluster.v1.Identity
+	(*AddressExchange)(nil),          // 61: supercluster.v1.AddressExchange
+	(*SignedRegion)(nil),             // 62: supercluster.v1.SignedRegion
+	nil,                              // 63: supercluster.v1.StoredRecovery.HeadsEntry
+	nil,                              // 64: supercluster.v1.StoredRecovery.AskedEntry
+	(*Region)(nil),                   // 65: supercluster.v1.Region
+	(*timestamppb.Timestamp)(nil),    // 66: google.protobuf.Timestamp
+	(*RecoveredIncarnation)(nil),     // 67: supercluster.v1.RecoveredIncarnation
+	(*durationpb.Duration)(nil),      // 68: google.protobuf.Duration
+	(*RegionCost)(nil),               // 69: supercluster.v1.RegionCost
+	(*Meta)(nil),                     // 70: supercluster.v1.Meta
+	(*Identity)(nil),                 // 71: supercluster.v1.Identity
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
-	64, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
+	65, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
 	0,  // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
-	65, // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
+	66, // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
 	14, // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
 	13, // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
 	12, // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
@@ -4682,107 +4785,109 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	4,  // 7: supercluster.v1.GetFederationResponse.problems:type_name -> supercluster.v1.FederationProblem
 	5,  // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
 	4,  // 9: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
-	62, // 10: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
-	63, // 11: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
-	66, // 12: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	63, // 10: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
+	64, // 11: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
+	67, // 12: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
 	12, // 13: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
 	5,  // 14: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
-	67, // 15: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	68, // 15: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
 	9,  // 16: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
 	10, // 17: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
 	8,  // 18: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	67, // 19: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	68, // 19: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
 	1,  // 20: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	67, // 21: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	67, // 22: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	67, // 23: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	67, // 24: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	67, // 25: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	67, // 26: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	67, // 27: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	67, // 28: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	67, // 29: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	67, // 30: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	67, // 31: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	68, // 21: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	68, // 22: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	68, // 23: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	68, // 24: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	68, // 25: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	68, // 26: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	68, // 27: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	68, // 28: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	68, // 29: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	68, // 30: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	68, // 31: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
 	11, // 32: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	65, // 33: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	67, // 34: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	65, // 35: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	64, // 36: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	67, // 37: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	65, // 38: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	67, // 39: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	66, // 33: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	68, // 34: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	66, // 35: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	65, // 36: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	68, // 37: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	66, // 38: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	68, // 39: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
 	16, // 40: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
 	18, // 41: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
 	19, // 42: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	67, // 43: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	68, // 43: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
 	20, // 44: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
 	19, // 45: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
 	19, // 46: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	67, // 47: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	68, // 47: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
 	26, // 48: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
 	18, // 49: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
 	31, // 50: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	67, // 51: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	65, // 52: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	68, // 51: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	66, // 52: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
 	34, // 53: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
 	34, // 54: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
 	14, // 55: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
 	14, // 56: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	67, // 57: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	68, // 58: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	64, // 59: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	68, // 57: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	69, // 58: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	65, // 59: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
 	5,  // 60: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	69, // 61: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	70, // 61: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
 	50, // 62: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
 	50, // 63: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
 	50, // 64: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	67, // 65: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	68, // 65: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
 	58, // 66: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	70, // 67: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	61, // 68: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	61, // 69: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	2,  // 70: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15, // 71: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21, // 72: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23, // 73: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25, // 74: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28, // 75: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30, // 76: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33, // 77: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	36, // 78: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	38, // 79: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	40, // 80: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	42, // 81: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	44, // 82: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	46, // 83: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	48, // 84: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	51, // 85: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	53, // 86: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	55, // 87: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,  // 88: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17, // 89: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22, // 90: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24, // 91: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27, // 92: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29, // 93: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32, // 94: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	35, // 95: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	37, // 96: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	39, // 97: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	41, // 98: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	43, // 99: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	45, // 100: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	47, // 101: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	49, // 102: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	52, // 103: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	54, // 104: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	56, // 105: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	88, // [88:106] is the sub-list for method output_type
-	70, // [70:88] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	71, // 67: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	62, // 68: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	62, // 69: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	62, // 70: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	65, // 71: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,  // 72: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15, // 73: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21, // 74: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23, // 75: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25, // 76: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28, // 77: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30, // 78: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33, // 79: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	36, // 80: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	38, // 81: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	40, // 82: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	42, // 83: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	44, // 84: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	46, // 85: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	48, // 86: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	51, // 87: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	53, // 88: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	55, // 89: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,  // 90: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17, // 91: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22, // 92: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24, // 93: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27, // 94: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29, // 95: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32, // 96: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	35, // 97: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	37, // 98: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	39, // 99: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	41, // 100: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	43, // 101: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	45, // 102: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	47, // 103: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	49, // 104: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	52, // 105: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	54, // 106: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	56, // 107: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	90, // [90:108] is the sub-list for method output_type
+	72, // [72:90] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -4798,7 +4903,7 @@ func file_supercluster_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_federation_proto_rawDesc), len(file_supercluster_v1_federation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   62,
+			NumMessages:   63,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

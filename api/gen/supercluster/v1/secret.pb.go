@@ -628,8 +628,11 @@ type SecretStatus struct {
 	// The reason why a read-only copy does not follow its home, or the other regions whose secrets of
 	// the same name this secret hides. Empty if there is no such problem.
 	ReplicationProblem string `protobuf:"bytes,13,opt,name=replication_problem,json=replicationProblem,proto3" json:"replication_problem,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// How the secret differed from its copies after this region was restored, and what to do. The next
+	// write of its value or settings clears it.
+	RestoreProblem string `protobuf:"bytes,14,opt,name=restore_problem,json=restoreProblem,proto3" json:"restore_problem,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SecretStatus) Reset() {
@@ -735,6 +738,13 @@ func (x *SecretStatus) GetHomeIncarnation() uint64 {
 func (x *SecretStatus) GetReplicationProblem() string {
 	if x != nil {
 		return x.ReplicationProblem
+	}
+	return ""
+}
+
+func (x *SecretStatus) GetRestoreProblem() string {
+	if x != nil {
+		return x.RestoreProblem
 	}
 	return ""
 }
@@ -1138,7 +1148,7 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\x0esigning_secret\x18\x02 \x01(\tR\rsigningSecret\x12\x0e\n" +
 	"\x02ca\x18\x03 \x01(\tR\x02ca\x123\n" +
 	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12=\n" +
-	"\bpassword\x18\x05 \x01(\v2!.supercluster.v1.PasswordRotationR\bpassword\"\xe3\x03\n" +
+	"\bpassword\x18\x05 \x01(\v2!.supercluster.v1.PasswordRotationR\bpassword\"\x8c\x04\n" +
 	"\fSecretStatus\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12:\n" +
@@ -1150,7 +1160,8 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\breplicas\x18\b \x03(\v2$.supercluster.v1.SecretReplicaStatusR\breplicas\x12!\n" +
 	"\ftenant_bound\x18\t \x01(\bR\vtenantBound\x12)\n" +
 	"\x10home_incarnation\x18\f \x01(\x04R\x0fhomeIncarnation\x12/\n" +
-	"\x13replication_problem\x18\r \x01(\tR\x12replicationProblem\"\xc4\x03\n" +
+	"\x13replication_problem\x18\r \x01(\tR\x12replicationProblem\x12'\n" +
+	"\x0frestore_problem\x18\x0e \x01(\tR\x0erestoreProblem\"\xc4\x03\n" +
 	"\rSecretVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x124\n" +

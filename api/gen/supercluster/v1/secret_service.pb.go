@@ -1263,7 +1263,10 @@ type StoredSecretReplica struct {
 	// For the metadata: the revision of the secret that it was made from.
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// For the metadata: the incarnation of the home.
-	Incarnation   uint64 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Incarnation uint64 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// For the metadata: the IDs of regions that must remove their copies although the home was
+	// restored. Other regions that are not recipients assume that the home has lost the secret.
+	Withdrawn     [][]byte `protobuf:"bytes,6,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1331,6 +1334,13 @@ func (x *StoredSecretReplica) GetIncarnation() uint64 {
 		return x.Incarnation
 	}
 	return 0
+}
+
+func (x *StoredSecretReplica) GetWithdrawn() [][]byte {
+	if x != nil {
+		return x.Withdrawn
+	}
+	return nil
 }
 
 // StoredSecretRecipient is a data key that is encrypted for one region.
@@ -1521,7 +1531,7 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\vkey_version\x18\x01 \x01(\x04R\n" +
 	"keyVersion\x12\x19\n" +
 	"\bdata_key\x18\x02 \x01(\fR\adataKey\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\xe5\x01\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\x83\x02\n" +
 	"\x13StoredSecretReplica\x12F\n" +
 	"\n" +
 	"recipients\x18\x01 \x03(\v2&.supercluster.v1.StoredSecretRecipientR\n" +
@@ -1529,7 +1539,8 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x124\n" +
 	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12 \n" +
-	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\"a\n" +
+	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x1c\n" +
+	"\twithdrawn\x18\x06 \x03(\fR\twithdrawn\"a\n" +
 	"\x15StoredSecretRecipient\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\fR\x06region\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\fR\x05keyId\x12\x19\n" +

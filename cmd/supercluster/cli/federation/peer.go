@@ -30,11 +30,15 @@ to standard error.
 
 An invitation can be used once before it expires. Anyone who has it can become a peer, so transfer it over a secure
 channel. --out writes it to a new file that only its owner can read; a file created by shell redirection may be readable
-by other users.`,
+by other users.
+
+With --replace-keys, the invitation is for a peer that has a new identity with the same ID. When the peer accepts it,
+its old keys are no longer trusted. Its records, tenant links and placements are not affected.`,
 		Example: "  supercluster region peer invite --out dc1.invitation\n  supercluster region peer invite --lifetime 1h -o yaml | ssh dc2 supercluster region peer accept -", Args: cli.Args(0, 0),
 	}
 	out := cmd.Flags().String("out", "", "new file for the invitation, readable only by its owner, or - for standard output (the default)")
 	lifetime := cmd.Flags().Duration("lifetime", 0, "validity period of the invitation, at most 24h (default 10m)")
+	replace := cmd.Flags().String("replace-keys", "", "name or ID of a peer whose new keys replace its current ones")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		print := a.PrintJSON
 		if *out != "" && *out != "-" {
@@ -46,11 +50,14 @@ by other users.`,
 			print = func(data []byte) error { return file.Write(a.DocumentText(data)) }
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.CreateInvitation(ctx, &pb.CreateInvitationRequest{Lifetime: cli.OptionalDuration(*lifetime)})
+			r, err := c.Federation.CreateInvitation(ctx, &pb.CreateInvitationRequest{Lifetime: cli.OptionalDuration(*lifetime), ReplaceKeys: *replace})
 			if err != nil {
 				return err
 			}
 			inv := r.GetInvitation()
+			if *replace != "" && len(inv.GetReplacedKey()) == 0 {
+				return fault.New(fault.Unsupported, "the server does not support --replace-keys").WithHint("finish the upgrade of this region")
+			}
 			data, err := cli.APIJSON(inv)
 			if err != nil {
 				return err
@@ -95,16 +102,21 @@ func peerAcceptCommand(a *cli.App) *cobra.Command {
 		Use: "accept FILE", Short: "Accept an invitation and peer with the region that created it",
 		Long: `Accept an invitation and peer with the region that created it. Use - to read the invitation from standard input.
 The command prints the CA fingerprint of the inviting region, which must match the fingerprint that
-` + "`region peer invite`" + ` printed in that region.`,
+` + "`region peer invite`" + ` printed in that region.
+
+If the regions are already peers, they update each other's addresses. If the inviting region has a new identity with
+the same ID, specify it with --replace-keys. If this region was rebuilt empty with a new identity, specify this region,
+so that it recovers the records that its old key signed.`,
 		Example: "  supercluster region peer accept dc1.invitation\n  ssh dc1 supercluster region peer invite | supercluster region peer accept -", Args: cli.Args(1, 1),
 	}
+	replace := cmd.Flags().String("replace-keys", "", "name or ID of the region that has new keys: the inviting region or this one")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		inv, err := readInvitation(a, args[0])
 		if err != nil {
 			return err
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.AcceptInvitation(ctx, &pb.AcceptInvitationRequest{Invitation: inv})
+			r, err := c.Federation.AcceptInvitation(ctx, &pb.AcceptInvitationRequest{Invitation: inv, ReplaceKeys: *replace})
 			if err != nil {
 				return err
 			}
@@ -118,6 +130,10 @@ The command prints the CA fingerprint of the inviting region, which must match t
 				t.Add("its fingerprint", strings.Join(r.GetPeer().GetFingerprints(), ", "))
 				t.Add("our fingerprint", own.GetFingerprint())
 				t.Note("Check that region %s shows the same fingerprints: supercluster region peer ls", name)
+				if *replace != "" || len(inv.GetReplacedKey()) > 0 {
+					t.Note("The keys are replaced between these two regions. Repeat this with every other peer.")
+					return
+				}
 				t.Note("Next, in both regions, make a tenant of the other region visible: supercluster tenant link NAME --region REGION --as NAME")
 			})
 		})

@@ -1,0 +1,94 @@
+package peering
+
+import (
+	"bytes"
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry"
+)
+
+// readDocument returns a stored document and its revision. The document is nil if there is none, or
+// if this version cannot decode it.
+func readDocument(r state.Reader, k record.Key) (*pb.Region, uint64, error) {
+	rec, found, err := state.Get(r, k, 0)
+	doc := &pb.Region{}
+	if err != nil || !found || proto.Unmarshal(rec.Value, doc) != nil {
+		return nil, 0, err
+	}
+	return doc, rec.ModifyRevision, nil
+}
+
+// readPeer returns a peer, or nil if it has no readable document. This region's own record of the
+// peer determines its feed key. The imported document determines the rest, if it has that key and
+// arrived after the key was last replaced. Announced addresses take precedence over both.
+func readPeer(r state.Reader, id [16]byte, alias uint32) (p *Peer, err error) {
+	p = &Peer{ID: id, Alias: alias}
+	k := registry.RegionRecordKey(id)
+	if p.stored, p.revision, err = readDocument(r, k); err != nil || p.stored == nil {
+		return nil, err
+	}
+	k.Scope = alias
+	imported, arrived, err := readDocument(r, k)
+	if err != nil {
+		return nil, err
+	}
+	replaced, _, err := state.Get(r, replacedKey(id), 0)
+	if err != nil {
+		return nil, err
+	}
+	if p.Doc = p.stored; arrived > replaced.ModifyRevision && bytes.Equal(imported.GetFeedKey(), p.stored.GetFeedKey()) {
+		p.Doc, p.imported = imported, imported
+	}
+	if p.joined, p.kept, err = readJoinedName(r, id); err != nil {
+		return nil, err
+	}
+	return p, p.readAnnounced(r)
+}
+
+// Adopt copies the documents that peers replicate, for example with a new name, into the records
+// that the API of this region shows.
+func (g *Registry) Adopt(ctx context.Context) error {
+	peers, _ := g.List()
+	for _, p := range peers {
+		if err := g.dropAnnounced(ctx, p); err != nil && !local.TooLate(err) {
+			return err
+		}
+		if proto.Equal(p.Doc, p.stored) {
+			continue
+		}
+		value, err := local.Encode(p.Doc)
+		if err != nil {
+			return err
+		}
+		// The comparison keeps the write from undoing a concurrent removal or replacement of keys.
+		if _, err := g.here.Propose(ctx, record.Op{Type: record.OpPeer, Peer: &record.Peer{
+			RegionID: p.ID, Value: value, Compare: true, Revision: p.revision,
+			Writer: record.Writer{Actor: "federation", Message: "updated from the region's own document"},
+		}}); err != nil && !local.TooLate(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// RestrictAudiences takes the peers that were removed before an upgrade out of the audiences.
+func (g *Registry) RestrictAudiences(ctx context.Context) error {
+	outdated := false
+	if err := g.here.Read(func(r state.Reader) (err error) {
+		outdated, err = state.AudiencesOutdated(r, g.self)
+		return err
+	}); err != nil || !outdated {
+		return err
+	}
+	doc, revision, err := g.StoredSelf()
+	if err != nil {
+		return err
+	}
+	return g.writeSelf(ctx, doc, revision, record.Writer{Actor: "federation", Message: "stop relays from serving removed peers"})
+}

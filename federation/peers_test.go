@@ -1,0 +1,321 @@
+package federation
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// withPeers runs a test on three converged regions at the current level. The first is the home of
+// the config entry app, which has the value "one".
+func withPeers(t *testing.T, test func(t *testing.T, w *world, a, b, c *site)) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 20*time.Millisecond)
+		defer w.close()
+		a, b, c := w.three()
+		for _, s := range w.regions {
+			s.setLevel(record.FeatureLevel)
+		}
+		a.put(config("app"), "one")
+		w.converge(15 * time.Second)
+		test(t, w, a, b, c)
+	})
+}
+
+func (s *site) succeeds(err error) {
+	s.w.t.Helper()
+	if err != nil {
+		s.w.t.Fatalf("%s: %v", s.name, err)
+	}
+}
+
+func (s *site) setLevel(level uint32) {
+	s.store.mu.Lock()
+	defer s.store.mu.Unlock()
+	row, _, err := s.store.rows.Get(record.HeadKey())
+	s.succeeds(err)
+	head, err := record.DecodeHead(row)
+	s.succeeds(err)
+	head.Level = level
+	s.succeeds(s.store.rows.Set(record.HeadKey(), record.AppendHead(nil, &head)))
+}
+
+// restartAfter stops the regions, changes each, and starts them again.
+func restartAfter(change func(*site), all ...*site) {
+	for _, s := range all {
+		s.servers[0].stop()
+		change(s)
+	}
+	for _, s := range all {
+		s.start("n1")
+		s.store.lead("n1")
+	}
+}
+
+func (s *site) changeAddress() { s.n += 50 }
+
+func (s *site) changeKeys() {
+	seed := sha256.Sum256(s.feed)
+	s.feed, s.ca = ed25519.NewKeyFromSeed(seed[:]), newAuthority(1000*time.Hour)
+}
+
+// loadFenced replaces the rows with a backup and fences the region, as a restore does.
+func (s *site) loadFenced(backup *state.Memory) {
+	row, _, err := backup.Get(record.FederationKey())
+	s.succeeds(err)
+	row, _, err = (&state.Restore{Reason: "restored", At: time.Now().UnixNano()}).Row(record.FederationKey(), row)
+	s.succeeds(err)
+	s.store.restore(backup)
+	s.succeeds(s.store.rows.Set(record.FederationKey(), row))
+}
+
+func (s *site) joins(inv *pb.Invitation) error {
+	<-s.fed().peers.Known()
+	_, err := s.fed().Admin().Accept(context.Background(), inv, record.Writer{})
+	return err
+}
+
+func (s *site) invitesNewKeys(o *site) *pb.Invitation {
+	s.w.t.Helper()
+	inv, err := s.fed().Admin().InviteNewKeys(context.Background(), o.id, 0, record.Writer{})
+	s.succeeds(err)
+	return inv
+}
+
+func (s *site) hasProblem(code, region string) bool {
+	return slices.ContainsFunc(s.status().GetProblems(), func(p *pb.FederationProblem) bool { return p.GetCode() == code && p.GetRegion() == region })
+}
+
+func (s *site) awaitApp(home *site, value string) {
+	s.w.t.Helper()
+	s.w.until(time.Minute, s.name+" has app="+value, func() bool { return s.has(home, config("app"), value) })
+}
+
+func (s *site) awaitFence(fence pb.Fence) {
+	s.w.t.Helper()
+	s.w.until(time.Minute, fmt.Sprint(s.name, " has ", fence), func() bool { return s.status().GetFence() == fence })
+}
+
+func (s *site) awaitAddresses(o *site) {
+	s.w.t.Helper()
+	s.w.until(25*time.Second, s.name+" has the addresses of "+o.name, func() bool {
+		p := s.fed().peers.Find(o.id)
+		link, _ := s.fed().uplinks.Status(o.id)
+		return p != nil && slices.Equal(p.Doc.GetAddresses(), o.addresses()) && slices.Equal(p.Doc.GetProbeAddresses(), o.addresses()) &&
+			link.Address == o.addresses()[0]
+	})
+}
+
+func TestRemovedPeer_GetsNothingThroughRelays(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, a, b, c *site) {
+		a.audience("beta", "gamma")
+		a.put(instance("web/1"), "one")
+		w.cut(a, c) // the relay is already in use at the removal
+		w.converge(30 * time.Second)
+		a.succeeds(a.fed().Admin().RemovePeer(t.Context(), "gamma", record.Writer{}))
+		a.put(config("app"), "two")
+		a.put(instance("web/1"), "two")
+		later, err := a.fed().Admin().SetChannel(t.Context(), &pb.Channel{Name: "later", Class: "config"}, record.Writer{})
+		if err != nil || len(later.GetAudience()) != 0 {
+			t.Fatalf("a channel for every peer: %v, %v", later, err)
+		}
+		w.heal(a, c)
+		b.awaitApp(a, "two")
+		time.Sleep(time.Minute)
+		if !c.has(a, config("app"), "one") || !c.has(a, instance("web/1"), "one") {
+			t.Fatalf("the removed region must keep exactly what it had, but has %v", c.shown(a))
+		}
+		if !c.hasProblem("peer-rejects", "alpha") {
+			t.Errorf("the removed region reports %v", c.status().GetProblems())
+		}
+
+		c.succeeds(c.joins(invite(t, a)))
+		c.awaitApp(a, "two")
+		w.converge(30 * time.Second)
+		channels, err := a.fed().Admin().ChannelList()
+		a.succeeds(err)
+		for _, s := range channels {
+			want := map[string]string{"endpoints": "beta,gamma"}[s.GetChannel().GetClass()]
+			if s.GetOwn() && strings.Join(s.GetChannel().GetAudience(), ",") != want {
+				t.Errorf("want the audience %q: %v", want, s.GetChannel())
+			}
+		}
+	})
+}
+
+func TestRemovedPeer_BeforeTheUpgrade(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, a, b, c *site) {
+		restartAfter(func(*site) {
+			a.setLevel(record.LevelHardened)
+			a.store.index++
+			_, err := state.Apply(a.store.rows, a.store.index, &record.Entry{Level: record.LevelHardened, Ops: []record.Op{
+				{Type: record.OpPeer, Peer: &record.Peer{RegionID: c.id, Removed: true}},
+			}})
+			a.succeeds(err)
+			if docs, err := state.Channels(a.store.rows); err != nil || len(docs[0].Audience) > 0 {
+				t.Errorf("a removal at level 6 has changed the channels: %v, %v", docs, err)
+			}
+			a.setLevel(record.LevelRecovery)
+		}, a)
+		time.Sleep(time.Second)
+		a.put(config("app"), "two")
+		b.awaitApp(a, "two")
+		time.Sleep(time.Minute)
+		if !c.has(a, config("app"), "one") {
+			t.Errorf("the removed region has %v", c.shown(a))
+		}
+	})
+}
+
+func TestMove_Restored(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, a, b, c *site) {
+		backup := a.store.pin()
+		_, err := a.fed().Admin().Rename(t.Context(), "renamed", record.Writer{})
+		a.succeeds(err)
+		a.put(config("app"), "two")
+		w.converge(5 * time.Second)
+		a.onHeal(func() error { return fault.New(fault.Exhausted, "the disk is full") })
+		a.store.ahead.Store(int64(-30 * time.Minute))
+		restartAfter(func(*site) { a.changeAddress(); a.loadFenced(backup) }, a)
+		b.awaitAddresses(a)
+		if name, fence := b.fed().peers.Name(a.id), a.status().GetFence(); name != "renamed" || fence != pb.Fence_FENCE_HEALING {
+			t.Errorf("the region is named %q and has %v", name, fence)
+		}
+		a.fed().cfg.Forward = func(context.Context, *ForwardedCall) ([]byte, error) { return nil, nil }
+		if _, err := b.fed().Homes().Forward(t.Context(), a.id, &ForwardedCall{Tenant: 1}); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "is fenced") {
+			t.Errorf("a call to a healing region: %v", err)
+		}
+		a.onHeal(func() error { return nil })
+		a.awaitFence(pb.Fence_FENCE_NONE)
+		a.put(config("app"), "three")
+		c.awaitApp(a, "three")
+		c.awaitAddresses(a)
+	})
+}
+
+func TestMove_TwoFencedRegions(t *testing.T) {
+	withPeers(t, func(_ *testing.T, w *world, a, b, _ *site) {
+		backups := map[*site]*state.Memory{a: a.store.pin(), b: b.store.pin()}
+		for s := range backups {
+			s.put(instance("web/1"), "later")
+			s.onHeal(func() error { return fault.New(fault.Exhausted, "the disk is full") })
+		}
+		w.converge(5 * time.Second)
+		restartAfter(func(s *site) { s.changeAddress(); s.loadFenced(backups[s]) }, a, b)
+		a.awaitAddresses(b)
+		b.awaitAddresses(a)
+	})
+}
+
+func TestMove_AllRegions(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, a, b, c *site) {
+		restartAfter((*site).changeAddress, a, b, c)
+		if took := w.until(30*time.Second, "the problem", func() bool { return a.hasProblem("no-importers", "") }); took < importersWithin {
+			t.Errorf("the problem was reported %v after the start", took)
+		}
+		b.succeeds(b.joins(invite(t, a)))
+		c.succeeds(c.joins(invite(t, a)))
+		b.awaitAddresses(c)
+		w.converge(30 * time.Second)
+		time.Sleep(time.Minute)
+		if problems := a.status().GetProblems(); len(problems) > 0 {
+			t.Error(problems)
+		}
+	})
+}
+
+func TestReplaceKeys(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, a, b, c *site) {
+		if err := a.joins(b.invitesNewKeys(a)); !fault.Is(err, fault.Conflict) {
+			t.Errorf("unchanged keys: %v", err)
+		}
+		shown, _, err := state.Get(b.store.pin(), config("app"), 0)
+		b.succeeds(err)
+		backup := a.store.pin()
+		w.isolate(c, true)
+		for i := range 30 { // several batches in the log of the relay, signed with the old key
+			a.put(config(fmt.Sprint("big/", i)), strings.Repeat("x", 40<<10))
+		}
+		w.converge(15*time.Second, a, b)
+		restartAfter((*site).changeKeys, a)
+		w.until(time.Minute, "both sides report it", func() bool { return b.hasProblem("peer-keys", "alpha") && a.hasProblem("peer-rejects", "beta") })
+		for _, err := range []error{a.joins(invite(t, b)), b.joins(invite(t, a))} {
+			if !fault.Is(err, fault.Exists) {
+				t.Errorf("without consent: %v", err)
+			}
+		}
+		other := b.invitesNewKeys(c)
+		other.ReplacedKey = nil
+		if err := a.joins(other); !fault.Is(err, fault.Denied) {
+			t.Errorf("with consent for another peer: %v", err)
+		}
+		a.succeeds(a.joins(b.invitesNewKeys(a)))
+		w.heal(a, c)
+		_, err = c.fed().Admin().AcceptNewKeys(t.Context(), a.id, invite(t, a), record.Writer{})
+		c.succeeds(err)
+		w.cut(a, c)
+		w.heal(b, c)
+		w.converge(time.Minute)
+		if now, _, err := state.Get(b.store.pin(), config("app"), 0); err != nil || now.ModifyRevision != shown.ModifyRevision {
+			t.Errorf("the record was hidden or rewritten: %v, %v", now, err)
+		}
+
+		w.heal(a, c)
+		restartAfter(func(*site) { a.loadFenced(backup) }, a)
+		a.awaitFence(pb.Fence_FENCE_NONE)
+		w.converge(time.Minute)
+		if n := len(a.shown(a)); n != 31 {
+			t.Errorf("%d of 31 records after healing", n)
+		}
+	})
+}
+
+// A copy of the region keeps running with the old keys, and one peer still trusts it.
+func TestReplaceKeys_OldKeysLoseTrust(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, old, b, c *site) {
+		a := w.cloneOf(old)
+		a.changeKeys()
+		a.start("n1")
+		a.store.lead("n1")
+		a.succeeds(a.joins(b.invitesNewKeys(a)))
+		old.put(config("app"), "old key")
+		c.awaitApp(old, "old key")
+		w.cut(a, b)
+		time.Sleep(time.Minute)
+		if !b.has(a, config("app"), "one") {
+			t.Fatalf("the old key is still trusted: %v", b.shown(a))
+		}
+		w.heal(a, b)
+		a.succeeds(a.joins(c.invitesNewKeys(a)))
+		a.awaitFence(pb.Fence_FENCE_CLONE)
+		_, err := a.fed().Admin().Unfence(t.Context(), record.Writer{})
+		a.succeeds(err)
+		c.awaitApp(a, "one")
+		w.converge(time.Minute, a, b, c)
+	})
+}
+
+func TestReplaceKeys_WithARestore(t *testing.T) {
+	withPeers(t, func(_ *testing.T, w *world, a, b, c *site) {
+		backup := a.store.pin()
+		a.put(config("app"), "two")
+		w.converge(5 * time.Second)
+		restartAfter(func(*site) { a.changeKeys(); a.changeAddress(); a.loadFenced(backup) }, a)
+		a.succeeds(a.joins(b.invitesNewKeys(a)))
+		a.succeeds(a.joins(c.invitesNewKeys(a)))
+		a.awaitFence(pb.Fence_FENCE_NONE)
+		a.awaitApp(a, "two")
+		w.converge(time.Minute)
+	})
+}
