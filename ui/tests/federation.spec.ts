@@ -53,6 +53,25 @@ test("channels, quarantine, verification and a cut link in three regions @long",
   await expect(page.getByRole("img", { name: /none of them cut/ })).toBeVisible();
 });
 
+test("a problem is shown with the command that resolves it", async ({ page }) => {
+  const prefix = "<b>it's$(false)";
+  await regions.sh(`supercluster placement put "$PREFIX" --home dc2 --server 127.0.0.1:${8512 + regions.offset}`, {
+    PREFIX: prefix,
+  });
+  await page.goto(regions.url(""));
+  await expect(page.getByText("The federation needs an operator")).toBeVisible();
+  await review(page, "overview-problem");
+  await page.getByRole("link", { name: "Show the next steps" }).click();
+  const problem = page
+    .getByRole("list", { name: "Federation problems" })
+    .getByRole("listitem")
+    .filter({ hasText: "dc2 has dc2 as the home" });
+  await expect(problem).toContainText(prefix);
+  await review(page, "federation-problem");
+  await regions.sh((await problem.getByTestId("next command").textContent())!);
+  await expect(problem).toHaveCount(0);
+});
+
 test("a region without peers says how to federate", async ({ page, dev }) => {
   await page.goto(dev.url("federation"));
   await expect(page.getByRole("heading", { name: "This region has no peers" })).toBeVisible();

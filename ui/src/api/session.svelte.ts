@@ -75,3 +75,6 @@ export async function startSession(): Promise<void> {
   await takeHandedToken();
   if (!session.user) await identify();
 }
+
+/** The name with which the server labels the records of its own region. A rename does not change it. */
+export const localLabel = (): string | undefined => session.user?.configured_region || session.user?.region;

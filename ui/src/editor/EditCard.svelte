@@ -2,7 +2,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { ApiError } from "../api/http";
-  import { session } from "../api/session.svelte";
+  import { localLabel, session } from "../api/session.svelte";
   import type { KindInfo } from "../api/types";
   import { actions } from "../components/action.svelte";
   import Badge from "../components/Badge.svelte";
@@ -137,7 +137,7 @@
             {#if stored.author}by <Name value={stored.author} />{/if}
             {#if stored.time}· <Time value={stored.time} />{/if}
           </span>
-          {#if stored.region && stored.region !== session.user?.region}
+          {#if stored.region && stored.region !== localLabel()}
             <Badge tone="info">Owned by {stored.region}</Badge>
           {/if}
           {#if dirty}<Badge tone="warning">Unsaved</Badge>{/if}
@@ -182,7 +182,7 @@
       {problems}
       onchange={(text) => edit({ text })}
     />
-    {#if stored?.region && stored.region !== session.user?.region}
+    {#if stored?.region && stored.region !== localLabel()}
       <p class="muted home">
         This is a copy. Changes are forwarded to {stored.region}, the home region of this {noun(kind)}.
       </p>

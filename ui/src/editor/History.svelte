@@ -3,7 +3,7 @@
   import { untrack } from "svelte";
   import { api, ApiError } from "../api/http";
   import { query } from "../api/query.svelte";
-  import { session } from "../api/session.svelte";
+  import { localLabel } from "../api/session.svelte";
   import type { KindInfo } from "../api/types";
   import { act } from "../components/action.svelte";
   import Badge from "../components/Badge.svelte";
@@ -48,7 +48,7 @@
   const selected = $derived(versions.at(position));
   const oldest = $derived(position === versions.length - 1);
   const home = $derived(versions.at(0)?.region);
-  const isCopy = $derived(!!home && home !== session.user?.region);
+  const isCopy = $derived(!!home && home !== localLabel());
   const selectedId = $derived(selected?.id);
 
   const contentOf = async (version?: PastVersion) => (!version || version.deleted ? null : version.content());

@@ -3,8 +3,13 @@
   import type { GetFederationResponse } from "../../api/types";
   import Name from "../../components/Name.svelte";
   import Message from "../../components/Message.svelte";
+  import { count } from "../../components/format";
+  import Actions from "./Actions.svelte";
 
   let { status }: { status: GetFederationResponse } = $props();
+
+  // Servers up to release 0.3.0 list only disagreements.
+  const problems = $derived(status.problems ?? []);
 </script>
 
 {#if status.fence === "FENCE_CLONE" || status.fence === "FENCE_HEALING"}
@@ -16,6 +21,13 @@
         : "It is recovering its records from its peers."}
       See docs/operations/runbook-federation.md.
     </p>
+    {#if status.recovery}
+      {@const { restored, unrecovered, awaited } = status.recovery}
+      <p>
+        {count(Number(restored), "record")} recovered, {unrecovered} not recovered.
+        {#if awaited.length}Waiting for <Name value={awaited.join(", ")} />.{/if}
+      </p>
+    {/if}
   </div>
 {/if}
 {#if status.reachability?.island}
@@ -23,7 +35,8 @@
     <strong>This region cannot reach any other region.</strong> It keeps serving its copies of their records. Check its network.
   </p>
 {/if}
-{#each status.disagreements as { region, about, problem }, i (i)}
+{#if problems.length}<Actions {problems} />{/if}
+{#each problems.length ? [] : status.disagreements as { region, about, problem }, i (i)}
   <p class="note warning">
     <strong><Name value={region} /> disagrees about <Name value={about} />.</strong>
     <Message text={problem} />

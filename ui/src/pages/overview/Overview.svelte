@@ -5,6 +5,7 @@
   import { session } from "../../api/session.svelte";
   import type { DiagnoseResponse, ListServicesResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
+  import { count } from "../../components/format";
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
@@ -24,7 +25,12 @@
 
   const doctor = query(() => (mayDiagnose ? api.get<DiagnoseResponse>("/doctor") : undefined), { poll: 2500 });
   const regions = query(
-    () => (mayMap ? getFederation().then((status) => (status ? topologyOf(status) : alone(region))) : undefined),
+    () =>
+      mayMap
+        ? getFederation().then((status) =>
+            status ? { ...topologyOf(status), problems: status.problems?.length } : alone(region),
+          )
+        : undefined,
     { poll: 1000 },
   );
 
@@ -44,6 +50,12 @@
 </script>
 
 <Page title="Overview" description="The state of the mesh, as region {region} sees it.">
+  {#if regions.data?.problems}
+    <p class="note warning">
+      <strong>The federation needs an operator: {count(regions.data.problems, "problem")}.</strong>
+      <a href={href(["federation"])}>Show the next steps</a>
+    </p>
+  {/if}
   <Counts services={services.data?.counts} members={doctor.data?.members} topology={regions.data} />
   {#if empty}<Start />{/if}
   {#if mayMap || mayDiagnose}

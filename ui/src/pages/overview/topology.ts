@@ -30,6 +30,8 @@ export interface MapLink {
 export interface Topology {
   regions: MapRegion[];
   links: MapLink[];
+  /** The number of states that need an operator. */
+  problems?: number;
 }
 
 // In seconds. The first two are the server's thresholds for "suspect" and "away".
