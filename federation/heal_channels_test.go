@@ -121,7 +121,8 @@ func TestRestored_ChannelUnknown(t *testing.T) {
 		w.until(15*time.Second, "beta has it", func() bool { return b.has(a, config("new/1"), "new") && c.has(a, instance("web/1"), "new") })
 		a.comesBack(copied)
 		w.heal(a, c)
-		w.until(90*time.Second, "it healed", func() bool { return a.status().GetHealing() != nil })
+		a.staysFenced("beta has not responded")
+		a.acceptsLoss()
 		if lost := a.status().GetHealing().GetLost(); !slices.Contains(lost, "region beta was unreachable: any records of this region that only that peer had") {
 			t.Errorf("lost %q", lost)
 		}

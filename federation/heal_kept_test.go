@@ -43,7 +43,8 @@ func TestHealing_ReportIsKept(t *testing.T) {
 		defer w.close()
 		a, b, _, _ := w.restored()
 		w.heal(a, b) // gamma is not reached
-		w.until(60*time.Second, "it healed", func() bool { return a.status().GetHealing() != nil })
+		a.staysFenced("gamma has not responded")
+		a.acceptsLoss()
 		report := a.status().GetHealing()
 		if len(report.GetLost()) == 0 || report.GetAt() == nil || report.GetRestored() != 118 {
 			t.Fatalf("report %v", report)

@@ -104,7 +104,12 @@ func TestRestored_HostilePeer(t *testing.T) {
 			a.servers[0].stop()
 			a.start("n1")
 			a.store.lead("n1")
-			w.until(200*time.Second, "it gave up on the peer", func() bool { return a.status().GetHealing() != nil })
+			if old { // a peer can know a head whose records it never received
+				a.finishesHealing()
+			} else {
+				a.staysFenced("in region evil cannot be read")
+				a.acceptsLoss()
+			}
 			if evil.asked() == 0 {
 				t.Error("the peer was not asked")
 			}

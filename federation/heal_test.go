@@ -210,8 +210,8 @@ func TestRestored_Kept(t *testing.T) {
 	})
 }
 
-// TestRestored_Lost: what nobody can give back is named: what only a region has that is not reached, what was written in a namespace of
-// this region alone, and what was in one that was federated after the backup.
+// The report names what no peer gave back: the records of an unreachable region and of a local
+// namespace. A namespace that was federated after the backup is recovered.
 func TestRestored_Lost(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, 40*time.Millisecond)
@@ -242,12 +242,12 @@ func TestRestored_Lost(t *testing.T) {
 		w.heal(a, b)
 		a.start("n1")
 		a.store.lead("n1")
-		w.until(60*time.Second, "it healed", func() bool { return a.status().GetHealing() != nil })
+		a.staysFenced("gamma has not responded")
+		a.acceptsLoss()
 		lost := a.status().GetHealing().GetLost()
 		want := []string{
 			"region gamma was unreachable: any records of this region that only that peer had",
-			fmt.Sprintf("%d records of namespace late, tenant id ", keptNames+20),
-			"namespace default/late is not federated", "namespace default/private is not federated",
+			"namespace default/private is not federated",
 		}
 		if len(lost) != len(want) {
 			t.Fatalf("lost: %q", lost)
@@ -257,8 +257,8 @@ func TestRestored_Lost(t *testing.T) {
 				t.Errorf("lost: %q, want %q", lost[i], want[i])
 			}
 		}
-		if n := strings.Count(lost[1], "web/"); n != keptNames || !strings.HasSuffix(lost[1], ", ...") {
-			t.Errorf("%d are named: %s", n, lost[1])
+		if n := a.status().GetHealing().GetRestored(); n != keptNames+21 {
+			t.Errorf("%d records were restored, want those of both namespaces", n)
 		}
 	})
 }
@@ -302,18 +302,17 @@ func TestRestored_NobodyReached(t *testing.T) {
 		a, b, c, _ := w.restored()
 		time.Sleep(time.Second)
 		a.fenced()
-		fencedAt := time.Now()
 		time.Sleep(5 * time.Second)
 		if st := a.status(); st.GetFence() != pb.Fence_FENCE_HEALING || st.GetFenceReason() != "test" {
 			t.Errorf("status %v", st)
 		}
-		if _, err := a.store.apply(writing(putOf(instance("web/1"), "x"))); fault.KindOf(err) != fault.Unavailable {
+		if _, err := a.store.apply(writing(putOf(config("app1"), "x"))); fault.KindOf(err) != fault.Unavailable {
 			t.Errorf("a fenced region took a write that would be exported: %v", err)
 		}
-		w.until(40*time.Second, "it gave up waiting", func() bool { return a.status().GetHealing() != nil })
-		st := a.status()
-		if took := time.Since(fencedAt); took < 25*time.Second || len(st.GetHealing().GetUnreachable()) != firstChannels || st.GetFence() != pb.Fence_FENCE_NONE || st.GetIncarnation() != 2 {
-			t.Errorf("after %v: %v", took, st)
+		a.staysFenced("beta has not responded")
+		a.acceptsLoss()
+		if st := a.status(); len(st.GetHealing().GetUnreachable()) != firstChannels || st.GetFence() != pb.Fence_FENCE_NONE || st.GetIncarnation() < 2 {
+			t.Errorf("after the loss was accepted: %v", st)
 		}
 		a.put(instance("web/1"), "alone")
 		defer b.forward(a)()

@@ -62,7 +62,7 @@ func (f *Federation) duties(ctx context.Context) error {
 	for {
 		err := f.duty(ctx)
 		if err == nil {
-			err = errors.Join(f.adopter.Duty(ctx), sums.Update(ctx))
+			err = errors.Join(f.healer.Heal(ctx), f.adopter.Duty(ctx), sums.Update(ctx))
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -109,8 +109,5 @@ func (f *Federation) peerDuty(ctx context.Context) error {
 	if err := f.peers.KeepJoinedNames(ctx); err != nil { // before Adopt replaces the names
 		return err
 	}
-	if err := f.peers.Adopt(ctx); err != nil {
-		return err
-	}
-	return f.healer.Heal(ctx)
+	return f.peers.Adopt(ctx)
 }

@@ -13,6 +13,8 @@ type problemSource func(r state.Reader) ([]*pb.FederationProblem, error)
 // report this list.
 func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err error) {
 	for _, source := range []problemSource{
+		f.healer.Problems,
+		f.adopter.Problems,
 		cloneProblem,
 		f.sharedNameProblems,
 		f.placements.DisagreementProblems,

@@ -58,6 +58,9 @@ func (a Admin) Status(context.Context) (*pb.GetFederationResponse, error) {
 		if out.Healing, err = a.f.healer.LastHealing(r, &row); err != nil {
 			return err
 		}
+		if out.Recovery, err = a.f.healer.Recovery(r); err != nil {
+			return err
+		}
 		out.Disagreements, err = a.Table.Disagreements(r)
 		out.Disagreements = append(a.f.peers.SharedNames(), out.Disagreements...)
 		if err != nil {
@@ -70,6 +73,11 @@ func (a Admin) Status(context.Context) (*pb.GetFederationResponse, error) {
 		out.Quarantined += p.GetQuarantined()
 	}
 	return out, err
+}
+
+// Unfence ends a fence by decision of an operator, and returns the new incarnation.
+func (a Admin) Unfence(ctx context.Context, w record.Writer) (uint64, error) {
+	return a.f.healer.Unfence(ctx, w)
 }
 
 // Peers returns the peers with link state, age and quarantine.

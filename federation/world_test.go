@@ -40,6 +40,8 @@ type world struct {
 	log    *slog.Logger                                      // nil: none
 	views  bool                                              // regions have registry views, and so write summaries
 	wrap   func(own string, c net.PacketConn) net.PacketConn // of simulated sockets
+	// operator authorizes the adoptions of other regions; nil: none.
+	operator func(*ForwardedCall) bool
 
 	mu   sync.Mutex
 	cuts map[[2]string]bool // by address; packets from the first to the second are lost
@@ -229,7 +231,7 @@ func (me *server) run() {
 		log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", s.name+"/"+me.node)
 	}
 	fed, err := New(Config{
-		Store: replica{s.store, me.node}, Node: me.node, Socket: socket, Tuning: w.tuning, Log: log,
+		Store: replica{s.store, me.node}, Node: me.node, Socket: socket, Tuning: w.tuning, Log: log, Operator: w.operator,
 		Now:       func() time.Time { return s.store.now().Add(time.Duration(me.ahead.Load())) },
 		Addresses: s.addresses, AddressOf: s.addressOf, ProbeAddresses: s.addresses, Probe: me.probe, View: s.viewer(),
 		Identity: Identity{

@@ -268,14 +268,23 @@ func (f federationService) SetRegionCost(ctx context.Context, req *pb.SetRegionC
 	return &pb.SetRegionCostResponse{Costs: costs}, nil
 }
 
-func (f federationService) Unfence(ctx context.Context, _ *pb.UnfenceRequest) (*pb.UnfenceResponse, error) {
+func (f federationService) Unfence(ctx context.Context, req *pb.UnfenceRequest) (*pb.UnfenceResponse, error) {
 	c, fed, err := f.begin(ctx, access.Request{Verb: access.VerbAdmin, Kind: access.KindRegion, Name: "unfence"})
 	if err != nil {
 		return nil, err
+	}
+	status, err := fed.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if resp := new(pb.UnfenceResponse); status.GetRecovery() != nil { // with a full disk, only the leader has the progress
+		if asked, err := f.api.askLeader(ctx, c, req, resp); asked || err != nil {
+			return resp, err
+		}
 	}
 	incarnation, err := fed.Unfence(ctx, f.api.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	if err != nil {
 		return nil, err
 	}
-	return &pb.UnfenceResponse{Incarnation: incarnation}, nil
+	return &pb.UnfenceResponse{Incarnation: incarnation, Recovery: status.GetRecovery()}, nil
 }

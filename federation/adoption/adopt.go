@@ -40,6 +40,8 @@ type Adopter struct {
 	idle uint64
 	// swept has the times of the adoptions under which Duty has found no own records left.
 	swept map[int64]bool
+	// nextPrune is the earliest time at which Duty looks at the dropped copies again.
+	nextPrune time.Time
 }
 
 // New returns the Adopter of this region.
@@ -86,7 +88,7 @@ func (a *Adopter) Adopt(ctx context.Context, o Order) (done *pb.AdoptResponse, e
 			return err
 		})
 		if err == nil && op.Place != nil {
-			_, err = a.cfg.Here.Propose(ctx, op)
+			err = a.propose(ctx, op)
 		}
 		if done != nil || err != nil && (!fault.Is(err, fault.Conflict) || time.Since(began) > patience) {
 			return done, err

@@ -19,6 +19,7 @@ type Space struct{ Tenant, Namespace uint32 }
 type space struct {
 	Space
 	*record.FederatedNamespace
+	rows    state.Reader
 	regions []record.Region
 	claims  []claim
 }
@@ -53,7 +54,7 @@ func readSpace(r state.Reader, in Space) (*space, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	s := &space{Space: in, FederatedNamespace: ns}
+	s := &space{Space: in, FederatedNamespace: ns, rows: r}
 	if s.regions, err = state.Regions(r); err != nil {
 		return nil, err
 	}
@@ -89,16 +90,7 @@ func (s *space) arrived(r state.Reader, c *claim) (bool, error) {
 	if c.by == state.AliasSelf {
 		return c.stored.GetIncarnation() > 0, nil
 	}
-	behind, classes := false, map[record.Class]bool{}
-	err := state.EachFeedState(r, c.by, func(channel uint32, f *record.FeedState) error {
-		sequence, named := c.stored.GetSequences()[channel]
-		if doc, err := record.DecodeChannelDocument(f.Document); named && err == nil && doc.Channel.MayHave(s.id(state.AliasSelf)) {
-			classes[doc.Channel.Class] = true
-			behind = behind || record.FeedPosition{Incarnation: c.stored.GetIncarnation(), Sequence: sequence}.After(f.Position)
-		}
-		return nil
-	})
-	return !behind && classes[record.ClassConfig] && classes[record.ClassServices], err
+	return state.ImportedThrough(r, c.by, c.stored.GetIncarnation(), c.stored.GetSequences())
 }
 
 // place returns the operation that makes a claim this region's placement. Its record is a Placement followed by a StoredAdoption, which versions
@@ -108,6 +100,9 @@ func (s *space) place(c *claim, w record.Writer) (record.Op, error) {
 	stored := proto.CloneOf(c.stored)
 	stored.From = from[:]
 	value, err := proto.Marshal(&pb.Placement{Namespace: ns.Namespace, Prefix: c.prefix, Home: hex.EncodeToString(home[:])})
+	if err == nil && c.home == state.AliasSelf && c.by == 0 { // a new adoption, not the announcement of one
+		stored.Steps, err = s.stepsTo(c)
+	}
 	if err == nil {
 		value, err = proto.MarshalOptions{}.MarshalAppend(value, stored)
 	}

@@ -1,6 +1,7 @@
 package adoption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,14 +36,14 @@ func (a *Adopter) Duty(ctx context.Context) error {
 		d := round{Adopter: a}
 		failed := a.read(in, d.plan)
 		for i := 0; failed == nil && i < len(d.ops); i++ {
-			_, failed = a.cfg.Here.Propose(ctx, d.ops[i])
+			failed = a.propose(ctx, d.ops[i])
 		}
 		err, busy = errors.Join(err, failed), busy || d.waits || len(d.ops) > 0
 	}
 	if err == nil && !busy {
 		a.idle = at.System
 	}
-	return err
+	return errors.Join(err, a.prune(ctx))
 }
 
 // plan finds the next step. This region's claims come first, so one adoption ends before the next begins.
@@ -50,13 +51,17 @@ func (d *round) plan(r state.Reader, s *space) error {
 	if len(s.claims) == 0 {
 		return nil
 	}
+	if row, _, err := state.ReadFederation(r); err != nil || row.Fence == record.FenceHealing {
+		d.waits = true // the placements may be old
+		return err
+	}
 	settled, err := s.settled(r)
 	d.waits = !settled
 	for i := 0; settled && err == nil && len(d.ops) == 0 && i < len(s.claims); i++ {
 		switch c := &s.claims[i]; {
 		case c.by == state.AliasSelf && !c.arrived:
 			err = d.announce(r, s, c)
-		case c.by == state.AliasSelf && c.from == state.AliasSelf && !d.swept[c.stored.GetTime()]:
+		case c.by == state.AliasSelf && s.Home(c.prefix).From == state.AliasSelf && !d.swept[c.stored.GetTime()]:
 			d.ops, err = s.leftovers(r, c.prefix, d.writer("superseded by an adoption"))
 			d.swept[c.stored.GetTime()] = err == nil && len(d.ops) == 0
 		case c.by != state.AliasSelf && c.by == c.home && c.from != c.home:
@@ -76,6 +81,7 @@ func (d *round) announce(r state.Reader, s *space, c *claim) error {
 	if err != nil {
 		return err
 	}
+	c.from = cmp.Or(s.Home(c.prefix).From, c.from) // healing can repeat an adoption from an earlier home
 	c.stored.Incarnation, c.stored.Sequences = 1, map[uint32]uint64{}
 	for _, channel := range channels {
 		f, _, err := state.FeedStateOf(r, state.AliasSelf, channel.ID)
@@ -106,13 +112,13 @@ func (d *round) follow(r state.Reader, s *space, c *claim) error {
 	case s.find(state.AliasSelf, c.home, c.prefix) != nil:
 		d.cfg.Here.Log.Warn("following an adoption by another region", "home", d.name(s, c.by), "namespace", s.FederatedNamespace.Namespace, "prefix", c.prefix)
 		d.ops = append(d.ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark, Value: []byte(id)}}}})
-	case s.Home(c.prefix).Home != c.from || s.overtaken(c):
-	case s.find(c.from, c.home, c.prefix) == nil && !d.cfg.Operator(s.id(c.by), c.stored.GetPrincipal()):
+	case !s.succeeds(c):
+	case !d.authorized(s, c):
 		d.waits = true // a binding can allow it later, and takes effect a moment after its commit
 	case !c.arrived:
 		d.waits = true
 	default:
-		op, err := s.place(c, w)
+		op, err := s.place(&claim{home: c.home, from: s.Home(c.prefix).Home, prefix: c.prefix, stored: c.stored}, w)
 		d.ops = append(d.ops, op)
 		return err
 	}

@@ -62,20 +62,26 @@ func (a *Adopter) Superseded(in Space, prefix string) (all []Superseded, total u
 // SupersededAfter is Superseded without the first skip records.
 func (a *Adopter) SupersededAfter(in Space, prefix string, skip uint64) (all []Superseded, total uint64, err error) {
 	size := 0
-	err = a.read(in, func(r state.Reader, s *space) (err error) {
+	add := func(_ record.Key, one *Superseded) {
+		if one == nil {
+			return
+		}
+		if total++; total > skip && len(all) < listRecords && size < listBytes {
+			if all, size = append(all, *one), size+len(one.Kept.Value); one.Current != nil {
+				size += len(one.Current.Value)
+			}
+		}
+	}
+	err = a.read(in, func(r state.Reader, s *space) error {
+		err := a.eachDropped(r, in, prefix, add)
 		for alias := uint32(state.AliasSelf); err == nil && int(alias) <= len(s.regions); alias++ {
 			err = state.EachHead(r, in.records(record.KindSuperseded, alias, prefix), func(head *record.Record) error {
 				one, err := superseded(r, head.Key, s.id(alias))
-				if err != nil || one == nil {
-					return err
-				}
-				if total++; total > skip && len(all) < listRecords && size < listBytes {
+				if one != nil {
 					one.Region = a.name(s, alias)
-					if all, size = append(all, *one), size+len(one.Kept.Value); one.Current != nil {
-						size += len(one.Current.Value)
-					}
 				}
-				return nil
+				add(head.Key, one)
+				return err
 			})
 		}
 		return err
@@ -105,7 +111,14 @@ func superseded(r state.Reader, k record.Key, home [16]byte) (*Superseded, error
 
 // Discard deletes the records with a prefix that this region has set aside.
 func (a *Adopter) Discard(ctx context.Context, in Space, prefix string, w record.Writer) (n uint64, err error) {
-	rng := in.records(record.KindSuperseded, record.ScopeRegion, prefix)
+	if n, err = a.discard(ctx, in.records(record.KindSuperseded, record.ScopeRegion, prefix), w); err != nil {
+		return n, err
+	}
+	dropped, err := a.discard(ctx, in.records(record.KindDropped, record.ScopeRegion, prefix), w)
+	return n + dropped, err
+}
+
+func (a *Adopter) discard(ctx context.Context, rng record.Range, w record.Writer) (n uint64, err error) {
 	rng.Limit, rng.KeysOnly = txnRecords, true
 	for {
 		txn := &record.Txn{Shard: record.ShardData, Writer: w}

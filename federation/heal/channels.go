@@ -8,6 +8,7 @@ import (
 
 	"supercluster/federation/local"
 	"supercluster/region/record"
+	"supercluster/region/state"
 )
 
 // A region may have been restored from data that is older than one of its channels, or than a change of one. Peers that have the channel also have its
@@ -33,58 +34,57 @@ func (f *Healer) ownDocument(channel uint32, encoded []byte) *record.Channel {
 	return &doc.Channel
 }
 
-// documents writes back the documents that are newer at peers than here, and returns the channels that did not exist here. The report names a channel that
-// cannot be made again. Its records are restored anyway if a document says its class.
-func (h *healing) documents(ctx context.Context, found map[uint32][]source) (young []record.Channel, err error) {
+// documents writes back the documents that are newer at peers than here, and returns the channels to
+// recover. A channel that cannot be created again blocks the healing, but its records are recovered.
+func (h *healing) documents(ctx context.Context, found map[uint32][]source) (all []record.Channel, err error) {
+	if err := h.f.here.Read(func(r state.Reader) (err error) {
+		all, err = state.Channels(r)
+		return err
+	}); err != nil {
+		return nil, err
+	}
 	for _, id := range slices.Sorted(maps.Keys(found)) {
-		doc, have := newestDocument(found[id]), h.channels[id]
+		doc, at := newestDocument(found[id]), slices.IndexFunc(all, func(c record.Channel) bool { return c.ID == id })
 		switch {
-		case doc == nil && have == nil:
-			h.lostChannels[id] = "no reachable peer has a document for this channel that is signed by this region"
-			continue
-		case doc == nil || have != nil && have.Generation >= doc.Generation:
-			continue
-		}
-		if err := h.bringBackDocument(ctx, doc); err != nil {
-			return nil, err
-		}
-		h.channels[id] = doc
-		if have == nil {
-			h.young[id] = doc
-			young = append(young, *doc)
+		case doc == nil && at < 0:
+			h.lostChannel(id, "no reachable peer has a document for this channel that is signed by this region")
+		case doc == nil || at >= 0 && all[at].Generation >= doc.Generation:
+		case at < 0:
+			if all = append(all, *doc); h.bringBackDocument(ctx, doc) {
+				h.Recreated = append(h.Recreated, id)
+			}
+		default:
+			all[at] = *doc
+			h.bringBackDocument(ctx, doc)
 		}
 	}
-	return young, nil
+	return all, nil
 }
 
-// bringBackDocument writes a document, or records for the report why that failed.
-func (h *healing) bringBackDocument(ctx context.Context, doc *record.Channel) error {
-	op := record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: *doc, Writer: record.Writer{
-		Actor: "federation", Message: "recovered from a peer", Time: h.f.here.Now().UnixNano(),
-	}}}
-	_, err := h.f.here.Propose(ctx, op)
-	switch {
-	case passes(err):
-		return fmt.Errorf("%w: %w", errNotNow, err)
-	case err == nil, local.TooLate(err): // a conflict means that an earlier try succeeded and its answer was lost
-		delete(h.lostChannels, doc.ID)
-		h.f.here.Log.Warn("recovered a channel document from a peer", "channel", doc.ID, "name", doc.Name, "class", doc.Class.Name())
-	default:
-		h.lostChannels[doc.ID] = fmt.Sprintf("%s of class %s could not be recreated: %v", doc.Name, doc.Class.Name(), err)
+// bringBackDocument writes a document, and reports whether that succeeded.
+func (h *healing) bringBackDocument(ctx context.Context, doc *record.Channel) bool {
+	_, err := h.f.here.Propose(ctx, record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: *doc, Writer: h.writer()}})
+	if err != nil && !local.TooLate(err) { // a conflict means that an earlier attempt succeeded
+		h.lostChannel(doc.ID, fmt.Sprintf("%s of class %s could not be recreated: %v", doc.Name, doc.Class.Name(), err))
+		return false
 	}
-	return nil
+	h.f.here.Log.Warn("recovered a channel document from a peer", "channel", doc.ID, "name", doc.Name, "class", doc.Class.Name())
+	return true
+}
+
+func (h *healing) lostChannel(id uint32, why string) {
+	h.Report.Lost = append(h.Report.Lost, fmt.Sprintf("channel %d: %s", id, why))
+	h.blocked("", reviewLoss, "channel %d: %s", id, why)
 }
 
 // channelLosses returns the lines of the report about channels that did not exist in the restored data.
-func (h *healing) channelLosses() (lines []string) {
-	for _, id := range slices.Sorted(maps.Keys(h.lostChannels)) {
-		lines = append(lines, fmt.Sprintf("channel %d: %s", id, h.lostChannels[id]))
-	}
-	for _, id := range slices.Sorted(maps.Keys(h.young)) {
-		if _, lost := h.lostChannels[id]; !lost {
+func (h *healing) channelLosses(r state.Reader) (lines []string, err error) {
+	all, err := state.Channels(r)
+	for _, c := range all {
+		if slices.Contains(h.Recreated, c.ID) {
 			lines = append(lines, fmt.Sprintf("channel %d, %s of class %s, is newer than the state that this region started from: records deleted since then that were in no other channel have reappeared",
-				id, h.young[id].Name, h.young[id].Class.Name()))
+				c.ID, c.Name, c.Class.Name()))
 		}
 	}
-	return lines
+	return lines, err
 }

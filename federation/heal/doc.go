@@ -1,14 +1,16 @@
-// Package heal finds out that this region lost something, and gets it back from its peers.
+// Package heal detects that this region has lost data, and takes it back from the peers.
 //
-// A region that was started from an old copy of its data, or that lives twice, signs what contradicts what it signed before. Peers show it
-// the newer head, and the Fence stops its exports. The Healer then asks the peers for what they have of this region, writes what is missing, and
-// begins a new incarnation; its report says what could not be got back. The Verifier compares the channels of other regions with what those say of them.
+// A region that was started from old data or from none, or that runs twice, contradicts the channel
+// heads that it signed before. When a peer presents such a head, the Fence stops the exports. The
+// Healer then reads the peers' copies of this region's channels, restores its settings and records,
+// and starts a new incarnation. The Verifier compares imported channels with their sources.
 //
 // Invariants:
 //
-//	I1 a region fences itself only for a head that it signed itself, and judges it again when it knows that it is not behind
-//	I2 nothing is brought back that this region did not sign, and nothing that was changed here since the start is overwritten
-//	I3 a region stays fenced until what peers can give back is written, or the time for it is over
+//	I1 a region fences itself only for a head that it signed, and only when this node is up to date
+//	I2 only data that this region signed is recovered, and later local changes are not overwritten
+//	I3 the fence ends when every peer has responded and all their records are written, or when an
+//	   operator accepts the loss; only two running copies of a region stop waiting by themselves
 //
-// All methods may be called concurrently, Heal by the leader alone.
+// All methods are safe for concurrent use, except Heal, which only the leader calls.
 package heal

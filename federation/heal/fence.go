@@ -60,12 +60,18 @@ func (f *Fence) Judge(ctx context.Context, head []byte) {
 	if err := f.here.Read(look); err != nil || op == nil {
 		return
 	}
-	if _, err := f.here.Propose(ctx, *op); err != nil {
+	if err := f.set(ctx, op.SetFence); err != nil {
 		f.here.Log.Debug("a fence was not needed or could not be set", "error", err)
-		return
 	}
-	f.count(op.SetFence.Fence)
-	f.here.Log.Error("this region fenced itself", "fence", op.SetFence.Fence, "reason", op.SetFence.Reason)
+}
+
+func (f *Fence) set(ctx context.Context, fence *record.SetFence) error {
+	if _, err := f.here.Propose(ctx, record.Op{Type: record.OpFence, SetFence: fence}); err != nil {
+		return err
+	}
+	f.count(fence.Fence)
+	f.here.Log.Error("this region fenced itself", "fence", fence.Fence, "reason", fence.Reason)
+	return nil
 }
 
 // count counts a fence by its kind.

@@ -8,27 +8,29 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
 // healingKey is the key of the report of the last healing.
-func healingKey() record.Key {
-	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "healing"}
+func healingKey() record.Key { return settingKey("healing") }
+
+func (f *Healer) putSetting(ctx context.Context, key record.Key, m proto.Message, w record.Writer) error {
+	value, err := local.Encode(m)
+	if err == nil {
+		_, err = f.here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{
+			Shard: record.ShardSystem, Then: []record.TxnOp{{Type: record.TxnPut, Key: key, Value: value}}, Writer: w,
+		}})
+	}
+	return err
 }
 
 // keepReport stores a report, so that other nodes show it too, also after a restart. If the disk is full it returns the report as unkept instead of failing:
 // deletes that make room wait for the end of the healing.
 func (f *Healer) keepReport(ctx context.Context, report *pb.Healing) (unkept *pb.Healing, err error) {
-	value, err := proto.Marshal(report)
-	if err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot store the healing report")
-	}
-	_, err = f.here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{
-		Shard: record.ShardSystem, Then: []record.TxnOp{{Type: record.TxnPut, Key: healingKey(), Value: value}},
-		Writer: record.Writer{Actor: "federation", Message: "healed from peers", Time: f.here.Now().UnixNano()},
-	}})
+	err = f.putSetting(ctx, healingKey(), report, record.Writer{Actor: "federation", Message: "healed from peers", Time: f.here.Now().UnixNano()})
 	if fault.Is(err, fault.Exhausted) {
 		return report, nil
 	}

@@ -3,223 +3,175 @@ package heal
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
+	"slices"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/feed"
-	"supercluster/federation/link"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
-// maxLoss bounds the lost records of one channel in memory. They are written only after the digest of the whole snapshot was verified.
-const maxLoss = 256 << 20
+const (
+	// maxLoss bounds the records that are held in memory until the digest of their copy is verified.
+	// A larger loss takes several rounds.
+	maxLoss = 256 << 20
+	// The bounds of one transaction.
+	txnRecords = 256
+	txnBytes   = 256 << 10
+)
 
-// loss collects the lost records of one channel.
+// loss is the difference between a channel of this region and a peer's copy of it.
 type loss struct {
-	f       *Healer
+	h       *healing
 	channel *record.Channel
+	head    record.FeedHead
 	// selector is the channel's selector in the document that the peer has.
 	selector record.Selector
-	ops      []record.TxnOp
-	bytes    int
-	unknown  unknownRecords
-
-	kept      uint64
-	keptNames []string
+	// items are the records that need a write. One without an entry is missing in the copy. For a
+	// control channel, they are all records.
+	items   []record.FeedItem
+	bytes   int
+	spaces  map[space]*localSpace
+	unknown unknownRecords
+	kept    []string
 }
 
-// addTo adds the records that were kept, because they changed here since the start, to the report.
-func (l *loss) addTo(report *pb.Healing) {
-	report.Kept += l.kept
-	report.KeptNames = append(report.KeptNames, l.keptNames[:min(len(l.keptNames), maxKeptNames-len(report.KeptNames))]...)
+func newLoss(h *healing, c *record.Channel, from *source) *loss {
+	l := &loss{h: h, channel: c, head: from.head, selector: c.Selector, spaces: map[space]*localSpace{}, unknown: unknownRecords{}}
+	if from.document != nil {
+		l.selector = from.document.Selector
+	}
+	return l
 }
 
-// restoreFrom reads a snapshot of the channel from a peer, verifies it and collects the lost records. The snapshot may be older than the peer's offer only if
-// older is set.
-func (l *loss) restoreFrom(ctx context.Context, from source, older bool) error {
-	f, c := l.f, l.channel
-	s, err := from.u.OpenStream(ctx, c.Class, f.here.Tuning.HealWithin)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
-	ask := &feed.Message{Type: feed.TypePull, Region: f.here.Identity.RegionID, Channel: c.ID, Pull: &feed.Pull{Credit: 1 << 30, Whole: true}}
-	if err := s.Send(ctx, link.Message{Type: uint8(ask.Type), Body: feed.Append(nil, ask)}); err != nil {
-		return err
-	}
-	digest := record.Digest{}
-	for key := []byte(nil); ; {
-		next, cancel := context.WithTimeout(ctx, f.here.Tuning.HealWithin)
-		raw, err := s.Recv(next)
-		cancel()
-		if err != nil {
-			return err
+// add compares one chunk with the records here.
+func (l *loss) add(chunk *feed.Chunk) error {
+	if l.channel.Class == record.ClassControl {
+		for _, item := range chunk.Items {
+			if !l.hold(item) {
+				return fault.New(fault.TooLarge, "the copy exceeds %d bytes", maxLoss)
+			}
 		}
-		_, body, err := feed.CutNumber(raw.Body) // a single substream keeps the order, so the numbers do not matter
-		if err != nil {
-			return err
-		}
-		m, err := feed.Decode(body)
-		switch {
-		case err != nil:
-			return err
-		case m.Type == feed.TypeOpened:
-			continue
-		case m.Chunk == nil || !bytes.Equal(m.Chunk.From, key):
-			return fault.New(fault.Unavailable, "the peer did not send a snapshot")
-		}
-		for i := range m.Chunk.Items {
-			digest.Add(record.Element(m.Chunk.Items[i].Key, m.Chunk.Items[i].Entry))
-		}
-		if err := f.here.Read(func(r state.Reader) error { return l.add(r, m.Chunk) }); err != nil {
-			return err
-		}
-		if key = m.Chunk.To; len(key) == 0 {
-			return l.genuine(m.Chunk.Target, digest, from, older)
-		}
-	}
-}
-
-// genuine verifies the digest of a complete snapshot with the signed head at its end.
-func (l *loss) genuine(target []byte, digest record.Digest, from source, older bool) error {
-	head, err := record.DecodeFeedHead(target)
-	if err != nil || head.Region != l.f.here.Identity.RegionID || head.Channel != l.channel.ID ||
-		!l.f.peers.Signed(head.Region, head.Signed(), head.Signature) || head.Digest != digest {
-		return fault.New(fault.Denied, "the data from the peer does not match the head that this region signed")
-	}
-	if !from.at.After(head.Position) {
 		return nil
 	}
-	been, err := l.f.been(l.channel.ID, head.Position)
-	if err == nil && (been || !older) {
-		err = fault.New(fault.Unavailable, "the peer reported position %d.%d but sent %d.%d",
-			from.at.Incarnation, from.at.Sequence, head.Position.Incarnation, head.Position.Sequence)
+	return l.h.f.here.Read(func(r state.Reader) error {
+		theirs := make(map[string]bool, len(chunk.Items))
+		for _, item := range chunk.Items {
+			theirs[string(item.Key)] = true
+			if err := l.compare(r, item); err != nil {
+				return err
+			}
+		}
+		for from := chunk.From; ; {
+			mine, next, err := state.FeedContent(r, state.AliasSelf, l.channel.ID, from, feed.MaxBatchBytes)
+			for i := 0; err == nil && i < len(mine); i++ {
+				if len(chunk.To) > 0 && bytes.Compare(mine[i].Key, chunk.To) >= 0 {
+					return nil
+				}
+				if !theirs[string(mine[i].Key)] {
+					err = l.compare(r, record.FeedItem{Key: mine[i].Key})
+				}
+			}
+			if from = next; err != nil || next == nil {
+				return err
+			}
+		}
+	})
+}
+
+func (l *loss) compare(r state.Reader, item record.FeedItem) error {
+	m, err := l.merge(r, item)
+	switch {
+	case m.kept:
+		l.kept = append(l.kept, m.key.Name)
+	case m.unplaced:
+		l.unknown.note(&m.key)
+	}
+	if len(m.ops) > 0 {
+		l.hold(item)
 	}
 	return err
 }
 
-// add compares one chunk with the records here.
-func (l *loss) add(r state.Reader, chunk *feed.Chunk) error {
-	if l.channel.Class == record.ClassControl {
-		return nil // the region writes its control records anew
-	}
-	theirs := make(map[string]struct{}, len(chunk.Items))
-	for i := range chunk.Items {
-		theirs[string(chunk.Items[i].Key)] = struct{}{}
-		if err := l.judge(r, chunk.Items[i].Key, chunk.Items[i].Entry); err != nil {
-			return err
-		}
-	}
-	for from := chunk.From; ; {
-		mine, next, err := state.FeedContent(r, state.AliasSelf, l.channel.ID, from, feed.MaxBatchBytes)
-		if err != nil {
-			return err
-		}
-		for i := range mine {
-			if len(chunk.To) > 0 && bytes.Compare(mine[i].Key, chunk.To) >= 0 {
-				return nil
-			}
-			if _, ok := theirs[string(mine[i].Key)]; ok {
-				continue
-			}
-			if err := l.judge(r, mine[i].Key, nil); err != nil {
-				return err
-			}
-		}
-		if from = next; next == nil {
-			return nil
-		}
-	}
-}
-
-// judge compares one record with its entry at the peer; nil means that the peer does not have it, so it was deleted before the loss. Records that changed here
-// since the start are kept. A record that the channel no longer carried is not taken for deleted.
-func (l *loss) judge(r state.Reader, key, encoded []byte) error {
-	k, err := record.DecodeFeedKey(key)
-	if err != nil {
-		return nil // this region cannot have written such a key
-	}
-	if encoded == nil && !l.selector.Picks(&k) {
-		return nil
-	}
-	local, ok, err := state.LocalKey(r, &k)
-	if err == nil && !ok && encoded != nil {
-		l.unknown.note(&k)
-	}
-	if err != nil || !ok {
-		return err
-	}
-	mine, found, err := state.Get(r, local, 0)
-	if err != nil {
-		return err
-	}
-	op := record.TxnOp{Type: record.TxnDelete, Key: local}
-	if encoded != nil {
-		entry, err := record.DecodeFeedEntry(encoded)
-		if err != nil {
-			return nil
-		}
-		if found && bytes.Equal(mine.Value, entry.Value) {
-			return nil
-		}
-		op = record.TxnOp{Type: record.TxnPut, Key: local, Value: entry.Value, Attributes: entry.Attributes}
-	}
-	since, err := state.ChangedSince(r, local, l.f.Started())
-	if err != nil {
-		return err
-	}
-	if since {
-		if !found && encoded == nil {
-			return nil // deleted on both sides
-		}
-		if l.kept++; len(l.keptNames) < maxKeptNames {
-			l.keptNames = append(l.keptNames, k.Name)
-		}
-		return nil
-	}
-	if l.bytes += len(op.Value) + len(key); l.bytes > maxLoss {
-		return fault.New(fault.TooLarge, "more than %d bytes of channel %d are lost", maxLoss, l.channel.ID)
-	}
-	l.ops = append(l.ops, op)
-	return nil
-}
-
-// errNotNow means that this region cannot write now, for example because its disk is full. It then stays fenced and tries again: what is not restored before
-// the new incarnation begins is lost for good.
-var errNotNow = errors.New("the recovered records cannot be written yet")
-
-// bringBack writes the lost records.
-func (l *loss) bringBack(ctx context.Context, report *pb.Healing) error {
-	for len(l.ops) > 0 {
-		n, size := 0, 0
-		for ; n < len(l.ops) && n < 256; n++ {
-			if size += len(l.ops[n].Value); size > 1<<20 && n > 0 {
-				break
-			}
-		}
-		txn := &record.Txn{Shard: l.ops[0].Key.Shard, Then: l.ops[:n], Writer: record.Writer{
-			Actor: "federation", Message: "recovered from a peer", Time: l.f.here.Now().UnixNano(),
-		}}
-		if _, err := l.f.here.Propose(ctx, record.Op{Type: record.OpHeal, Txn: txn}); passes(err) {
-			return fmt.Errorf("%w: %w", errNotNow, err)
-		} else if err != nil {
-			return err
-		}
-		report.Restored += uint64(n)
-		l.ops = l.ops[n:]
-	}
-	return nil
-}
-
-// passes reports whether a failed write may succeed later: the disk or a quota is full, or the region has no leader.
-func passes(err error) bool {
-	switch fault.KindOf(err) {
-	case fault.Exhausted, fault.Busy, fault.Unavailable, fault.OutcomeUnknown, fault.Deadline, fault.Canceled:
-		return true
-	default: // also for nil
+// hold keeps an item for bringBack, and reports whether there was room.
+func (l *loss) hold(item record.FeedItem) bool {
+	if l.bytes += len(item.Key) + len(item.Entry); l.bytes > maxLoss {
 		return false
 	}
+	l.items = append(l.items, record.FeedItem{Key: bytes.Clone(item.Key), Entry: bytes.Clone(item.Entry)})
+	return true
+}
+
+// bringBack writes the lost records. Clients register meanwhile, so each transaction is planned just
+// before it is proposed, and again if one of its records has changed.
+func (l *loss) bringBack(ctx context.Context) error {
+	h := l.h
+	l.orderItems()
+	for len(l.items) > 0 {
+		txn, taken, restored, err := l.nextTxn()
+		var result record.Result
+		if err == nil {
+			result, err = h.f.here.Propose(ctx, record.Op{Type: record.OpHeal, Txn: txn})
+		}
+		if err != nil {
+			h.found.Unrecovered += uint64(len(l.items))
+			return err
+		}
+		if result.Txn == nil || result.Txn.Succeeded {
+			l.items, h.Report.Restored = l.items[taken:], h.Report.Restored+restored
+		}
+	}
+	if l.bytes > maxLoss {
+		return errMore
+	}
+	if len(l.unknown) > 0 {
+		l.unknown.block(h)
+		return errBlocked
+	}
+	h.noteKept(l.kept)
+	return nil
+}
+
+// orderItems moves the changes that admit more requests to the end, so that proxies never receive a
+// route before its policies.
+func (l *loss) orderItems() {
+	var last []record.FeedItem
+	l.items = slices.DeleteFunc(l.items, func(item record.FeedItem) bool {
+		k, _ := record.DecodeFeedKey(item.Key) // merge has decoded it before
+		admits := k.Kind.Row().Effect.Admits(item.Entry != nil)
+		if admits {
+			last = append(last, item)
+		}
+		return admits
+	})
+	l.items = append(l.items, last...)
+}
+
+// nextTxn plans the writes for the first items.
+func (l *loss) nextTxn() (txn *record.Txn, taken int, restored uint64, err error) {
+	txn = &record.Txn{Shard: record.ShardData, Writer: l.h.writer()}
+	err = l.h.f.here.Read(func(r state.Reader) error {
+		if row, _, err := state.ReadFederation(r); err != nil {
+			return err
+		} else if row.Fence != record.FenceHealing {
+			return fault.New(fault.Conflict, "the healing has ended")
+		}
+		for size := 0; taken < min(len(l.items), txnRecords) && size < txnBytes; taken++ {
+			m, err := l.merge(r, l.items[taken])
+			if err != nil {
+				return err
+			}
+			for i := range m.ops {
+				size += len(m.ops[i].Value) + 2*len(m.ops[i].Key.Name)
+			}
+			if len(m.ops) > 0 {
+				txn.Compare, txn.Then = append(txn.Compare, m.unchanged), append(txn.Then, m.ops...)
+			}
+			if len(m.ops) > 0 && !m.kept {
+				restored++
+			}
+		}
+		return nil
+	})
+	return txn, taken, restored, err
 }

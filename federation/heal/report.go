@@ -18,8 +18,15 @@ type space struct {
 	name   string
 }
 
-// unknownRecords counts records of this region at peers that belong to namespaces that are not federated here, because the restored data is older than that.
-// They cannot be restored. Of each namespace it has up to maxKeptNames names.
+func (s space) compare(t space) int {
+	return cmp.Or(slices.Compare(s.tenant[:], t.tenant[:]), cmp.Compare(s.name, t.name))
+}
+
+// maxKeptNames bounds the names of records in a report.
+const maxKeptNames = 100
+
+// unknownRecords counts the records in a peer's copy that cannot be written, because their placement
+// is missing here. It has up to maxKeptNames names for each namespace.
 type unknownRecords map[space]*unknownNames
 
 type unknownNames struct {
@@ -38,42 +45,47 @@ func (u unknownRecords) note(k *record.FeedKey) {
 	}
 }
 
-// add adds the records of another channel.
-func (u unknownRecords) add(more unknownRecords) {
-	for s, n := range more {
-		if u[s] == nil {
-			u[s] = &unknownNames{}
-		}
-		u[s].count += n.count
-		u[s].names = append(u[s].names, n.names[:min(len(n.names), maxKeptNames-len(u[s].names))]...)
-	}
-}
-
-// text returns one line for each namespace.
-func (u unknownRecords) text() (lines []string) {
-	for _, s := range slices.SortedFunc(maps.Keys(u), func(a, b space) int {
-		return cmp.Or(slices.Compare(a.tenant[:], b.tenant[:]), cmp.Compare(a.name, b.name))
-	}) {
+// block keeps the region fenced for the records.
+func (u unknownRecords) block(h *healing) {
+	for _, s := range slices.SortedFunc(maps.Keys(u), space.compare) {
 		n := u[s]
 		names := strings.Join(n.names, ", ")
 		if n.count > len(n.names) {
 			names += ", ..."
 		}
-		lines = append(lines, fmt.Sprintf("%d records of namespace %s, tenant id %s, which was not yet federated in the state that this region started from: %s",
-			n.count, s.name, hex.EncodeToString(s.tenant[:]), names))
+		what := fmt.Sprintf("%d records of namespace %s, tenant id %s", n.count, s.name, hex.EncodeToString(s.tenant[:]))
+		h.found.Unrecovered += uint64(n.count)
+		h.Report.Lost = append(h.Report.Lost, what+", which was not yet federated in the state that this region started from: "+names)
+		h.blocked("", "supercluster placement ls", "the peers have %s, but no placement here makes this region their home", what)
 	}
-	return lines
+}
+
+// noteKept adds the records that were changed locally to the report. A later copy of a channel finds
+// the same records again.
+func (h *healing) noteKept(names []string) {
+	report, before := h.Report, h.Report.KeptNames
+	for _, name := range names {
+		if slices.Contains(before, name) {
+			continue
+		}
+		if report.Kept++; len(report.KeptNames) < maxKeptNames {
+			report.KeptNames = append(report.KeptNames, name)
+		}
+	}
 }
 
 // nameLosses adds to the report what could not be restored.
 func (h *healing) nameLosses() error {
-	report := h.report
-	for _, name := range h.silent {
-		report.Lost = append(report.Lost, fmt.Sprintf("region %s was unreachable: any records of this region that only that peer had", name))
+	report := h.Report
+	for _, name := range slices.Backward(h.Status.GetAwaited()) {
+		report.Lost = slices.Insert(report.Lost, 0, fmt.Sprintf("region %s was unreachable: any records of this region that only that peer had", name))
 	}
-	report.Lost = append(report.Lost, h.channelLosses()...)
-	report.Lost = append(report.Lost, h.unknown.text()...)
 	return h.f.here.Read(func(r state.Reader) error {
+		channels, err := h.channelLosses(r)
+		if err != nil {
+			return err
+		}
+		report.Lost = append(report.Lost, channels...)
 		alone, err := notFederated(r)
 		for i, name := range alone {
 			if i == maxKeptNames {

@@ -147,6 +147,9 @@ func (m *machine) digestOfChunk(in *inbound, b *record.Replace, gone [][]byte) (
 }
 
 func (m *machine) replaceItems(in *inbound, b *record.Replace, gone [][]byte, target record.FeedHead) error {
+	if err := (lostCopies{m, in}).keep(gone, b.Items); err != nil {
+		return err
+	}
 	for _, k := range gone {
 		if err := m.dropImported(in, k); err != nil {
 			return err

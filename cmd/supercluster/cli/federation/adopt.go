@@ -39,12 +39,12 @@ func adoptPlacement(ctx context.Context, a *cli.App, c *cli.Client, p *pb.Placem
 
 func supersededCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "superseded [PREFIX]", Short: "List records of a former home that an adoption superseded, with the current records",
+		Use: "superseded [PREFIX]", Short: "List the records that an adoption or a recovery set aside, with the current records",
 		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --export | supercluster apply -f -\n  supercluster federation superseded --discard",
 		Args:    cli.Args(0, 1),
 	}
-	export := cmd.Flags().Bool("export", false, "print the former home's records as apply documents")
-	discard := cmd.Flags().Bool("discard", false, "delete the superseded records (run this in the former home)")
+	export := cmd.Flags().Bool("export", false, "print the records that were set aside as apply documents")
+	discard := cmd.Flags().Bool("discard", false, "delete the records that this region has set aside")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *export && *discard {
 			return fault.Field("--export", "cannot be used with --discard")

@@ -202,22 +202,3 @@ func regionRenameCommand(a *cli.App) *cobra.Command {
 	}
 	return cmd
 }
-
-func regionUnfenceCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "unfence", Short: "Lift the fence of a region that detected another running copy of itself",
-		Long: `Lift the fence of a region that detected another running copy of itself. Stop the other copy first: if both keep
-running, they fence each other again. ` + "`supercluster federation status`" + ` shows whether the region is fenced, and why.`,
-		Example: "  supercluster region unfence", Args: cli.Args(0, 0),
-	}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.Unfence(ctx, &pb.UnfenceRequest{})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
-		})
-	}
-	return cmd
-}

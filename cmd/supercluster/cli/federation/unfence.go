@@ -1,0 +1,95 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
+)
+
+func regionUnfenceCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "unfence", Short: "Lift the fence of a region that cannot finish healing, or that detected a clone",
+		Long: `Lift the fence of a region. ` + "`supercluster federation status`" + ` shows whether the region is fenced, and why.
+
+A restored or rebuilt region stays fenced until it has recovered its records from all its peers. If that is impossible,
+this command accepts the loss. It shows the counts first, and asks on a terminal. Each peer keeps the records that the
+region has lost, and lists them in ` + "`supercluster federation superseded`" + `.
+
+If the region detected another running copy of itself, stop that copy first. Otherwise they fence each other again.`,
+		Example: "  supercluster region unfence --dry-run\n  supercluster region unfence", Args: cli.Args(0, 0),
+	}
+	dryRun := cmd.Flags().Bool("dry-run", false, "show what would be lost, and change nothing")
+	yes := cmd.Flags().Bool("yes", false, "do not ask for confirmation")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		var status *pb.GetFederationResponse
+		err := a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
+			status, err = c.Federation.GetFederation(ctx, &pb.GetFederationRequest{})
+			return err
+		})
+		switch {
+		case fault.Is(err, fault.Denied) && !*dryRun: // unfencing has never required this permission
+			a.Remark("warning: cannot show what would be lost: %v", err)
+		case err != nil:
+			return err
+		case *dryRun:
+			return printUnfencePlan(a, status)
+		}
+		for _, line := range lossLines(status) {
+			a.Remark("%s", fault.Visible(line))
+		}
+		if !*yes && status.GetFence() != pb.Fence_FENCE_NONE {
+			if err := a.Confirm(cmd.Context(), "Lift the fence?"); err != nil {
+				return err
+			}
+		}
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			r, err := c.Federation.Unfence(ctx, &pb.UnfenceRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Print(r, func(t *cli.Table) { t.Note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
+		})
+	}
+	return cmd
+}
+
+func printUnfencePlan(a *cli.App, status *pb.GetFederationResponse) error {
+	if status.GetFence() == pb.Fence_FENCE_NONE {
+		return fault.New(fault.Conflict, "the region is not fenced")
+	}
+	return a.Print(&pb.UnfenceResponse{Recovery: status.GetRecovery()}, func(t *cli.Table) {
+		for _, line := range lossLines(status) {
+			t.Note("%s", fault.Visible(line))
+		}
+		t.Note("dry run: the fence stays")
+	})
+}
+
+// lossLines describes what an operator accepts by lifting a fence.
+func lossLines(status *pb.GetFederationResponse) []string {
+	if status.GetFence() <= pb.Fence_FENCE_NONE {
+		return nil
+	}
+	r, lines := status.GetRecovery(), []string{"fenced: " + status.GetFenceReason()}
+	if r == nil {
+		return lines
+	}
+	lines = append(lines,
+		fmt.Sprintf("records recovered: %d", r.GetRestored()),
+		fmt.Sprintf("records that peers have and that cannot be recovered: %d", r.GetUnrecovered()),
+		"peers whose records cannot be counted: "+cmp.Or(strings.Join(r.GetAwaited(), ", "), "none"))
+	for _, o := range r.GetObstacles() {
+		lines = append(lines, "  "+o.GetSummary())
+	}
+	return append(lines,
+		"Lifting the fence makes this region's data replace the copies in its peers.",
+		"Each peer lists the records that it drops in `supercluster federation superseded`.",
+		"Deletions and withdrawals that were not recovered are undone.")
+}

@@ -1,0 +1,97 @@
+package adoption
+
+import (
+	"bytes"
+	"encoding/hex"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// A placement can be adopted several times while a region is away. Each adoption therefore carries
+// the steps that led to it, so that the region can go from the home that it knows to the last one.
+
+// maxSteps bounds the history of a placement.
+const maxSteps = 32
+
+// current returns the adoption behind this region's placement of a prefix, or nil.
+func (s *space) current(prefix string) *pb.StoredAdoption {
+	p := s.Home(prefix)
+	if c := s.find(state.AliasSelf, p.Home, p.Prefix); c != nil {
+		return c.stored
+	}
+	return nil
+}
+
+// stepsTo returns the history of an adoption that this region starts.
+func (s *space) stepsTo(c *claim) ([]*pb.AdoptionStep, error) {
+	home, from, before := s.id(c.home), s.id(c.from), s.current(c.prefix)
+	steps := slices.Clone(before.GetSteps())
+	if before != nil && len(steps) == 0 { // adopted by a release without steps
+		steps = append(steps, &pb.AdoptionStep{From: before.GetFrom(), Home: from[:], Time: before.GetTime(), Principal: before.GetPrincipal()})
+	}
+	step := &pb.AdoptionStep{
+		From: from[:], Home: home[:], Time: c.stored.GetTime(), Principal: c.stored.GetPrincipal(), Adopted: map[uint32]*pb.AdoptedPosition{},
+	}
+	steps = append(steps[max(0, len(steps)+1-maxSteps):], step)
+	if selector, err := state.ImportSelector(s.rows, c.from); err != nil || len(selector) > 0 {
+		return steps, err // only a part of what was imported is adopted
+	}
+	return steps, state.EachFeedState(s.rows, c.from, func(channel uint32, f *record.FeedState) error {
+		step.Adopted[channel] = &pb.AdoptedPosition{Incarnation: f.Position.Incarnation, Revision: f.Revision}
+		return nil
+	})
+}
+
+// stepFrom returns the last step of an adoption that took the records from a region, or nil.
+func stepFrom(adoption *pb.StoredAdoption, region [16]byte) *pb.AdoptionStep {
+	for _, step := range slices.Backward(adoption.GetSteps()) {
+		if bytes.Equal(step.GetFrom(), region[:]) {
+			return step
+		}
+	}
+	return nil
+}
+
+func hasStep(adoption *pb.StoredAdoption, time int64) bool {
+	return slices.ContainsFunc(adoption.GetSteps(), func(step *pb.AdoptionStep) bool { return step.GetTime() == time })
+}
+
+// succeeds reports whether a claim takes the names from the home that they have here, directly or
+// through other adoptions.
+func (s *space) succeeds(c *claim) bool {
+	home, current := s.Home(c.prefix).Home, s.current(c.prefix)
+	switch {
+	case home == c.home || hasStep(current, c.stored.GetTime()):
+		return false
+	case home == c.from:
+		return !s.overtaken(c)
+	case s.find(home, c.home, c.prefix) != nil: // the home has given way, as after two concurrent adoptions
+		return s.followedBy(home, c) != nil
+	default:
+		return stepFrom(c.stored, s.id(home)) != nil && (current == nil || hasStep(c.stored, current.GetTime()))
+	}
+}
+
+// followedBy returns the claim with which a region has followed an adoption, or nil.
+func (s *space) followedBy(region uint32, c *claim) *claim {
+	if theirs := s.find(region, c.home, c.prefix); theirs != nil && theirs.stored.GetTime() == c.stored.GetTime() {
+		return theirs
+	}
+	return nil
+}
+
+// authorized reports whether this region may follow a claim: one of its operators has ordered it, or
+// the home has followed it, or a region to which one of its operators had moved the names has.
+func (a *Adopter) authorized(s *space, c *claim) bool {
+	home := s.Home(c.prefix).Home
+	if s.find(home, c.home, c.prefix) != nil || a.cfg.Operator(s.id(c.by), c.stored.GetPrincipal()) {
+		return true
+	}
+	// The claimant could invent its history, so the step counts only as the region in between signed it.
+	between := s.alias(hex.EncodeToString(stepFrom(c.stored, s.id(home)).GetHome()))
+	theirs := s.followedBy(between, c)
+	return theirs != nil && a.cfg.Operator(s.id(between), stepFrom(theirs.stored, s.id(home)).GetPrincipal())
+}

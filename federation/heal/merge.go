@@ -1,0 +1,156 @@
+package heal
+
+import (
+	"bytes"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// merged is the decision about one record that a peer's copy has or lacks.
+type merged struct {
+	key       record.FeedKey
+	ops       []record.TxnOp
+	unchanged record.Compare // the condition of ops
+	// kept is set if a newer local change wins, and unplaced if this region cannot write the record.
+	kept, unplaced bool
+}
+
+// localSpace is a federated namespace with its numbers in this region.
+type localSpace struct {
+	*record.FederatedNamespace
+	tenant, namespace uint32
+}
+
+// findSpace returns nil for a namespace that is not federated here.
+func findSpace(r state.Reader, s space) (found *localSpace, err error) {
+	err = state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
+		if ns.Tenant == s.tenant && ns.Namespace == s.name {
+			found = &localSpace{ns, tenant, namespace}
+		}
+		return nil
+	})
+	return found, err
+}
+
+// merge decides what to do with an item of the copy. An item without an entry is missing there.
+func (l *loss) merge(r state.Reader, item record.FeedItem) (m merged, err error) {
+	if m.key, err = record.DecodeFeedKey(item.Key); err != nil {
+		return m, err
+	}
+	s := space{m.key.Tenant, m.key.Namespace}
+	in, cached := l.spaces[s]
+	if !cached {
+		in, err = findSpace(r, s)
+		l.spaces[s] = in
+	}
+	if m.unplaced = in == nil; err != nil || m.unplaced {
+		return m, err
+	}
+	key := record.Key{Shard: record.ShardData, Tenant: in.tenant, Namespace: in.namespace, Kind: m.key.Kind, Name: m.key.Name}
+	if m.key.Regional {
+		key.Scope = record.ScopeRegion
+	}
+	mine, found, err := state.Get(r, key, 0)
+	if err != nil {
+		return m, err
+	}
+	if !found {
+		mine = record.Record{Key: key}
+	}
+	m.unchanged = record.Compare{Key: key, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: mine.ModifyRevision}
+	if item.Entry != nil {
+		err = l.mergePresent(r, &m, in, &mine, item.Entry)
+	} else if found && l.selector.Picks(&m.key) {
+		err = l.mergeMissing(r, &m, in, &mine)
+	}
+	return m, err
+}
+
+// mergePresent recovers a record of the copy. If the name has a newer local version or another home
+// by now, the record is set aside, because the next incarnation removes it from the peers.
+func (l *loss) mergePresent(r state.Reader, m *merged, in *localSpace, mine *record.Record, encoded []byte) error {
+	entry, err := record.DecodeFeedEntry(encoded)
+	if err != nil {
+		return err
+	}
+	home := m.key.Regional || in.Home(m.key.Name).Home == state.AliasSelf
+	equal := mine.ModifyRevision > 0 && bytes.Equal(mine.Value, entry.Value) && mine.Attributes.Format == entry.Attributes.Format
+	switch {
+	case !home && len(l.h.found.Obstacles) > 0: // the placement may still be recovered
+		m.unplaced = true
+		return nil
+	case equal && (!home || mine.Origin == record.Origin{}):
+		return nil
+	}
+	if m.kept, err = l.h.changedHere(r, mine.Key, &l.head); err != nil {
+		return err
+	}
+	if home && !m.kept {
+		m.ops = []record.TxnOp{{Type: record.TxnPut, Key: mine.Key, Value: entry.Value, Attributes: entry.Attributes}}
+		return nil
+	}
+	return m.setAside(r, &record.Record{Key: mine.Key, ModifyRevision: entry.Revision, Value: entry.Value, Attributes: entry.Attributes})
+}
+
+// mergeMissing deletes a record that the copy lacks, unless the copy may never have had it.
+func (l *loss) mergeMissing(r state.Reader, m *merged, in *localSpace, mine *record.Record) (err error) {
+	if mine.Key.Kind == record.KindSuperseded {
+		return nil // it may be a last copy, which only an operator discards
+	}
+	if m.kept, err = l.h.changedHere(r, mine.Key, &l.head); err != nil || m.kept {
+		return err
+	}
+	placement := placementKey(space{in.Tenant, in.Namespace}, "")
+	if !m.key.Regional {
+		placement.Name += in.Home(m.key.Name).Prefix
+	}
+	placed, _, err := state.Get(r, placement, 0)
+	if err != nil {
+		return err
+	}
+	if placed.ModifyRevision > l.h.StartedSystem && !l.h.sameHomeAtStart(r, &placed) {
+		// The record entered the channel with a placement that the old data did not have.
+		adopted := &pb.StoredAdoption{}
+		_ = proto.Unmarshal(placed.Value, adopted) // an unreadable placement is no adoption
+		complete := record.FeedPosition{Incarnation: adopted.GetIncarnation(), Sequence: adopted.GetSequences()[l.channel.ID]}
+		switch {
+		case !placed.Attributes.Writer.Recovers():
+			return nil // the placement is newer than the copy
+		case len(adopted.GetFrom()) == 0: // the peer may have received only a part of the backfill
+			err = m.setAside(r, mine)
+		case complete.Incarnation == 0 || complete.After(l.head.Position):
+			return nil // the peer has only a part of the adopted records
+		}
+	}
+	m.ops = append(m.ops, record.TxnOp{Type: record.TxnDelete, Key: mine.Key})
+	return err
+}
+
+// sameHomeAtStart reports whether the old data had a placement with the same home. It is false if
+// that cannot be determined.
+func (h *healing) sameHomeAtStart(r state.Reader, placed *record.Record) bool {
+	old, found, err := state.Get(r, placed.Key, h.StartedSystem)
+	return err == nil && found && old.Attributes.Flags == placed.Attributes.Flags
+}
+
+// setAside keeps a version of a placed record for `federation superseded`.
+func (m *merged) setAside(r state.Reader, rec *record.Record) error {
+	if m.key.Regional {
+		return nil
+	}
+	for revision := rec.ModifyRevision; ; revision++ { // revisions repeat across incarnations
+		key := record.SupersededKey(rec.Key, revision)
+		have, found, err := state.Get(r, key, 0)
+		if err != nil || found && bytes.Equal(have.Value, rec.Value) {
+			return err
+		}
+		if !found {
+			m.ops = append(m.ops, record.TxnOp{Type: record.TxnPut, Key: key, Value: rec.Value, Attributes: record.Attributes{Format: rec.Attributes.Format}})
+			return nil
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package heal
+
+import (
+	"context"
+	"encoding/hex"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/peering"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// publishSetup keeps the peers, tenant links and tenant names in this region's document. The peers
+// store the document, so a region that has lost these settings can take them back.
+func (f *Healer) publishSetup(ctx context.Context) error {
+	var setup *pb.RegionSetup
+	var at record.Positions
+	err := f.here.Read(func(r state.Reader) (err error) {
+		if at, err = state.PositionsOf(r); err == nil && at.System != f.published {
+			setup, err = readSetup(r)
+		}
+		return err
+	})
+	if err == nil && setup != nil {
+		_, err = f.peers.ChangeSelf(ctx, record.Writer{Actor: "federation"}, func(doc *pb.Region) error {
+			doc.Setup = setup
+			return nil
+		})
+	}
+	if err == nil {
+		f.published = at.System
+	}
+	return err
+}
+
+// readSetup returns nil if this region has never had a peer.
+func readSetup(r state.Reader) (*pb.RegionSetup, error) {
+	regions, err := state.Regions(r)
+	if err != nil || len(regions) < 2 {
+		return nil, err
+	}
+	tenants, err := readTenants(r)
+	if err != nil {
+		return nil, err
+	}
+	setup := &pb.RegionSetup{Tenants: map[string]string{}}
+	for alias := uint32(state.AliasSelf + 1); int(alias) <= len(regions); alias++ {
+		p, err := peering.ReadSetup(r, regions[alias-1])
+		if err != nil {
+			return nil, err
+		}
+		links, err := state.Links(r, alias)
+		if err != nil {
+			return nil, err
+		}
+		p.Links = map[string]string{}
+		for _, l := range links {
+			if t := tenants[l.Tenant]; t != nil {
+				p.Links[hex.EncodeToString(l.Remote[:])], setup.Tenants[t.GetUid()] = t.GetUid(), t.GetName()
+			}
+		}
+		selector, err := state.ImportSelector(r, alias)
+		if err != nil {
+			return nil, err
+		}
+		if len(selector) > 0 {
+			p.ImportSelector = record.AppendSelectorRow(nil, selector)
+		}
+		setup.Peers = append(setup.Peers, p)
+	}
+	return setup, state.EachFederated(r, func(tenant, _ uint32, ns *record.FederatedNamespace) error {
+		setup.Tenants[hex.EncodeToString(ns.Tenant[:])] = tenants[tenant].GetName()
+		return nil
+	})
+}
+
+// readTenants returns the tenants by their number.
+func readTenants(r state.Reader) (map[uint32]*pb.Tenant, error) {
+	all := map[uint32]*pb.Tenant{}
+	found, err := state.ReadRange(r, record.Range{Shard: record.ShardSystem, Kind: record.KindTenant}, 0)
+	for i := range found.Records {
+		if rec, t := &found.Records[i], new(pb.Tenant); proto.Unmarshal(rec.Value, t) == nil {
+			t.Id, t.Name = uint32(rec.Attributes.Flags), rec.Key.Name
+			all[t.GetId()] = t
+		}
+	}
+	return all, err
+}

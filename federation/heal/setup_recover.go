@@ -1,0 +1,213 @@
+package heal
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/peering"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry"
+)
+
+// lostSetup is a verified copy of this region's control channel. Each step of its recovery can be
+// repeated, and leaves alone what an operator has set since the region started.
+type lostSetup struct {
+	*healing
+	from       *loss
+	doc        *pb.Region
+	placements map[space][]lostPlacement
+	tenants    map[string]*pb.Tenant // the local tenants by UID; nil for one that cannot be created
+	incomplete bool
+}
+
+// recoverSetup restores the peers, names, tenants, placements and links from a control channel.
+func (h *healing) recoverSetup(ctx context.Context, from *loss, found *survey) error {
+	s := &lostSetup{healing: h, from: from, doc: &pb.Region{}, placements: map[space][]lostPlacement{}, tenants: map[string]*pb.Tenant{}}
+	if err := s.load(); err != nil {
+		return err
+	}
+	// The steps continue after a failure, so that one setting does not hold back unrelated records.
+	err := cmp.Or(s.recoverPeers(ctx, found), s.recoverNames(ctx), s.recoverPlacements(ctx), s.recoverImports(ctx))
+	if err == nil && s.incomplete {
+		return errBlocked
+	}
+	return err
+}
+
+func (s *lostSetup) load() error {
+	for _, item := range s.from.items {
+		k, keyErr := record.DecodeFeedKey(item.Key)
+		entry, err := record.DecodeFeedEntry(item.Entry)
+		if err = errors.Join(keyErr, err); err == nil && k.Kind == record.KindRegion {
+			err = proto.Unmarshal(entry.Value, s.doc)
+		} else if err == nil && k.Kind == record.KindPlacement {
+			err = s.addPlacement(k.Name, entry.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.f.here.Read(func(r state.Reader) error {
+		all, err := readTenants(r)
+		for _, t := range all {
+			s.tenants[t.GetUid()] = t
+		}
+		return err
+	})
+}
+
+// unlessChanged calls restore unless an operator has changed one of some records here.
+func (s *lostSetup) unlessChanged(restore func() error, keys ...record.Key) error {
+	changed := false
+	if err := s.f.here.Read(func(r state.Reader) (err error) {
+		for i := 0; err == nil && !changed && i < len(keys); i++ {
+			changed, err = s.changedHere(r, keys[i], &s.from.head)
+		}
+		return err
+	}); err != nil || changed {
+		return err
+	}
+	return restore()
+}
+
+func (s *lostSetup) propose(ctx context.Context, op record.Op, key record.Key) error {
+	return s.unlessChanged(func() error {
+		_, err := s.f.here.Propose(ctx, op)
+		return err
+	}, key)
+}
+
+func (s *lostSetup) recoverPeers(ctx context.Context, found *survey) error {
+	for _, p := range s.doc.GetSetup().GetPeers() {
+		id, _ := peering.ParseID(p.GetId())
+		if err := s.unlessChanged(func() error {
+			if p.GetRemoved() {
+				delete(s.Asked, p.GetId()) // it has received nothing after this copy
+			}
+			return s.f.peers.RecoverPeer(ctx, id, p, s.writer())
+		}, peering.SetupKeys(id)...); err != nil {
+			return err
+		}
+	}
+	if s.doc.GetSetup() != nil {
+		return nil
+	}
+	// Releases up to 0.3.0 do not list their peers, so any region may have been one.
+	return s.f.here.Read(func(r state.Reader) error {
+		for _, id := range slices.SortedFunc(maps.Keys(found.relayed), func(a, b [16]byte) int { return bytes.Compare(a[:], b[:]) }) {
+			if _, _, known, err := state.FindRegion(r, id); err != nil {
+				return err
+			} else if !known {
+				s.incomplete = true
+				s.blocked(hex.EncodeToString(id[:]), "supercluster region peer invite",
+					"region %x may have been a peer and may have records that this region has lost; join it, or accept the loss", id)
+			}
+		}
+		return nil
+	})
+}
+
+// recoverNames restores the name, the former names and the costs.
+func (s *lostSetup) recoverNames(ctx context.Context) error {
+	if s.doc.GetName() == "" {
+		return nil
+	}
+	s.inheritLineage(s.doc.GetRecovered())
+	return s.unlessChanged(func() error {
+		_, err := s.f.peers.ChangeSelf(ctx, s.writer(), func(doc *pb.Region) error {
+			known := append(slices.Clone(s.doc.GetAliases()), s.doc.GetName())
+			if slices.Contains(known, doc.GetName()) { // otherwise it was renamed after the copy
+				doc.Name = s.doc.GetName()
+			}
+			doc.Aliases = slices.DeleteFunc(slices.Concat(known, slices.DeleteFunc(doc.Aliases, func(name string) bool {
+				return slices.Contains(known, name)
+			})), func(name string) bool { return name == doc.GetName() })
+			doc.Costs = s.doc.GetCosts()
+			return nil
+		})
+		return err
+	}, registry.RegionRecordKey(s.f.here.Identity.RegionID))
+}
+
+// tenant returns the tenant with a UID, and creates it if necessary. The links of the peers refer to
+// the UID. It returns nil if that is blocked.
+func (s *lostSetup) tenant(ctx context.Context, uid, name string) (*pb.Tenant, error) {
+	if t, known := s.tenants[uid]; known {
+		return t, nil
+	}
+	name = cmp.Or(s.doc.GetSetup().GetTenants()[uid], name, s.doc.GetMesh().GetTenants()[uid], "recovered-"+uid)
+	id, _ := peering.ParseID(uid)
+	result, err := s.f.here.Propose(ctx, record.Op{Type: record.OpCreateTenant, Tenancy: &record.Tenancy{Tenant: name, UID: id, Writer: s.writer()}})
+	switch {
+	case fault.Is(err, fault.Exists):
+		s.tenants[uid], s.incomplete = nil, true
+		s.blocked("", "supercluster tenant delete "+name, "the peers have records of an earlier tenant %q, whose name a different tenant has here; "+
+			"save and delete the records of that tenant and then the tenant, so that the earlier one can be recovered", name)
+	case err != nil:
+		return nil, err
+	default:
+		s.tenants[uid] = &pb.Tenant{Id: result.ID, Name: name, Uid: uid}
+	}
+	return s.tenants[uid], nil
+}
+
+// recoverImports restores the import selector and then the tenant links of each peer.
+func (s *lostSetup) recoverImports(ctx context.Context) error {
+	var have *pb.RegionSetup
+	err := s.f.here.Read(func(r state.Reader) (err error) {
+		have, err = readSetup(r)
+		return err
+	})
+	for _, want := range s.doc.GetSetup().GetPeers() {
+		if at := slices.IndexFunc(have.GetPeers(), func(p *pb.PeerSetup) bool { return p.GetId() == want.GetId() }); err == nil && at >= 0 {
+			err = s.recoverImport(ctx, have.GetPeers()[at], want)
+		}
+	}
+	return err
+}
+
+func (s *lostSetup) recoverImport(ctx context.Context, have, want *pb.PeerSetup) (err error) {
+	peer, _ := peering.ParseID(want.GetId())
+	if encoded := want.GetImportSelector(); !bytes.Equal(encoded, have.GetImportSelector()) {
+		take := &record.Take{RegionID: peer, Writer: s.writer()}
+		if len(encoded) > 0 {
+			take.Selector, err = record.DecodeSelectorRow(encoded)
+		}
+		if err == nil {
+			err = s.propose(ctx, record.Op{Type: record.OpTake, Take: take}, settingKey("import/"+want.GetId()))
+		}
+	}
+	link := func(remote string, tenant uint32) error {
+		id, _ := peering.ParseID(remote)
+		op := record.Op{Type: record.OpLink, Link: &record.Link{RegionID: peer, Remote: id, Tenant: tenant, Writer: s.writer()}}
+		if err := s.propose(ctx, op, settingKey("link/"+want.GetId()+"/"+remote)); !fault.Is(err, fault.Exists) {
+			return err
+		}
+		return nil // an operator has linked the tenant differently
+	}
+	for remote, uid := range have.GetLinks() {
+		if err == nil && want.GetLinks()[remote] != uid {
+			err = link(remote, 0)
+		}
+	}
+	for remote, uid := range want.GetLinks() {
+		var t *pb.Tenant
+		if err == nil && have.GetLinks()[remote] != uid {
+			t, err = s.tenant(ctx, uid, "")
+		}
+		if t != nil {
+			err = link(remote, t.GetId())
+		}
+	}
+	return err
+}
