@@ -54,6 +54,11 @@ type Homes struct {
 // Homes returns these methods.
 func (f *Federation) Homes() Homes { return Homes{f.peers, f.progress, f} }
 
+// CheckVisible fails if a record of this region would hide a write that is forwarded to its home.
+func (h Homes) CheckVisible(k record.Key, home string) error {
+	return h.f.placements.CheckVisible(k, home)
+}
+
 // Forward makes a call in another region and returns the encoded answer. A node that does not lead sends it through the leader.
 func (h Homes) Forward(ctx context.Context, region [16]byte, c *ForwardedCall) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, hopTime(ctx))

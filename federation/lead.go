@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/federation/channels"
+	"supercluster/federation/placement"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 )
@@ -59,10 +60,11 @@ func (f *Federation) term(ctx context.Context) error {
 func (f *Federation) duties(ctx context.Context) error {
 	said := ""
 	sums := channels.NewSummaries(f.here, f.cfg.View)
+	deletions := placement.NewDeletions(f.placements, f.Age)
 	for {
 		err := f.duty(ctx)
 		if err == nil {
-			err = errors.Join(f.healer.Heal(ctx), f.adopter.Duty(ctx), sums.Update(ctx))
+			err = errors.Join(f.healer.Heal(ctx), f.adopter.Duty(ctx), sums.Update(ctx), deletions.Check(ctx))
 		}
 		switch {
 		case ctx.Err() != nil:

@@ -20,6 +20,8 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		f.placements.DisagreementProblems,
 		f.quarantineProblems,
 		f.contact.problems,
+		f.placements.RemovedHomeProblems,
+		f.placements.RetentionProblems,
 	} {
 		some, err := source(r)
 		if err != nil {

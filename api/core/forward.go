@@ -181,8 +181,11 @@ func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error)
 				break
 			}
 		}
-		if home.Here || !home.Known {
+		if home.Here {
 			return nil, err
+		}
+		if !home.Known {
+			return nil, notHome(&p, home, "that region is no longer a peer; `supercluster federation status` shows how to adopt its records")
 		}
 		if p.fenced() {
 			return nil, errFenced(home)
@@ -203,6 +206,9 @@ func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error)
 
 // forward makes a call in its home. It goes one hop: the home answers, or says that it is not the home.
 func (f *Forwards) forward(ctx context.Context, c *Call, p *placed, home federation.Home) (any, error) {
+	if err := f.checkWrites(c.Request, p, home); err != nil {
+		return nil, err
+	}
 	if p.write != nil && c.Wish(ctx) == WishAsk {
 		e, _ := fault.As(notHome(p, home, "repeat the request without "+WishField+" to forward it to that region"))
 		e.Field = WishField

@@ -1,8 +1,12 @@
 package core
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -34,4 +38,41 @@ func (f *Forwards) leftover(ctx context.Context, p *placed) (bool, error) {
 	k := record.Key{Shard: record.ShardData, Tenant: tenant, Namespace: namespace, Kind: p.kind, Scope: record.ScopePlaced, Name: p.name}
 	rec, found, _, err := f.cfg.Region.Get(ctx, k, 0, record.LevelLocal)
 	return found && rec.Origin == (record.Origin{}), err
+}
+
+// CheckVisible rejects a write for another home if a record of this region would hide its result.
+func (f *Forwards) CheckVisible(ref registry.Ref, home federation.Home) error {
+	homes, ok := f.cfg.Homes.(interface {
+		CheckVisible(k record.Key, home string) error
+	})
+	if !ok {
+		return nil
+	}
+	tenant, namespace, _ := f.cfg.Views.View().NamespaceIDs(ref.Tenant, ref.Namespace)
+	return homes.CheckVisible(record.Key{Shard: record.ShardData, Tenant: tenant, Namespace: namespace, Kind: ref.Kind, Name: ref.Name}, home.Name)
+}
+
+// checkWrites calls CheckVisible for each record that a request can change.
+func (f *Forwards) checkWrites(request any, p *placed, home federation.Home) error {
+	if _, control := request.(*pb.ControlRolloutRequest); control || p.write == nil {
+		return nil // a rollout must always be stoppable
+	}
+	var refs []registry.Ref
+	for _, x := range p.items {
+		refs = append(refs, x.Ref)
+	}
+	for _, op := range slices.Concat(p.txn.GetThen(), p.txn.GetElse()) {
+		if op.GetGet() == nil {
+			refs = append(refs, registry.RefTo(p.kind, *p.tenant, *p.namespace, cmp.Or(op.GetPut().GetName(), op.GetDelete().GetName())))
+		}
+	}
+	if p.txn == nil && p.items == nil {
+		refs = append(refs, registry.RefTo(p.kind, *p.tenant, *p.namespace, p.name))
+	}
+	for _, ref := range refs {
+		if err := f.CheckVisible(ref, home); err != nil {
+			return err
+		}
+	}
+	return nil
 }

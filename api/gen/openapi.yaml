@@ -1249,9 +1249,7 @@ paths:
         post:
             tags:
                 - RetentionService
-            description: |-
-                PreviewChange counts the records that a change would hide or retain. It changes nothing, and
-                 requires the same permission as the change.
+            description: PreviewChange counts the records that a change would hide or retain. It changes nothing.
             operationId: RetentionService_PreviewChange
             requestBody:
                 content:
@@ -12605,6 +12603,8 @@ components:
                     $ref: '#/components/schemas/PutPlacementRequest'
                 delete_placement:
                     $ref: '#/components/schemas/DeletePlacementRequest'
+                adopt:
+                    $ref: '#/components/schemas/AdoptRequest'
         PreviewChangeResponse:
             type: object
             properties:

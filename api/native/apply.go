@@ -144,6 +144,9 @@ func (c *documentCheck) atHomes(ctx context.Context) error {
 			case results != nil:
 				c.results[i] = results[n]
 			}
+			if shadowed := c.api.core.Forwards.CheckVisible(c.items[i].Ref, g.home); shadowed != nil && err == nil {
+				c.results[i] = &pb.DocumentCheck{Error: documentError(shadowed)}
+			}
 		}
 	}
 	return nil
@@ -165,6 +168,7 @@ func (c *documentCheck) rehearse(ctx context.Context, steps []*pb.ApplyStep) err
 			}
 			if c.items[i].Kind == record.KindPlacement {
 				c.results[i] = &pb.DocumentCheck{Error: documentError(c.placement(ctx, draft, c.items[i]))}
+				c.results[i].Warnings = c.api.placementWarnings(ctx, c.items[i].Ref, c.items[i].Resource())
 				continue
 			}
 			op, stored, err := c.put(ctx, draft, i)

@@ -121,16 +121,15 @@ func (f federationService) PutChannel(ctx context.Context, req *pb.PutChannelReq
 	if err != nil {
 		return nil, err
 	}
-	for _, region := range req.GetChannel().GetAudience() {
-		if _, err := f.regionNamed(ctx, "channel.audience", region); err != nil {
-			return nil, err
-		}
+	p := f.api.newPreview()
+	if err := p.channel(ctx, req.GetChannel()); err != nil {
+		return nil, err
 	}
 	channel, err := fed.SetChannel(ctx, req.GetChannel(), f.api.core.Writes.Of(ctx, c.Caller, nil).Writer)
 	if err != nil {
 		return nil, err
 	}
-	return &pb.PutChannelResponse{Channel: channel, Warnings: f.api.channelWarnings()}, nil
+	return &pb.PutChannelResponse{Channel: channel, Warnings: append(f.api.channelWarnings(), p.risks...)}, nil
 }
 
 func (f federationService) PutImport(ctx context.Context, req *pb.PutImportRequest) (*pb.PutImportResponse, error) {
@@ -138,14 +137,15 @@ func (f federationService) PutImport(ctx context.Context, req *pb.PutImportReque
 	if err != nil {
 		return nil, err
 	}
-	if _, err := f.regionNamed(ctx, "region", req.GetRegion()); err != nil {
+	p := f.api.newPreview()
+	if err := p.selection(ctx, req); err != nil {
 		return nil, err
 	}
 	if err := fed.Import(ctx, req.GetRegion(), req.GetSelector(), f.api.core.Writes.Of(ctx, c.Caller, nil).Writer); err != nil {
 		return nil, err
 	}
 	warnings := append(importWarnings(req.GetRegion(), req.GetSelector()), meshImportWarnings(f.api.cfg.Views.View(), req.GetRegion(), req.GetSelector())...)
-	return &pb.PutImportResponse{Warnings: warnings}, nil
+	return &pb.PutImportResponse{Warnings: append(warnings, p.risks...)}, nil
 }
 
 func (f federationService) CreateInvitation(ctx context.Context, req *pb.CreateInvitationRequest) (*pb.CreateInvitationResponse, error) {
@@ -221,14 +221,8 @@ func (f federationService) RemovePeer(ctx context.Context, req *pb.RemovePeerReq
 	if err != nil {
 		return nil, err
 	}
-	region, err := f.regionNamed(ctx, "region", req.GetRegion())
-	if err != nil {
-		return nil, err
-	}
-	if region == f.api.cfg.Region.Status().RegionID {
-		return nil, fault.Field("region", "%q is the local region", req.GetRegion()).WithHint("specify a peer; `supercluster region peer ls` lists the peers")
-	}
-	warnings, err := f.shown(region, 0)
+	p := f.api.newPreview()
+	region, err := p.removal(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -236,7 +230,7 @@ func (f federationService) RemovePeer(ctx context.Context, req *pb.RemovePeerReq
 		return nil, err
 	}
 	f.settleRegion(ctx, idText(region), false)
-	return &pb.RemovePeerResponse{Warnings: warnings}, nil
+	return &pb.RemovePeerResponse{Warnings: p.GetWarnings()}, nil
 }
 
 func (f federationService) RenameRegion(ctx context.Context, req *pb.RenameRegionRequest) (*pb.RenameRegionResponse, error) {

@@ -8,6 +8,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
+	"supercluster/federation/placement"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -125,4 +126,74 @@ func (a adoptionService) DiscardSuperseded(ctx context.Context, req *pb.DiscardS
 	}
 	n, err := a.api.cfg.Adopter.Discard(ctx, space, req.GetPrefix(), a.writer(ctx))
 	return &pb.DiscardSupersededResponse{Discarded: n}, err
+}
+
+type retentionService struct {
+	pb.UnimplementedRetentionServiceServer
+	api *API
+}
+
+// retainedRequest is the part of a request that selects retained records.
+type retainedRequest interface {
+	GetTenant() string
+	GetNamespace() string
+	GetPrefix() string
+	GetRegion() string
+}
+
+// begin authorizes a request about retained records, and returns what it selects.
+func (s retentionService) begin(ctx context.Context, verb access.Verb, req retainedRequest) (*placement.Table, placement.Selection, error) {
+	space, err := adoptionService{api: s.api}.begin(ctx, verb, registry.NamespaceOf(req.GetTenant(), req.GetNamespace()), req.GetPrefix())
+	if err != nil {
+		return nil, placement.Selection{}, err
+	}
+	return s.api.cfg.Adopter.Placements(), placement.Selection{Tenant: space.Tenant, Namespace: space.Namespace, Prefix: req.GetPrefix(), Region: req.GetRegion()}, nil
+}
+
+func (s retentionService) ListRetained(ctx context.Context, req *pb.ListRetainedRequest) (*pb.ListRetainedResponse, error) {
+	table, selection, err := s.begin(ctx, access.VerbList, req)
+	if err != nil {
+		return nil, err
+	}
+	p, err := pageOf(0, req.GetPageToken(), "retained", req.GetTenant(), req.GetNamespace(), req.GetPrefix(), req.GetRegion())
+	if err != nil {
+		return nil, err
+	}
+	v, header, err := s.api.core.Reads.View(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	all, more, err := table.ListRetained(selection, p.last)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.ListRetainedResponse{Header: header}
+	for i := range all {
+		rec := &all[i].Record
+		ref := registry.RefTo(rec.Key.Kind, req.GetTenant(), req.GetNamespace(), rec.Key.Name)
+		if err := core.CallFrom(ctx).Decide(core.On(access.VerbList, ref.Kind, ref.Tenant, ref.Namespace, req.GetPrefix())); err != nil {
+			return nil, err
+		}
+		resource, err := resourceService{api: s.api}.answer(v, ref, rec)
+		if err != nil {
+			return nil, err
+		}
+		resp.Records = append(resp.Records, &pb.Retained{Region: all[i].Region, Reason: all[i].Reason, Resource: resource})
+	}
+	if more {
+		resp.NextPageToken = p.next(header.GetRevision(), all[len(all)-1].Cursor())
+	}
+	return resp, nil
+}
+
+func (s retentionService) DiscardRetained(ctx context.Context, req *pb.DiscardRetainedRequest) (*pb.DiscardRetainedResponse, error) {
+	table, selection, err := s.begin(ctx, access.VerbDelete, req)
+	if err != nil {
+		return nil, err
+	}
+	n, err := table.DiscardRetained(ctx, selection, adoptionService{api: s.api}.writer(ctx))
+	if err == nil {
+		err = s.api.core.Reads.CatchUp(ctx)
+	}
+	return &pb.DiscardRetainedResponse{Discarded: n}, err
 }

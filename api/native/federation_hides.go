@@ -12,6 +12,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/channels"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -66,7 +67,10 @@ func (api *API) hidesNothing(ctx context.Context, tenant, namespace uint32, p *p
 		if h.Own {
 			where = "in other regions"
 		}
-		all = append(all, fmt.Sprintf("%s of region %q would no longer be visible %s", countsOf(h), h.Region, where))
+		all = append(all, fmt.Sprintf("%s of region %q would no longer be visible %s", countsOf(h.Records), h.Region, where))
+		if counts := countsOf(h.Protective); counts != "" {
+			all = append(all, fmt.Sprintf("of these, %s would stay in force without updates, from feature level %d", counts, record.LevelRecovery))
+		}
 	}
 	what := fmt.Sprintf("namespace %q", p.GetNamespace())
 	if p.GetPrefix() != "" {
@@ -76,24 +80,13 @@ func (api *API) hidesNothing(ctx context.Context, tenant, namespace uint32, p *p
 		WithHint("save the records that you need so that you can write them to the new home, then repeat the command with --force (`force` in the API); if the current home is permanently lost, use --adopt to take over its records")
 }
 
-// shown says how many routes, config entries and service definitions the end of an exchange takes out of sight: those of a region, under
-// one tenant or, by 0, under all. A lost region leaves for good by this, so it is no reason to refuse it.
-func (f federationService) shown(region [16]byte, tenant uint32) ([]string, error) {
-	h, err := f.api.cfg.Federation.Shown(region, tenant)
-	counts := countsOf(h)
-	if err != nil || counts == "" {
-		return nil, err
-	}
-	return []string{fmt.Sprintf("no longer visible here: %s of region %q", counts, h.Region)}, nil
-}
-
 // countsOf says how many records of each kind are hidden.
-func countsOf(h federation.Hidden) string {
+func countsOf(records map[record.Kind]int) string {
 	var all []string
 	kinds := record.PlacedKinds()
 	slices.SortStableFunc(kinds, func(a, b record.Kind) int { return cmp.Compare(a.Row().Class, b.Row().Class) }) // the most urgent first
 	for _, k := range kinds {
-		switch n, words := h.Records[k], &registry.KindOf(k).Words; {
+		switch n, words := records[k], &registry.KindOf(k).Words; {
 		case n == 1:
 			all = append(all, "1 "+words.One)
 		case n > 1:
@@ -104,4 +97,234 @@ func countsOf(h federation.Hidden) string {
 		return strings.Join(all[:n], ", ") + " and " + all[n]
 	}
 	return strings.Join(all, "")
+}
+
+// preview collects the effects of a change of the federation, before it is made.
+type preview struct {
+	federationService
+	*pb.PreviewChangeResponse
+	// risks are the warnings about protections that can end.
+	risks []string
+	// rest are the warnings about the leftovers of a placement change.
+	rest []string
+}
+
+func (api *API) newPreview() *preview {
+	return &preview{federationService: federationService{api: api}, PreviewChangeResponse: &pb.PreviewChangeResponse{}}
+}
+
+// admin returns the complete interface of the federation. Other implementations lack the previews.
+func (p *preview) admin() (federation.Admin, bool) {
+	admin, ok := p.api.cfg.Federation.(federation.Admin)
+	return admin, ok
+}
+
+func (s retentionService) PreviewChange(ctx context.Context, req *pb.PreviewChangeRequest) (*pb.PreviewChangeResponse, error) {
+	p := s.api.newPreview()
+	c, _, err := p.begin(ctx, access.Request{Verb: access.VerbList, Kind: access.KindFederation, Name: "preview"})
+	if err != nil {
+		return nil, err
+	}
+	if err := s.api.core.Reads.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	switch x := req.GetChange().(type) {
+	case *pb.PreviewChangeRequest_RemovePeer:
+		_, err = p.removal(ctx, x.RemovePeer)
+	case *pb.PreviewChangeRequest_LinkTenant:
+		// Resolving the remote name reveals which tenants a peer has.
+		tenant := x.LinkTenant.GetTenant()
+		if err := c.Decide(access.Request{Verb: access.VerbAdmin, Kind: access.KindTenant, Tenant: tenant, Name: tenant}); err != nil {
+			return nil, err
+		}
+		_, err = p.link(ctx, x.LinkTenant, func() (bool, error) { return s.api.askLeader(ctx, c, req, p.PreviewChangeResponse) })
+	case *pb.PreviewChangeRequest_PutImport:
+		err = p.selection(ctx, x.PutImport)
+	case *pb.PreviewChangeRequest_PutChannel:
+		err = p.channel(ctx, x.PutChannel.GetChannel())
+	case *pb.PreviewChangeRequest_PutPlacement:
+		if _, err = registry.Normal(record.KindPlacement, x.PutPlacement.GetPlacement()); err == nil {
+			err = p.placement(ctx, x.PutPlacement.GetPlacement())
+		}
+	case *pb.PreviewChangeRequest_DeletePlacement:
+		d := x.DeletePlacement
+		err = p.placement(ctx, &pb.Placement{Tenant: d.GetTenant(), Namespace: d.GetNamespace(), Prefix: d.GetPrefix()})
+	case *pb.PreviewChangeRequest_Adopt:
+		err = p.adoption(ctx, x.Adopt.GetPlacement())
+	}
+	p.Warnings = append(p.Warnings, p.rest...)
+	return p.PreviewChangeResponse, err
+}
+
+// add describes records that a region stops showing or updating.
+func (p *preview) add(h federation.Hidden) {
+	where, region := "here", p.api.cfg.Views.View().HomeOf(nil)
+	if h.Peer != "" {
+		where, region = fmt.Sprintf("in region %q", h.Peer), h.Peer
+	} else if h.Own {
+		where, region = "in other regions", ""
+	}
+	retains := h.Own || p.api.cfg.Region.Status().FeatureLevel >= record.LevelRecovery
+	hidden := map[record.Kind]int{}
+	for _, kind := range record.PlacedKinds() {
+		if hidden[kind] = h.Records[kind]; retains {
+			hidden[kind] -= h.Protective[kind]
+		}
+		if n := h.Records[kind]; n > 0 {
+			p.Affected = append(p.Affected, &pb.AffectedRecords{
+				Home: h.Region, Region: region, Kind: kind.Name(), Hidden: uint64(hidden[kind]), Retained: uint64(n - hidden[kind]),
+			})
+		}
+	}
+	if counts := countsOf(hidden); counts != "" {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("no longer visible %s: %s of region %q", where, counts, h.Region))
+	}
+	counts := countsOf(h.Protective)
+	if counts == "" {
+		return
+	}
+	text := fmt.Sprintf("retained %s, in force but without updates: %s of region %q", where, counts, h.Region)
+	switch {
+	case h.Own:
+		text += fmt.Sprintf("; a region below feature level %d stops enforcing them instead", record.LevelRecovery)
+		p.risks = append(p.risks, text)
+	case retains:
+		text += "; `supercluster federation retained` lists them"
+	default:
+		text = fmt.Sprintf("no longer enforced here, so rejected requests can be allowed: %s of region %q; "+
+			"they are retained only from feature level %d", counts, h.Region, record.LevelRecovery)
+		p.risks = append(p.risks, text)
+	}
+	p.Warnings = append(p.Warnings, text)
+}
+
+// shown adds the records of a region under one tenant, or under all tenants for 0.
+func (p *preview) shown(region [16]byte, tenant uint32) error {
+	h, err := p.api.cfg.Federation.Shown(region, tenant)
+	p.add(h)
+	return err
+}
+
+// removal returns the peer that a request removes.
+func (p *preview) removal(ctx context.Context, req *pb.RemovePeerRequest) ([16]byte, error) {
+	region, err := p.regionNamed(ctx, "region", req.GetRegion())
+	if err != nil {
+		return region, err
+	}
+	if region == p.api.cfg.Region.Status().RegionID {
+		return region, fault.Field("region", "%q is the local region", req.GetRegion()).WithHint("specify a peer; `supercluster region peer ls` lists the peers")
+	}
+	return region, p.shown(region, 0)
+}
+
+func (p *preview) selection(ctx context.Context, req *pb.PutImportRequest) error {
+	_, err := p.regionNamed(ctx, "region", req.GetRegion())
+	admin, ok := p.admin()
+	if err != nil || !ok {
+		return err
+	}
+	region, err := admin.PeerNamed(req.GetRegion())
+	if err != nil {
+		return err
+	}
+	selector, err := channels.ParseSelector(req.GetSelector())
+	if err != nil {
+		return err
+	}
+	h, err := admin.Unselected(region, selector)
+	p.add(h)
+	return err
+}
+
+func (p *preview) channel(ctx context.Context, c *pb.Channel) error {
+	for _, region := range c.GetAudience() {
+		if _, err := p.regionNamed(ctx, "channel.audience", region); err != nil {
+			return err
+		}
+	}
+	admin, ok := p.admin()
+	if !ok {
+		return nil
+	}
+	doc, err := admin.ParseChannel(c)
+	if err != nil {
+		return err
+	}
+	all, err := admin.Unexported(*doc)
+	for _, h := range all {
+		p.add(h)
+	}
+	return err
+}
+
+// placement previews the put of a placement, or its deletion if it has no home.
+func (p *preview) placement(ctx context.Context, x *pb.Placement) error {
+	tenant, namespace, err := p.placeOf(ctx, "", x.GetTenant(), x.GetNamespace())
+	admin, ok := p.admin()
+	if err != nil || !ok {
+		return err
+	}
+	x = &pb.Placement{Prefix: strings.TrimPrefix(x.GetPrefix(), "/"), Home: x.GetHome()}
+	all, err := admin.Hides(tenant.ID, namespace.id, x, x.GetHome() == "")
+	if err != nil {
+		return err
+	}
+	for _, h := range all {
+		p.add(h)
+	}
+	p.RequiresForce = len(all) > 0
+	left, err := admin.LeftoversOf(tenant.ID, namespace.id, x.GetPrefix(), x.GetHome())
+	if left.RemovedHome != "" {
+		p.rest = append(p.rest, fmt.Sprintf("without --adopt, the hidden records of the removed region %q are given up", left.RemovedHome))
+	}
+	var names []string
+	for _, k := range left.Examples {
+		if core.CallFrom(ctx).Principal.Allows(core.About(access.VerbGet, registry.RefTo(k.Kind, tenant.Name, namespace.name, k.Name))) {
+			names = append(names, fmt.Sprintf("%s %q", k.Kind.Name(), k.Name))
+		}
+	}
+	if counts := countsOf(left.Local); counts != "" {
+		if len(names) > 0 {
+			counts += ", such as " + strings.Join(names, ", ")
+		}
+		p.rest = append(p.rest, "local records shadow the home's records of the same names, even its deny rules, and cannot be updated here: "+counts+
+			"; write the ones that you need in the home, then run `supercluster delete KIND NAME --no-forward` here for each")
+	}
+	return err
+}
+
+// placementWarnings returns the warnings about a placement that is about to be put, or deleted if in
+// is nil. It returns none for other kinds, and for a change that the write will reject.
+func (api *API) placementWarnings(ctx context.Context, ref registry.Ref, in *pb.Resource) []string {
+	if ref.Kind != record.KindPlacement || api.cfg.Federation == nil {
+		return nil
+	}
+	p, verb := api.newPreview(), access.VerbPut
+	if in == nil {
+		verb = access.VerbDelete
+	}
+	x := &pb.Placement{Tenant: ref.Tenant, Namespace: ref.Namespace, Prefix: ref.Name, Home: in.GetPlacement().GetHome()}
+	if !core.CallFrom(ctx).Principal.Allows(core.About(verb, ref)) || api.core.Reads.CatchUp(ctx) != nil || p.placement(ctx, x) != nil {
+		return nil
+	}
+	return append(p.Warnings, p.rest...)
+}
+
+func (p *preview) adoption(ctx context.Context, x *pb.Placement) error {
+	tenant, namespace, err := p.placeOf(ctx, "", x.GetTenant(), x.GetNamespace())
+	if err != nil {
+		return err
+	}
+	home, err := p.regionNamed(ctx, "placement.home", x.GetHome())
+	if err != nil {
+		return err
+	}
+	follows := home != p.api.cfg.Region.Status().RegionID
+	all, err := p.api.cfg.Adopter.Placements().Adoptable(tenant.ID, namespace.id, strings.TrimPrefix(x.GetPrefix(), "/"), follows)
+	text := "to be adopted by this region: "
+	if follows {
+		text = fmt.Sprintf("to be replaced by the records of region %q: ", x.GetHome())
+	}
+	p.Warnings = append(p.Warnings, text+cmp.Or(countsOf(all), "no records"))
+	return err
 }

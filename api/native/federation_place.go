@@ -19,11 +19,25 @@ func (f federationService) LinkTenant(ctx context.Context, req *pb.LinkTenantReq
 	if err != nil {
 		return nil, err
 	}
-	region, err := f.regionNamed(ctx, "region", req.GetRegion())
+	p, resp := f.api.newPreview(), &pb.LinkTenantResponse{}
+	link, err := p.link(ctx, req, func() (bool, error) { return f.api.askLeader(ctx, c, req, resp) })
+	if err != nil || link == nil {
+		return resp, err
+	}
+	if err := fed.LinkTenant(ctx, link.RegionID, link.Remote, link.Tenant, f.api.core.Writes.Of(ctx, c.Caller, nil).Writer); err != nil {
+		return nil, err
+	}
+	return &pb.LinkTenantResponse{Warnings: p.GetWarnings()}, nil
+}
+
+// link resolves the names in a request. It returns nil if askLeader has passed the call on.
+func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader func() (bool, error)) (*record.Link, error) {
+	fed := p.api.cfg.Federation
+	region, err := p.regionNamed(ctx, "region", req.GetRegion())
 	if err != nil {
 		return nil, err
 	}
-	tenant, _, err := f.placeOf(ctx, "", req.GetTenant(), "")
+	tenant, _, err := p.placeOf(ctx, "", req.GetTenant(), "")
 	if err != nil {
 		return nil, err
 	}
@@ -37,25 +51,24 @@ func (f federationService) LinkTenant(ctx context.Context, req *pb.LinkTenantReq
 		}
 	case !isUID:
 		// The name is known to the peer alone, and the link to it is on the node that leads.
-		resp := &pb.LinkTenantResponse{}
-		if asked, err := f.api.askLeader(ctx, c, req, resp); asked || err != nil {
-			return resp, err
+		if asked, err := askLeader(); asked || err != nil {
+			return nil, err
 		}
 		if remote, err = remoteTenant(ctx, fed, region, req); err != nil {
 			return nil, err
 		}
 	}
-	resp := &pb.LinkTenantResponse{}
+	link, former := &record.Link{RegionID: region, Remote: remote, Tenant: tenant.ID}, tenant.ID
 	if req.GetRemove() {
-		if resp.Warnings, err = f.shown(region, tenant.ID); err != nil {
-			return nil, err
-		}
-		tenant.ID = 0
+		link.Tenant = 0
 	}
-	if err := fed.LinkTenant(ctx, region, remote, tenant.ID, f.api.core.Writes.Of(ctx, c.Caller, nil).Writer); err != nil {
-		return nil, err
+	if admin, ok := p.admin(); ok {
+		former, err = admin.LinkedTo(region, remote)
 	}
-	return resp, nil
+	if err != nil || former == 0 || former == link.Tenant {
+		return link, err
+	}
+	return link, p.shown(region, former)
 }
 
 // linked finds the tenant of a region that is shown under one of this region.
@@ -91,6 +104,7 @@ func remoteTenant(ctx context.Context, fed Federation, region [16]byte, req *pb.
 func (f federationService) PutPlacement(ctx context.Context, req *pb.PutPlacementRequest) (*pb.PutPlacementResponse, error) {
 	in := req.GetPlacement()
 	ref := registry.RefTo(record.KindPlacement, in.GetTenant(), in.GetNamespace(), in.GetPrefix())
+	warnings := f.api.placementWarnings(ctx, ref, registry.ResourceOf(ref.Kind, in))
 	_, answer, err := resourceService{api: f.api}.put(ctx, ref, &pb.Resource{Value: &pb.Resource_Placement{Placement: in}}, registry.Condition{}, nil, req.GetForce())
 	if err != nil {
 		return nil, err
@@ -108,13 +122,15 @@ func (f federationService) PutPlacement(ctx context.Context, req *pb.PutPlacemen
 			made = p
 		}
 	}
-	return &pb.PutPlacementResponse{Placement: made, Warnings: f.api.warningsOf(ctx, f.api.cfg.Views.View(), registry.ResourceOf(ref.Kind, made))}, nil
+	warnings = append(warnings, f.api.warningsOf(ctx, f.api.cfg.Views.View(), registry.ResourceOf(ref.Kind, made))...)
+	return &pb.PutPlacementResponse{Placement: made, Warnings: warnings}, nil
 }
 
 func (f federationService) DeletePlacement(ctx context.Context, req *pb.DeletePlacementRequest) (*pb.DeletePlacementResponse, error) {
 	ref := registry.RefTo(record.KindPlacement, req.GetTenant(), req.GetNamespace(), req.GetPrefix())
+	warnings := f.api.placementWarnings(ctx, ref, nil)
 	_, err := resourceService{api: f.api}.delete(ctx, ref, 0, nil, req.GetForce())
-	return &pb.DeletePlacementResponse{}, err
+	return &pb.DeletePlacementResponse{Warnings: warnings}, err
 }
 
 // notFederated says how a namespace becomes federated, where that is what a placement lacks.

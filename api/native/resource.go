@@ -33,6 +33,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 	cond := registry.Condition{ExpectRevision: req.GetExpectRevision(), CreateOnly: req.GetCreateOnly(), AtOnce: req.GetAtOnce()}
 	dropped := r.api.droppedFormat(ctx, ref, req.GetResource().GetConfig().GetFormat())
 	dropped = append(dropped, r.api.droppedSettings(ref, req.GetResource().GetSecret())...)
+	dropped = append(dropped, r.api.placementWarnings(ctx, ref, req.GetResource())...)
 	header, answer, err := r.put(ctx, ref, req.GetResource(), cond, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
@@ -126,11 +127,12 @@ func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResou
 	if err != nil {
 		return nil, err
 	}
+	warnings := r.api.placementWarnings(ctx, ref, nil)
 	header, err := r.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
 	}
-	return &pb.DeleteResourceResponse{Header: header, Warnings: r.api.leftBehind(ref)}, nil
+	return &pb.DeleteResourceResponse{Header: header, Warnings: append(warnings, r.api.leftBehind(ref)...)}, nil
 }
 
 func (r resourceService) delete(ctx context.Context, ref registry.Ref, expect uint64, o *pb.WriteOptions, force bool) (*pb.WriteHeader, error) {
@@ -185,7 +187,7 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 	if err != nil {
 		return nil, err
 	}
-	dropped := r.api.droppedSettings(ref, in.GetSecret())
+	dropped := append(r.api.droppedSettings(ref, in.GetSecret()), r.api.placementWarnings(ctx, ref, in)...)
 	header, answer, err := r.put(ctx, ref, in, registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err

@@ -357,6 +357,16 @@ var services = []struct {
 		},
 	},
 	{
+		desc: &pb.RetentionService_ServiceDesc,
+		impl: func(api *API) any { return retentionService{api: api} },
+		http: rpc.Gateway(pb.RegisterRetentionServiceHandlerClient, pb.NewRetentionServiceClient),
+		methods: []rpc.Method{
+			rpc.Row("PreviewChange", access.VerbList, access.KindFederation, core.ClassRead, rpc.Medium, slog.LevelDebug).WithRelay(),
+			rpc.Row("ListRetained", access.VerbList, access.KindPlacement, core.ClassRead, rpc.Small, slog.LevelDebug),
+			rpc.Row("DiscardRetained", access.VerbDelete, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		},
+	},
+	{
 		desc: &pb.ProxyService_ServiceDesc,
 		impl: func(api *API) any { return proxyService{api: api} },
 		http: rpc.Gateway(pb.RegisterProxyServiceHandlerClient, pb.NewProxyServiceClient),

@@ -193,6 +193,10 @@ func eachSource(msg proto.Message, fn func(*pb.Source)) {
 			ofResource(r.GetKept(), fn)
 			ofResource(r.GetCurrent(), fn)
 		}
+	case *pb.ListRetainedResponse:
+		for _, r := range m.GetRecords() {
+			ofResource(r.GetResource(), fn)
+		}
 	case *pb.ListRolloutsResponse:
 		for _, r := range m.GetRollouts() {
 			ofResource(r.GetCandidate(), fn)

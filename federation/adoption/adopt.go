@@ -1,6 +1,7 @@
 package adoption
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
+	"supercluster/federation/placement"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
@@ -71,8 +73,31 @@ func (a *Adopter) read(in Space, fn func(state.Reader, *space) error) error {
 
 func (a *Adopter) name(s *space, alias uint32) string { return a.cfg.Peers.Name(s.id(alias)) }
 
-// Adopt carries out an order and waits until all records have passed. It may be repeated.
-func (a *Adopter) Adopt(ctx context.Context, o Order) (done *pb.AdoptResponse, err error) {
+// Placements returns the placements and retained records of the region.
+func (a *Adopter) Placements() *placement.Table { return placement.New(a.cfg.Here, a.cfg.Peers) }
+
+// Adopt carries out an order and waits until all records have passed. It may be repeated. In a
+// region that already is the home, it adopts the retained records.
+func (a *Adopter) Adopt(ctx context.Context, o Order) (*pb.AdoptResponse, error) {
+	done, refusal := a.move(ctx, o)
+	if o.Home != a.cfg.Here.Identity.RegionID || refusal != nil && !fault.Is(refusal, fault.Invalid) {
+		return done, refusal
+	}
+	n, from, err := a.Placements().AdoptRetained(ctx, placement.Selection{Tenant: o.Tenant, Namespace: o.Namespace, Prefix: o.Prefix}, o.Writer)
+	if err != nil || n == 0 || done != nil {
+		return done, cmp.Or(err, refusal)
+	}
+	err = a.read(o.Space, func(_ state.Reader, s *space) error {
+		done = &pb.AdoptResponse{From: from, Records: n, Placement: &pb.Placement{
+			Namespace: s.FederatedNamespace.Namespace, Prefix: o.Prefix, Home: a.name(s, state.AliasSelf), Epoch: s.Home(o.Prefix).Epoch,
+		}}
+		return nil
+	})
+	return done, err
+}
+
+// move changes the home, and waits until the state machine has handed over the records.
+func (a *Adopter) move(ctx context.Context, o Order) (done *pb.AdoptResponse, err error) {
 	if _, err := a.cfg.Here.Store.Linearize(ctx); err != nil {
 		return nil, err
 	}
@@ -83,7 +108,7 @@ func (a *Adopter) Adopt(ctx context.Context, o Order) (done *pb.AdoptResponse, e
 			if c := s.find(state.AliasSelf, home, o.Prefix); c != nil {
 				done, err = a.outcome(r, s, c)
 			} else {
-				op, err = a.begin(s, home, &o, time.Since(began))
+				op, err = a.begin(r, s, home, &o, time.Since(began))
 			}
 			return err
 		})
@@ -100,7 +125,7 @@ func (a *Adopter) Adopt(ctx context.Context, o Order) (done *pb.AdoptResponse, e
 }
 
 // begin returns the operation that starts an adoption. An error of kind Conflict may pass soon.
-func (a *Adopter) begin(s *space, home uint32, o *Order, waited time.Duration) (record.Op, error) {
+func (a *Adopter) begin(r state.Reader, s *space, home uint32, o *Order, waited time.Duration) (record.Op, error) {
 	from := s.Home(o.Prefix).Home
 	c := claim{home: home, from: from, prefix: o.Prefix, stored: &pb.StoredAdoption{Time: o.Writer.Time, Principal: o.Writer.Actor}}
 	age, heard := a.cfg.Age(s.id(from))
@@ -118,8 +143,12 @@ func (a *Adopter) begin(s *space, home uint32, o *Order, waited time.Duration) (
 	case home != state.AliasSelf:
 		c.stored = announced.stored
 	case s.regions[from-1].Removed:
-		return record.Op{}, fault.New(fault.Invalid, "the home region was removed as a peer, along with its records").
-			WithHint("change the home without --adopt, and restore records from their history with `supercluster rollback`")
+		if level, err := state.AppliedLevel(r); err != nil {
+			return record.Op{}, err
+		} else if level < record.LevelRecovery {
+			return record.Op{}, fault.New(fault.Invalid, "the home region was removed as a peer, and adopting its records requires feature level %d", record.LevelRecovery).
+				WithHint("finish the upgrade of this region first; `supercluster upgrade check` shows what is left")
+		}
 	case age < silence && !o.Force:
 		return record.Op{}, fault.New(fault.Conflict, "region %s is not lost: the last contact was %s ago", a.name(s, from), age.Round(time.Millisecond)).
 			WithHint("use --force to adopt anyway; writes that the region accepts before it learns of the adoption are set aside")

@@ -145,7 +145,7 @@ func (cs *Set) Import(ctx context.Context, region string, terms []*pb.Term, w re
 	if err != nil {
 		return err
 	}
-	selector, err := selectorOf(terms)
+	selector, err := ParseSelector(terms)
 	if err != nil {
 		return err
 	}
@@ -153,8 +153,8 @@ func (cs *Set) Import(ctx context.Context, region string, terms []*pb.Term, w re
 	return err
 }
 
-// SetChannel creates or changes a channel of this region.
-func (cs *Set) SetChannel(ctx context.Context, c *pb.Channel, w record.Writer) (*pb.Channel, error) {
+// ParseChannel validates a channel and resolves the names in it.
+func (cs *Set) ParseChannel(c *pb.Channel) (*record.Channel, error) {
 	doc := record.Channel{ID: c.GetId(), Name: c.GetName(), Projection: record.ProjectionFull}
 	var known []string
 	for _, class := range record.Classes() {
@@ -173,7 +173,7 @@ func (cs *Set) SetChannel(ctx context.Context, c *pb.Channel, w record.Writer) (
 			WithHint("summaries are a separate class: create a summaries channel for the region, and remove the region from the audience of the endpoints channel")
 	}
 	var err error
-	if doc.Selector, err = selectorOf(c.GetSelector()); err != nil {
+	if doc.Selector, err = ParseSelector(c.GetSelector()); err != nil {
 		return nil, err
 	}
 	for _, a := range c.GetAudience() {
@@ -183,7 +183,16 @@ func (cs *Set) SetChannel(ctx context.Context, c *pb.Channel, w record.Writer) (
 		}
 		doc.Audience = append(doc.Audience, id)
 	}
-	r, err := cs.here.Propose(ctx, record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc, Writer: w}})
+	return &doc, nil
+}
+
+// SetChannel creates or changes a channel of this region.
+func (cs *Set) SetChannel(ctx context.Context, c *pb.Channel, w record.Writer) (*pb.Channel, error) {
+	doc, err := cs.ParseChannel(c)
+	if err != nil {
+		return nil, err
+	}
+	r, err := cs.here.Propose(ctx, record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: *doc, Writer: w}})
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +248,8 @@ func kindNamed(name string) (record.Kind, error) {
 	return record.Kind(n), nil
 }
 
-func selectorOf(terms []*pb.Term) (record.Selector, error) {
+// ParseSelector validates the terms of a selector.
+func ParseSelector(terms []*pb.Term) (record.Selector, error) {
 	var s record.Selector
 	for _, t := range terms {
 		k, err := kindNamed(t.GetKind())

@@ -46,7 +46,7 @@ func (g *Registry) Name(region [16]byte) string {
 	if p := g.peers[region]; p != nil && p.Doc.GetName() != "" && g.shared[p.Doc.GetName()] == nil {
 		return p.Doc.GetName()
 	}
-	return hex.EncodeToString(region[:])
+	return g.formerName(region)
 }
 
 // RegionID finds this region or a peer by id, name or former name, in this order. A name that several regions have is an error, except that in

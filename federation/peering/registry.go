@@ -57,6 +57,8 @@ type Registry struct {
 	peers  map[[16]byte]*Peer
 	own    *pb.Region
 	former []formerKey
+	// removedNames has the last names of removed peers.
+	removedNames map[[16]byte]string
 	// shared maps each name that several regions have to their ids, sorted.
 	shared  map[string][]string
 	changed chan struct{} // closed and replaced when peers or spaces change
@@ -219,6 +221,10 @@ func (g *Registry) load(r state.Reader) error {
 	if err != nil {
 		return err
 	}
+	removedNames, err := readFormerNames(r, regions)
+	if err != nil {
+		return err
+	}
 	g.trust(peers)
 	before, _ := g.List()
 	for _, p := range before {
@@ -230,6 +236,7 @@ func (g *Registry) load(r state.Reader) error {
 	defer g.mu.Unlock()
 	g.peers, g.own, g.spaces, g.former = peers, own, spaces, former
 	g.shared = sharedNames(own, peers)
+	g.removedNames = removedNames
 	close(g.changed)
 	g.changed = make(chan struct{})
 	return nil

@@ -3,5 +3,7 @@
 // It writes the links of tenants, counts beforehand the records that a change would hide, and finds out where other regions say something else. Package
 // registry makes the operation that changes a placement.
 //
-// All methods may be called concurrently.
+// It also lists the records that the state machine retains, and ends their retention.
+//
+// All methods of Table may be called concurrently.
 package placement

@@ -21,6 +21,10 @@ type Hidden struct {
 	Own    bool
 	// Records is their number by kind.
 	Records map[record.Kind]int
+	// Protective is the part of Records that a region retains from record.LevelRecovery.
+	Protective map[record.Kind]int
+	// Peer is the region in which own records are hidden, if they are counted for each peer.
+	Peer string
 }
 
 // Hides counts, by region, the records that would no longer be shown after a placement is added, or removed.
@@ -40,12 +44,12 @@ func (tb *Table) Hides(tenant, namespace uint32, p *pb.Placement, removed bool) 
 		if err != nil {
 			return err
 		}
-		h := hiding{peers: tb.peers, self: tb.here.Identity.RegionID, regions: regions, now: now, next: placedAnew(now, regions, p.GetPrefix(), home, removed)}
+		h := hiding{counter: counter{r: r}, peers: tb.peers, self: tb.here.Identity.RegionID, regions: regions, now: now, next: placedAnew(now, regions, p.GetPrefix(), home, removed)}
 		if h.elsewhere, err = tb.homesElsewhere(r, tenant, now.Namespace); err != nil {
 			return err
 		}
 		err = eachPlaced(r, tenant, namespace, p.GetPrefix(), h.judge)
-		all = h.all
+		all = slices.DeleteFunc(h.all, func(x Hidden) bool { return len(x.Records) == 0 })
 		return err
 	})
 	return all, err
@@ -70,6 +74,7 @@ func placedAnew(now *record.FederatedNamespace, regions []record.Region, prefix 
 
 // hiding counts the records that a change hides.
 type hiding struct {
+	counter
 	peers     *peering.Registry
 	self      [16]byte
 	regions   []record.Region
@@ -95,30 +100,15 @@ func (h *hiding) judge(rec *record.Record) error {
 	name := h.peers.Name(home.ID)
 	at := slices.IndexFunc(h.all, func(x Hidden) bool { return x.Region == name })
 	if at < 0 {
-		at, h.all = len(h.all), append(h.all, Hidden{Region: name, Own: own, Records: map[record.Kind]int{}})
+		at, h.all = len(h.all), append(h.all, newHidden(name, own))
 	}
-	h.all[at].Records[rec.Key.Kind]++
-	return nil
+	return h.add(&h.all[at], rec.Key)
 }
 
 // Shown counts the placed records of another region that are shown here under one tenant of this region, or under all with 0. They disappear when the exchange
 // with that region ends. Instances do too, as everybody expects, so they are not counted.
 func (tb *Table) Shown(region [16]byte, tenant uint32) (Hidden, error) {
-	h := Hidden{Region: tb.peers.Name(region), Records: map[record.Kind]int{}}
-	err := tb.here.Read(func(r state.Reader) error {
-		return state.EachFederated(r, func(t, namespace uint32, _ *record.FederatedNamespace) error {
-			if tenant != 0 && t != tenant {
-				return nil
-			}
-			return eachPlaced(r, t, namespace, "", func(rec *record.Record) error {
-				if rec.Origin.Home == region {
-					h.Records[rec.Key.Kind]++
-				}
-				return nil
-			})
-		})
-	})
-	return h, err
+	return tb.countShown(region, tenant, func(*record.FeedKey) bool { return true })
 }
 
 // eachPlaced calls fn with the placed records of a namespace whose names begin with a prefix, without their values.
@@ -137,15 +127,18 @@ func eachPlaced(r state.Reader, tenant, namespace uint32, prefix string, fn func
 
 // shownElsewhere reports whether another region has this one as the home of a name, and so shows its record.
 func (h *hiding) shownElsewhere(name string) bool {
-	return slices.ContainsFunc(h.elsewhere, func(said []homeSaid) bool {
-		at, longest := -1, -1
-		for i := range said {
-			if n := len(said[i].prefix); n > longest && strings.HasPrefix(name, said[i].prefix) {
-				at, longest = i, n
-			}
+	return slices.ContainsFunc(h.elsewhere, func(said []homeSaid) bool { return homeIn(said, name) == h.self })
+}
+
+// homeIn returns the home of a name by the placements of another region; zero if it has none.
+func homeIn(said []homeSaid, name string) (home [16]byte) {
+	longest := -1
+	for _, p := range said {
+		if len(p.prefix) > longest && strings.HasPrefix(name, p.prefix) {
+			home, longest = p.home, len(p.prefix)
 		}
-		return at >= 0 && said[at].home == h.self
-	})
+	}
+	return home
 }
 
 // homeSaid is a placement of another region.

@@ -46,16 +46,9 @@ func (m formerPeers) beginAdoption(b *record.Place, home, from uint32) error {
 	if err != nil {
 		return err
 	}
-	remote, linked, err := LinkedTenant(m.kv, from, b.Tenant)
-	if err != nil || linked && !g.Removed {
+	remote, linked, err := lastLinked(m.kv, from, b.Tenant)
+	if err != nil || linked && !g.Removed || remote == [16]byte{} {
 		return err
-	}
-	if !linked {
-		former, found, err := m.kv.Get(record.AppendFormerLinkKey(nil, from, b.Tenant))
-		if err != nil || !found {
-			return err
-		}
-		copy(remote[:], former)
 	}
 	a := record.HiddenAdoption{Remote: remote, Tenant: b.Tenant, Namespace: b.Namespace, Prefix: b.Prefix, Revision: m.head.Positions.Data}
 	return eachFeedState(m.kv, from, func(channel uint32, s *record.FeedState) error {
@@ -125,4 +118,37 @@ func LinkedTenant(r Reader, alias, tenant uint32) (remote [16]byte, found bool, 
 		}
 	}
 	return remote, false, err
+}
+
+// lastLinked is LinkedTenant, but returns the tenant that was unlinked last if none is linked. The
+// tenant is zero if there never was a link.
+func lastLinked(r Reader, alias, tenant uint32) (remote [16]byte, linked bool, err error) {
+	if remote, linked, err = LinkedTenant(r, alias, tenant); err != nil || linked {
+		return remote, linked, err
+	}
+	former, _, err := r.Get(record.AppendFormerLinkKey(nil, alias, tenant))
+	copy(remote[:], former)
+	return remote, false, err
+}
+
+// EachAdoptable calls fn with the stored placed records of a region, visible or not, that an adoption
+// in a namespace can take over. A record occurs once for each channel that carries it.
+func EachAdoptable(r Reader, alias, tenant uint32, namespace string, fn func(*record.FeedKey)) error {
+	remote, _, err := lastLinked(r, alias, tenant)
+	if err != nil {
+		return err
+	}
+	selector, err := ImportSelector(r, alias)
+	if err != nil {
+		return err
+	}
+	return eachFeedState(r, alias, func(channel uint32, _ *record.FeedState) error {
+		from := record.AppendImportedKey(nil, alias, channel, remote[:])
+		return scan(r, from, record.PrefixSuccessor(bytes.Clone(from)), func(key, _ []byte) error {
+			if k, err := record.DecodeFeedKey(record.ImportedFeedKey(key)); err == nil && k.Namespace == namespace && !k.Regional && selector.Picks(&k) {
+				fn(&k)
+			}
+			return nil
+		})
+	})
 }

@@ -30,7 +30,7 @@ func (m retention) keep(in *inbound, s *shownChange, rec *record.Record) (bool, 
 		return false, err
 	}
 	return true, m.set(s.key, &record.Retention{
-		Alias: in.alias, Tenant: s.feed.Tenant, Namespace: s.feed.Namespace, Incarnation: in.incarnation,
+		Alias: in.alias, Tenant: s.feed.Tenant, Namespace: s.feed.Namespace, Incarnation: in.state.Position.Incarnation,
 		Generation: in.replacedGeneration, Lost: s.retain, DeletedBy: mark.DeletedBy,
 	})
 }

@@ -37,6 +37,7 @@ type PreviewChangeRequest struct {
 	//	*PreviewChangeRequest_PutChannel
 	//	*PreviewChangeRequest_PutPlacement
 	//	*PreviewChangeRequest_DeletePlacement
+	//	*PreviewChangeRequest_Adopt
 	Change        isPreviewChangeRequest_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -133,6 +134,15 @@ func (x *PreviewChangeRequest) GetDeletePlacement() *DeletePlacementRequest {
 	return nil
 }
 
+func (x *PreviewChangeRequest) GetAdopt() *AdoptRequest {
+	if x != nil {
+		if x, ok := x.Change.(*PreviewChangeRequest_Adopt); ok {
+			return x.Adopt
+		}
+	}
+	return nil
+}
+
 type isPreviewChangeRequest_Change interface {
 	isPreviewChangeRequest_Change()
 }
@@ -161,6 +171,10 @@ type PreviewChangeRequest_DeletePlacement struct {
 	DeletePlacement *DeletePlacementRequest `protobuf:"bytes,6,opt,name=delete_placement,json=deletePlacement,proto3,oneof"`
 }
 
+type PreviewChangeRequest_Adopt struct {
+	Adopt *AdoptRequest `protobuf:"bytes,7,opt,name=adopt,proto3,oneof"`
+}
+
 func (*PreviewChangeRequest_RemovePeer) isPreviewChangeRequest_Change() {}
 
 func (*PreviewChangeRequest_LinkTenant) isPreviewChangeRequest_Change() {}
@@ -172,6 +186,8 @@ func (*PreviewChangeRequest_PutChannel) isPreviewChangeRequest_Change() {}
 func (*PreviewChangeRequest_PutPlacement) isPreviewChangeRequest_Change() {}
 
 func (*PreviewChangeRequest_DeletePlacement) isPreviewChangeRequest_Change() {}
+
+func (*PreviewChangeRequest_Adopt) isPreviewChangeRequest_Change() {}
 
 type PreviewChangeResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -639,7 +655,7 @@ var File_supercluster_v1_retention_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_retention_proto_rawDesc = "" +
 	"\n" +
-	"\x1fsupercluster/v1/retention.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a supercluster/v1/federation.proto\x1a\x1bsupercluster/v1/kinds.proto\x1a\x1asupercluster/v1/read.proto\"\xe3\x03\n" +
+	"\x1fsupercluster/v1/retention.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1esupercluster/v1/adoption.proto\x1a supercluster/v1/federation.proto\x1a\x1bsupercluster/v1/kinds.proto\x1a\x1asupercluster/v1/read.proto\"\x9a\x04\n" +
 	"\x14PreviewChangeRequest\x12E\n" +
 	"\vremove_peer\x18\x01 \x01(\v2\".supercluster.v1.RemovePeerRequestH\x00R\n" +
 	"removePeer\x12E\n" +
@@ -650,7 +666,8 @@ const file_supercluster_v1_retention_proto_rawDesc = "" +
 	"\vput_channel\x18\x04 \x01(\v2\".supercluster.v1.PutChannelRequestH\x00R\n" +
 	"putChannel\x12K\n" +
 	"\rput_placement\x18\x05 \x01(\v2$.supercluster.v1.PutPlacementRequestH\x00R\fputPlacement\x12T\n" +
-	"\x10delete_placement\x18\x06 \x01(\v2'.supercluster.v1.DeletePlacementRequestH\x00R\x0fdeletePlacementB\x0f\n" +
+	"\x10delete_placement\x18\x06 \x01(\v2'.supercluster.v1.DeletePlacementRequestH\x00R\x0fdeletePlacement\x125\n" +
+	"\x05adopt\x18\a \x01(\v2\x1d.supercluster.v1.AdoptRequestH\x00R\x05adoptB\x0f\n" +
 	"\x06change\x12\x05\xbaH\x02\b\x01\"\x98\x01\n" +
 	"\x15PreviewChangeResponse\x12<\n" +
 	"\baffected\x18\x01 \x03(\v2 .supercluster.v1.AffectedRecordsR\baffected\x12\x1a\n" +
@@ -718,8 +735,9 @@ var file_supercluster_v1_retention_proto_goTypes = []any{
 	(*PutChannelRequest)(nil),       // 11: supercluster.v1.PutChannelRequest
 	(*PutPlacementRequest)(nil),     // 12: supercluster.v1.PutPlacementRequest
 	(*DeletePlacementRequest)(nil),  // 13: supercluster.v1.DeletePlacementRequest
-	(*ReadHeader)(nil),              // 14: supercluster.v1.ReadHeader
-	(*Resource)(nil),                // 15: supercluster.v1.Resource
+	(*AdoptRequest)(nil),            // 14: supercluster.v1.AdoptRequest
+	(*ReadHeader)(nil),              // 15: supercluster.v1.ReadHeader
+	(*Resource)(nil),                // 16: supercluster.v1.Resource
 }
 var file_supercluster_v1_retention_proto_depIdxs = []int32{
 	8,  // 0: supercluster.v1.PreviewChangeRequest.remove_peer:type_name -> supercluster.v1.RemovePeerRequest
@@ -728,21 +746,22 @@ var file_supercluster_v1_retention_proto_depIdxs = []int32{
 	11, // 3: supercluster.v1.PreviewChangeRequest.put_channel:type_name -> supercluster.v1.PutChannelRequest
 	12, // 4: supercluster.v1.PreviewChangeRequest.put_placement:type_name -> supercluster.v1.PutPlacementRequest
 	13, // 5: supercluster.v1.PreviewChangeRequest.delete_placement:type_name -> supercluster.v1.DeletePlacementRequest
-	2,  // 6: supercluster.v1.PreviewChangeResponse.affected:type_name -> supercluster.v1.AffectedRecords
-	5,  // 7: supercluster.v1.ListRetainedResponse.records:type_name -> supercluster.v1.Retained
-	14, // 8: supercluster.v1.ListRetainedResponse.header:type_name -> supercluster.v1.ReadHeader
-	15, // 9: supercluster.v1.Retained.resource:type_name -> supercluster.v1.Resource
-	0,  // 10: supercluster.v1.RetentionService.PreviewChange:input_type -> supercluster.v1.PreviewChangeRequest
-	3,  // 11: supercluster.v1.RetentionService.ListRetained:input_type -> supercluster.v1.ListRetainedRequest
-	6,  // 12: supercluster.v1.RetentionService.DiscardRetained:input_type -> supercluster.v1.DiscardRetainedRequest
-	1,  // 13: supercluster.v1.RetentionService.PreviewChange:output_type -> supercluster.v1.PreviewChangeResponse
-	4,  // 14: supercluster.v1.RetentionService.ListRetained:output_type -> supercluster.v1.ListRetainedResponse
-	7,  // 15: supercluster.v1.RetentionService.DiscardRetained:output_type -> supercluster.v1.DiscardRetainedResponse
-	13, // [13:16] is the sub-list for method output_type
-	10, // [10:13] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	14, // 6: supercluster.v1.PreviewChangeRequest.adopt:type_name -> supercluster.v1.AdoptRequest
+	2,  // 7: supercluster.v1.PreviewChangeResponse.affected:type_name -> supercluster.v1.AffectedRecords
+	5,  // 8: supercluster.v1.ListRetainedResponse.records:type_name -> supercluster.v1.Retained
+	15, // 9: supercluster.v1.ListRetainedResponse.header:type_name -> supercluster.v1.ReadHeader
+	16, // 10: supercluster.v1.Retained.resource:type_name -> supercluster.v1.Resource
+	0,  // 11: supercluster.v1.RetentionService.PreviewChange:input_type -> supercluster.v1.PreviewChangeRequest
+	3,  // 12: supercluster.v1.RetentionService.ListRetained:input_type -> supercluster.v1.ListRetainedRequest
+	6,  // 13: supercluster.v1.RetentionService.DiscardRetained:input_type -> supercluster.v1.DiscardRetainedRequest
+	1,  // 14: supercluster.v1.RetentionService.PreviewChange:output_type -> supercluster.v1.PreviewChangeResponse
+	4,  // 15: supercluster.v1.RetentionService.ListRetained:output_type -> supercluster.v1.ListRetainedResponse
+	7,  // 16: supercluster.v1.RetentionService.DiscardRetained:output_type -> supercluster.v1.DiscardRetainedResponse
+	14, // [14:17] is the sub-list for method output_type
+	11, // [11:14] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_retention_proto_init() }
@@ -750,6 +769,7 @@ func file_supercluster_v1_retention_proto_init() {
 	if File_supercluster_v1_retention_proto != nil {
 		return
 	}
+	file_supercluster_v1_adoption_proto_init()
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_kinds_proto_init()
 	file_supercluster_v1_read_proto_init()
@@ -760,6 +780,7 @@ func file_supercluster_v1_retention_proto_init() {
 		(*PreviewChangeRequest_PutChannel)(nil),
 		(*PreviewChangeRequest_PutPlacement)(nil),
 		(*PreviewChangeRequest_DeletePlacement)(nil),
+		(*PreviewChangeRequest_Adopt)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -33,8 +33,7 @@ const (
 // RetentionService manages retained records: imported policies, and the records that they depend
 // on, which stay in force although this region no longer receives them from their home.
 type RetentionServiceClient interface {
-	// PreviewChange counts the records that a change would hide or retain. It changes nothing, and
-	// requires the same permission as the change.
+	// PreviewChange counts the records that a change would hide or retain. It changes nothing.
 	PreviewChange(ctx context.Context, in *PreviewChangeRequest, opts ...grpc.CallOption) (*PreviewChangeResponse, error)
 	// ListRetained lists the retained records of a namespace.
 	ListRetained(ctx context.Context, in *ListRetainedRequest, opts ...grpc.CallOption) (*ListRetainedResponse, error)
@@ -87,8 +86,7 @@ func (c *retentionServiceClient) DiscardRetained(ctx context.Context, in *Discar
 // RetentionService manages retained records: imported policies, and the records that they depend
 // on, which stay in force although this region no longer receives them from their home.
 type RetentionServiceServer interface {
-	// PreviewChange counts the records that a change would hide or retain. It changes nothing, and
-	// requires the same permission as the change.
+	// PreviewChange counts the records that a change would hide or retain. It changes nothing.
 	PreviewChange(context.Context, *PreviewChangeRequest) (*PreviewChangeResponse, error)
 	// ListRetained lists the retained records of a namespace.
 	ListRetained(context.Context, *ListRetainedRequest) (*ListRetainedResponse, error)

@@ -32,6 +32,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 	f.StringVar(&channel.Projection, "form", "", "full or summary (default full, or summary for the class summaries)")
 	f.StringSliceVar(&channel.Audience, "audience", nil, "regions that can import the channel, by name or ID (default every peer)")
 	selects := selectFlag(cmd, "by default everything is selected")
+	g := newGuard(a, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if channel.Class == "" {
 			return fault.Field("--class", "is required").WithHint("use one of control, config, services, endpoints, summaries")
@@ -43,16 +44,16 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 		if channel.Projection == "" && channel.Class == "summaries" {
 			channel.Projection = "summary"
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			if err := findChannel(ctx, c, channel); err != nil {
-				return err
-			}
-			r, err := c.Federation.PutChannel(ctx, &pb.PutChannelRequest{Channel: channel})
+		request := &pb.PutChannelRequest{Channel: channel}
+		find := func(ctx context.Context, c *cli.Client) error { return findChannel(ctx, c, channel) }
+		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_PutChannel{PutChannel: request}}
+		return g.run(change, find, func(ctx context.Context, c *cli.Client) error {
+			r, err := c.Federation.PutChannel(ctx, request)
 			if err != nil {
 				return err
 			}
 			warnOfSelector(ctx, a, c, channel.GetSelector())
-			a.Warn("channel", channel.GetName(), r.GetWarnings())
+			a.Warn("channel", channel.GetName(), g.unseen(r.GetWarnings()))
 			return a.Print(r, func(t *cli.Table) {
 				x := r.GetChannel()
 				t.Note("channel %d, %s of class %s: selects %s, for %s", x.GetId(), x.GetName(), x.GetClass(),
@@ -82,17 +83,20 @@ of the selection, so a change takes effect without contacting that region. Witho
 		Example: "  supercluster federation import dc2 --select service --select instance --select config:shared/\n  supercluster federation import dc2", Args: cli.Args(1, 1),
 	}
 	selects := selectFlag(cmd, "by default everything is visible")
+	g := newGuard(a, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		terms, err := selectorOf(*selects)
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.PutImport(ctx, &pb.PutImportRequest{Region: args[0], Selector: terms})
+		request := &pb.PutImportRequest{Region: args[0], Selector: terms}
+		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_PutImport{PutImport: request}}
+		return g.run(change, nil, func(ctx context.Context, c *cli.Client) error {
+			r, err := c.Federation.PutImport(ctx, request)
 			if err != nil {
 				return err
 			}
-			a.Warn("region", args[0], r.GetWarnings())
+			a.Warn("region", args[0], g.unseen(r.GetWarnings()))
 			return a.Print(r, func(t *cli.Table) { t.Note("visible from region %s: %s", args[0], selectorText(terms)) })
 		})
 	}

@@ -22,7 +22,7 @@ func FederationCommand(a *cli.App) *cobra.Command {
 	return cli.Group("federation", "Inspect and control replication between regions; use `region peer` to connect them",
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
 		federationStatusCommand(a), linksCommand(a), lagCommand(a), channelsCommand(a), verifyCommand(a),
-		channel, importCommand(a), quarantineCommand(a), supersededCommand(a))
+		channel, importCommand(a), quarantineCommand(a), supersededCommand(a), retainedCommand(a))
 }
 
 func federationStatusCommand(a *cli.App) *cobra.Command {

@@ -169,15 +169,18 @@ func peerRemoveCommand(a *cli.App) *cobra.Command {
 region in the other region. Peering again requires a new invitation.`,
 		Example: "  supercluster region peer remove dc2", Args: cli.Args(1, 1),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.RemovePeer(ctx, &pb.RemovePeerRequest{Region: args[0]})
+	g := newGuard(a, cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		request := &pb.RemovePeerRequest{Region: args[0]}
+		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_RemovePeer{RemovePeer: request}}
+		return g.run(change, nil, func(ctx context.Context, c *cli.Client) error {
+			r, err := c.Federation.RemovePeer(ctx, request)
 			if err != nil {
 				return err
 			}
 			return a.Print(r, func(t *cli.Table) {
 				t.Note("region %s is no longer a peer; remove this region there too", args[0])
-				t.Notes = append(t.Notes, r.GetWarnings()...)
+				t.Notes = append(t.Notes, g.unseen(r.GetWarnings())...)
 			})
 		})
 	}

@@ -25,20 +25,28 @@ visible in other regions. If that would hide records, the command fails and repo
 need, repeat the command with --force, and write them again.`
 
 // putPlacement puts a placement; an empty prefix declares the namespace federated.
-func putPlacement(a *cli.App, cmd *cobra.Command, p *pb.Placement, force, adopt bool) error {
+func putPlacement(a *cli.App, g *guard, p *pb.Placement, force, adopt bool) error {
 	if p.Home == "" {
 		return fault.Field("--home", "is required").WithHint("specify the home region; `supercluster region peer ls` lists the regions")
 	}
-	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+	request := &pb.PutPlacementRequest{Placement: p, Force: force}
+	change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_PutPlacement{PutPlacement: request}}
+	if adopt {
+		change.Change = &pb.PreviewChangeRequest_Adopt{Adopt: &pb.AdoptRequest{Placement: p}}
+	}
+	scope := func(_ context.Context, c *cli.Client) error {
 		p.Tenant, p.Namespace = cmp.Or(c.Tenant, "default"), cmp.Or(p.GetNamespace(), c.Namespace, "default")
+		return nil
+	}
+	return g.run(change, scope, func(ctx context.Context, c *cli.Client) error {
 		if adopt {
 			return adoptPlacement(ctx, a, c, p, force)
 		}
-		r, err := c.Federation.PutPlacement(ctx, &pb.PutPlacementRequest{Placement: p, Force: force})
+		r, err := c.Federation.PutPlacement(ctx, request)
 		if err != nil {
 			return err
 		}
-		a.Warn("namespace", p.GetNamespace(), r.GetWarnings())
+		a.Warn("namespace", p.GetNamespace(), g.unseen(r.GetWarnings()))
 		return a.Print(r, func(t *cli.Table) {
 			t.Note("%s", homeText(r.GetPlacement()))
 			t.Note("Run the same command in the other regions: each region uses its own placements, and `supercluster federation status` shows where they differ.")
@@ -67,9 +75,9 @@ Use ` + "`placement put`" + ` to assign part of the namespace to another home.
 		Example: "  supercluster namespace federate default --home dc1\n  supercluster namespace federate default --home us --adopt", Args: cli.Args(1, 1),
 	}
 	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), cli.ForceFlag(cmd)
-	adopt := adoptFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return putPlacement(a, cmd, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
+	adopt, g := adoptFlag(cmd), newGuard(a, cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return putPlacement(a, g, &pb.Placement{Namespace: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd
 }
@@ -84,12 +92,12 @@ must be federated (see ` + "`namespace federate`" + `).
 		Example: "  supercluster placement put app/eu/ --home dc2\n  supercluster placement put app/ --home dc1 -n team-a\n  supercluster placement put app/eu/ --home us --adopt", Args: cli.Args(1, 1),
 	}
 	home, force := cmd.Flags().String("home", "", "home region, by name or ID"), cli.ForceFlag(cmd)
-	adopt := adoptFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	adopt, g := adoptFlag(cmd), newGuard(a, cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		if args[0] == "" {
 			return fault.New(fault.Invalid, "the prefix is empty").WithHint("to place the whole namespace, use `supercluster namespace federate NAME --home REGION`")
 		}
-		return putPlacement(a, cmd, &pb.Placement{Prefix: args[0], Home: *home}, *force, *adopt)
+		return putPlacement(a, g, &pb.Placement{Prefix: args[0], Home: *home}, *force, *adopt)
 	}
 	return cmd
 }
@@ -120,13 +128,20 @@ func placementDeleteCommand(a *cli.App) *cobra.Command {
 ` + movedHelp,
 		Example: "  supercluster placement delete app/eu/", Args: cli.Args(1, 1),
 	}
-	force := cli.ForceFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.DeletePlacement(ctx, &pb.DeletePlacementRequest{Tenant: c.Tenant, Namespace: c.Namespace, Prefix: args[0], Force: *force})
+	force, g := cli.ForceFlag(cmd), newGuard(a, cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		request := &pb.DeletePlacementRequest{Prefix: args[0], Force: *force}
+		scope := func(_ context.Context, c *cli.Client) error {
+			request.Tenant, request.Namespace = c.Tenant, c.Namespace
+			return nil
+		}
+		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_DeletePlacement{DeletePlacement: request}}
+		return g.run(change, scope, func(ctx context.Context, c *cli.Client) error {
+			r, err := c.Federation.DeletePlacement(ctx, request)
 			if err != nil {
 				return err
 			}
+			a.Warn("placement", args[0], g.unseen(r.GetWarnings()))
 			return a.Print(r, func(t *cli.Table) {
 				t.Note("the placement of %s is deleted; delete it in the other regions too", args[0])
 			})
@@ -148,7 +163,8 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 	region := f.String("region", "", "region of the remote tenant, by name or ID")
 	as := f.String("as", "", "local tenant in which the records are visible")
 	remove := f.Bool("remove", false, "remove the tenant link")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	g := newGuard(a, cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		switch {
 		case *region == "":
 			return fault.Field("--region", "is required").WithHint("specify the region of tenant %q; `supercluster region peer ls` lists the regions", args[0])
@@ -160,14 +176,15 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 		if *remove {
 			request.Remote, said = "", fmt.Sprintf("region %s is no longer linked to tenant %s", *region, *as)
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_LinkTenant{LinkTenant: request}}
+		return g.run(change, nil, func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.LinkTenant(ctx, request)
 			if err != nil {
 				return err
 			}
 			return a.Print(r, func(t *cli.Table) {
 				t.Note("%s", said)
-				t.Notes = append(t.Notes, r.GetWarnings()...)
+				t.Notes = append(t.Notes, g.unseen(r.GetWarnings())...)
 			})
 		})
 	}

@@ -206,7 +206,9 @@ func (r *applyRun) writeOne(ctx context.Context, x *applied, checked bool) (*pb.
 		return nil, r.c.WithRetryHint(err)
 	}
 	if warned, ok := resp.(interface{ GetWarnings() []string }); ok && !(checked && x.item().Transactional()) {
-		x.warnings = append(x.warnings, slices.DeleteFunc(warned.GetWarnings(), r.comesLater)...)
+		x.warnings = append(x.warnings, slices.DeleteFunc(warned.GetWarnings(), func(w string) bool {
+			return r.comesLater(w) || slices.Contains(x.warnings, w)
+		})...)
 	}
 	if staged, ok := resp.(interface{ GetRollingOut() bool }); ok && staged.GetRollingOut() {
 		result = resultRolling

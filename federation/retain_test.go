@@ -1,0 +1,182 @@
+package federation
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/placement"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+var allRetained = placement.Selection{Tenant: 1, Namespace: 1}
+
+func denial(name string) record.Key { return placed(record.KindIntention, name) }
+
+// withDenials runs fn with three regions. The first is the home of a config entry and two intentions.
+func withDenials(t *testing.T, fn func(w *world, a, b, c *site)) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 40*time.Millisecond)
+		defer w.close()
+		a, b, c := w.three()
+		for _, s := range []*site{a, b, c} {
+			s.do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.LevelRecovery}})
+		}
+		a.do(writing(putOf(denial("kept"), "deny"), putOf(denial("old"), "deny"), putOf(config("app"), "1")))
+		w.converge(time.Minute)
+		fn(w, a, b, c)
+	})
+}
+
+// awaitRetained waits until the retained records are the given ones, as NAME:REASON.
+func (s *site) awaitRetained(within time.Duration, want string) {
+	s.w.t.Helper()
+	s.w.until(within, fmt.Sprintf("%s retains %q", s.name, want), func() bool {
+		all, _, err := s.fed().placements.ListRetained(allRetained, "")
+		var got []string
+		for _, r := range all {
+			got = append(got, r.Record.Key.Name+":"+r.Reason)
+		}
+		return err == nil && strings.Join(got, " ") == want
+	})
+}
+
+// exportConfig changes the selector and the audience of the config channel.
+func (s *site) exportConfig(selector record.Selector, audience ...[16]byte) {
+	s.do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: record.Channel{
+		ID: uint32(record.ClassConfig), Name: "all", Class: record.ClassConfig, Projection: record.ProjectionFull, Selector: selector, Audience: audience,
+	}}})
+}
+
+func TestRetain_SnapshotTellsDeletedFromWithheld(t *testing.T) {
+	for _, way := range []string{"placement", "selector"} {
+		withDenials(t, func(w *world, a, b, c *site) {
+			w.isolate(b, true)
+			w.isolate(c, true)
+			time.Sleep(time.Minute) // virtual: the connections end
+			a.delete(denial("old"))
+			if way == "placement" {
+				a.place("kept", c)
+			} else {
+				a.exportConfig(record.Selector{{Name: "old"}})
+			}
+			time.Sleep(time.Second) // virtual: the backfill
+			var feed record.FeedState
+			if err := a.fed().here.Read(func(r state.Reader) (err error) {
+				feed, _, err = state.FeedStateOf(r, state.AliasSelf, uint32(record.ClassConfig))
+				return err
+			}); err != nil {
+				w.t.Fatal(err)
+			}
+			a.do(record.Op{Type: record.OpTrimFeed, TrimFeed: &record.TrimFeed{RegionID: a.id, Channel: uint32(record.ClassConfig), Through: feed.Position.Sequence}})
+			w.heal(a, b)
+			b.awaitRetained(time.Minute, "kept:not-exported old:not-exported")
+			b.awaitRetained(map[string]time.Duration{"placement": 4 * time.Second, "selector": 20 * time.Second}[way], "kept:not-exported")
+			time.Sleep(time.Minute) // virtual
+			if !b.has(a, denial("kept"), "deny") || b.has(a, denial("old"), "deny") {
+				w.t.Errorf("%s: shown are %v", way, b.shown(a))
+			}
+		})
+	}
+}
+
+func TestRetain_DeletedWhileOutsideTheAudience(t *testing.T) {
+	withDenials(t, func(w *world, a, b, c *site) {
+		a.exportConfig(nil, c.id)
+		a.put(config("app"), "2")
+		time.Sleep(time.Minute) // virtual
+		b.awaitRetained(time.Second, "kept:not-exported old:not-exported")
+		a.delete(denial("old"))
+		a.exportConfig(nil)
+		b.awaitRetained(time.Minute, "")
+		w.converge(time.Minute)
+	})
+}
+
+func TestRetain_FollowAnAdoptionFromARemovedHome(t *testing.T) {
+	withDenials(t, func(w *world, a, b, c *site) {
+		w.isolate(a, true)
+		for _, s := range []*site{b, c} {
+			s.do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: a.id, Removed: true}})
+			s.awaitRetained(time.Minute, "kept:peer-removed old:peer-removed")
+		}
+		b.adopts(b, time.Minute, "")
+		b.delete(denial("old"))
+		time.Sleep(time.Second) // virtual: the deletion arrives before the region follows
+		c.adopts(b, time.Minute, "")
+		c.awaitRetained(10*time.Second, "")
+		if !c.has(b, config("app"), "1") || !c.has(b, denial("kept"), "deny") || c.has(a, denial("old"), "deny") {
+			w.t.Errorf("shown are %v", c.shown(b))
+		}
+	})
+}
+
+func TestRetain_LostByARestoredHome(t *testing.T) {
+	withDenials(t, func(w *world, a, b, _ *site) {
+		backup := a.store.pin()
+		a.put(denial("late"), "deny")
+		w.converge(time.Minute)
+		w.isolate(a, true)
+		time.Sleep(time.Minute) // virtual: the connections end
+		a.store.restore(backup)
+		a.do(record.Op{Type: record.OpMint, Mint: &record.Mint{Incarnation: 1, Seen: 1, Operator: true}})
+		w.isolate(a, false)
+		time.Sleep(2 * time.Minute) // virtual
+		b.awaitRetained(time.Second, "late:lost")
+		a.put(denial("late"), "deny")
+		b.awaitRetained(time.Second, "")
+	})
+}
+
+func TestRetain_ManyRecords(t *testing.T) {
+	withDenials(t, func(w *world, a, b, _ *site) {
+		for i := range 1100 {
+			a.put(denial(fmt.Sprint("n", i)), "deny")
+		}
+		w.converge(time.Minute)
+		b.federate(b)
+		time.Sleep(time.Second) // virtual: the remap
+		table := b.fed().placements
+		first, more, err := table.ListRetained(allRetained, "")
+		if err != nil || !more {
+			w.t.Fatalf("the first page has %d records: %v", len(first), err)
+		}
+		if rest, more, err := table.ListRetained(allRetained, first[len(first)-1].Cursor()); err != nil || more || len(first)+len(rest) != 1102 {
+			w.t.Fatalf("the pages have %d and %d records: %v", len(first), len(rest), err)
+		}
+		if n, err := table.DiscardRetained(w.t.Context(), placement.Selection{Tenant: 1, Namespace: 1, Prefix: "n"}, record.Writer{}); err != nil || n != 1100 {
+			w.t.Fatalf("discarded %d: %v", n, err)
+		}
+		b.awaitRetained(time.Second, "kept:home-changed old:home-changed")
+	})
+}
+
+// The state machine cannot import the messages, so it has its own copy of the field numbers.
+func TestRetain_WithoutAnyPolicy(t *testing.T) {
+	for _, c := range []struct {
+		kind  record.Kind
+		value proto.Message
+		want  bool
+	}{
+		{record.KindService, &pb.Service{Name: "a", FailClosed: true}, false},
+		{record.KindService, &pb.Service{Name: "a", Tls: &pb.BackendTLS{}}, true},
+		{record.KindRoute, &pb.Route{Name: "a", Service: "b"}, false},
+		{record.KindRoute, &pb.Route{Name: "a", Answer: &pb.Answer{}}, true},
+		{record.KindRoute, &pb.Route{Name: "a", Redirect: &pb.Redirect{}}, true},
+		{record.KindGateway, &pb.Gateway{Name: "a"}, false},
+	} {
+		value, err := proto.Marshal(c.value)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := new(state.Protection).Needs(newTwin(t).pin(), placed(c.kind, "a"), value); err != nil || got != c.want {
+			t.Errorf("%v is retained: %v, %v", c.value, got, err)
+		}
+	}
+}
