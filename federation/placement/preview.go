@@ -16,7 +16,7 @@ type counter struct {
 }
 
 func newHidden(region string, own bool) Hidden {
-	return Hidden{Region: region, Own: own, Records: map[record.Kind]int{}, Protective: map[record.Kind]int{}}
+	return Hidden{Region: region, Own: own, Records: map[record.Kind]int{}}
 }
 
 // add counts a record, unless it is already retained.
@@ -32,6 +32,9 @@ func (c *counter) add(h *Hidden, k record.Key) error {
 		if needed, err := c.protection.Needs(c.r, k, rec.Value); err != nil {
 			return err
 		} else if needed {
+			if h.Protective == nil {
+				h.Protective = map[record.Kind]int{}
+			}
 			h.Protective[k.Kind]++
 		}
 	}
