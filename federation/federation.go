@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"golang.org/x/sync/errgroup"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
 	"supercluster/federation/channels"
 	"supercluster/federation/exports"
@@ -53,6 +54,8 @@ type Config struct {
 	// Operator reports whether the caller, an operator in its own region, is one here. This region follows the adoptions of such callers; if it is nil,
 	// those of nobody.
 	Operator func(c *ForwardedCall) bool
+	// Problems returns the problems of the parts that build on federation. It may be nil.
+	Problems func() []*pb.FederationProblem
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.
 	SendOnce bool
 	Tuning   Tuning

@@ -29,5 +29,8 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		}
 		all = append(all, some...)
 	}
+	if f.cfg.Problems != nil {
+		all = append(all, f.cfg.Problems()...)
+	}
 	return all, nil
 }

@@ -115,6 +115,7 @@ func putSecretSettings(v *View, m *pb.Secret, c Condition, w Write) (record.Op, 
 	if err := PinSecretRegions(v, m); err != nil {
 		return record.Op{}, err
 	}
+	m.Status.RestoreProblem = ""
 	m.Status.TenantBound = w.TenantBound && m.GetRotation() != nil
 	key := ids.key(record.KindSecret, m.GetName())
 	op, err := SecretOp(key, revision, m, nil, w)

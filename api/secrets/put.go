@@ -36,6 +36,7 @@ func (s *Service) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.
 		if err := mayChangeSettings(ctx, d, req); err != nil {
 			return err
 		}
+		d.Secret.Status.RestoreProblem = ""
 		removed := req.GetRemoveFields() // without the nulls of a patch, which may name missing fields
 		req, err := resolvePatch(ctx, d, req)
 		if err != nil {

@@ -51,6 +51,7 @@ func (p *process) makeFederation() (err error) {
 		},
 		ProbeAddresses: p.probeAddresses, Probe: p.askProbe(),
 		View: p.live.View, Forward: p.answerForward, SendOnce: !c.Federation.Copies,
+		Problems: func() []*pb.FederationProblem { return p.secret.Replicas.Problems() },
 		Operator: p.mayAdopt, Log: log, Meter: t.Meter("federation"),
 	})
 	if err != nil {

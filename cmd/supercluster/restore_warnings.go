@@ -21,7 +21,7 @@ import (
 // inspectedKinds are the records of a backup that can cause a warning.
 var inspectedKinds = []record.Kind{
 	record.KindTenant, record.KindNamespace, record.KindNode, record.KindCertificate, record.KindToken, record.KindBinding, record.KindWebhook,
-	record.KindAuthority, record.KindSecret, record.KindDiscovery,
+	record.KindAuthority, record.KindSecret, record.KindDiscovery, record.KindRegion,
 }
 
 // inspectedRows keeps the newest version of each such record.
@@ -81,6 +81,7 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 		all = append(all, fmt.Sprintf("tokens, roles and bindings are restored as of %s, so any that were revoked or removed later are valid again; "+
 			"review `supercluster token list` and the bindings before clients can reach the region", h.Time.UTC().Format(time.RFC3339)))
 	}
+	all = append(all, peerWarnings(view)...)
 	if r.hasKeys {
 		all = append(all, "the backup has keys or leases, whose revisions and fencing tokens will repeat; before clients can reach the region, stop those that "+
 			"hold locks, run `supercluster kv advance-revision --by 1000000000`, and then `supercluster kv compact --current -t TENANT -n NAMESPACE` "+
@@ -97,4 +98,20 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 			"the original region; for a drill, set webhooks.paused on every node")
 	}
 	return append(all, r.keyWarnings(ctx, c, view)...), nil
+}
+
+// peerWarnings lists the peers that the restored region trusts and waits for.
+func peerWarnings(view *registry.View) []string {
+	var peers []string
+	for region := range view.Regions() {
+		if !region.IsLocal() {
+			peers = append(peers, region.Region.GetName())
+		}
+	}
+	if len(peers) == 0 {
+		return nil
+	}
+	slices.Sort(peers)
+	return []string{fmt.Sprintf("the backup has the peers %s, and the region stays fenced until all of them have responded; a peer that was removed "+
+		"later is trusted again unless another peer knows of the removal, so review `supercluster region peer ls`", strings.Join(peers, ", "))}
 }

@@ -15,6 +15,8 @@ import (
 const noKey = "the region has not published its key yet: it must be reachable, support secrets, be unsealed, " +
 	"link this tenant and federate this namespace"
 
+const notFederated = "is not federated: run `supercluster namespace federate` in both regions"
+
 // destination is one of the regions of a secret.
 type destination struct {
 	recipient
@@ -41,7 +43,7 @@ func destinations(rows state.Reader, v *registry.View, id secretID, m *pb.Secret
 		case !known:
 			d.obstacle = fmt.Sprintf("region %s is no longer a peer: peer with it again, or remove it from the regions of the secret", status.GetRegionId())
 		case space == nil:
-			d.obstacle = fmt.Sprintf("namespace %q is not federated: run `supercluster namespace federate` in both regions", m.GetNamespace())
+			d.obstacle = fmt.Sprintf("namespace %q %s", m.GetNamespace(), notFederated)
 		default:
 			d.recipient = newRecipient(peer.ID, peer.Region.GetSecretsKey())
 			if d.obstacle, err = obstacle(rows, id, space, peer); err != nil {

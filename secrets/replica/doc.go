@@ -13,6 +13,7 @@
 //	I3 a copy is kept while its home is down, is not a peer, or has lost the secret in a restore
 //	I4 a copy never replaces a secret of this region or a copy from another home, and is never sent on
 //	I5 a secret that is in step causes no write
+//	I6 a restored home does not send again what its peers know was withdrawn
 //
 // A Runner is safe for concurrent use.
 package replica

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 )
 
@@ -14,6 +15,7 @@ const (
 	reasonCollision = "collision"
 	reasonDetached  = "detached"
 	reasonUnstored  = "unstored"
+	reasonRestored  = "restored"
 )
 
 var (
@@ -26,6 +28,36 @@ type problem struct{ reason, text string }
 
 func problemf(reason, format string, args ...any) problem {
 	return problem{reason, fmt.Sprintf(format, args...)}
+}
+
+// Problems reports the secrets that need an operator after a restore or the removal of a peer. It
+// counts them, because its readers may not be allowed to list secrets. It works on a nil Runner, and
+// returns nothing unless this node leads.
+func (r *Runner) Problems() (all []*pb.FederationProblem) {
+	if r == nil {
+		return nil
+	}
+	t := r.current.Load()
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range []struct{ reason, one, many string }{
+		{reasonRestored, "secret differs from its copies since this region was restored", "secrets differ from their copies since this region was restored"},
+		{reasonDetached, "copy of a secret no longer follows its home", "copies of secrets no longer follow their homes"},
+	} {
+		n, text := t.problems[p.reason], p.many
+		if n == 1 {
+			text = p.one
+		}
+		if n > 0 {
+			all = append(all, &pb.FederationProblem{
+				Code: "secret-" + p.reason, Command: "supercluster secret get NAME", Summary: fmt.Sprintf("%d %s; the log of the leader has the names", n, text),
+			})
+		}
+	}
+	return all
 }
 
 // transient reports whether an error is expected to pass without an operator.

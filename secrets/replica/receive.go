@@ -95,7 +95,7 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	switch {
 	case !home.settled:
 		return problem{}, errWaiting
-	case !home.named && restored:
+	case !home.named && restored && !c.withdrawnBy(home):
 		return lost, nil
 	case !home.named:
 		return problem{}, c.update(ctx, "withdrawn by its home", func(d *store.Draft) { d.Secret = nil })
@@ -121,11 +121,12 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	if err := home.origin.open(home.metadata, 0, c.cfg.Self, key, m); err != nil {
 		return problem{}, err
 	}
+	unreviewed := m.GetStatus().GetRestoreProblem() != ""
 	if m, err = accept(m); err != nil {
 		return problem{}, err
 	}
-	if restored && olderThan(m, c.local) {
-		return lost, nil
+	if restored && replacesLastCopy(m, c.local, unreviewed) {
+		return lost, c.dropDestroyed(ctx, m)
 	}
 	return c.copyVersions(ctx, home, m, key)
 }

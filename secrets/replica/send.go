@@ -23,6 +23,7 @@ type sending struct {
 	view   *registry.View
 	secret *registry.SecretView // nil if there is none
 
+	history
 	federation   record.Federation
 	stored       replicas
 	origin       origin
@@ -39,12 +40,19 @@ func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 		return outcome{}, err
 	}
 	out := outcome{sent: len(s.destinations) > 0}
+	if s.secret != nil && s.secret.Message.GetStatus().GetRestoreProblem() != "" {
+		out.problem = problem{reasonRestored, s.secret.Message.GetStatus().GetRestoreProblem()}
+	}
 	switch {
 	case !out.sent && s.stored.metadata == nil && len(s.stored.versions) == 0:
 		return out, nil
 	case s.federation.Fence == record.FenceHealing:
 		return out, errWaiting
-	case !out.sent:
+	}
+	if err := s.reconcileRestore(ctx); err != nil {
+		return out, err
+	}
+	if !out.sent {
 		return out, s.withdraw(ctx)
 	}
 	removals, behind, failure := s.sendVersions(ctx)
@@ -61,7 +69,7 @@ func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 		_ = s.writeStatus(ctx, status, nil) // likewise
 	}
 	for _, one := range status {
-		if one.GetError() != "" {
+		if one.GetError() != "" && out.problem.reason != reasonRestored {
 			out.problem = problemf(reasonUnsent, "region %q: %s", one.GetRegion(), one.GetError())
 		}
 	}
@@ -88,16 +96,33 @@ func (s *sending) load(rows state.Reader) (err error) {
 			s.readers = append(s.readers, d.recipient)
 		}
 	}
-	return nil
+	return s.loadHistory(rows)
 }
 
-// withdraw removes all records, unless the secret has changed.
+// withdraw removes all records except a list of former recipients, unless the secret has changed.
 func (s *sending) withdraw(ctx context.Context) error {
 	guard := record.Compare{Key: s.id.key(), Target: record.CompareModifyRevision, Operator: record.CompareEqual}
 	if s.secret != nil {
 		guard.Number = s.secret.ModifyRevision
 	}
-	return s.transact(ctx, guard, []record.TxnOp{{Type: record.TxnDeleteRange, Range: s.id.replicaRange(record.ScopeRegion)}})
+	ops := []record.TxnOp{{Type: record.TxnDeleteRange, Range: s.id.replicaRange(record.ScopeRegion)}}
+	if rec := s.newMetadata(); len(rec.GetWithdrawn()) > 0 {
+		// Later versions of a secret that is no longer sent are not announced.
+		if len(s.stored.metadata.GetRecipients()) == 0 && len(s.stored.versions) == 0 && s.stored.metadata.GetIncarnation() == rec.GetIncarnation() {
+			return nil
+		}
+		value, err := proto.Marshal(rec)
+		if err != nil {
+			return err
+		}
+		versions := ops[0]
+		versions.Range.From += "\x00"
+		// A full disk or quota must not prevent the withdrawal.
+		if err := s.transact(ctx, guard, []record.TxnOp{versions, s.put(0, value)}); err == nil || transient(err) {
+			return err
+		}
+	}
+	return s.transact(ctx, guard, ops)
 }
 
 // commit changes records, unless the secret has been removed. It does not require the secret to be
@@ -209,8 +234,11 @@ func (s *sending) sendMetadata(ctx context.Context, removals []record.TxnOp, sta
 	current := (stored.GetRevision() == revision || s.stored.revision == revision) &&
 		stored.GetIncarnation() == s.federation.Incarnation && addressedTo(stored, s.recipients)
 	if len(s.recipients) > 0 && (!current || s.statusDiffers(status)) {
-		rec := &pb.StoredSecretReplica{Revision: revision, Incarnation: s.federation.Incarnation}
-		sealed, err := s.origin.seal(rec, 0, shared(s.secret.Message), s.recipients)
+		rec, contents := s.newMetadata(), shared(s.secret.Message)
+		if rec.Revision = revision; s.secret.Message.GetStatus().GetRestoreProblem() != "" {
+			contents.Status.RestoreProblem = reasonRestored // the text can name other regions
+		}
+		sealed, err := s.origin.seal(rec, 0, contents, s.recipients)
 		if err != nil {
 			return err
 		}

@@ -56,10 +56,15 @@ type term struct {
 	// tracked has the secrets that take part in replication.
 	tracked map[secretID]outcome
 	failed  map[secretID]attempt
+	// problems counts the tracked secrets that have a problem, by its reason.
+	problems map[string]int64
 }
 
 func newTerm(r *Runner) *term {
-	return &term{Runner: r, wake: make(chan struct{}, 1), dirty: map[secretID]bool{}, tracked: map[secretID]outcome{}, failed: map[secretID]attempt{}}
+	return &term{
+		Runner: r, wake: make(chan struct{}, 1), dirty: map[secretID]bool{}, tracked: map[secretID]outcome{}, failed: map[secretID]attempt{},
+		problems: map[string]int64{},
+	}
 }
 
 func (t *term) run(ctx context.Context) error {
@@ -200,7 +205,7 @@ func (t *term) track(id secretID, forced bool) bool {
 
 func takesPart(m *pb.Secret) bool {
 	status := m.GetStatus()
-	return len(m.GetRegions()) > 0 || status.GetHomeId() != "" || status.GetReplicationProblem() != ""
+	return len(m.GetRegions()) > 0 || status.GetHomeId() != "" || status.GetReplicationProblem() != "" || status.GetRestoreProblem() != ""
 }
 
 // find returns the name of a secret, and the secret or nil. It returns false if there is no such
@@ -238,6 +243,8 @@ func (t *term) step(ctx context.Context, id secretID) {
 	if now.problem != before.problem && now.problem.text != "" && ctx.Err() == nil {
 		t.log(ctx, ref, now.problem, err)
 	}
+	t.problems[before.problem.reason]--
+	t.problems[now.problem.reason]++
 	if t.tracked[id] = now; err == nil && now == (outcome{}) {
 		delete(t.tracked, id)
 	}

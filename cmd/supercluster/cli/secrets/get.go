@@ -167,6 +167,7 @@ func describe(t *cli.Table, m *pb.Secret, v *pb.SecretVersion) {
 	row("ttl", cli.AgeText(m.GetTtl()))
 	row("home", status.GetHome())
 	row("replication problem", status.GetReplicationProblem())
+	row("restore problem", status.GetRestoreProblem())
 	row("regions", strings.Join(m.GetRegions(), ", "))
 	for _, r := range status.GetReplicas() {
 		row("error for "+r.GetRegion(), r.GetError())

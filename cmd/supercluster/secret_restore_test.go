@@ -1,0 +1,96 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// restoreFrom replaces the data of the region with a backup, and returns the output of the command.
+func (s secretSite) restoreFrom(backup string) (output string) {
+	s.t.Helper()
+	s.restart(func() {
+		s.must(os.RemoveAll(s.config.DataDir))
+		s.config.Bootstrap = false
+		file := filepath.Join(s.t.TempDir(), "config.json")
+		text, err := json.Marshal(map[string]any{
+			"region": s.config.Region, "node": s.config.Node, "data_dir": s.config.DataDir, "members": s.config.Members,
+			"identity": map[string]string{"dir": s.config.Identity.Dir},
+		})
+		s.must(err)
+		s.must(os.WriteFile(file, text, 0o600))
+		out, err := exec.CommandContext(s.ctx, "supercluster", "backup", "restore", backup, "--config", file).CombinedOutput()
+		if output = string(out); err != nil {
+			s.t.Fatalf("%v: %s", err, out)
+		}
+	})
+	return output
+}
+
+func TestSecretRegions_Restore(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSecretSites(t)
+	for _, name := range []string{"cleared", "narrowed", "destroyed", "version", "newer", "fenced", "same"} {
+		dc1.put(name, "one", "dc2", "dc3")
+		dc1.put(name, "two")
+		dc1.reports(name, "dc2@2=;dc3@2=;")
+		dc3.reads(name, 0, "two")
+	}
+	backup := filepath.Join(t.TempDir(), "dc1.scbackup")
+	dc1.run("backup save " + backup)
+
+	dc3.restart(func() { // it misses the withdrawals, and keeps the home fenced
+		dc1.run("secret put cleared --regions=")
+		dc1.run("secret put narrowed --regions dc2")
+		dc1.run("secret destroy destroyed")
+		dc1.run("secret destroy version --version 1")
+		dc1.put("newer", "three")
+		dc2.reads("cleared", 0, "there is no secret")
+		dc2.reads("destroyed", 0, "there is no secret")
+		dc2.reads("version", 1, "is destroyed")
+		dc2.reads("newer", 0, "three")
+		if out := dc1.restoreFrom(backup); !strings.Contains(out, "the peers dc2, dc3") || !strings.Contains(out, "stays fenced") {
+			t.Errorf("no warning about the peers:\n%s", out)
+		}
+		dc1.run("secret put fenced --regions dc3")
+		dc1.put("newer", "unreviewed")
+		dc1.put("added", "one", "dc2")
+	})
+
+	dc2.reads("added", 0, "one")
+	for name, want := range map[string]string{
+		"cleared": `withdrawn from region "dc2"`, "destroyed": `withdrawn from region "dc2"`, "narrowed": "secret put narrowed --regions 'dc2'",
+		"version": "versions [1] were later deleted", "newer": "versions [3] exist only in the copies",
+	} {
+		dc1.until(want, func() string { out, _ := dc1.try("secret get " + name); return out })
+	}
+	dc1.until("5 secrets differ", func() string { out, _ := dc1.try("federation status"); return out })
+	dc2.reports("newer", "was restored")
+	dc2.reads("newer", 0, "three")
+	dc2.reads("narrowed", 0, "two")
+	dc2.reads("fenced", 0, "there is no secret")
+	dc3.reads("narrowed", 0, "there is no secret")
+	for _, s := range []secretSite{dc2, dc3} {
+		s.reads("cleared", 0, "there is no secret")
+		s.reads("destroyed", 0, "there is no secret")
+		s.reads("version", 1, "is deleted")
+		s.reads("version", 2, "two")
+		s.reads("same", 1, "one")
+	}
+
+	dc1.run("secret destroy newer --version 1")
+	dc2.reads("newer", 1, "is destroyed")
+	dc1.run("secret put cleared --regions dc2")
+	dc2.reads("cleared", 0, "two")
+	dc1.put("newer", "four")
+	dc2.reads("newer", 0, "four")
+	dc1.run("secret put destroyed --regions=")
+	for _, name := range []string{"cleared", "newer", "destroyed", "same", "added", "fenced"} {
+		if problem := dc1.secret(name).GetStatus().GetRestoreProblem(); problem != "" {
+			t.Errorf("%s: %s", name, problem)
+		}
+	}
+}
