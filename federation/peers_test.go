@@ -319,3 +319,43 @@ func TestReplaceKeys_WithARestore(t *testing.T) {
 		w.converge(time.Minute)
 	})
 }
+
+func TestReplaceKeys_WithARebuild(t *testing.T) {
+	withPeers(t, func(t *testing.T, w *world, a, b, c *site) {
+		a.servers[0].stop()
+		a.changeKeys()
+		a.changeAddress()
+		a.startsEmpty()
+		w.isolate(a, false)
+		if _, err := b.fed().Admin().AcceptNewKeys(t.Context(), a.id, invite(t, a), record.Writer{}); !fault.Is(err, fault.Conflict) {
+			t.Errorf("an invitation from a region that does not know its old key: %v", err)
+		}
+		inv := b.invitesNewKeys(a)
+		if err := a.joins(inv); !fault.Is(err, fault.Conflict) {
+			t.Errorf("an unknown old key without consent: %v", err)
+		}
+		_, err := a.fed().Admin().AcceptNewKeys(t.Context(), a.id, inv, record.Writer{})
+		a.succeeds(err)
+		a.awaitFence(pb.Fence_FENCE_HEALING)
+		a.succeeds(a.joins(c.invitesNewKeys(a)))
+		a.awaitFence(pb.Fence_FENCE_NONE)
+		a.awaitApp(a, "one")
+		w.converge(time.Minute)
+	})
+}
+
+func TestReplaceKeys_PeerIsRestored(t *testing.T) {
+	withPeers(t, func(_ *testing.T, w *world, a, b, c *site) {
+		backup := b.store.pin()
+		restartAfter((*site).changeKeys, a)
+		a.succeeds(a.joins(b.invitesNewKeys(a)))
+		a.succeeds(a.joins(c.invitesNewKeys(a)))
+		time.Sleep(time.Second)
+		w.converge(time.Minute)
+		restartAfter(func(*site) { b.loadFenced(backup) }, b)
+		b.awaitFence(pb.Fence_FENCE_NONE)
+		a.put(config("app"), "two")
+		b.awaitApp(a, "two")
+		b.awaitAddresses(a)
+	})
+}

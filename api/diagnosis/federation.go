@@ -7,7 +7,10 @@ import (
 )
 
 // problemResults has the federation problems that are not failures.
-var problemResults = map[string]Result{"home-disagreement": Warning, "quarantined-records": Warning, "retained-records": Warning, "shared-name": Warning}
+var problemResults = map[string]Result{
+	"home-disagreement": Warning, "quarantined-records": Warning, "retained-records": Warning, "shared-name": Warning,
+	"no-importers": Warning, "secret-detached": Warning, "secret-restored": Warning,
+}
 
 // federationProblems reports each state that needs an operator once. advice is for those that have
 // no command.

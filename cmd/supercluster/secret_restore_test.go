@@ -14,10 +14,9 @@ func (s secretSite) restoreFrom(backup string) (output string) {
 	s.t.Helper()
 	s.restart(func() {
 		s.must(os.RemoveAll(s.config.DataDir))
-		s.config.Bootstrap = false
 		file := filepath.Join(s.t.TempDir(), "config.json")
 		text, err := json.Marshal(map[string]any{
-			"region": s.config.Region, "node": s.config.Node, "data_dir": s.config.DataDir, "members": s.config.Members,
+			"region": s.config.Region, "node": s.config.Node, "data-dir": s.config.DataDir, "members": s.config.Members,
 			"identity": map[string]string{"dir": s.config.Identity.Dir},
 		})
 		s.must(err)
@@ -48,6 +47,8 @@ func TestSecretRegions_Restore(t *testing.T) {
 		dc1.run("secret destroy destroyed")
 		dc1.run("secret destroy version --version 1")
 		dc1.put("newer", "three")
+		dc1.put("lost", "only copy", "dc2")
+		dc2.reads("lost", 0, "only copy")
 		dc2.reads("cleared", 0, "there is no secret")
 		dc2.reads("destroyed", 0, "there is no secret")
 		dc2.reads("version", 1, "is destroyed")
@@ -80,6 +81,15 @@ func TestSecretRegions_Restore(t *testing.T) {
 		s.reads("version", 2, "two")
 		s.reads("same", 1, "one")
 	}
+
+	dc2.reports("lost", "was restored")
+	dc2.run("secret adopt lost")
+	dc2.run("secret put lost --regions dc1")
+	dc1.reads("lost", 0, "only copy")
+	dc1.run("secret adopt lost")
+	dc2.run("secret destroy lost")
+	dc1.run("secret put lost --regions dc2")
+	dc2.reads("lost", 0, "only copy")
 
 	dc1.run("secret destroy newer --version 1")
 	dc2.reads("newer", 1, "is destroyed")

@@ -55,7 +55,7 @@ func (s *sending) reconcileRestore(ctx context.Context) error {
 	if s.federation.Incarnation <= 1 || s.origin.name == "" {
 		return nil
 	}
-	if s.stored.revision > s.view.Positions().Data {
+	if s.stored.revision > s.view.At().Data {
 		return errWaiting // the view may not show the result of the previous attempt yet
 	}
 	m, metadata := proto.CloneOf(s.secret.Message), &pb.StoredSecretReplica{}

@@ -50,6 +50,9 @@ func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 		return out, errWaiting
 	}
 	if err := s.reconcileRestore(ctx); err != nil {
+		if !transient(err) {
+			out.problem = problemf(reasonUnsent, "the secret cannot be compared with its copies after a restore: %s", cause(err))
+		}
 		return out, err
 	}
 	if !out.sent {
