@@ -13,7 +13,7 @@ import (
 func (s secretSite) restoreFrom(backup string) (output string) {
 	s.t.Helper()
 	s.restart(func() {
-		s.must(os.RemoveAll(s.config.DataDir))
+		s.config.DataDir = filepath.Join(s.t.TempDir(), "restored") // the old one has the identity files
 		file := filepath.Join(s.t.TempDir(), "config.json")
 		text, err := json.Marshal(map[string]any{
 			"region": s.config.Region, "node": s.config.Node, "data-dir": s.config.DataDir, "members": s.config.Members,
@@ -38,8 +38,8 @@ func TestSecretRegions_Restore(t *testing.T) {
 		dc1.reports(name, "dc2@2=;dc3@2=;")
 		dc3.reads(name, 0, "two")
 	}
-	backup := filepath.Join(t.TempDir(), "dc1.scbackup")
-	dc1.run("backup save " + backup)
+	backup := t.TempDir()
+	dc1.run("backup create --out " + backup)
 
 	dc3.restart(func() { // it misses the withdrawals, and keeps the home fenced
 		dc1.run("secret put cleared --regions=")
