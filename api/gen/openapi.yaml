@@ -10609,7 +10609,9 @@ components:
                     description: The region's CA certificates, in DER format. `fingerprint` refers to the first one.
                 replaced_key:
                     type: string
-                    description: 'For an invitation with `replace_keys`: the public feed key that is replaced.'
+                    description: |-
+                        For an invitation with `replace_keys`: the public feed key that is replaced.
+                         It is absent otherwise, because earlier releases reject an invitation with an unknown field.
                     format: bytes
             description: Invitation is the content of the file that an operator transfers to the other region.
         IssueCertificateRequest:

@@ -2674,7 +2674,8 @@ type Invitation struct {
 	// The region's CA certificates, in DER format. `fingerprint` refers to the first one.
 	CaCertificates [][]byte `protobuf:"bytes,7,rep,name=ca_certificates,json=caCertificates,proto3" json:"ca_certificates,omitempty"`
 	// For an invitation with `replace_keys`: the public feed key that is replaced.
-	ReplacedKey   []byte `protobuf:"bytes,8,opt,name=replaced_key,json=replacedKey,proto3" json:"replaced_key,omitempty"`
+	// It is absent otherwise, because earlier releases reject an invitation with an unknown field.
+	ReplacedKey   []byte `protobuf:"bytes,8,opt,name=replaced_key,json=replacedKey,proto3,oneof" json:"replaced_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4542,7 +4543,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\"|\n" +
 	"\x17CreateInvitationRequest\x125\n" +
 	"\blifetime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12*\n" +
-	"\freplace_keys\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\vreplaceKeys\"\xa4\x02\n" +
+	"\freplace_keys\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\vreplaceKeys\"\xba\x02\n" +
 	"\n" +
 	"Invitation\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\tR\bregionId\x12\x16\n" +
@@ -4551,8 +4552,9 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\vfingerprint\x18\x04 \x01(\tR\vfingerprint\x12\x16\n" +
 	"\x06secret\x18\x05 \x01(\fR\x06secret\x124\n" +
 	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12'\n" +
-	"\x0fca_certificates\x18\a \x03(\fR\x0ecaCertificates\x12*\n" +
-	"\freplaced_key\x18\b \x01(\fB\a\xbaH\x04z\x02\x18 R\vreplacedKey\"W\n" +
+	"\x0fca_certificates\x18\a \x03(\fR\x0ecaCertificates\x12/\n" +
+	"\freplaced_key\x18\b \x01(\fB\a\xbaH\x04z\x02\x18 H\x00R\vreplacedKey\x88\x01\x01B\x0f\n" +
+	"\r_replaced_key\"W\n" +
 	"\x18CreateInvitationResponse\x12;\n" +
 	"\n" +
 	"invitation\x18\x01 \x01(\v2\x1b.supercluster.v1.InvitationR\n" +
@@ -4897,6 +4899,7 @@ func file_supercluster_v1_federation_proto_init() {
 	}
 	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_resource_proto_init()
+	file_supercluster_v1_federation_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
