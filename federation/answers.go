@@ -99,6 +99,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.exports.Kept(peer, payload)
 	case rpc.Shown:
 		return nil, f.fence.JudgeAll(ctx, payload)
+	case rpc.Reserve:
+		return f.healer.Reserve(ctx, peer, payload)
 	case rpc.Leader:
 		return []byte(f.leaderAddress()), nil
 	case rpc.Addresses:

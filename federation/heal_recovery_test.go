@@ -377,3 +377,41 @@ func TestAdopt_ThirdRegionKeepsWhatTheAdopterLacked(t *testing.T) {
 		c.listsSuperseded("app/a=later", "pay=deny")
 	})
 }
+
+func TestAdopt_FormerHomeKeepsItsLatePolicies(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, b, _ *site) {
+		lateRule := placed(record.KindIntention, "pay")
+		w.isolate(a, true)
+		a.put(lateRule, "deny")
+		b.adopts(b, time.Minute, "")
+		b.delete(denyRule)
+		w.isolate(a, false)
+		w.allShow(denyRule, "", a)
+		w.allShow(lateRule, "deny", a)
+		a.listsSuperseded("db=deny", "pay=deny")
+		if n, err := a.fed().Adopter().Discard(t.Context(), defaultSpace, "", record.Writer{}); n != 2 || err != nil {
+			t.Fatalf("discarded %d: %v", n, err)
+		}
+		w.allShow(lateRule, "", a)
+	})
+}
+
+func TestRestored_NeverRepeatsAnIncarnation(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, _, _ *site) {
+		backup := a.store.pin()
+		a.refusing(func(op *record.Op) error {
+			if op.Type == record.OpMint {
+				w.isolate(a, true) // no peer imports the new incarnation
+			}
+			return nil
+		})
+		for _, want := range []uint64{2, 3} {
+			a.startsFromBackup(backup)
+			w.isolate(a, false)
+			a.finishesHealing()
+			if got := a.status().GetIncarnation(); got != want {
+				t.Errorf("incarnation %d, want %d", got, want)
+			}
+		}
+	})
+}

@@ -3,8 +3,10 @@ package adoption
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -20,14 +22,28 @@ const (
 )
 
 // leftovers returns transactions that set aside this region's records which no record of the new home has replaced.
+// A policy that the adopter never received is listed too, but stays in force until it is discarded.
 func (s *space) leftovers(r state.Reader, prefix string, w record.Writer) (ops []record.Op, err error) {
+	row, _, err := state.ReadFederation(r)
+	if err != nil {
+		return nil, err
+	}
 	var keys []record.Key
-	if err := s.each(r, prefix, func(rec *record.Record) {
-		if rec.Origin == (record.Origin{}) && len(keys) < roundRecords {
+	step := stepFrom(s.current(prefix), s.id(state.AliasSelf))
+	channels, err := state.Channels(r)
+	stays := func(rec *record.Record) bool {
+		return rec.Key.Kind.Row().Effect == record.Protects && !adoptedOwn(rec, step, channels, s.FederatedNamespace, row.Incarnation)
+	}
+	if failed := s.each(r, prefix, func(rec *record.Record) {
+		listed := rec.Origin != record.Origin{} || len(keys) == roundRecords
+		if !listed && err == nil && stays(rec) {
+			_, listed, err = state.Get(r, record.SupersededKey(rec.Key, rec.ModifyRevision), 0)
+		}
+		if !listed {
 			keys = append(keys, rec.Key)
 		}
-	}); err != nil {
-		return nil, err
+	}); failed != nil || err != nil {
+		return nil, errors.Join(failed, err)
 	}
 	for len(keys) > 0 && len(ops) < roundTxns {
 		txn := &record.Txn{Shard: record.ShardData, Writer: w}
@@ -38,13 +54,27 @@ func (s *space) leftovers(r state.Reader, prefix string, w record.Writer) (ops [
 			}
 			size += len(rec.Value) + 2*len(rec.Key.Name)
 			// If the new home's record arrives first, the delete is refused, and the whole transaction with it.
-			txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: rec.Key}, record.TxnOp{
+			if !stays(&rec) {
+				txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: rec.Key})
+			}
+			txn.Then = append(txn.Then, record.TxnOp{
 				Type: record.TxnPut, Key: record.SupersededKey(rec.Key, rec.ModifyRevision), Value: rec.Value, Attributes: record.Attributes{Format: rec.Attributes.Format},
 			})
 		}
 		ops = append(ops, record.Op{Type: record.OpTxn, Txn: txn})
 	}
 	return ops, nil
+}
+
+// adoptedOwn reports whether the adopter is known to have received a record of this region.
+func adoptedOwn(rec *record.Record, step *pb.AdoptionStep, channels []record.Channel, ns *record.FederatedNamespace, incarnation uint64) bool {
+	key := &record.FeedKey{Tenant: ns.Tenant, Namespace: ns.Namespace, Kind: rec.Key.Kind, Name: rec.Key.Name}
+	return slices.ContainsFunc(channels, func(c record.Channel) bool {
+		at := step.GetAdopted()[c.ID]
+		// After a restore, revisions up to the adopted one are used again.
+		sameHistory := at.GetIncarnation() == incarnation || rec.Attributes.Writer.Time < step.GetTime()
+		return c.Class == key.Kind.Row().Class && c.Selector.Picks(key) && sameHistory && rec.ModifyRevision <= at.GetRevision()
+	})
 }
 
 // Superseded is a record that a former home set aside, under its original key, and the record that has the name now, if any.
@@ -121,12 +151,16 @@ func (a *Adopter) Discard(ctx context.Context, in Space, prefix string, w record
 func (a *Adopter) discard(ctx context.Context, rng record.Range, w record.Writer) (n uint64, err error) {
 	rng.Limit, rng.KeysOnly = txnRecords, true
 	for {
-		txn := &record.Txn{Shard: record.ShardData, Writer: w}
+		txn, listed := &record.Txn{Shard: record.ShardData, Writer: w}, uint64(0)
 		if err := a.cfg.Here.Read(func(r state.Reader) error {
 			found, err := state.ReadRange(r, rng, 0)
 			for i := range found.Records {
 				txn.Then, rng.From = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: found.Records[i].Key}), found.Records[i].Key.Name
+				if err == nil {
+					err = endLeftover(r, txn, found.Records[i].Key)
+				}
 			}
+			listed = uint64(len(found.Records))
 			return err
 		}); err != nil || len(txn.Then) == 0 {
 			return n, err
@@ -134,6 +168,23 @@ func (a *Adopter) discard(ctx context.Context, rng record.Range, w record.Writer
 		if _, err := a.cfg.Here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn}); err != nil {
 			return n, err
 		}
-		n += uint64(len(txn.Then))
+		n += listed
 	}
+}
+
+// endLeftover adds the deletion of the policy that has stayed in force for a superseded record, if any.
+func endLeftover(r state.Reader, txn *record.Txn, superseded record.Key) error {
+	original, ok := record.SupersededOf(superseded)
+	if !ok {
+		return nil
+	}
+	rec, found, err := state.Get(r, original, 0)
+	if err != nil || !found || rec.Origin != (record.Origin{}) || record.SupersededKey(original, rec.ModifyRevision) != superseded {
+		return err
+	}
+	ns, found, err := state.ReadFederated(r, original.Tenant, original.Namespace)
+	if found && ns.Home(original.Name).From == state.AliasSelf {
+		txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: original})
+	}
+	return err
 }

@@ -159,7 +159,7 @@ func (h *healing) finish(ctx context.Context, mint record.Mint) (uint64, error) 
 	}); err != nil && !fault.Is(err, fault.Exhausted) { // without it, peers only keep more than they need
 		return 0, err
 	}
-	mint.Incarnation, mint.Seen = h.row.Incarnation, h.highestIncarnation()
+	mint.Incarnation, mint.Seen = h.row.Incarnation, h.highestIncarnation(ctx)
 	result, err := f.here.Propose(ctx, record.Op{Type: record.OpMint, Mint: &mint})
 	if err != nil {
 		return 0, err
@@ -171,19 +171,4 @@ func (h *healing) finish(ctx context.Context, mint record.Mint) (uint64, error) 
 	f.here.Log.Warn("healed from peers; started a new incarnation", "restored", report.Restored, "kept", report.Kept,
 		"kept_names", report.KeptNames, "unreachable", report.Unreachable, "lost", report.Lost, "by_operator", mint.Operator)
 	return uint64(result.ID), nil
-}
-
-// maxClockIncarnation leaves room for further incarnations if the clock is far ahead.
-const maxClockIncarnation = 4_000_000_000
-
-// highestIncarnation returns a number that no earlier incarnation exceeds. A peer that has not
-// responded may know any incarnation, and must not take the next one for it or for an older one.
-// Incarnations start less often than once per second, so the Unix time is an upper bound.
-func (h *healing) highestIncarnation() uint64 {
-	for _, responded := range h.Asked {
-		if !responded {
-			return max(h.Seen, uint64(min(max(h.f.here.Now().Unix(), 0), maxClockIncarnation)))
-		}
-	}
-	return h.Seen
 }

@@ -19,11 +19,16 @@ func healingKey() record.Key { return settingKey("healing") }
 
 func (f *Healer) putSetting(ctx context.Context, key record.Key, m proto.Message, w record.Writer) error {
 	value, err := local.Encode(m)
-	if err == nil {
-		_, err = f.here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{
-			Shard: record.ShardSystem, Then: []record.TxnOp{{Type: record.TxnPut, Key: key, Value: value}}, Writer: w,
-		}})
+	if err != nil {
+		return err
 	}
+	return f.putValue(ctx, key, value, w)
+}
+
+func (f *Healer) putValue(ctx context.Context, key record.Key, value []byte, w record.Writer) error {
+	_, err := f.here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{
+		Shard: record.ShardSystem, Then: []record.TxnOp{{Type: record.TxnPut, Key: key, Value: value}}, Writer: w,
+	}})
 	return err
 }
 

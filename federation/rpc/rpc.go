@@ -27,6 +27,7 @@ const (
 	Leader  Method = 9 // return the address of the leader
 
 	Addresses Method = 11 // exchange the addresses of both regions, and return those of others
+	Reserve   Method = 12 // reserve the next incarnation of the caller, which is healing
 )
 
 // Message types on a stream of calls.
