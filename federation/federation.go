@@ -155,6 +155,7 @@ func (f *Federation) makeParts() (err error) {
 		return err
 	}
 	f.healer, f.verifier = heal.New(here, f.peers, f.uplinks, f.fence), heal.NewVerifier(here, f.peers, f.uplinks)
+	f.progress.BackupRevision = f.healer.BackupRevision
 	f.channels, f.placements = channels.New(here, f.peers, f.progress.Ages, f.uplinks), placement.New(here, f.peers)
 	f.adopter = adoption.New(adoption.Config{Here: here, Peers: f.peers, Operator: f.operator, Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) }})
 	if f.gauges, err = newGauges(here.Meter, f); err != nil {

@@ -64,7 +64,7 @@ func (f *Federation) duties(ctx context.Context) error {
 	for {
 		err := f.duty(ctx)
 		if err == nil {
-			err = errors.Join(f.healer.Heal(ctx), f.adopter.Duty(ctx), sums.Update(ctx), deletions.Check(ctx))
+			err = errors.Join(f.healer.Heal(ctx), f.adopter.Duty(ctx), f.progress.PublishMilestones(ctx), sums.Update(ctx), deletions.Check(ctx))
 		}
 		switch {
 		case ctx.Err() != nil:

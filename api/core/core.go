@@ -124,6 +124,7 @@ type Core struct {
 // New makes a core.
 func New(cfg Config) (*Core, error) {
 	reads := &Reads{cfg: cfg}
+	reads.tracker, _ = cfg.Homes.(tracker)
 	records := &Records{reads: reads}
 	metrics, err := newForwardMetrics(cfg.Meter)
 	tenants := newTenantQuotas(cfg)

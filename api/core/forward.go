@@ -70,6 +70,9 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	if err := p.authorize(c.Caller, f.cfg.Views.View()); err != nil {
 		return nil, err
 	}
+	if homes := f.homesOfList(&p); len(homes) > 1 && f.records.reads.tracker != nil {
+		return nil, f.catchUpWith(ctx, &c, &p, homes)
+	}
 	home, err := f.homeOf(&p)
 	if err != nil || home.Here {
 		return nil, err
@@ -133,8 +136,7 @@ func (f *Forwards) homeOf(p *placed) (federation.Home, error) {
 		}
 		return federation.Home{Region: r.ID, Name: r.Name, Known: true}, nil
 	}
-	if p.prefix {
-		homes := f.cfg.Homes.Homes(tenant, namespace, p.name)
+	if homes := f.homesOfList(p); len(homes) > 0 {
 		if len(homes) > 1 {
 			return here, fault.Field("prefix", "the records with prefix %q have %d homes, including %q and %q", p.name, len(homes), homes[0].Name, homes[1].Name).
 				WithHint("use longer prefixes that each have a single home")

@@ -13,7 +13,10 @@ import (
 )
 
 // Reads makes this node show what reads ask for, and tells how new that is.
-type Reads struct{ cfg Config }
+type Reads struct {
+	cfg     Config
+	tracker tracker // nil if cfg.Homes is not one
+}
 
 // View gives the view for a read of the catalogue and the header of its answer. A linearizable read waits until
 // the view covers what the region had acknowledged when it began. classes are those of the channels that bring what is

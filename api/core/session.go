@@ -1,15 +1,18 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/federation/progress"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -82,7 +85,11 @@ func (w *Writes) Stamp(h *pb.WriteHeader, kind access.Thing) {
 	if w.cfg.Homes != nil {
 		t.region, t.incarnation = w.cfg.Homes.Self()
 	}
-	h.Region, h.Incarnation, h.SessionToken = w.cfg.RegionName, t.incarnation, t.String()
+	h.Region, h.Incarnation = w.cfg.RegionName, t.incarnation
+	if tracker := w.reads.tracker; tracker != nil {
+		t.incarnation = tracker.TokenIncarnation()
+	}
+	h.SessionToken = t.String()
 }
 
 // consistencyOf gives the level that a request names, or that what it says besides means.
@@ -143,44 +150,60 @@ func (r *Reads) awaitSession(ctx context.Context, o *pb.ReadOptions, classes []r
 	if cancel != nil {
 		defer cancel()
 	}
-	var self [16]byte
-	var incarnation uint64
-	if r.cfg.Homes != nil {
-		self, incarnation = r.cfg.Homes.Self()
+	var subject progress.Subject
+	if p, ok := placedOf(CallFrom(ctx).Request); ok && p.write == nil {
+		subject = p.subject(r.cfg.Views.View())
+	} else if check, ok := CallFrom(ctx).Request.(*pb.CheckIntentionRequest); ok {
+		p = placed{tenant: &check.Tenant, namespace: &check.Namespace, kind: record.KindIntention, prefix: true}
+		subject = p.subject(r.cfg.Views.View())
+	}
+	if class := subject.Kind.Row().Class; subject.Kind != 0 && !slices.Contains(classes, class) {
+		classes = append(slices.Clone(classes), class)
 	}
 	for _, t := range tokens {
-		if t.region == self || t.region == [16]byte{} {
-			if err := r.awaitOwn(ctx, t, incarnation); err != nil {
-				return err
-			}
-			continue
-		}
-		if r.cfg.Homes == nil {
-			return badSession("the token was issued by another region, and this region is not federated")
-		}
-		waited := classes
-		if t.shard == record.ShardSystem {
-			waited = []record.Class{record.ClassControl}
-		}
-		if err := r.cfg.Homes.Await(ctx, t.region, t.incarnation, t.revision, waited...); err != nil {
+		if err := r.awaitToken(ctx, t, subject, classes); err != nil {
 			return err
 		}
 	}
 	return r.cfg.Views.Wait(ctx, r.cfg.Region.Freshness().Positions)
 }
 
-// awaitOwn waits for a revision of this region.
-func (r *Reads) awaitOwn(ctx context.Context, t session, incarnation uint64) error {
-	if t.incarnation != 0 && t.incarnation < incarnation {
-		return fault.New(fault.Compacted, "this region was restored after the token was issued: the write at revision %d may have been lost", t.revision).
-			WithHint("read without the token, then continue with the token of your next write")
+func (r *Reads) awaitToken(ctx context.Context, t session, subject progress.Subject, classes []record.Class) error {
+	var self [16]byte
+	var incarnation uint64
+	if r.cfg.Homes != nil {
+		self, incarnation = r.cfg.Homes.Self()
 	}
-	if r.cfg.Region.Freshness().Positions.Of(t.shard) < t.revision {
-		if _, err := r.cfg.Region.Linearize(ctx); err != nil {
+	w := progress.Write{Region: cmp.Or(t.region, self), Incarnation: t.incarnation, Revision: t.revision, System: t.shard == record.ShardSystem}
+	if w.System {
+		subject, classes = progress.Subject{}, []record.Class{record.ClassControl}
+	}
+	switch {
+	case w.Region == self:
+	case r.tracker != nil:
+		return r.tracker.AwaitWrite(ctx, w, subject, classes)
+	case r.cfg.Homes != nil:
+		return r.cfg.Homes.Await(ctx, t.region, t.incarnation, t.revision, classes...)
+	default:
+		return badSession("the token was issued by another region, and this region is not federated")
+	}
+	reached := r.cfg.Region.Freshness().Positions
+	if reached.Of(t.shard) < t.revision || t.incarnation > incarnation {
+		var err error
+		if reached, err = r.cfg.Region.Linearize(ctx); err != nil {
 			return err
 		}
 	}
-	err := r.cfg.Views.Wait(ctx, record.Positions{}.With(t.shard, t.revision))
+	w.Unreached = reached.Of(t.shard) < t.revision
+	if r.tracker != nil {
+		if err := r.tracker.AwaitWrite(ctx, w, subject, classes); err != nil {
+			return err
+		}
+	} else if w.Unreached || t.incarnation != 0 && t.incarnation < incarnation {
+		return fault.New(fault.Compacted, "this region was restored after the token was issued: the write at revision %d may have been lost", t.revision).
+			WithHint("read without the token, then continue with the token of your next write")
+	}
+	err := r.cfg.Views.Wait(ctx, reached)
 	if err != nil && ctx.Err() != nil {
 		return fault.Wrap(fault.Deadline, err, "this node has not applied revision %d yet", t.revision)
 	}

@@ -3,6 +3,7 @@ package native
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -73,13 +74,22 @@ func (x rolloutService) ListRollouts(ctx context.Context, req *pb.ListRolloutsRe
 	if named := registry.RefTo(kinds[0], ns.Tenant, ns.Namespace, req.GetName()); named.Name != "" && len(all) == 0 && v.WrittenAt(named) == 0 {
 		return nil, named.Missing(0)
 	}
+	elsewhere, err := x.api.core.Forwards.RolloutsElsewhere(ctx, req)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
+	statuses := map[string]func() *pb.RolloutStatus{} // by position in the list; only one page is evaluated
+	for _, r := range all {
+		statuses[statusOrder(registry.ProxyRecord{Ref: r.Policy()})] = func() *pb.RolloutStatus { return x.api.cfg.Rollouts.Status(ctx, r) }
+	}
+	for _, r := range elsewhere {
+		statuses[r.GetKind()+"\x00"+r.GetName()] = func() *pb.RolloutStatus { return r }
+	}
 	resp := &pb.ListRolloutsResponse{Header: header}
-	order := func(r *registry.RolloutView) string { return statusOrder(registry.ProxyRecord{Ref: r.Policy()}) }
-	resp.Rollouts, resp.NextPageToken = collect(page, 0, slices.Values(all), order, func(r *registry.RolloutView) *pb.RolloutStatus {
-		return x.api.cfg.Rollouts.Status(ctx, r)
-	})
+	resp.Rollouts, resp.NextPageToken = collect(page, 0, slices.Values(slices.Sorted(maps.Keys(statuses))),
+		func(position string) string { return position }, func(position string) *pb.RolloutStatus { return statuses[position]() })
 	if req.GetName() != "" && len(resp.GetRollouts()) > 0 {
 		resp.Rollouts[0].Candidate, err = registry.CandidateAnswer(v.View, all[0])
 	}

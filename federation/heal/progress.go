@@ -74,6 +74,16 @@ func (f *Healer) progress(r state.Reader, row *record.Federation) (current, save
 	return nil, saved, nil
 }
 
+// BackupRevision returns the data revision of the backup from which the current healing started, or
+// 0 if that is unknown or a later incarnation may undo the backup's writes.
+func (f *Healer) BackupRevision(r state.Reader, row *record.Federation) uint64 {
+	current, _, err := f.progress(r, row)
+	if err != nil || current.GetSeen() > row.Incarnation {
+		return 0
+	}
+	return entryOf(current.GetRecovered(), row.Incarnation).GetRevision()
+}
+
 // begin notes the state from which the healing starts.
 func (h *healing) begin(r state.Reader) error {
 	start := h.f.start.Load()

@@ -130,6 +130,23 @@ func (g *Registry) Self() (region [16]byte, incarnation uint64) {
 	return g.self, g.incarnation
 }
 
+// HealingSince returns the time of the fence if this region is healing.
+func (g *Registry) HealingSince() (fencedAt int64, healing bool) {
+	if at := g.healingSince.Load(); at != nil {
+		return *at, true
+	}
+	return 0, false
+}
+
+func (g *Registry) setHealing(row *record.Federation) {
+	if row.Fence != record.FenceHealing {
+		g.healingSince.Store(nil)
+		return
+	}
+	at := row.FencedAt
+	g.healingSince.Store(&at)
+}
+
 // Incarnation returns the incarnation of this region as this node's store has it, and a channel that is closed when the next one begins.
 func (g *Registry) Incarnation(ctx context.Context) (incarnation uint64, ended <-chan struct{}, err error) {
 	for {

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/protobuf/proto"
 
@@ -52,6 +53,8 @@ type Registry struct {
 	key  ed25519.PublicKey
 
 	read chan struct{} // closed after the regions were loaded for the first time
+
+	healingSince atomic.Pointer[int64] // nil unless the region is healing
 
 	mu     sync.RWMutex
 	peers  map[[16]byte]*Peer
@@ -167,6 +170,7 @@ func (g *Registry) Run(ctx context.Context) error {
 				incarnation = row.Incarnation
 				g.setIncarnation(incarnation)
 			}
+			g.setHealing(&row)
 			if at.System == last {
 				return nil
 			}

@@ -146,10 +146,11 @@ func (d *disagreement) command(tenant, home string) string {
 
 var plainArgument = regexp.MustCompile(`^[\w./-]+$`)
 
-// shellArgument quotes text from a peer for a command that an operator copies.
+// shellArgument quotes text from a peer for a command that an operator copies. The result has no
+// backtick, because messages mark commands with it.
 func shellArgument(text string) string {
 	if plainArgument.MatchString(text) {
 		return text
 	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	return "'" + strings.NewReplacer("'", `'\''`, "`", `'"$(printf '\140')"'`).Replace(text) + "'"
 }

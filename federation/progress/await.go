@@ -2,11 +2,9 @@ package progress
 
 import (
 	"context"
-	"encoding/hex"
 	"sync"
 	"time"
 
-	"supercluster/federation/feed"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
@@ -15,66 +13,36 @@ import (
 
 // Await waits until this node has everything that a region wrote up to a revision, in the channels of some classes.
 func (t *Tracker) Await(ctx context.Context, region [16]byte, incarnation, revision uint64, classes ...record.Class) error {
+	return t.AwaitWrite(ctx, Write{Region: region, Incarnation: incarnation, Revision: revision}, Subject{}, classes)
+}
+
+// AwaitWrite waits until a read of a subject shows a write, and fails as soon as it is known that
+// the write is lost or hidden. For a write of this region, the caller must have caught up first.
+func (t *Tracker) AwaitWrite(ctx context.Context, w Write, s Subject, classes []record.Class) error {
+	if deadline, ok := ctx.Deadline(); ok { // end early enough for the client to receive the reason
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/5, 500*time.Millisecond)))
+		defer cancel()
+	}
 	for {
 		changed, heard := t.here.Store.Changed(), t.Ages.heard()
-		var covered bool
+		var visible bool
 		err := t.here.Read(func(r state.Reader) (err error) {
-			covered, err = t.covered(r, region, incarnation, revision, classes)
+			check := sessionCheck{t: t, rows: r, write: w, subject: s, classes: classes}
+			visible, err = check.visible()
 			return err
 		})
-		if err != nil || covered {
+		if err != nil || visible {
 			return err
 		}
 		select {
 		case <-changed:
 		case <-heard:
 		case <-ctx.Done():
-			return fault.Wrap(fault.Deadline, ctx.Err(), "the local copy of region %q has not reached revision %d yet", t.peers.Name(region), revision).
+			return fault.Wrap(fault.Deadline, ctx.Err(), "the local copy of region %q has not reached revision %d yet: the write is delayed, or was lost with that region", t.peers.Name(w.Region), w.Revision).
 				WithHint("check the links with `supercluster federation links`; read level local responds immediately")
 		}
 	}
-}
-
-func (t *Tracker) covered(r state.Reader, region [16]byte, incarnation, revision uint64, classes []record.Class) (bool, error) {
-	alias, _, found, err := state.FindRegion(r, region)
-	if err != nil {
-		return false, err
-	}
-	if !found {
-		return false, fault.New(fault.NotFound, "unknown region id %s", hex.EncodeToString(region[:]))
-	}
-	left := map[record.Class]bool{}
-	for _, c := range classes {
-		left[c] = true
-	}
-	all := true
-	err = state.EachFeedState(r, alias, func(channel uint32, s *record.FeedState) error {
-		doc, err := record.DecodeChannelDocument(s.Document)
-		if err != nil || !wanted(classes, doc.Channel.Class) {
-			return nil // of another class, or its first snapshot has not arrived
-		}
-		if !doc.Channel.MayHave(t.here.Identity.RegionID) {
-			return nil // this region may no longer have the channel
-		}
-		if s.Position.Incarnation > incarnation {
-			return fault.New(fault.Compacted, "region %q has been restored since the token was issued: its earlier state at revision %d may be lost", t.peers.Name(region), revision).
-				WithHint("read without the token, and continue with the token from your next write")
-		}
-		delete(left, doc.Channel.Class)
-		all = all && s.Position.Incarnation == incarnation &&
-			max(s.Revision, t.Ages.revision(feed.ChannelID{Region: region, Channel: channel}, s.Position)) >= revision
-		return nil
-	})
-	return all && len(left) == 0, err
-}
-
-func wanted(classes []record.Class, c record.Class) bool {
-	for _, w := range classes {
-		if w == c {
-			return true
-		}
-	}
-	return false
 }
 
 // Every seenEvery the revisions of other regions are recorded, and the last keepSeen of each region are kept. That is longer than regions remember

@@ -23,6 +23,11 @@ type Tracker struct {
 	// last caches the rows that Progress answers from.
 	last lastPicture
 	seen *seen
+	// BackupRevision returns the data revision of the backup from which a healing region was restored,
+	// or 0. It may be nil, and must be set before the Tracker is used.
+	BackupRevision func(r state.Reader, row *record.Federation) uint64
+	// published is the system revision that PublishMilestones has handled.
+	published uint64
 }
 
 // New returns a Tracker that has no ages yet.

@@ -44,7 +44,7 @@ func TestResult_FaultRewordsTheDetail(t *testing.T) {
 		{`namespace "default" lives as long as its tenant`, `namespace "default" can only be deleted together with its tenant`},
 		{
 			"the region runs on restored data and heals from its peers (why); try again in a while",
-			"the region is running on restored data and is healing from its peers (why); try again later",
+			"the region is fenced: it is running on restored data and is healing from its peers (why); try again later",
 		},
 		{"there is no lease 7", "there is no lease 7"},
 	} {

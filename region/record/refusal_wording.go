@@ -10,10 +10,10 @@ var detailWording = []string{
 	"the region is low on disk space: only deletes and compaction are accepted",
 
 	"the region heals from its peers; try again in a while",
-	"the region is healing from its peers; try again later",
+	"the region is fenced: it is healing from its peers; try again later",
 
 	"the region runs on restored data and heals from its peers",
-	"the region is running on restored data and is healing from its peers",
+	"the region is fenced: it is running on restored data and is healing from its peers",
 
 	"); try again in a while",
 	"); try again later",

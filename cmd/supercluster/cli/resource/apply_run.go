@@ -242,7 +242,9 @@ func (r *applyRun) readAtSession(ctx context.Context, ref registry.Ref, session 
 	read := &pb.ReadOptions{Session: session}
 	if r.c.May(ctx, access.VerbList, "route", ref.Tenant, ref.Namespace, "") {
 		_, err := r.c.Registry.ListRoutes(ctx, &pb.ListRoutesRequest{Tenant: ref.Tenant, Namespace: ref.Namespace, PageSize: 1, Read: read})
-		return err
+		if !fault.Is(err, fault.Conflict) { // a selector may hide the routes but not the policy
+			return err
+		}
 	}
 	_, err := r.c.Resources.GetResource(ctx, &pb.GetResourceRequest{
 		Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: read,
