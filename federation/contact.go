@@ -102,13 +102,33 @@ func (c *contact) unserved() (unserved bool) {
 	return err == nil && unserved
 }
 
+// handshakeError returns the reason why the link to a peer keeps failing to authenticate, or nil.
+func (c *contact) handshakeError(peer [16]byte) error {
+	s, _ := c.f.uplinks.Status(peer)
+	if s.State == link.Refused && fault.Is(s.Err, fault.Unauthenticated) && time.Since(s.Since) > rejectedWithin {
+		return s.Err
+	}
+	return nil
+}
+
+// RejectingPeers lists the peers that reject this region, as one does that has removed it. Only the
+// leader knows them.
+func (f *Federation) RejectingPeers() (ids [][16]byte) {
+	peers, _ := f.peers.List()
+	for _, p := range peers {
+		if link.RejectedByPeer(f.contact.handshakeError(p.ID)) {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}
+
 // problems is a problemSource.
 func (c *contact) problems(state.Reader) (all []*pb.FederationProblem, _ error) {
 	peers, _ := c.f.peers.List()
 	for _, p := range peers {
-		s, _ := c.f.uplinks.Status(p.ID)
-		if s.State == link.Refused && fault.Is(s.Err, fault.Unauthenticated) && time.Since(s.Since) > rejectedWithin {
-			all = append(all, c.rejected(c.f.peers.Name(p.ID), s.Err))
+		if err := c.handshakeError(p.ID); err != nil {
+			all = append(all, c.rejected(c.f.peers.Name(p.ID), err))
 		}
 	}
 	c.mu.Lock()

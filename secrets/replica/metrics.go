@@ -60,6 +60,9 @@ func (m *metrics) observe(o metric.Observer, t *term) {
 	o.ObserveInt64(m.secrets, sent, directionSent)
 	o.ObserveInt64(m.secrets, copied, directionReceived)
 	for _, reason := range []string{reasonUnsent, reasonUnstored, reasonCollision, reasonDetached, reasonRestored} {
+		if reason == reasonRestored && problems[reason] == 0 {
+			continue // most regions are never restored
+		}
 		o.ObserveInt64(m.problems, problems[reason], metric.WithAttributes(attribute.String("reason", reason)))
 	}
 }

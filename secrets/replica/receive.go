@@ -60,6 +60,9 @@ func (r *Runner) receive(ctx context.Context, id secretID) (outcome, error) {
 	switch {
 	case home != nil:
 		found, err = c.follow(ctx, home)
+		if c.local != nil && slices.Contains(*r.rejecting.Load(), home.origin.home) {
+			found = cmp.Or(found, c.cutOff(home))
+		}
 	case homeID != "":
 		found = problemf(reasonDetached, "region %q is no longer a peer: %s", c.local.GetStatus().GetHome(), keepHint)
 	}
@@ -74,6 +77,10 @@ func (r *Runner) receive(ctx context.Context, id secretID) (outcome, error) {
 }
 
 func (c *receiving) nameOf(o *offer) string { return c.view.RegionLabel(o.alias, o.origin.home) }
+
+func (c *receiving) cutOff(home *offer) problem {
+	return problemf(reasonDetached, "region %q does not have the key of this region, or has removed it from its peers: %s", c.nameOf(home), keepHint)
+}
 
 func (c *receiving) noteCollisions(named []*offer, home *offer) {
 	var hidden []string
@@ -115,7 +122,7 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	case c.local == nil:
 		return problem{}, nil // the home encrypts it when the key arrives
 	default:
-		return problemf(reasonDetached, "region %q does not have the key of this region, or has removed it from its peers: %s", c.nameOf(home), keepHint), nil
+		return c.cutOff(home), nil
 	}
 	m := &pb.Secret{}
 	if err := home.origin.open(home.metadata, 0, c.cfg.Self, key, m); err != nil {

@@ -28,7 +28,7 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields are required.
+// Config configures a Runner. All fields except Rejecting are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -41,6 +41,8 @@ type Config struct {
 	Publish func(ctx context.Context, public []byte) error
 	// Level returns the feature level of the region.
 	Level func() uint32
+	// Rejecting lists the peers that reject the connections of this region.
+	Rejecting func() [][16]byte
 
 	Log   *slog.Logger
 	Meter metric.Meter
@@ -48,9 +50,10 @@ type Config struct {
 
 // Runner replicates secrets while its node is the leader.
 type Runner struct {
-	cfg     Config
-	metrics *metrics
-	current atomic.Pointer[term] // nil unless this node leads
+	cfg       Config
+	metrics   *metrics
+	current   atomic.Pointer[term]       // nil unless this node leads
+	rejecting atomic.Pointer[[][16]byte] // the last result of Config.Rejecting
 
 	keyMu   sync.Mutex
 	private hpke.PrivateKey
@@ -59,6 +62,7 @@ type Runner struct {
 // New returns a Runner.
 func New(cfg Config) (*Runner, error) {
 	r := &Runner{cfg: cfg}
+	r.rejecting.Store(new([][16]byte))
 	var err error
 	r.metrics, err = newMetrics(cfg.Meter, r.current.Load)
 	return r, err

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -82,7 +83,28 @@ func (t *term) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return t.cfg.Region.Follow(ctx, from, 0, t.note) })
 	g.Go(func() error { return t.work(ctx) })
+	g.Go(func() error { return t.watchRejections(ctx) })
 	return g.Wait()
+}
+
+// watchRejections marks the copies when a peer starts or stops rejecting this region. A home that has
+// removed this region sends nothing that would say so.
+func (t *term) watchRejections(ctx context.Context) error {
+	for t.cfg.Rejecting != nil && lifecycle.Sleep(ctx, time.Second) {
+		if now := t.cfg.Rejecting(); slices.Equal(now, *t.rejecting.Swap(&now)) {
+			continue
+		}
+		t.mu.Lock()
+		for id := range t.tracked {
+			t.dirty[id] = true
+		}
+		t.mu.Unlock()
+		select {
+		case t.wake <- struct{}{}:
+		default:
+		}
+	}
+	return nil
 }
 
 func (t *term) mark(k record.Key) {
