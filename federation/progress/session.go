@@ -65,6 +65,9 @@ func (c *sessionCheck) visible() (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	if err := c.checkHomes(adopted); err != nil {
+		return false, err
+	}
 	if adopted {
 		if settled, err := c.homesSettled(); err != nil || !settled {
 			return false, err

@@ -194,6 +194,16 @@ func (c *sessionCheck) disputed() (bool, error) {
 	if !slices.ContainsFunc(ours, func(p record.Placement) bool { return p.Home != c.alias }) {
 		return false, nil
 	}
+	theirs, err := c.claimed()
+	return slices.ContainsFunc(append(ours, c.subject.placements(theirs)...), func(p record.Placement) bool {
+		name := max(p.Prefix, c.subject.Name) // one is a prefix of the other
+		return theirs.Home(name).Home == c.alias && c.space.Home(name).Home != c.alias
+	}), err
+}
+
+// claimed returns the placements of the write's region. Home is set only in those that name that
+// region, and From only says that a placement was adopted.
+func (c *sessionCheck) claimed() (*record.FederatedNamespace, error) {
 	front := fmt.Sprintf("%x/%s/", c.tenant, c.space.Namespace)
 	found, err := state.ReadRange(c.rows, record.Range{
 		Kind: record.KindPlacement, Scope: c.alias, From: front, To: record.PrefixEnd(front), Limit: record.MaxPlacements,
@@ -204,10 +214,10 @@ func (c *sessionCheck) disputed() (bool, error) {
 		if proto.Unmarshal(rec.Value, stored) == nil && stored.GetHome() == hex.EncodeToString(c.write.Region[:]) {
 			p.Home = c.alias
 		}
+		if adoption := new(pb.StoredAdoption); proto.Unmarshal(rec.Value, adoption) == nil && len(adoption.GetFrom()) > 0 {
+			p.From = c.alias
+		}
 		theirs.Placements = append(theirs.Placements, p)
 	}
-	return slices.ContainsFunc(append(ours, c.subject.placements(theirs)...), func(p record.Placement) bool {
-		name := max(p.Prefix, c.subject.Name) // one is a prefix of the other
-		return theirs.Home(name).Home == c.alias && c.space.Home(name).Home != c.alias
-	}), err
+	return theirs, err
 }

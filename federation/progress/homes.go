@@ -1,0 +1,55 @@
+package progress
+
+import (
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// checkHomes fails if this region does not get the subject from the home that has the write: the
+// write's region, or the one that has adopted the write.
+func (c *sessionCheck) checkHomes(adopted bool) error {
+	if adopted || c.subject.Kind != 0 && c.space == nil && !c.own() {
+		if row, _, err := state.ReadFederation(c.rows); err != nil {
+			return err
+		} else if row.Fence == record.FenceHealing {
+			return c.hidden(fault.Unavailable, "this region is fenced while it recovers its placements and records")
+		}
+	}
+	for _, p := range c.subject.placements(c.space) {
+		if p.Home == state.AliasSelf || p.Home != c.alias && (!adopted || p.From == 0) {
+			continue
+		}
+		home := c
+		if p.Home != c.alias {
+			regions, err := state.Regions(c.rows)
+			if err != nil {
+				return err
+			}
+			home = &sessionCheck{t: c.t, rows: c.rows, write: Write{Region: regions[p.Home-1].ID}, subject: c.subject, space: c.space}
+			if err := home.checkAdopter(); err != nil {
+				return err
+			}
+		}
+		theirs, err := home.claimed()
+		if err != nil {
+			return err
+		}
+		// A region that has handed the names over no longer exports their records.
+		if at := theirs.Home(max(p.Prefix, c.subject.Name)); at.From != 0 && at.Home != home.alias {
+			return home.hidden(fault.Unavailable, "it has followed an adoption that this region has not followed yet")
+		}
+	}
+	return nil
+}
+
+// checkAdopter fails if the records of the check's region are hidden here.
+func (c *sessionCheck) checkAdopter() error {
+	if err := c.loadPeer(); err != nil {
+		return err
+	}
+	if c.removed {
+		return c.hidden(fault.Conflict, "it has adopted the records, and is no longer a peer")
+	}
+	return c.checkShown()
+}
