@@ -14,6 +14,7 @@ tls: {cert: /etc/supercluster/n1.pem, key: /etc/supercluster/n1.key, client-ca: 
 identity: {dir: /etc/supercluster/identity}
 secrets: {key: /etc/supercluster/secrets.key}
 # Operators of the other regions can write here through their own region, and can adopt this region's records if it is lost.
-operators: [ops, ops@eu, ops@ap]
+# `ops` is their certificate, and `token:ops` the token that the deployment guide creates for daily work.
+operators: [ops, ops@eu, ops@ap, "token:ops@eu", "token:ops@ap"]
 readers: [prometheus]
 proxies: [edge=default]
