@@ -10,7 +10,7 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power soak tools clean
+.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -134,6 +134,9 @@ chaos-scenes: build tools ## run scenarios on real processes: power loss, corrup
 
 chaos-power: build ## inject 100 power losses and 100 corrupted bytes under write load
 	go run -pgo="$(PGO)" ./chaos power --binary bin/supercluster --alone 60 --three 40 --flips 100 --seed $(FROM)
+
+chaos-operator: build ## run 10 sequences of operator actions against real three-node regions (30 minutes): FROM=seed make chaos-operator
+	go run -pgo="$(PGO)" ./chaos operator --binary bin/supercluster --seeds 10 --from $(FROM)
 
 soak: build tools ## use every feature in three regions under random faults, and check for lost writes and leaks (30 minutes): DURATION=2m FROM=seed make soak
 	go run -pgo="$(PGO)" ./chaos soak --binary bin/supercluster --duration $(DURATION) --seed $(FROM)

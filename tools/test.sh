@@ -92,6 +92,7 @@ long_tier() {
 	SUPERCLUSTER_LEAF_ROTATIONS=1000 run -run TestMeshCA_RotationUnderLoad ./cmd/supercluster
 	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./internal/dev/differential
 	FEED_SEEDS=3000 run -run Property ./federation/feed
+	SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 1h -run TestOperatorActions ./federation
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region
 }
 

@@ -19,6 +19,7 @@ import (
 )
 
 // bug is the name of a patch, the test that must fail with it, and the focus of the in-process tier by which a chaos run must find it.
+// A bug without a focus is caused by operator actions, which that tier does not have.
 type bug struct {
 	name, pkg, scenario, focus string
 }
@@ -83,6 +84,9 @@ func (b bug) find() (string, error) {
 		return "", fmt.Errorf("by the test %s: %w", b.scenario, err)
 	}
 	line := fmt.Sprintf("test %s in %.0f s", b.scenario, time.Since(start).Seconds())
+	if b.focus == "" {
+		return line, nil
+	}
 	f, err := b.chaos(dir)
 	if err != nil {
 		return "", fmt.Errorf("by chaos --focus %s: %w", b.focus, err)
@@ -124,7 +128,7 @@ func (b bug) build(dir, command string, args ...string) (right, wrong string, er
 
 // test runs a built test in the folder of its package.
 func (b bug) test(program string) *exec.Cmd {
-	cmd := exec.Command(program, "-test.run", "^"+b.scenario+"$", "-test.timeout", "60s")
+	cmd := exec.Command(program, "-test.run", "^"+b.scenario+"$", "-test.timeout", "10m", "-test.failfast")
 	cmd.Dir = b.pkg
 	return cmd
 }

@@ -1,0 +1,83 @@
+// Package actions runs the seeded operator actions of package operator against real regions of three
+// nodes. It acts through the CLI and observes through the API. The regions are connected by UDP
+// proxies on loopback, so it does not require root. Nothing here may be called concurrently.
+package actions
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"supercluster/chaos/wan"
+	"supercluster/internal/testutil/operator"
+)
+
+// seedLimit bounds one seed, which usually takes a few minutes.
+const seedLimit = 20 * time.Minute
+
+// Scene runs a range of seeds.
+func Scene(f *flag.FlagSet) func(context.Context) error {
+	binary := f.String("binary", "bin/supercluster", "the server to test")
+	seeds := f.Uint64("seeds", 10, "number of seeds")
+	from := f.Uint64("from", 1, "the first seed")
+	return func(ctx context.Context) error {
+		program, err := filepath.Abs(*binary)
+		if err != nil {
+			return err
+		}
+		failed := 0
+		for seed := *from; seed < *from+*seeds && ctx.Err() == nil; seed++ {
+			began, plan := time.Now(), operator.Generate(seed, true)
+			if err := run(ctx, program, plan); err != nil {
+				failed++
+				fmt.Printf("FAIL seed %d: %v\nrerun: go run ./chaos operator --seeds 1 --from %[1]d\n", seed, err)
+				continue
+			}
+			fmt.Printf("PASS seed %d: %d regions, %d actions, %.0f s\n", seed, len(plan.Regions), len(plan.Actions), time.Since(began).Seconds())
+		}
+		if failed > 0 {
+			return fmt.Errorf("%d of %d seeds failed", failed, *seeds)
+		}
+		return ctx.Err()
+	}
+}
+
+func run(ctx context.Context, binary string, plan operator.Plan) error {
+	ctx, cancel := context.WithTimeout(ctx, seedLimit)
+	defer cancel()
+	network, err := wan.NewProxy(plan.Regions...)
+	if err != nil {
+		return err
+	}
+	defer network.Close()
+	keys, err := os.MkdirTemp("", "supercluster-keys-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(keys) }()
+	d := &driver{ctx: ctx, binary: binary, names: map[string]string{}}
+	if err := d.start(network, plan.Regions, keys); err != nil {
+		return err
+	}
+	defer d.Close()
+	if err := d.setUp(); err != nil {
+		return fmt.Errorf("cannot federate the regions: %w", err)
+	}
+	if failure := operator.Run(plan, d); failure != nil {
+		return fmt.Errorf("%s\n%s", failure, d.logs())
+	}
+	return nil
+}
+
+// logs returns the end of each server's log.
+func (d *driver) logs() (text string) {
+	for _, r := range d.Regions {
+		for _, p := range r.Servers {
+			text += fmt.Sprintf("\nlog of %s:\n%s\n", p.Name, p.Tail())
+		}
+	}
+	return text
+}

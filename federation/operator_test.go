@@ -1,0 +1,71 @@
+package federation
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/operator"
+)
+
+// TestOperatorActions runs 30 seeds, or as many as SUPERCLUSTER_OPERATOR_SEEDS says.
+func TestOperatorActions(t *testing.T) {
+	seeds := 30
+	if testing.Short() {
+		seeds = 1
+	}
+	if given := numbersIn(t, "SUPERCLUSTER_OPERATOR_SEEDS"); len(given) > 0 {
+		seeds = given[0]
+	}
+	runOperatorSeeds(t, seeds)
+}
+
+func numbersIn(t *testing.T, variable string) (all []int) {
+	for field := range strings.FieldsSeq(os.Getenv(variable)) {
+		n, err := strconv.Atoi(field)
+		if err != nil {
+			t.Fatalf("%s: %v", variable, err)
+		}
+		all = append(all, n)
+	}
+	return all
+}
+
+// runOperatorSeeds shrinks only the first plan that fails, because that takes dozens of runs.
+func runOperatorSeeds(t *testing.T, seeds int) {
+	only := numbersIn(t, "SUPERCLUSTER_OPERATOR_ACTIONS")
+	for seed := 1; seed <= seeds; seed++ {
+		shrink := !t.Failed() && only == nil
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			run := func(p operator.Plan) (failure *operator.Failure) {
+				bubble.Test(t, func(t *testing.T) {
+					d := newWorldDriver(t)
+					defer d.close()
+					d.setUp(p.Regions)
+					failure = operator.Run(p, d)
+				})
+				return failure
+			}
+			plan := operator.Generate(uint64(seed), false)
+			if only != nil {
+				plan = plan.Only(only)
+			}
+			failure := run(plan)
+			if failure == nil {
+				return
+			}
+			if shrink {
+				plan, failure = operator.Shrink(plan, failure, run)
+			}
+			var ids []string
+			for _, a := range plan.Actions[:failure.Steps] {
+				ids = append(ids, fmt.Sprint(a.ID))
+			}
+			t.Errorf("%s\n\nrerun: SUPERCLUSTER_OPERATOR_SEEDS=%d SUPERCLUSTER_OPERATOR_ACTIONS='%s' go test ./federation -run 'TestOperatorActions/^%[2]d$'",
+				failure, seed, strings.Join(ids, " "))
+		})
+	}
+}

@@ -1,0 +1,122 @@
+package operator
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Verb is the type of an action.
+type Verb int
+
+// The verbs. The comments name the fields of Action that a verb uses besides Region.
+const (
+	Write     Verb = iota // Name; the value is Action.Value
+	Delete                // Name
+	Deny                  // Name is the service that `web` must not call
+	Register              // Name is the service
+	Withdraw              // withdraws Secret from all regions
+	Backup                // Name
+	Restore               // Name, NewAddresses
+	Rebuild               // NewAddresses
+	Move                  // restarts the region on new addresses
+	Partition             // Peer; all regions if it is empty
+	Reconnect             // ends all partitions
+	Adopt                 // Name is the prefix and Peer the new home; Force
+	Remove                // Peer
+	Invite                // Peer accepts the invitation
+	Rename                // Name
+	Unfence
+	Wait
+	verbCount
+)
+
+// Action is one step of a plan. Regions keep their original names, which stay valid after a rename.
+type Action struct {
+	// ID numbers the actions of a generated plan from 1. It is 0 during the repair.
+	ID           int
+	Verb         Verb
+	Region, Peer string
+	Name         string
+	Force        bool
+	NewAddresses bool
+	// Pause is the time between the action and the next check.
+	Pause time.Duration
+}
+
+// Value returns the value of a write, which no other write has.
+func (a Action) Value() string { return fmt.Sprint("v", a.ID) }
+
+// Args returns the arguments of the CLI, or nil if the action is not a single call to a server.
+func (a Action) Args() []string {
+	var line string
+	switch a.Verb {
+	case Write:
+		line = "config put " + a.Name + " " + a.Value() + " --no-forward"
+	case Delete:
+		line = "config delete " + a.Name + " --no-forward"
+	case Deny:
+		line = "intention deny web " + a.Name
+	case Register:
+		line = "service register " + a.Name + " --id one --address 127.0.0.1 --port 80"
+	case Withdraw:
+		line = "secret put " + Secret + " --regions="
+	case Backup:
+		line = "backup create --out " + a.BackupDir()
+	case Adopt:
+		line = "placement put " + a.Name
+		if a.Name == "" {
+			line = "namespace federate default"
+		}
+		line += " --home " + a.Peer + " --adopt"
+		if a.Force {
+			line += " --force"
+		}
+	case Remove:
+		line = "region peer remove " + a.Peer
+	case Rename:
+		line = "region rename " + a.Name
+	case Unfence:
+		line = "region unfence --yes"
+	default:
+		return nil
+	}
+	return strings.Fields(line)
+}
+
+// Separates reports whether a partition cuts the path between two regions.
+func (a Action) Separates(x, y string) bool {
+	return a.Region == x && (a.Peer == y || a.Peer == "") || a.Region == y && (a.Peer == x || a.Peer == "")
+}
+
+// BackupDir returns the directory that Backup writes and Restore reads.
+func (a Action) BackupDir() string { return "backup-" + a.Region + "-" + a.Name }
+
+// String returns the action as commands. The prompt names the region.
+func (a Action) String() string {
+	prompt, where := a.Region+"$ supercluster ", ""
+	if a.NewAddresses {
+		where = " on new addresses"
+	}
+	switch a.Verb {
+	case Restore:
+		return prompt + "backup restore " + a.BackupDir() + " --config NODE.yaml   # on all nodes, then start them" + where
+	case Rebuild:
+		return prompt + "server --config NODE.yaml --bootstrap   # all nodes, with empty data directories" + where
+	case Move:
+		return prompt + "server --config NODE.yaml   # restart all nodes on new addresses"
+	case Partition:
+		if a.Peer == "" {
+			return "# partition " + a.Region + " from all regions"
+		}
+		return "# partition " + a.Region + " from " + a.Peer
+	case Reconnect:
+		return "# end all partitions"
+	case Invite:
+		return prompt + "region peer invite --out invitation\n" + a.Peer + "$ supercluster region peer accept invitation"
+	case Wait:
+		return "# wait"
+	default:
+		return prompt + strings.Join(a.Args(), " ")
+	}
+}

@@ -1,0 +1,202 @@
+package operator
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// version is a write that was, or may have been, applied. A deletion has no value.
+type version struct {
+	Record
+	// id is that of the action, so a later version has a higher one.
+	id     int
+	writer string
+	token  string
+	// forfeited is set if regions may return to an earlier version: an operator has accepted the loss
+	// or chosen another home, or all copies were destroyed. The last copy must still be listed.
+	forfeited bool
+	// secretFrom has the peers that the writer had removed before the write.
+	secretFrom map[string]bool
+}
+
+// pair is a region and one of its peers.
+type pair struct{ region, peer string }
+
+// model is what the checker remembers of a run.
+type model struct {
+	regions  []string
+	states   map[string]*State
+	versions []*version
+	// held has, by region and name, the version that the region has last shown since it lost its data.
+	held map[string]map[string]*version
+	// recovering has the regions that were restored or rebuilt and have not been seen healed.
+	recovering map[string]bool
+	// removals has the removals in effect, each with the other regions that are sure to know of it.
+	removals map[pair]map[string]bool
+	// parted has the pairs between which there has been a removal, until the regions have converged.
+	parted map[pair]bool
+	// backups says for each backup whether its region lacked a peer at the time.
+	backups map[string]bool
+	// adopters has the regions that have adopted each prefix, in order.
+	adopters map[string][]string
+	moved    map[string]bool
+	// withdrawn is set once Secret was withdrawn, and secretGone once its copy has disappeared.
+	withdrawn, hadSecret, secretGone bool
+}
+
+func newModel(regions []string) *model {
+	m := &model{
+		regions: regions, held: map[string]map[string]*version{}, recovering: map[string]bool{}, removals: map[pair]map[string]bool{},
+		backups: map[string]bool{}, adopters: map[string][]string{}, moved: map[string]bool{}, parted: map[pair]bool{},
+	}
+	for _, region := range regions {
+		m.held[region] = map[string]*version{}
+	}
+	return m
+}
+
+func prefixOf(name string) (prefix string) {
+	for _, p := range Placements() {
+		if strings.HasPrefix(name, p.Prefix) {
+			prefix = p.Prefix
+		}
+	}
+	return prefix
+}
+
+func (m *model) anyRegion(is func(region string, s *State) bool) bool {
+	return slices.ContainsFunc(m.regions, func(r string) bool { return is(r, m.states[r]) })
+}
+
+// find returns the first version after an action that has a name and a value, or nil.
+func (m *model) find(r Record, after int) *version {
+	if at := slices.IndexFunc(m.versions, func(v *version) bool { return v.id > after && v.Record == r }); at >= 0 {
+		return m.versions[at]
+	}
+	return nil
+}
+
+// disputed reports whether some region has another home for a prefix than the given one.
+func (m *model) disputed(prefix, home string) bool {
+	return m.anyRegion(func(_ string, s *State) bool { return len(s.Homes) > 0 && s.Homes[prefix] != home })
+}
+
+// lacksPeer reports whether a region has removed a peer, or does not know it yet.
+func (m *model) lacksPeer(region string) bool { return len(m.states[region].Peers) < len(m.regions)-1 }
+
+// apply records an action that was, or may have been, applied. The states are those before it.
+func (m *model) apply(a Action, r Result) {
+	m.moved[a.Region] = m.moved[a.Region] || a.Verb == Move || a.NewAddresses
+	switch a.Verb {
+	case Write:
+		m.write(a, a.Value(), r.Token)
+	case Delete:
+		m.write(a, "", r.Token)
+	case Deny:
+		m.write(a, Denied, "")
+	case Withdraw:
+		m.withdrawn = true
+	case Backup:
+		m.backups[a.BackupDir()] = m.lacksPeer(a.Region)
+	case Restore, Rebuild:
+		m.destroy(a)
+	case Adopt:
+		m.adopt(a)
+	case Unfence:
+		m.acceptLoss(a.Region)
+	case Remove:
+		if m.recovering[a.Region] || m.states[a.Region].Fenced { // it stops waiting for the peer
+			m.acceptLoss(a.Region)
+		}
+		m.parted[pair{a.Region, a.Peer}] = true
+		if r.Err == nil {
+			m.removals[pair{a.Region, a.Peer}] = map[string]bool{}
+		}
+	case Invite:
+		m.endRemoval(pair{a.Region, a.Peer})
+		m.endRemoval(pair{a.Peer, a.Region})
+	default:
+	}
+}
+
+func (m *model) write(a Action, value, token string) {
+	v := &version{Record: Record{a.Name, value}, id: a.ID, writer: a.Region, token: token, secretFrom: map[string]bool{}}
+	v.forfeited = m.disputed(prefixOf(a.Name), a.Region)
+	for p := range m.removals {
+		if p.region == a.Region && !v.forfeited {
+			v.secretFrom[p.peer] = true
+		}
+	}
+	m.versions = append(m.versions, v)
+}
+
+// adopt makes the copies of the new home the valid ones. It may send them to any of its peers.
+func (m *model) adopt(a Action) {
+	m.adopters[a.Name] = append(m.adopters[a.Name], a.Peer)
+	for _, v := range m.versions {
+		if prefixOf(v.Name) == a.Name {
+			v.forfeited = v.forfeited || m.held[a.Peer][v.Name] != v
+			clear(v.secretFrom)
+		}
+	}
+}
+
+// destroy forgets what a region knew.
+func (m *model) destroy(a Action) {
+	clear(m.held[a.Region])
+	m.recovering[a.Region] = true
+	if a.Region == m.regions[1] {
+		m.hadSecret, m.secretGone = false, false
+	}
+	for _, v := range m.versions {
+		// A home does not ask the peers that it has removed, now or in the backup.
+		survives := m.anyRegion(func(holder string, s *State) bool {
+			home := s.Homes[prefixOf(v.Name)]
+			ignored := m.recovering[home] && m.removals[pair{home, holder}] != nil || home == a.Region && m.backups[a.BackupDir()]
+			return m.held[holder][v.Name] == v && !ignored
+		})
+		v.forfeited = v.forfeited || !survives
+	}
+	for p, witnesses := range m.removals {
+		maps.DeleteFunc(witnesses, func(w string, _ bool) bool {
+			return w == a.Region || p.region == a.Region && m.backups[a.BackupDir()]
+		})
+		if m.recovering[p.region] && len(witnesses) == 0 {
+			m.endRemoval(p)
+		}
+	}
+}
+
+// acceptLoss gives up what a healing region has not recovered.
+func (m *model) acceptLoss(region string) {
+	for _, v := range m.versions {
+		isHome := m.anyRegion(func(_ string, s *State) bool { return s.Homes[prefixOf(v.Name)] == region })
+		v.forfeited = v.forfeited || isHome && m.states[region].Records[v.Name] != v.Value
+	}
+	for p := range m.removals {
+		if p.region == region && (m.states[region].hasPeer(p.peer) || len(m.states[region].Homes) == 0) {
+			m.endRemoval(p)
+		}
+	}
+	m.secretGone = m.secretGone && region != m.regions[0]
+}
+
+func (m *model) endRemoval(p pair) {
+	delete(m.removals, p)
+	for _, v := range m.versions {
+		if v.writer == p.region {
+			delete(v.secretFrom, p.peer)
+		}
+	}
+}
+
+// deniedServices lists the destinations of all intentions.
+func (m *model) deniedServices() (all []string) {
+	for _, v := range m.versions {
+		if v.Value == Denied {
+			all = append(all, v.Name)
+		}
+	}
+	return all
+}

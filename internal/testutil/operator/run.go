@@ -1,0 +1,135 @@
+package operator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// runner is one run of a plan. After the first failure, its methods do nothing.
+type runner struct {
+	*model
+	driver   Driver
+	commands []string
+	failure  *Failure
+}
+
+// Run applies a plan and repairs the federation. It returns the first violation, or nil.
+func Run(p Plan, d Driver) *Failure {
+	r, steps := &runner{model: newModel(p.Regions), driver: d}, 0
+	r.log("# %s are peers with linked tenants; the prefixes and their homes are %q", strings.Join(p.Regions, ", "), Placements())
+	r.states = r.observe()
+	for ; steps < len(p.Actions) && r.failure == nil; steps++ {
+		if a, ok := r.resolve(p.Actions[steps]); ok {
+			r.step(a)
+		}
+	}
+	r.repair()
+	if r.failure == nil {
+		return nil
+	}
+	for _, region := range p.Regions {
+		r.log("# state of %s: %s", region, strings.ReplaceAll(fmt.Sprintf("%+v", *r.states[region]), UnknownAge.String(), "unknown"))
+	}
+	r.failure.Steps, r.failure.Commands = steps, r.commands
+	return r.failure
+}
+
+func (r *runner) log(format string, args ...any) {
+	r.commands = append(r.commands, fmt.Sprintf(format, args...))
+}
+
+func (r *runner) fail(f *Failure) {
+	if r.failure == nil {
+		r.failure = f
+	}
+}
+
+// resolve sends a write to the home that its region names, and reports whether an action applies.
+func (r *runner) resolve(a Action) (Action, bool) {
+	switch a.Verb {
+	case Write, Delete, Deny:
+		a.Region = r.states[a.Region].Homes[prefixOf(a.Name)]
+		return a, r.states[a.Region] != nil && r.states[a.Region].Homes[prefixOf(a.Name)] == a.Region
+	case Restore:
+		_, saved := r.backups[a.BackupDir()]
+		return a, saved
+	case Rebuild: // two empty regions that join would form a new federation
+		return a, !r.anyRegion(func(region string, s *State) bool { return region != a.Region && len(s.Homes) == 0 })
+	case Backup:
+		return a, len(r.states[a.Region].Homes) > 0
+	case Unfence:
+		return a, r.states[a.Region].Fenced
+	default:
+		return a, true
+	}
+}
+
+// step applies an action and checks the rules.
+func (r *runner) step(a Action) {
+	if r.failure != nil {
+		return
+	}
+	if a.Verb != Wait {
+		r.do(a)
+	}
+	if r.failure != nil {
+		return
+	}
+	if a.Pause > 0 {
+		r.log("sleep %g", a.Pause.Seconds())
+		r.driver.Sleep(a.Pause)
+	}
+	if states := r.observe(); r.failure == nil {
+		r.fail(r.check(a, states))
+	}
+	r.readSessions(false)
+}
+
+func (r *runner) do(a Action) {
+	r.log("%s", a)
+	result, err := r.driver.Do(a)
+	if err != nil {
+		r.fail(violated(Runs, "%v", err))
+		return
+	}
+	if result.Err == nil || result.Uncertain {
+		r.apply(a, result)
+	}
+	if result.Err != nil {
+		r.log("#   failed: %s", strings.Join(strings.Fields(result.Err.Error()), " "))
+		if a.Verb == Register {
+			r.fail(violated(KeepsRecords, "%s does not accept a registration: %v", a.Region, result.Err))
+		}
+	}
+}
+
+func (r *runner) observe() map[string]*State {
+	states := map[string]*State{}
+	for _, region := range r.regions {
+		s, err := r.driver.Observe(region, r.deniedServices())
+		if err != nil {
+			r.fail(violated(Runs, "cannot read the state of %s: %v", region, err))
+		}
+		states[region] = &s
+	}
+	return states
+}
+
+// readSessions reads each name in each region with the token of its last acknowledged write.
+func (r *runner) readSessions(converged bool) {
+	wait, done := time.Duration(0), map[string]bool{}
+	if converged {
+		wait = settleTime
+	}
+	for _, v := range slices.Backward(r.versions) {
+		if v.token == "" || done[v.Name] || r.failure != nil {
+			continue
+		}
+		done[v.Name] = true
+		for _, region := range r.regions {
+			r.fail(r.checkReading(region, v, r.driver.Read(region, v.Name, v.token, wait), converged))
+		}
+	}
+}
