@@ -178,7 +178,7 @@ func (r *runner) putBack(ctx context.Context, from, to string) error {
 // What the released version wrote is there after the upgrade, to the byte.
 func TestUpgrade_DataFolder(t *testing.T) { fromEachRelease(t, testUpgradeDataFolder) }
 
-func testUpgradeDataFolder(t *testing.T, released, current string, _ uint32) {
+func testUpgradeDataFolder(t *testing.T, released, current string, level uint32) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	group, err := procs.NewGroup()
@@ -186,7 +186,11 @@ func testUpgradeDataFolder(t *testing.T, released, current string, _ uint32) {
 		t.Fatal(err)
 	}
 	defer group.Close()
-	region, err := group.StartRegion(ctx, released, 1)
+	var place procs.Place
+	if level >= record.LevelHardened { // a node stores the head of its audit log when it stops, which changes the hash
+		place.Settings = map[string]any{"audit": map[string]bool{"enabled": false}}
+	}
+	region, err := group.StartRegionAt(ctx, released, 1, place)
 	if err != nil {
 		t.Fatal(err)
 	}
