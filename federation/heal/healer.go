@@ -154,8 +154,11 @@ func (h *healing) finish(ctx context.Context, mint record.Mint) (uint64, error) 
 		return 0, err
 	}
 	if _, err := f.peers.ChangeSelf(ctx, h.writer(), func(doc *pb.Region) error {
-		doc.Recovered = h.lineage()
-		return nil
+		return f.here.Read(func(r state.Reader) error {
+			channels, err := state.Channels(r)
+			doc.Recovered = h.lineage(channels)
+			return err
+		})
 	}); err != nil && !fault.Is(err, fault.Exhausted) { // without it, peers only keep more than they need
 		return 0, err
 	}

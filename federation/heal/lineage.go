@@ -72,7 +72,7 @@ func (h *healing) inheritLineage(later []*pb.RecoveredIncarnation) {
 }
 
 // lineage returns the lineage of the next incarnation.
-func (h *healing) lineage() (all []*pb.RecoveredIncarnation) {
+func (h *healing) lineage(channels []record.Channel) (all []*pb.RecoveredIncarnation) {
 	for _, e := range h.Recovered {
 		e = proto.CloneOf(e)
 		// An inherited statement holds only for the channels that were recovered from a later incarnation.
@@ -90,7 +90,12 @@ func (h *healing) lineage() (all []*pb.RecoveredIncarnation) {
 		if e.Channels == nil {
 			e.Channels = map[uint32]uint64{}
 		}
-		e.Channels[channel] = revision
+		e.Channels[channel] = max(e.Channels[channel], revision)
+	}
+	for _, c := range channels { // later healings inherit only the statements about channels
+		if h.restored() && c.Class != record.ClassControl && h.head(c.ID).Position.Incarnation <= h.row.Incarnation {
+			note(h.row.Incarnation, c.ID, entryOf(h.Recovered, h.row.Incarnation).GetRevision())
+		}
 	}
 	for channel, revision := range h.contained {
 		if h.Heads[channel] == nil {
