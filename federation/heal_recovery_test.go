@@ -415,3 +415,37 @@ func TestRestored_NeverRepeatsAnIncarnation(t *testing.T) {
 		}
 	})
 }
+
+func TestRestored_OlderCopyOfAnOverlappingChannel(t *testing.T) {
+	withRecovery(t, func(_ *testing.T, w *world, a, b, c *site) {
+		a.offers(0, "second", "app/", "gamma")
+		w.converge(15 * time.Second)
+		backup := a.store.pin()
+		a.put(config("app/a"), "middle")
+		w.converge(15 * time.Second)
+		w.isolate(c, true)
+		a.put(config("app/a"), "later")
+		a.put(config("app/b"), "later")
+		w.converge(15*time.Second, a, b)
+		a.startsFromBackup(backup)
+		w.isolate(a, false)
+		a.finishesHealing()
+		w.allShow(config("app/a"), "later", a, b, c)
+		w.allShow(config("app/b"), "later", a, b, c)
+	})
+}
+
+func TestRestored_NewerBackupAfterAnOlderOne(t *testing.T) {
+	withRecovery(t, func(_ *testing.T, w *world, a, _, _ *site) {
+		older := a.store.pin()
+		w.isolate(a, true)
+		a.put(config("app/a"), "never replicated")
+		for _, backup := range []*state.Memory{older, a.store.pin()} {
+			a.startsFromBackup(backup)
+			w.isolate(a, false)
+			a.finishesHealing()
+			w.converge(time.Minute)
+		}
+		a.listsSuperseded("app/a=never replicated")
+	})
+}

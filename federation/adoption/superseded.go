@@ -31,8 +31,14 @@ func (s *space) leftovers(r state.Reader, prefix string, w record.Writer) (ops [
 	var keys []record.Key
 	step := stepFrom(s.current(prefix), s.id(state.AliasSelf))
 	channels, err := state.Channels(r)
-	stays := func(rec *record.Record) bool {
-		return rec.Key.Kind.Row().Effect == record.Protects && !adoptedOwn(rec, step, channels, s.FederatedNamespace, row.Incarnation)
+	var protection state.Protection
+	stays := func(head *record.Record) bool {
+		if !state.Retainable(head.Key.Kind) || adoptedOwn(head, step, channels, s.FederatedNamespace, row.Incarnation) {
+			return false
+		}
+		rec, _, getErr := state.Get(r, head.Key, 0)
+		needed, err := protection.Needs(r, head.Key, rec.Value)
+		return needed || getErr != nil || err != nil // fail closed
 	}
 	if failed := s.each(r, prefix, func(rec *record.Record) {
 		listed := rec.Origin != record.Origin{} || len(keys) == roundRecords

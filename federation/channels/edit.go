@@ -188,6 +188,10 @@ func (cs *Set) ParseChannel(c *pb.Channel) (*record.Channel, error) {
 
 // SetChannel creates or changes a channel of this region.
 func (cs *Set) SetChannel(ctx context.Context, c *pb.Channel, w record.Writer) (*pb.Channel, error) {
+	if _, healing := cs.peers.HealingSince(); healing { // a newer document from a peer would undo the change
+		return nil, fault.New(fault.Unavailable, "channels cannot be changed while the region is fenced and healing from its peers").
+			WithHint("`supercluster federation status` shows the progress")
+	}
 	doc, err := cs.ParseChannel(c)
 	if err != nil {
 		return nil, err

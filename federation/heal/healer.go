@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/imports"
 	"supercluster/federation/local"
@@ -31,6 +33,8 @@ type Healer struct {
 	links *imports.Uplinks
 	fence *Fence
 	start atomic.Pointer[start]
+	// working keeps an operator from ending a healing in the middle of a round.
+	working *semaphore.Weighted
 
 	// A full disk keeps these from being stored.
 	mu      sync.Mutex
@@ -54,7 +58,7 @@ type start struct {
 
 // New returns a Healer. Begun must be called before Heal.
 func New(here *local.Region, peers *peering.Registry, links *imports.Uplinks, fence *Fence) *Healer {
-	return &Healer{here: here, peers: peers, links: links, fence: fence}
+	return &Healer{here: here, peers: peers, links: links, fence: fence, working: semaphore.NewWeighted(1)}
 }
 
 // Begun records the revisions at which this process began, which separate the old data from later
@@ -94,6 +98,10 @@ func (f *Healer) Started() uint64 {
 // when nothing is missing. Otherwise it publishes the settings that a later healing needs. The
 // leader calls it periodically, and runs the backfills between two calls.
 func (f *Healer) Heal(ctx context.Context) error {
+	if !f.working.TryAcquire(1) {
+		return nil
+	}
+	defer f.working.Release(1)
 	h, err := f.resume()
 	if err != nil {
 		return err
@@ -124,6 +132,10 @@ func (f *Healer) Heal(ctx context.Context) error {
 // Unfence ends a fence by decision of an operator, and returns the new incarnation. If the region
 // is healing, this accepts the loss of what it has not recovered.
 func (f *Healer) Unfence(ctx context.Context, w record.Writer) (uint64, error) {
+	if f.working.Acquire(ctx, 1) != nil {
+		return 0, stillRecovering()
+	}
+	defer f.working.Release(1)
 	if _, err := f.here.Store.Linearize(ctx); err != nil {
 		return 0, err
 	}
@@ -134,10 +146,14 @@ func (f *Healer) Unfence(ctx context.Context, w record.Writer) (uint64, error) {
 	case h == nil:
 		return f.fence.Unfence(ctx, w)
 	case h.Status == nil:
-		return 0, fault.New(fault.Unavailable, "the region is recovering records from its peers, and does not know yet what is missing").
-			WithHint("try again in a moment; `supercluster federation status` shows the progress")
+		return 0, stillRecovering()
 	}
 	return h.finish(ctx, record.Mint{Operator: true, Writer: w})
+}
+
+func stillRecovering() error {
+	return fault.New(fault.Unavailable, "the region is recovering records from its peers, and does not know yet what is missing").
+		WithHint("try again in a moment; `supercluster federation status` shows the progress")
 }
 
 // finish stores the report, tells the peers what was recovered, and starts the next incarnation.

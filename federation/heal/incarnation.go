@@ -17,7 +17,7 @@ import (
 // has imported the new incarnation. The region therefore reserves the number with its peers first.
 
 const (
-	// A reservation is the incarnation, followed by the time of the fence, as two 64-bit numbers.
+	// A reservation is the incarnation, followed by the start of the healing, as two 64-bit numbers.
 	reservationBytes = 16
 	// maxClockIncarnation leaves room for further incarnations if the clock is far ahead.
 	maxClockIncarnation = 4_000_000_000
@@ -38,7 +38,7 @@ func (h *healing) highestIncarnation(ctx context.Context) uint64 {
 	defer cancel()
 	peers, _ := h.f.peers.List()
 	for _, p := range peers {
-		wanted := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, highest+1), uint64(h.row.FencedAt))
+		wanted := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, highest+1), uint64(h.Report.GetAt().AsTime().UnixNano()))
 		switch granted, err := h.f.links.Ask(ctx, p.ID, rpc.Reserve, wanted); {
 		case fault.Is(err, fault.Unsupported): // release 0.3.0 or earlier
 		case err != nil || len(granted) != reservationBytes:

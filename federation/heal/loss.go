@@ -37,7 +37,7 @@ type loss struct {
 }
 
 func newLoss(h *healing, c *record.Channel, from *source) *loss {
-	l := &loss{h: h, channel: c, head: from.head, selector: c.Selector, spaces: map[space]*localSpace{}, unknown: unknownRecords{}}
+	l := &loss{h: h, channel: c, head: from.head, selector: c.Selector, unknown: unknownRecords{}}
 	if from.document != nil {
 		l.selector = from.document.Selector
 	}

@@ -2,6 +2,8 @@ package heal
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,28 +27,46 @@ type localSpace struct {
 	tenant, namespace uint32
 }
 
-// findSpace returns nil for a namespace that is not federated here.
-func findSpace(r state.Reader, s space) (found *localSpace, err error) {
-	err = state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
-		if ns.Tenant == s.tenant && ns.Namespace == s.name {
-			found = &localSpace{ns, tenant, namespace}
-		}
+// readSpaces returns the namespaces that are federated here.
+func readSpaces(r state.Reader) (map[space]*localSpace, error) {
+	all := map[space]*localSpace{}
+	return all, state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
+		all[space{ns.Tenant, ns.Namespace}] = &localSpace{ns, tenant, namespace}
 		return nil
 	})
-	return found, err
+}
+
+// overtaken reports whether a record was recovered from a newer copy of another channel.
+func (l *loss) overtaken(k *record.FeedKey) bool {
+	return slices.ContainsFunc(l.h.channels, func(c record.Channel) bool {
+		if c.ID == l.channel.ID || c.Class != l.channel.Class || !c.Selector.Picks(k) {
+			return false
+		}
+		other := l.h.head(c.ID)
+		return cmp.Or(cmp.Compare(other.Position.Incarnation, l.head.Position.Incarnation), cmp.Compare(other.Revision, l.head.Revision)) > 0
+	})
+}
+
+// keepUnknown sets aside a record of the old data that is about to be replaced, if the copy is from
+// a later incarnation that never had it.
+func (l *loss) keepUnknown(r state.Reader, m *merged, mine *record.Record) error {
+	h := l.h
+	known := entryOf(h.Recovered, h.row.Incarnation).GetChannels()[l.channel.ID]
+	if l.head.Position.Incarnation <= h.row.Incarnation || mine.Origin != (record.Origin{}) || mine.ModifyRevision <= known || mine.ModifyRevision > h.StartedData {
+		return nil
+	}
+	return m.setAside(r, mine)
 }
 
 // merge decides what to do with an item of the copy. An item without an entry is missing there.
 func (l *loss) merge(r state.Reader, item record.FeedItem) (m merged, err error) {
-	if m.key, err = record.DecodeFeedKey(item.Key); err != nil {
+	if m.key, err = record.DecodeFeedKey(item.Key); err != nil || l.overtaken(&m.key) {
 		return m, err
 	}
-	s := space{m.key.Tenant, m.key.Namespace}
-	in, cached := l.spaces[s]
-	if !cached {
-		in, err = findSpace(r, s)
-		l.spaces[s] = in
+	if l.spaces == nil {
+		l.spaces, err = readSpaces(r)
 	}
+	in := l.spaces[space{m.key.Tenant, m.key.Namespace}]
 	if m.unplaced = in == nil; err != nil || m.unplaced {
 		return m, err
 	}
@@ -91,7 +111,7 @@ func (l *loss) mergePresent(r state.Reader, m *merged, in *localSpace, mine *rec
 	}
 	if home && !m.kept {
 		m.ops = []record.TxnOp{{Type: record.TxnPut, Key: mine.Key, Value: entry.Value, Attributes: entry.Attributes}}
-		return nil
+		return l.keepUnknown(r, m, mine)
 	}
 	return m.setAside(r, &record.Record{Key: mine.Key, ModifyRevision: entry.Revision, Value: entry.Value, Attributes: entry.Attributes})
 }
@@ -125,6 +145,9 @@ func (l *loss) mergeMissing(r state.Reader, m *merged, in *localSpace, mine *rec
 		case complete.Incarnation == 0 || complete.After(l.head.Position):
 			return nil // the peer has only a part of the adopted records
 		}
+	}
+	if err == nil && len(m.ops) == 0 {
+		err = l.keepUnknown(r, m, mine)
 	}
 	m.ops = append(m.ops, record.TxnOp{Type: record.TxnDelete, Key: mine.Key})
 	return err

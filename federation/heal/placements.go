@@ -49,21 +49,23 @@ func (s *lostSetup) addPlacement(name string, value []byte) error {
 }
 
 func (s *lostSetup) recoverPlacements(ctx context.Context) (err error) {
+	var have map[space]*localSpace
+	if err := s.f.here.Read(func(r state.Reader) (err error) {
+		have, err = readSpaces(r)
+		return err
+	}); err != nil {
+		return err
+	}
 	for _, in := range slices.SortedFunc(maps.Keys(s.placements), space.compare) {
-		err = cmp.Or(err, s.recoverSpace(ctx, in, s.placements[in]))
+		err = cmp.Or(err, s.recoverSpace(ctx, in, have[in], s.placements[in]))
 	}
 	return err
 }
 
 // recoverSpace gives a namespace the placements of the copy.
-func (s *lostSetup) recoverSpace(ctx context.Context, in space, want []lostPlacement) error {
-	var have *localSpace
-	err := s.f.here.Read(func(r state.Reader) (err error) {
-		have, err = findSpace(r, in)
-		return err
-	})
+func (s *lostSetup) recoverSpace(ctx context.Context, in space, have *localSpace, want []lostPlacement) (err error) {
 	created := have == nil
-	if err == nil && created {
+	if created {
 		have, err = s.createSpace(ctx, in, want)
 	}
 	if err != nil || have == nil {

@@ -27,6 +27,7 @@ type healing struct {
 	wasted time.Duration // spent on transfers that must be repeated
 	// contained has, by channel, the newest revision that a peer offers and that the old data has too.
 	contained map[uint32]uint64
+	channels  []record.Channel
 }
 
 func (h *healing) writer() record.Writer { return record.RecoveryWriter(h.f.here.Now().UnixNano()) }
@@ -98,7 +99,8 @@ func (h *healing) begin(r state.Reader) error {
 		FencedAt: h.row.FencedAt, StartedData: start.at.Data, StartedSystem: start.at.System, Seen: h.row.Seen,
 		Report: &pb.Healing{At: timestamppb.New(h.f.here.Now()), Revision: at.Data},
 	}
-	return h.beginLineage(r, start.fencedAt == h.row.FencedAt)
+	// The reason of every fence that a region sets itself starts with these words; see feed.Guard.
+	return h.beginLineage(r, start.fencedAt == h.row.FencedAt && !strings.HasPrefix(h.row.Reason, "a peer has "))
 }
 
 // save stores the progress if it has changed. A full disk does not stop the healing, because the

@@ -26,6 +26,7 @@ func (h *healing) round(ctx context.Context) (complete bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	h.channels = channels
 	more := false
 	for _, settings := range []bool{true, false} {
 		for i := range channels {

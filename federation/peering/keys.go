@@ -204,7 +204,8 @@ func signedByAny(keys []ed25519.PublicKey, message []byte, signature [64]byte) b
 func (g *Registry) CheckFormerKeys(ctx context.Context, encoded []byte) error {
 	keys := g.formerKeysThat(false)
 	head, malformed := record.DecodeFeedHead(encoded)
-	if len(keys) == 0 || malformed != nil || head.Region != g.self {
+	const maxIncarnation = 4_000_000_000 // beyond it, no incarnation would be left to end the fence
+	if len(keys) == 0 || malformed != nil || head.Region != g.self || head.Position.Incarnation > maxIncarnation {
 		return nil
 	}
 	foreign := false
