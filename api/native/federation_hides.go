@@ -214,6 +214,12 @@ func (p *preview) removal(ctx context.Context, req *pb.RemovePeerRequest) ([16]b
 	if region == p.api.cfg.Region.Status().RegionID {
 		return region, fault.Field("region", "%q is the local region", req.GetRegion()).WithHint("specify a peer; `supercluster region peer ls` lists the peers")
 	}
+	if admin, ok := p.admin(); ok {
+		if _, healing := admin.HealingSince(); healing {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("this region is healing: removing %q accepts the loss of the records that only it has; "+
+				"`supercluster region unfence --dry-run` shows the counts", req.GetRegion()))
+		}
+	}
 	return region, p.shown(region, 0)
 }
 
