@@ -91,7 +91,7 @@ func (tb *Table) missingFrom(r state.Reader, k record.Key, mark *record.Retentio
 	}
 	p, key := ns.Home(k.Name), feedKeyOf(k, mark)
 	byAdopter := p.Home == mark.DeletedBy && p.Home != mark.Alias && p.From != 0
-	if mark.Lost || !byAdopter && p.Home != mark.Alias {
+	if !byAdopter && p.Home != mark.Alias {
 		return 0, c, nil
 	}
 	if byAdopter {

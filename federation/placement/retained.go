@@ -2,6 +2,7 @@ package placement
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -48,7 +49,7 @@ func (r *Retained) Cursor() string { return cursorOf(r.Record.Key) }
 
 func cursorOf(k record.Key) string { return string(record.AppendRetentionName(nil, k.Kind, k.Name)) }
 
-func (tb *Table) eachSelected(s Selection, fn func(state.Reader, record.Key, *record.Retention) error) (err error) {
+func (tb *Table) eachSelected(s Selection, after string, fn func(state.Reader, record.Key, *record.Retention) error) (err error) {
 	var region [16]byte
 	if s.Region != "" {
 		if region, err = tb.peers.CurrentOrFormer(s.Region); err != nil {
@@ -60,7 +61,7 @@ func (tb *Table) eachSelected(s Selection, fn func(state.Reader, record.Key, *re
 		if err != nil {
 			return err
 		}
-		return state.EachRetained(r, func(k record.Key, mark *record.Retention) error {
+		return state.EachRetainedAfter(r, after, func(k record.Key, mark *record.Retention) error {
 			if k.Tenant != s.Tenant || k.Namespace != s.Namespace || !strings.HasPrefix(k.Name, s.Prefix) || s.Region != "" && mark.Alias != alias {
 				return nil
 			}
@@ -69,12 +70,14 @@ func (tb *Table) eachSelected(s Selection, fn func(state.Reader, record.Key, *re
 	})
 }
 
+var errPageFull = errors.New("the page is full")
+
 // ListRetained returns the page of retained records after a cursor, and whether more follow.
 func (tb *Table) ListRetained(s Selection, after string) (page []Retained, more bool, err error) {
 	size := 0
-	err = tb.eachSelected(s, func(r state.Reader, k record.Key, mark *record.Retention) error {
-		if more = len(page) >= pageRecords || size >= pageBytes; more || cursorOf(k) <= after {
-			return nil
+	err = tb.eachSelected(s, after, func(r state.Reader, k record.Key, mark *record.Retention) error {
+		if len(page) >= pageRecords || size >= pageBytes {
+			return errPageFull
 		}
 		rec, _, err := state.Get(r, k, 0)
 		if err != nil {
@@ -84,7 +87,10 @@ func (tb *Table) ListRetained(s Selection, after string) (page []Retained, more 
 		page, size = append(page, Retained{rec, tb.peers.Name(rec.Origin.Home), reason}), size+len(rec.Value)
 		return err
 	})
-	return page, more, err
+	if errors.Is(err, errPageFull) {
+		return page, true, nil
+	}
+	return page, false, err
 }
 
 func feedKeyOf(k record.Key, mark *record.Retention) *record.FeedKey {
@@ -107,7 +113,7 @@ func (tb *Table) reasonOf(r state.Reader, rec *record.Record, mark *record.Reten
 	if selector, err := state.ImportSelector(r, mark.Alias); err != nil || !selector.Picks(feedKeyOf(k, mark)) {
 		return notSelected, err
 	}
-	if c, err := tb.carriageOf(r, mark.Alias, feedKeyOf(k, mark)); err != nil || mark.Lost || tb.mayBeLost(rec, mark, c) {
+	if c, err := tb.carriageOf(r, mark.Alias, feedKeyOf(k, mark)); err != nil || tb.mayBeLost(rec, mark, c) {
 		return lostByHome, err
 	}
 	return notExported, nil
@@ -127,7 +133,7 @@ func versionOf(r state.Reader, k record.Key) (recordVersion, error) {
 // DiscardRetained deletes retained records and returns their number.
 func (tb *Table) DiscardRetained(ctx context.Context, s Selection, w record.Writer) (uint64, error) {
 	var all []recordVersion
-	if err := tb.eachSelected(s, func(r state.Reader, k record.Key, _ *record.Retention) error {
+	if err := tb.eachSelected(s, "", func(r state.Reader, k record.Key, _ *record.Retention) error {
 		v, err := versionOf(r, k)
 		all = append(all, v)
 		return err
@@ -142,7 +148,7 @@ func (tb *Table) DiscardRetained(ctx context.Context, s Selection, w record.Writ
 // still stored in its channels do not need this, because the state machine hands them over.
 func (tb *Table) AdoptRetained(ctx context.Context, s Selection, w record.Writer) (n uint64, from string, err error) {
 	var all []recordVersion
-	if err := tb.eachSelected(s, func(r state.Reader, k record.Key, _ *record.Retention) error {
+	if err := tb.eachSelected(s, "", func(r state.Reader, k record.Key, _ *record.Retention) error {
 		ns, found, err := state.ReadFederated(r, k.Tenant, k.Namespace)
 		if err != nil || !found || ns.Home(k.Name) != ns.Home(s.Prefix) || ns.Home(k.Name).Home != state.AliasSelf {
 			return err

@@ -24,8 +24,6 @@ type Retention struct {
 	// Generation is set if the record was missing from a snapshot. It is the generation that the
 	// channel had before the snapshot.
 	Generation uint64
-	// Lost is set if the home is known to have lost the record rather than deleted it.
-	Lost bool
 	// DeletedBy is a region that deleted its record of this name while it was not the home here.
 	DeletedBy uint32
 }
@@ -62,7 +60,7 @@ func AppendRetention(dst []byte, r *Retention) []byte {
 	dst = binary.AppendUvarint(append(dst, rowFormat), uint64(r.Alias))
 	dst = appendString(append(dst, r.Tenant[:]...), r.Namespace)
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Incarnation), r.Generation)
-	return binary.AppendUvarint(append(dst, flag(r.Lost, 1)), uint64(r.DeletedBy))
+	return binary.AppendUvarint(dst, uint64(r.DeletedBy))
 }
 
 // DecodeRetention reads the value of a mark.
@@ -73,7 +71,7 @@ func DecodeRetention(b []byte) (Retention, error) {
 	}
 	r := Retention{
 		Alias: c.uint32(), Tenant: c.id(), Namespace: c.string(), Incarnation: c.uint64(), Generation: c.uint64(),
-		Lost: c.uint8() != 0, DeletedBy: c.uint32(),
+		DeletedBy: c.uint32(),
 	}
 	return r, c.endOf("retention", len(b))
 }

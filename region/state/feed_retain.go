@@ -19,7 +19,7 @@ func (m retention) covers(kind record.Kind) bool {
 
 // keep retains a record that a change is about to hide, and reports whether it did.
 func (m retention) keep(in *inbound, s *shownChange, rec *record.Record) (bool, error) {
-	if !m.covers(s.key.Kind) || s.deleted && !s.retain {
+	if !m.covers(s.key.Kind) || s.deleted {
 		return false, nil
 	}
 	if needed, err := in.protection.Needs(m.kv, s.key, rec.Value); err != nil || !needed {
@@ -31,7 +31,7 @@ func (m retention) keep(in *inbound, s *shownChange, rec *record.Record) (bool, 
 	}
 	return true, m.set(s.key, &record.Retention{
 		Alias: in.alias, Tenant: s.feed.Tenant, Namespace: s.feed.Namespace, Incarnation: in.state.Position.Incarnation,
-		Generation: in.replacedGeneration, Lost: s.retain, DeletedBy: mark.DeletedBy,
+		Generation: in.replacedGeneration, DeletedBy: mark.DeletedBy,
 	})
 }
 
@@ -190,8 +190,21 @@ func EachRetained(r Reader, fn func(record.Key, *record.Retention) error) error 
 	return eachRetention(r, record.RetentionPrefix(), fn)
 }
 
+// EachRetainedAfter continues EachRetained after a result of record.AppendRetentionName.
+func EachRetainedAfter(r Reader, name string, fn func(record.Key, *record.Retention) error) error {
+	prefix := record.RetentionPrefix()
+	if next := record.PrefixSuccessor([]byte(name)); bytes.HasPrefix(next, prefix) {
+		return eachRetentionFrom(r, next, prefix, fn)
+	}
+	return eachRetention(r, prefix, fn)
+}
+
 func eachRetention(r Reader, prefix []byte, fn func(record.Key, *record.Retention) error) error {
-	return scan(r, prefix, record.PrefixSuccessor(bytes.Clone(prefix)), func(key, value []byte) error {
+	return eachRetentionFrom(r, prefix, prefix, fn)
+}
+
+func eachRetentionFrom(r Reader, from, prefix []byte, fn func(record.Key, *record.Retention) error) error {
+	return scan(r, from, record.PrefixSuccessor(bytes.Clone(prefix)), func(key, value []byte) error {
 		k, err := record.DecodeRetentionKey(key)
 		if err != nil {
 			return err

@@ -17,9 +17,6 @@ type shownChange struct {
 	// deleted is set if the home has deleted the record. Otherwise it is only hidden, and is retained
 	// if a protection needs it.
 	deleted bool
-	// retain is set if the home has lost the record. If a protection needs it, it is retained until it
-	// is replaced or discarded, even though the home confirms that it does not have it.
-	retain bool
 	// stored is a hidden record that this region adopts.
 	stored *record.FeedEntry
 }
