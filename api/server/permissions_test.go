@@ -87,6 +87,13 @@ func (w *world) smallRoles(t *testing.T) {
 	w.withRules(t, "exact", `{"verbs":["list","put","watch"],"kinds":["config","instance"],"names":["db/password","web/192.0.2.2-80"]}`)
 	w.write(t, `{"role":{"tenant":"*","name":"one-placement","rules":[{"verbs":["delete"],"kinds":["placement"],"names":["web"]}]}}`)
 	w.grant(t, "one-placement", access.AllTenants, "one-placement", "")
+	w.write(t, `{"role":{"tenant":"*","name":"inviter","rules":[{"verbs":["create"],"kinds":["region"]}]}}`)
+	w.grant(t, "inviter", access.AllTenants, "inviter", "")
+	w.steps(t,
+		step{"inviter", "FederationService/CreateInvitation", `{}`, "ok", "", ""},
+		step{"inviter", "FederationService/CreateInvitation", `{"replace_keys":"dc2"}`, "denied", `delete region "dc2"`, ""},
+		step{"inviter", "FederationService/AcceptInvitation", `{"invitation":{"region":"dc2"},"replace_keys":"dc2"}`, "denied", `delete region "dc2"`, ""},
+	)
 	const route = `{"documents":[{"resource":{"route":{` + webRoute + `,"service":"web"}}}]}`
 	w.steps(t,
 		step{"putter", "ResourceService/CheckResources", route, "ok", "", "denied"},
