@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/fault"
 )
 
@@ -31,6 +32,17 @@ func newGuard(a *cli.App, cmd *cobra.Command) *guard {
 		dryRun: cmd.Flags().Bool("dry-run", false, "show the affected records without changing anything"),
 		yes:    cmd.Flags().Bool("yes", false, "do not ask for confirmation"),
 	}
+}
+
+// PreviewPlacements is the resource.Previewer of the commands that work on every kind.
+func PreviewPlacements(a *cli.App, cmd *cobra.Command) resource.Preview {
+	long := cmd.Long
+	g := newGuard(a, cmd)
+	cmd.Long = long + "\n\nFor a placement, the command first shows how many records it hides, and asks for confirmation on a terminal."
+	for _, name := range []string{"dry-run", "yes"} {
+		cmd.Flag(name).Usage += " (placements only)"
+	}
+	return g.run
 }
 
 // step is one call to the server.

@@ -15,9 +15,9 @@ func CommandsFor(a *cli.App, kind, example string) (all []*cobra.Command) {
 		args             int
 	}{
 		{resourceGetCommand(a), "get NAME", "Print a " + kind + " as an `apply` document", " > " + example + ".yaml", 1},
-		{resourceDeleteCommand(a), "delete NAME", "Delete a " + kind + " and keep its history", " -m 'no longer used'", 1},
+		{resourceDeleteCommand(a, nil), "delete NAME", "Delete a " + kind + " and keep its history", " -m 'no longer used'", 1},
 		{resourceHistoryCommand(a), "history NAME", "List the last 32 versions of a " + kind + " with author, time and message", "", 1},
-		{resourceRollbackCommand(a), "rollback NAME REVISION", "Write an earlier version of a " + kind + " as a new version", " 12", 2},
+		{resourceRollbackCommand(a, nil), "rollback NAME REVISION", "Write an earlier version of a " + kind + " as a new version", " 12", 2},
 	} {
 		cmd := &cobra.Command{
 			Use: c.use, Short: c.short, Example: "  supercluster " + kind + " " + c.cmd.Name() + " " + example + c.more, Args: cli.Args(c.args, c.args),

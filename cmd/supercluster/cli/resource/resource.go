@@ -18,10 +18,13 @@ import (
 
 // KindCommands returns the commands that work on every kind: get, put, delete, history, diff and
 // rollback.
-func KindCommands(a *cli.App) []*cobra.Command {
+func KindCommands(a *cli.App) []*cobra.Command { return KindCommandsWith(a, nil) }
+
+// KindCommandsWith is KindCommands with a preview for the writes of placements.
+func KindCommandsWith(a *cli.App, p Previewer) []*cobra.Command {
 	all := []*cobra.Command{
-		resourceGetCommand(a), resourcePutCommand(a), resourceDeleteCommand(a), resourceHistoryCommand(a), resourceDiffCommand(a),
-		resourceRollbackCommand(a),
+		resourceGetCommand(a), resourcePutCommand(a, p), resourceDeleteCommand(a, p), resourceHistoryCommand(a), resourceDiffCommand(a),
+		resourceRollbackCommand(a, p),
 	}
 	for _, cmd := range all {
 		cli.RegionWideFlag(cmd)
@@ -132,7 +135,7 @@ func listResources(ctx context.Context, a *cli.App, c *cli.Client, kind, prefix 
 	})
 }
 
-func resourcePutCommand(a *cli.App) *cobra.Command {
+func resourcePutCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put KIND NAME -f FILE", Short: "Create or replace one resource from a YAML or JSON file",
 		Long: `Create or replace one resource from its fields in YAML or JSON, in the format that ` + "`get KIND NAME`" + ` prints. The file can
@@ -144,6 +147,7 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 	file := cmd.Flags().StringP("file", "f", "", "file that contains the fields, or - for standard input")
 	create := cmd.Flags().Bool("create", false, "fail if the resource exists")
 	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
+	g := previewer.guard(a, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *file == "" {
 			return fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
@@ -152,13 +156,20 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			in, err := resourceOf(c, *file, data, args[0], args[1])
-			if err != nil {
+		var in *pb.Resource
+		parse := func(_ context.Context, c *cli.Client) (err error) {
+			if in, err = resourceOf(c, *file, data, args[0], args[1]); err != nil {
 				return err
 			}
+			g.put(in.GetPlacement(), *force)
 			if ref, err := registry.ResourceRef(in); err == nil {
-				if err := checkFilePlace(cmd, ref.Tenant, ref.Namespace); err != nil {
+				return checkFilePlace(cmd, ref.Tenant, ref.Namespace)
+			}
+			return nil
+		}
+		return g.run(args[0], parse, func(ctx context.Context, c *cli.Client) error {
+			if in == nil {
+				if err := parse(ctx, c); err != nil {
 					return err
 				}
 			}
@@ -207,14 +218,15 @@ func resourceOf(c *cli.Client, file string, data []byte, kindName, name string) 
 // Describe returns a message as a YAML document for `apply`.
 func Describe(kind string, m proto.Message) ([]byte, error) { return document.Describe(kind, m) }
 
-func resourceDeleteCommand(a *cli.App) *cobra.Command {
+func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "delete KIND NAME", Short: "Delete a resource and keep its history", Long: "Delete a resource. Its history is kept, so `rollback` can restore it. Deleting a secret destroys the values of all its\nversions, which cannot be undone." + kindHelp(),
 		Example: "  supercluster delete route shop -m 'moved to edge'", Args: cli.Args(2, 2),
 	}
 	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
+	g := previewer.guard(a, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+		return g.run(args[0], g.deletion(args[1], *force), func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err

@@ -133,19 +133,20 @@ func versionText(a *cli.App, name string, versions []*pb.ResourceVersion, i int)
 	return fmt.Sprintf("%s@%d", name, revision), text, err
 }
 
-func resourceRollbackCommand(a *cli.App) *cobra.Command {
+func resourceRollbackCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rollback KIND NAME REVISION", Short: "Restore an earlier revision of a resource as a new revision",
 		Long:    "Restore an earlier revision of a resource as a new revision, even if the resource has since been deleted. `history`\nlists the revisions." + kindHelp(),
 		Example: "  supercluster rollback route shop 12 -m 'the new host was wrong'", Args: cli.Args(3, 3),
 	}
 	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
+	g := previewer.guard(a, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		to, err := parseRevision(args[2])
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+		return g.run(args[0], g.rollback(args[1], to, *force), func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
