@@ -145,6 +145,54 @@ func TestSession_AcceptedLoss(t *testing.T) {
 	})
 }
 
+func TestSession_HomeChangedWithoutAdoption(t *testing.T) {
+	withSessions(t, func(w *world, a, b, c *site) {
+		left, kept := a.sessionPut(config("app"), "new"), a.sessionPut(config("kept"), "new")
+		w.converge(time.Minute)
+		for _, s := range w.regions {
+			s.place("app", b)
+		}
+		time.Sleep(5 * time.Second) // virtual: the placements replicate
+		for _, s := range []*site{b, c} {
+			s.sessionFails(left, fault.Compacted, "without an adoption")
+			s.sessionShows(kept)
+		}
+	})
+}
+
+func TestSession_AdopterIsRestored(t *testing.T) {
+	for _, recovers := range []bool{true, false} {
+		withSessions(t, func(w *world, a, b, c *site) {
+			backup := b.store.pin()
+			write := a.sessionPut(config("app"), "new")
+			w.converge(time.Minute)
+			w.isolate(a, true)
+			b.adopts(b, time.Minute, "")
+			c.adopts(b, time.Minute, "")
+			c.sessionShows(write)
+			proof := b.head(uint32(record.ClassConfig), record.FeedPosition{Incarnation: 1, Sequence: 5000}, record.Digest{})
+			b.comesBack(backup)
+			if recovers {
+				w.heal(b, c)
+			} else {
+				b.do(record.Op{Type: record.OpFence, SetFence: &record.SetFence{Fence: record.FenceHealing, Proof: proof}})
+			}
+			time.Sleep(time.Minute) // virtual: it recovers what it can
+			if _, err := b.fed().Admin().Unfence(w.t.Context(), record.Writer{}); err != nil {
+				w.t.Fatal(err)
+			}
+			w.heal(b, c)
+			time.Sleep(time.Minute) // virtual: the new incarnation replicates
+			if recovers {
+				b.sessionShows(write)
+				c.sessionShows(write)
+			} else {
+				c.sessionFails(write, fault.Compacted, "later lost adopted records")
+			}
+		})
+	}
+}
+
 func TestSession_Hidden(t *testing.T) {
 	withSessions(t, func(_ *world, a, b, c *site) {
 		b.do(record.Op{Type: record.OpTake, Take: &record.Take{RegionID: a.id, Selector: record.Selector{{Name: "shown"}}}})

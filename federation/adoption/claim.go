@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -38,6 +39,14 @@ type claim struct {
 	stored         *pb.StoredAdoption
 	// arrived: the region has announced that its channels have all records, and this region has imported that far.
 	arrived bool
+}
+
+// noteExported records the position at which a channel of this region has all adopted records.
+// Session reads compare it with what a later restore or adoption has kept.
+func (c *claim) noteExported(channel uint32, incarnation, revision uint64) {
+	if steps := c.stored.GetSteps(); c.home == state.AliasSelf && len(steps) > 0 && steps[len(steps)-1].GetAdopted() != nil {
+		steps[len(steps)-1].Adopted[local.AdopterChannel|channel] = &pb.AdoptedPosition{Incarnation: incarnation, Revision: revision}
+	}
 }
 
 // find returns the claim that a region makes for a home and a prefix, or nil.

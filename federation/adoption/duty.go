@@ -90,6 +90,7 @@ func (d *round) announce(r state.Reader, s *space, c *claim) error {
 		}
 		if channel.Class == record.ClassConfig || channel.Class == record.ClassServices {
 			c.stored.Incarnation, c.stored.Sequences[channel.ID] = f.Position.Incarnation, f.Position.Sequence
+			c.noteExported(channel.ID, f.Position.Incarnation, f.Revision)
 		}
 	}
 	op, err := s.place(c, d.writer("all records are adopted"))

@@ -43,6 +43,10 @@ type sessionCheck struct {
 	// tenant in the region of the write, or zero if there is no link.
 	space  *record.FederatedNamespace
 	tenant [16]byte
+	// adoptedPrefixes are the placements that were adopted from that region. Each of handovers starts
+	// with an adoption that included the write.
+	adoptedPrefixes []string
+	handovers       [][]*pb.AdoptionStep
 }
 
 type sessionChannel struct {
@@ -68,6 +72,11 @@ func (c *sessionCheck) visible() (bool, error) {
 	if err := c.checkHomes(adopted); err != nil {
 		return false, err
 	}
+	for _, steps := range c.handovers {
+		if err := c.checkKept(steps); err != nil {
+			return false, err
+		}
+	}
 	if adopted {
 		if settled, err := c.homesSettled(); err != nil || !settled {
 			return false, err
@@ -76,7 +85,7 @@ func (c *sessionCheck) visible() (bool, error) {
 	}
 	switch {
 	case len(c.classes) == 0 && (adopted || !c.own()):
-		return true, nil
+		return true, c.checkMoved()
 	case c.own():
 		return true, c.checkOwn()
 	case c.removed:
@@ -85,7 +94,10 @@ func (c *sessionCheck) visible() (bool, error) {
 	if arrived, err := c.arrived(); err != nil || !arrived {
 		return false, err
 	}
-	return true, c.checkShown()
+	if err := c.checkShown(); err != nil {
+		return false, err
+	}
+	return true, c.checkMoved()
 }
 
 func (c *sessionCheck) load() (err error) {
@@ -269,11 +281,14 @@ func (c *sessionCheck) checkAdoptions() (adopted bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		for _, step := range steps {
+		for i, step := range steps {
 			if !bytes.Equal(step.GetFrom(), c.write.Region[:]) {
 				continue
 			}
-			if adopted = true; !c.adoptedBy(step) && !c.writtenAfter(step, p.Home == c.alias) {
+			adopted, c.adoptedPrefixes = true, append(c.adoptedPrefixes, p.Prefix)
+			if c.adoptedBy(step) {
+				c.handovers = append(c.handovers, steps[i:])
+			} else if !c.writtenAfter(step, p.Home == c.alias) {
 				return false, c.lost("was replaced as the home before the write was known to be replicated")
 			}
 		}
@@ -282,10 +297,12 @@ func (c *sessionCheck) checkAdoptions() (adopted bool, err error) {
 }
 
 func (c *sessionCheck) adoptedBy(step *pb.AdoptionStep) bool {
-	return c.inChannels(c.subject.Kind.Row().Class, func(channel uint32) bool {
-		at := step.GetAdopted()[channel]
-		return !c.write.after(at.GetIncarnation(), at.GetRevision()) && (at.GetIncarnation() == c.write.Incarnation || c.recovered(channel))
-	})
+	return c.inChannels(c.subject.Kind.Row().Class, func(channel uint32) bool { return c.adoptedFrom(step, channel) })
+}
+
+func (c *sessionCheck) adoptedFrom(step *pb.AdoptionStep, channel uint32) bool {
+	at := step.GetAdopted()[channel]
+	return !c.write.after(at.GetIncarnation(), at.GetRevision()) && (at.GetIncarnation() == c.write.Incarnation || c.recovered(channel))
 }
 
 // writtenAfter reports whether the region had followed an adoption before it accepted the write,

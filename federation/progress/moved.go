@@ -1,0 +1,97 @@
+package progress
+
+import (
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// checkKept fails if a write was lost after the first of some adoptions had taken it over.
+func (c *sessionCheck) checkKept(steps []*pb.AdoptionStep) error {
+	for i, step := range steps {
+		home := &sessionCheck{t: c.t, rows: c.rows, subject: c.subject}
+		copy(home.write.Region[:], step.GetHome())
+		if _, _, known, err := state.FindRegion(c.rows, home.write.Region); err != nil {
+			return err
+		} else if !known && !home.own() {
+			continue
+		}
+		if err := home.load(); err != nil {
+			return err
+		}
+		records, described, err := home.incarnations()
+		if err != nil {
+			return err
+		}
+		lacking := false
+		kept := home.inChannels(c.subject.Kind.Row().Class, func(channel uint32) bool {
+			at := step.GetAdopted()[local.AdopterChannel|channel]
+			if at == nil { // the adoption has not finished, or the channel is newer
+				return true
+			}
+			home.write.Incarnation, home.write.Revision = at.GetIncarnation(), at.GetRevision()
+			has := records <= at.GetIncarnation() || home.recovered(channel)
+			if i+1 < len(steps) {
+				has = home.adoptedFrom(steps[i+1], channel)
+			}
+			lacking = lacking || !has
+			return has
+		})
+		switch {
+		case kept || !lacking:
+		case described < records:
+			return c.stillHealing("was replaced as the home by a region that is recovering")
+		default:
+			return c.lost("was replaced as the home by a region that later lost adopted records")
+		}
+	}
+	return nil
+}
+
+// incarnations returns the incarnations of the subject's records and of the region's document.
+func (c *sessionCheck) incarnations() (records, described uint64, err error) {
+	if c.own() {
+		row, _, err := state.ReadFederation(c.rows)
+		return row.Incarnation, row.Incarnation, err
+	}
+	for _, ch := range c.channels {
+		if ch.Class == record.ClassControl {
+			described = max(described, ch.state.Position.Incarnation)
+		}
+		if ch.Class == c.subject.Kind.Row().Class {
+			records = max(records, ch.state.Position.Incarnation)
+		}
+	}
+	return records, described, nil
+}
+
+// checkMoved fails if the write changed a record of the subject that has since got another home
+// without an adoption.
+func (c *sessionCheck) checkMoved() error {
+	moved := func(p record.Placement) bool {
+		return p.Home != c.alias && p.From != c.alias && !slices.Contains(c.adoptedPrefixes, p.Prefix)
+	}
+	if c.own() || c.subject.Complete || c.write.System || !slices.ContainsFunc(c.subject.placements(c.space), moved) {
+		return nil
+	}
+	for _, ch := range c.channels {
+		if ch.Class != c.subject.Kind.Row().Class || ch.state.Position.Incarnation != c.write.Incarnation {
+			continue
+		}
+		changes, err := c.changesIn(&ch)
+		if err != nil {
+			return err
+		}
+		for _, change := range changes {
+			k, err := record.DecodeFeedKey(change.Key)
+			if err == nil && k.Tenant == c.tenant && k.Namespace == c.space.Namespace && k.Kind == c.subject.Kind &&
+				c.subject.has(k.Name) && moved(c.space.Home(k.Name)) {
+				return c.lost("was replaced as the home without an adoption")
+			}
+		}
+	}
+	return nil
+}
