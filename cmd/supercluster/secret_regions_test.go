@@ -74,6 +74,8 @@ func TestSecretRegions_Relay(t *testing.T) {
 	dc1.run("secret destroy later")
 	dc3.reads("db/main", 0, "there is no secret")
 	dc3.reads("later", 0, "there is no secret")
+	dc2.until("[1]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
+	dc1.run("secret destroy db/main") // and with it its tombstone
 	dc2.until("0 0", func() string {
 		return fmt.Sprint(len(dc2.records(record.KindSecretReplica)), len(dc3.records(record.KindSecretValue)))
 	})

@@ -2,11 +2,14 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"supercluster/region/record"
 )
 
 // restoreFrom replaces the data of the region with a backup, and returns the output of the command.
@@ -56,19 +59,21 @@ func TestSecretRegions_Restore(t *testing.T) {
 		if out := dc1.restoreFrom(backup); !strings.Contains(out, "the peers dc2, dc3") || !strings.Contains(out, "stays fenced") {
 			t.Errorf("no warning about the peers:\n%s", out)
 		}
-		dc1.run("secret put fenced --regions dc3")
+		dc1.run("!secret put fenced --regions dc3 --timeout 5s", "the region is fenced")
+		dc1.run("!secret destroy fenced --timeout 5s", "the region is fenced")
 		dc1.put("newer", "unreviewed")
 		dc1.put("added", "one", "dc2")
 	})
 
 	dc2.reads("added", 0, "one")
+	dc1.run("secret put fenced --regions dc3")
 	for name, want := range map[string]string{
 		"cleared": `withdrawn from region "dc2"`, "destroyed": `withdrawn from region "dc2"`, "narrowed": "secret put narrowed --regions 'dc2'",
 		"version": "versions [1] were later deleted", "newer": "versions [3] exist only in the copies",
 	} {
 		dc1.until(want, func() string { out, _ := dc1.try("secret get " + name); return out })
 	}
-	dc1.until("5 secrets differ", func() string { out, _ := dc1.try("federation status"); return out })
+	dc1.until("6 secrets differ", func() string { out, _ := dc1.try("federation status"); return out })
 	dc2.reports("newer", "was restored")
 	dc2.reads("newer", 0, "three")
 	dc2.reads("narrowed", 0, "two")
@@ -92,15 +97,54 @@ func TestSecretRegions_Restore(t *testing.T) {
 	dc2.reads("lost", 0, "only copy")
 
 	dc1.run("secret destroy newer --version 1")
-	dc2.reads("newer", 1, "is destroyed")
+	dc2.reads("newer", 1, "is deleted")
 	dc1.run("secret put cleared --regions dc2")
 	dc2.reads("cleared", 0, "two")
 	dc1.put("newer", "four")
 	dc2.reads("newer", 0, "four")
+	dc2.reads("newer", 1, "is destroyed")
 	dc1.run("secret put destroyed --regions=")
 	for _, name := range []string{"cleared", "newer", "destroyed", "same", "added", "fenced"} {
 		if problem := dc1.secret(name).GetStatus().GetRestoreProblem(); problem != "" {
 			t.Errorf("%s: %s", name, problem)
 		}
 	}
+}
+
+// The only named region returns from an old backup after the home was restored too.
+func TestSecretRegions_BothRestored(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSecretSites(t)
+	for _, name := range []string{"cleared", "destroyed", "newer"} {
+		dc1.put(name, "one", "dc2")
+		dc2.reads(name, 0, "one")
+	}
+	old, fresh := t.TempDir(), t.TempDir()
+	dc2.run("backup create --out " + old)
+	dc1.run("secret put cleared --regions=")
+	dc1.run("secret destroy destroyed")
+	dc2.reads("cleared", 0, "there is no secret")
+	dc2.reads("destroyed", 0, "there is no secret")
+	dc1.run("backup create --out " + fresh)
+	dc1.put("newer", "two")
+	dc1.put("lost", "only copy", "dc2")
+	dc2.reads("newer", 0, "two")
+	dc2.reads("lost", 0, "only copy")
+
+	dc1.restoreFrom(fresh)
+	dc2.reports("newer", "was restored")
+	dc2.reports("lost", "was restored")
+	dc1.put("healed", "one", "dc3")
+	dc3.reads("healed", 0, "one") // so it no longer relays the first incarnation
+	dc2.restoreFrom(old)
+	dc2.reads("cleared", 0, "there is no secret")
+	dc2.reads("destroyed", 0, "there is no secret")
+	dc2.reads("newer", 0, "two")
+	dc2.reads("lost", 0, "only copy")
+
+	dc1.put("lost", "replaced")
+	for _, name := range []string{"cleared", "newer", "lost", "healed"} {
+		dc1.run("secret destroy " + name)
+	}
+	dc2.until("[0]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
 }

@@ -220,6 +220,9 @@ func (m *machine) fencedOff(op *record.Op, r *record.Result) (bool, error) {
 		return false, err
 	}
 	off, err := m.exportable()
+	if !off && err == nil && m.head.Level >= record.LevelRecovery {
+		off, err = withdrawsSecret(m.kv, m.plan.changes)
+	}
 	if off {
 		refuse(r, record.StatusFenced, "the region runs on restored data and heals from its peers (%s); try again in a while",
 			f.row.Reason)

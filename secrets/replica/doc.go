@@ -14,6 +14,7 @@
 //	I4 a copy never replaces a secret of this region or a copy from another home, and is never sent on
 //	I5 a secret that is in step causes no write
 //	I6 a restored home does not send again what its peers know was withdrawn
+//	I7 a restored home keeps the records of a lost version until an operator writes the secret
 //
 // A Runner is safe for concurrent use.
 package replica

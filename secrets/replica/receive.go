@@ -103,7 +103,10 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	case !home.settled:
 		return problem{}, errWaiting
 	case !home.named && restored && !c.withdrawnBy(home):
-		return lost, nil
+		if withdrawn, err := c.inBackupOf(home); err != nil || !withdrawn {
+			return lost, err
+		}
+		fallthrough
 	case !home.named:
 		return problem{}, c.update(ctx, "withdrawn by its home", func(d *store.Draft) { d.Secret = nil })
 	}
@@ -135,7 +138,11 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	if restored && replacesLastCopy(m, c.local, unreviewed) {
 		return lost, c.dropDestroyed(ctx, m)
 	}
-	return c.copyVersions(ctx, home, m, key)
+	found, err := c.copyVersions(ctx, home, m, key)
+	if home.held() {
+		found = cmp.Or(found, lost)
+	}
+	return found, err
 }
 
 // dropWithdrawn removes the values whose records are gone. It requires no key.
@@ -162,7 +169,7 @@ func (c *receiving) copyVersions(ctx context.Context, home *offer, m *pb.Secret,
 		if secretspec.State(v, now) != secretspec.Active {
 			continue
 		}
-		if held := holds(c.local, v); held && !home.versions[v.GetVersion()] {
+		if held := holds(c.local, v); (held || home.held()) && !home.versions[v.GetVersion()] {
 			v.State = secretspec.Deleted // the home has removed the value, but could not write the metadata
 		} else if !held {
 			lacking = append(lacking, v)

@@ -30,6 +30,8 @@ type history struct {
 	fromBackup bool
 	// healed is set if the metadata record came back from a peer.
 	healed bool
+	// lost is set if the records belong to a secret that the backup did not contain.
+	lost bool
 }
 
 func (s *sending) loadHistory(rows state.Reader) error {
@@ -60,7 +62,7 @@ func (s *sending) reconcileRestore(ctx context.Context) error {
 	}
 	m, metadata := proto.CloneOf(s.secret.Message), &pb.StoredSecretReplica{}
 	proto.Merge(metadata, s.stored.metadata)
-	notes, err := s.reconcileVersions(ctx, m)
+	notes, err := s.reconcileVersions(ctx, m, metadata)
 	if err != nil {
 		return err
 	}
@@ -109,14 +111,14 @@ func (s *sending) reconcileRegions(m *pb.Secret, metadata *pb.StoredSecretReplic
 			name = peer.Region.GetName()
 		}
 		notes = append(notes, fmt.Sprintf("region %q has a copy that is no longer updated", name))
-		return true
+		return !listsWithdrawn(metadata, s.cfg.Self[:])
 	})
 	return notes
 }
 
 // reconcileVersions deletes the versions that were sent and whose records are gone. The records do
 // not show whether such a version was destroyed, so its value is kept.
-func (s *sending) reconcileVersions(ctx context.Context, m *pb.Secret) (notes []string, err error) {
+func (s *sending) reconcileVersions(ctx context.Context, m *pb.Secret, metadata *pb.StoredSecretReplica) (notes []string, err error) {
 	if !s.healed {
 		return nil, nil
 	}
@@ -149,6 +151,7 @@ func (s *sending) reconcileVersions(ctx context.Context, m *pb.Secret) (notes []
 		notes = append(notes, fmt.Sprintf("versions %v were later deleted or destroyed, and are deleted again", deleted))
 	}
 	if len(lost) > 0 {
+		s.markHeld(metadata)
 		notes = append(notes, fmt.Sprintf("versions %v exist only in the copies, so read them there before you write a new version", lost))
 	}
 	return notes, nil
@@ -159,18 +162,23 @@ func (s *sending) names(region []byte) bool {
 	return slices.ContainsFunc(s.recipients, func(r recipient) bool { return bytes.Equal(r.id[:], region) })
 }
 
-// newMetadata returns a metadata record without recipients and contents. A region that has ever been
-// restored lists the former recipients in it: one that has missed the restore could not otherwise
-// tell a withdrawal from a loss.
+// newMetadata returns a metadata record without recipients and contents. It lists the former
+// recipients for as long as the secret exists, so that they can tell a withdrawal from a loss after
+// a restore.
 func (s *sending) newMetadata() *pb.StoredSecretReplica {
 	rec := &pb.StoredSecretReplica{Incarnation: s.federation.Incarnation}
-	if s.federation.Incarnation <= 1 || s.origin.name == "" {
+	if s.federation.Incarnation <= 1 && s.cfg.Level() < record.LevelRecovery || s.origin.name == "" {
 		return rec
 	}
 	former := slices.Clone(s.stored.metadata.GetWithdrawn())
 	for _, entry := range s.stored.metadata.GetRecipients() {
-		former = append(former, entry.GetRegion())
+		if id := entry.GetRegion(); listsWithdrawn(s.stored.metadata, id) { // see markHeld
+			former = slices.DeleteFunc(former, func(other []byte) bool { return bytes.Equal(id, other) })
+		} else {
+			former = append(former, id)
+		}
 	}
+	former = slices.DeleteFunc(former, func(id []byte) bool { return bytes.Equal(id, s.cfg.Self[:]) })
 	slices.SortFunc(former, bytes.Compare)
 	if rec.Withdrawn = slices.DeleteFunc(slices.CompactFunc(former, bytes.Equal), s.names); len(rec.Withdrawn) > 0 {
 		rec.Created = secretspec.Version(s.secret.Message, 0).GetCreated()
@@ -181,7 +189,7 @@ func (s *sending) newMetadata() *pb.StoredSecretReplica {
 // withdrawnBy reports whether a restored home has withdrawn the copy, and has a version that is not
 // older than it.
 func (c *receiving) withdrawnBy(home *offer) bool {
-	return slices.ContainsFunc(home.metadata.GetWithdrawn(), func(id []byte) bool { return bytes.Equal(id, c.cfg.Self[:]) }) &&
+	return listsWithdrawn(home.metadata, c.cfg.Self[:]) &&
 		!home.metadata.GetCreated().AsTime().Before(secretspec.Version(c.local, 0).GetCreated().AsTime())
 }
 

@@ -39,7 +39,7 @@ func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 	if err := r.read(s.load); err != nil {
 		return outcome{}, err
 	}
-	out := outcome{sent: len(s.destinations) > 0}
+	out := outcome{sent: len(s.destinations) > 0, recorded: s.stored.metadata != nil}
 	if s.secret != nil && s.secret.Message.GetStatus().GetRestoreProblem() != "" {
 		out.problem = problem{reasonRestored, s.secret.Message.GetStatus().GetRestoreProblem()}
 	}
@@ -48,12 +48,18 @@ func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 		return out, nil
 	case s.federation.Fence == record.FenceHealing:
 		return out, errWaiting
+	case s.lost:
+		out.problem = problemf(reasonRestored, "the secret was lost in a restore: read it in a region that it named, then write it here with `supercluster secret put`")
+		return out, s.holdSecret(ctx)
 	}
 	if err := s.reconcileRestore(ctx); err != nil {
 		if !transient(err) {
 			out.problem = problemf(reasonUnsent, "the secret cannot be compared with its copies after a restore: %s", cause(err))
 		}
 		return out, err
+	}
+	if s.held() && out.problem.reason == reasonRestored {
+		return out, s.holdVersions(ctx)
 	}
 	if !out.sent {
 		return out, s.withdraw(ctx)
@@ -83,8 +89,11 @@ func (s *sending) load(rows state.Reader) (err error) {
 	if s.stored, err = readReplicas(rows, s.id, record.ScopeRegion); err != nil {
 		return err
 	}
-	if s.federation, _, err = state.ReadFederation(rows); err != nil || s.secret == nil || s.secret.Message.GetStatus().GetHomeId() != "" {
+	if s.federation, _, err = state.ReadFederation(rows); err != nil {
 		return err
+	}
+	if s.secret == nil || s.secret.Message.GetStatus().GetHomeId() != "" {
+		return s.loadLost(rows)
 	}
 	space, all, err := destinations(rows, s.view, s.id, s.secret.Message)
 	if s.destinations = all; err != nil || space == nil {
@@ -102,12 +111,18 @@ func (s *sending) load(rows state.Reader) (err error) {
 	return s.loadHistory(rows)
 }
 
-// withdraw removes all records except a list of former recipients, unless the secret has changed.
-func (s *sending) withdraw(ctx context.Context) error {
+// unchanged returns the condition that the secret is as this attempt has read it.
+func (s *sending) unchanged() record.Compare {
 	guard := record.Compare{Key: s.id.key(), Target: record.CompareModifyRevision, Operator: record.CompareEqual}
 	if s.secret != nil {
 		guard.Number = s.secret.ModifyRevision
 	}
+	return guard
+}
+
+// withdraw removes all records except a list of former recipients, unless the secret has changed.
+func (s *sending) withdraw(ctx context.Context) error {
+	guard := s.unchanged()
 	ops := []record.TxnOp{{Type: record.TxnDeleteRange, Range: s.id.replicaRange(record.ScopeRegion)}}
 	if rec := s.newMetadata(); len(rec.GetWithdrawn()) > 0 {
 		// Later versions of a secret that is no longer sent are not announced.

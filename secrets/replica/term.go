@@ -35,7 +35,9 @@ type outcome struct {
 	sent, copied bool
 	// offered is set if another region names this one for a secret of the name.
 	offered bool
-	problem problem
+	// recorded is set if this region has records for the name, which can be just a tombstone.
+	recorded bool
+	problem  problem
 }
 
 // attempt schedules the next attempt for a secret that has failed.
@@ -249,7 +251,7 @@ func (t *term) step(ctx context.Context, id secretID) {
 		out, outErr = t.send(limited, id)
 		in, inErr = t.receive(limited, id)
 	}
-	now := outcome{sent: out.sent, copied: in.copied, offered: in.offered, problem: cmp.Or(out.problem, in.problem)}
+	now := outcome{sent: out.sent, recorded: out.recorded, copied: in.copied, offered: in.offered, problem: cmp.Or(out.problem, in.problem)}
 	err := errors.Join(outErr, inErr)
 
 	t.mu.Lock()
