@@ -243,3 +243,16 @@ func TestProblems_Conflicts(t *testing.T) {
 		reports(c, "clone-fence", "region unfence")
 	})
 }
+
+func TestSession_AdopterIsRemoved(t *testing.T) {
+	withSessions(t, func(w *world, a, b, c *site) {
+		write := a.sessionPut(config("app"), "new")
+		w.converge(time.Minute)
+		w.isolate(a, true)
+		b.adopts(b, time.Minute, "")
+		c.adopts(b, time.Minute, "")
+		c.sessionShows(write)
+		c.do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: b.id, Removed: true}})
+		c.sessionFails(write, fault.Conflict, "no longer a peer")
+	})
+}

@@ -27,7 +27,7 @@ func (c *sessionCheck) checkHomes(adopted bool) error {
 				return err
 			}
 			home = &sessionCheck{t: c.t, rows: c.rows, write: Write{Region: regions[p.Home-1].ID}, subject: c.subject, space: c.space}
-			if err := home.checkAdopter(); err != nil {
+			if err := home.checkAdopter(p.Prefix); err != nil {
 				return err
 			}
 		}
@@ -43,13 +43,24 @@ func (c *sessionCheck) checkHomes(adopted bool) error {
 	return nil
 }
 
-// checkAdopter fails if the records of the check's region are hidden here.
-func (c *sessionCheck) checkAdopter() error {
+// checkAdopter fails if the records that the check's region has adopted are hidden or missing here.
+func (c *sessionCheck) checkAdopter(prefix string) error {
 	if err := c.loadPeer(); err != nil {
 		return err
 	}
 	if c.removed {
 		return c.hidden(fault.Conflict, "it has adopted the records, and is no longer a peer")
+	}
+	adoption, err := storedAdoption(c.rows, c.space, prefix)
+	if err != nil {
+		return err
+	}
+	for _, ch := range c.channels { // a restored region can have the placement before the records
+		sequence, named := adoption.GetSequences()[ch.ID]
+		complete := record.FeedPosition{Incarnation: adoption.GetIncarnation(), Sequence: sequence}
+		if named && ch.MayHave(c.t.here.Identity.RegionID) && complete.After(ch.state.Position) {
+			return c.hidden(fault.Unavailable, "the records that it has adopted have not arrived yet")
+		}
 	}
 	return c.checkShown()
 }

@@ -87,13 +87,19 @@ func (c *sessionCheck) resolveHealing() (current bool, err error) {
 
 // adoptionSteps returns the adoptions that led to a placement of this region.
 func adoptionSteps(r state.Reader, space *record.FederatedNamespace, prefix string) ([]*pb.AdoptionStep, error) {
+	stored, err := storedAdoption(r, space, prefix)
+	return stored.GetSteps(), err
+}
+
+// storedAdoption reads a placement of this region.
+func storedAdoption(r state.Reader, space *record.FederatedNamespace, prefix string) (*pb.StoredAdoption, error) {
 	name := fmt.Sprintf("%x/%s/%s", space.Tenant, space.Namespace, prefix)
 	rec, _, err := state.Get(r, record.Key{Kind: record.KindPlacement, Scope: record.ScopeRegion, Name: name}, 0)
 	stored := &pb.StoredAdoption{}
 	if err == nil {
 		err = proto.Unmarshal(rec.Value, stored)
 	}
-	return stored.GetSteps(), err
+	return stored, err
 }
 
 // PublishMilestones adds the healing that has ended and the adoptions that this region has followed

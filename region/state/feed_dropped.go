@@ -54,7 +54,7 @@ func (l lostCopies) keep(gone [][]byte, items []record.FeedItem) error {
 func (l lostCopies) replacedBy(item *record.FeedItem) (*record.Record, error) {
 	m, in := l.m, l.in
 	k, err := record.DecodeFeedKey(item.Key)
-	if err != nil || k.Regional || k.Kind.At(m.head.Level).Class == record.NeverLeaves {
+	if err != nil || k.Regional && k.Kind != record.KindSuperseded || k.Kind.At(m.head.Level).Class == record.NeverLeaves {
 		return nil, nil
 	}
 	row, found, err := m.imported(in, item.Key)
@@ -73,9 +73,12 @@ func (l lostCopies) replacedBy(item *record.FeedItem) (*record.Record, error) {
 		Record: record.Key{Shard: record.ShardData, Tenant: at.tenant, Namespace: at.namespace, Kind: k.Kind, Name: k.Name},
 		Alias:  in.alias, Incarnation: in.state.Position.Incarnation, Revision: old.Revision, Channel: in.channel,
 	}
-	// An adopted record lives on in its new home.
-	if p, err := m.placementOf(d.Record); err != nil || p.Home == 0 || p.From == in.alias {
-		return nil, err
+	if k.Kind == record.KindSuperseded { // a version that the region had set aside
+		if d.Record, found = record.SupersededOf(d.Record); !found {
+			return nil, nil
+		}
+	} else if p, err := m.placementOf(d.Record); err != nil || p.Home == 0 || p.From == in.alias {
+		return nil, err // an adopted record lives on in its new home
 	}
 	return &record.Record{Key: d.Key(), Value: old.Value, Attributes: old.Attributes, Version: old.Version}, nil
 }
