@@ -16,6 +16,43 @@ import (
 // said is a command line in a text: between backquotes, or on a line of an example that begins with it.
 var said = regexp.MustCompile("`supercluster ([^`\n]+)`|(?m:^(?:\\$ )?supercluster ([^\n|>&;#]+))")
 
+// saidInDocs matches the further forms that documents use: a span of code, which can omit the name of
+// the program, and a line that is indented or has a region as its prompt.
+var saidInDocs = regexp.MustCompile("`([^`\n]+)`|(?m:^(?: +| *\\w+\\$ )supercluster ([^\n|>&;#]+))")
+
+// wrongInDocs returns the problems of the commands that saidInDocs finds. A span counts as a command
+// if it starts with the name of a group of commands.
+func wrongInDocs(root *cobra.Command, text string) (problems []string) {
+	for _, m := range saidInDocs.FindAllStringSubmatch(text, -1) {
+		line, _, _ := strings.Cut(m[1]+m[2], " | ")
+		first, _, _ := strings.Cut(line, " ")
+		if group := childNamed(root, first); m[1] != "" && (group == nil || !group.HasSubCommands()) {
+			continue
+		}
+		if problem := unknownName(root, shellWord.FindAllString(line, -1)); problem != "" {
+			problems = append(problems, m[0]+": "+problem)
+		}
+	}
+	return problems
+}
+
+func TestNames_ShortAndIndentedCommands(t *testing.T) {
+	root := tree()
+	for path, text := range texts(t) {
+		if !strings.HasPrefix(path, "docs/") || strings.HasPrefix(path, "docs/adr/") {
+			continue
+		}
+		for _, problem := range wrongInDocs(root, text) {
+			t.Errorf("%s: %s", path, problem)
+		}
+	}
+	for _, wrong := range []string{"`federation channel ls` shows", "   supercluster federation stauts", "dc1$ supercluster status --al"} {
+		if len(wrongInDocs(root, wrong)) != 1 {
+			t.Errorf("%q is accepted", wrong)
+		}
+	}
+}
+
 // shellWord matches one argument. What is in single quotes is not a flag of the command.
 var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 

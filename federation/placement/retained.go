@@ -229,7 +229,7 @@ func (tb *Table) CheckVisible(k record.Key, home string) error {
 		}
 		if own {
 			return fault.New(fault.Invalid, "the write would not be visible here: a local %s %q shadows the one of its home, region %q", k.Kind.Name(), k.Name, home).
-				WithHint("delete the local record with `supercluster delete %s %s --no-forward%s`, then repeat the write", k.Kind.Name(), shellArgument(k.Name), flags)
+				WithHint("delete the local record with `supercluster delete %s %s %s`, then repeat the write", k.Kind.Name(), shellArgument(k.Name), "--no-forward"+flags)
 		}
 		return fault.New(fault.Invalid, "the write would not be visible here: %s %q is retained, and is no longer imported from region %q", k.Kind.Name(), k.Name, home).
 			WithHint("send the write to that region, or import the record again; `supercluster federation retained%s` shows the cause", flags)
