@@ -32,13 +32,17 @@ type worldDriver struct {
 	backups    map[string]*state.Memory
 	partitions []operator.Action
 	sessions   map[string]progress.Write
+	observed   map[*site]uint64 // the data revision of the last observation
 }
 
 func newWorldDriver(t *testing.T) *worldDriver {
 	w := newWorld(t, 20*time.Millisecond)
-	w.tuning = Tuning{} // the periods and timeouts of a server
+	// Idle regions take most of the time, so their periods are doubled. The timeouts are a server's.
+	w.tuning = Tuning{ProbeEvery: 2 * time.Second, OfferEvery: 4 * time.Second, DutyEvery: 400 * time.Millisecond}
 	w.operator = func(*ForwardedCall) bool { return true }
-	return &worldDriver{world: w, sites: map[string]*site{}, backups: map[string]*state.Memory{}, sessions: map[string]progress.Write{}}
+	return &worldDriver{
+		world: w, sites: map[string]*site{}, backups: map[string]*state.Memory{}, sessions: map[string]progress.Write{}, observed: map[*site]uint64{},
+	}
 }
 
 func (d *worldDriver) setUp(regions []string) {
@@ -204,6 +208,9 @@ func (d *worldDriver) Observe(region string, services []string) (operator.State,
 	if err := observeRecords(s, services, &out); err != nil || !federated {
 		return out, err
 	}
+	if err := d.observeGaps(s, services, &out); err != nil {
+		return out, err
+	}
 	superseded, _, err := s.fed().Adopter().Superseded(defaultSpace, "")
 	for i := range superseded {
 		kept, deny := &superseded[i].Kept, &pb.Intention{}
@@ -214,6 +221,24 @@ func (d *worldDriver) Observe(region string, services []string) (operator.State,
 		out.Superseded = append(out.Superseded, one)
 	}
 	return out, err
+}
+
+// observeGaps reports a call as allowed if its intention was missing at any revision since the last
+// observation.
+func (d *worldDriver) observeGaps(s *site, services []string, out *operator.State) error {
+	rows := s.store.pin()
+	for _, name := range services {
+		versions, err := state.History(rows, placed(record.KindIntention, "web-"+name), record.ConfigVersions)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(versions, func(v record.Record) bool { return v.Deleted && v.ModifyRevision > d.observed[s] }) {
+			delete(out.Records, name)
+		}
+	}
+	at, err := state.PositionsOf(rows)
+	d.observed[s] = at.Data
+	return err
 }
 
 // observeRecords reads the config entries, and builds the view from which proxies are configured.

@@ -35,6 +35,10 @@ var bugs = []bug{
 	{"head_unsigned", "./federation/feed", "TestImporter_Refuses", "forge"},
 	{"lease_not_extended", "./region/lease", "TestKeeper_NeverExpiresEarly", "isolate"},
 	{"lock_stale_token", "./region/state", "TestKeys", "isolate"},
+	{"heal_gives_up", "./federation", "TestOperatorActions", ""},
+	{"heal_skips_setup", "./federation", "TestOperatorActions", ""},
+	{"remove_fails_open", "./federation", "TestOperatorActions", ""},
+	{"relay_serves_removed", "./federation", "TestOperatorActions", ""},
 }
 
 // Scene looks for each seeded bug.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Rule is a guarantee that the checker asserts.
@@ -38,30 +39,54 @@ func violated(rule Rule, format string, args ...any) *Failure {
 	return &Failure{Rule: rule, Detail: fmt.Sprintf(format, args...)}
 }
 
-// check compares the states after an action with what the regions have shown before.
-func (m *model) check(a Action, states map[string]*State) *Failure {
-	before := m.states
+// check compares new states with what the regions have shown before.
+func (m *model) check(states map[string]*State) *Failure {
 	m.states = states
 	for _, region := range m.regions {
-		s := states[region]
-		if a.Pause >= LongWait && before[region].Fenced && s.Fenced && len(s.Problems) == 0 {
-			return violated(KeepsRecords, "%s stays fenced without reporting a problem", region)
-		}
-		if !s.Fenced && len(s.Homes) > 0 {
+		if s := states[region]; !s.Fenced && len(s.Homes) > 0 {
 			delete(m.recovering, region)
 		}
 		if f := m.checkRecords(region); f != nil {
 			return f
 		}
 	}
-	for p, witnesses := range m.removals {
-		for _, w := range m.regions {
-			if a.Pause >= settleTime && !before[p.region].Fenced && !m.recovering[p.region] && w != p.peer && states[w].follows(p.region) {
-				witnesses[w] = true
+	return m.checkWithdrawals()
+}
+
+// afterPause notes which regions have had the time to learn of a removal, and checks that a lasting
+// fence is explained.
+func (m *model) afterPause(pause time.Duration, before map[string]*State) *Failure {
+	for _, region := range m.regions {
+		s := m.states[region]
+		if pause >= LongWait && before[region].Fenced && s.Fenced && len(s.Problems) == 0 {
+			return violated(KeepsRecords, "%s stays fenced without reporting a problem", region)
+		}
+		for p, witnesses := range m.removals {
+			if pause >= settleTime && !before[p.region].Fenced && !m.recovering[p.region] && region != p.peer && s.follows(p.region) {
+				witnesses[region] = true
 			}
 		}
 	}
-	return m.checkWithdrawals()
+	return nil
+}
+
+// checkEffects checks that the converged regions show each acknowledged action that was not lost.
+func (m *model) checkEffects() *Failure {
+	s := m.states[m.regions[1]]
+	for _, v := range m.versions {
+		if v.acknowledged && !v.forfeited && m.find(Record{v.Name, s.Records[v.Name]}, v.id-1) == nil {
+			return violated(KeepsRecords, "the regions agree on %q for %s, but action %d wrote %q", s.Records[v.Name], v.Name, v.id, v.Value)
+		}
+	}
+	for service, owner := range m.owners {
+		if !slices.Contains(s.Registered, service) {
+			return violated(KeepsRecords, "the instance of %s that was registered in %s is gone", service, owner)
+		}
+	}
+	if m.withdrawalDue && s.HasSecret {
+		return violated(KeepsWithdrawals, "%s still has a copy of the withdrawn secret", m.regions[1])
+	}
+	return nil
 }
 
 // checkRecords checks that a region has only moved on to later versions.

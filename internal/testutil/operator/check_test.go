@@ -27,7 +27,7 @@ func healthyModel(t *testing.T) *model {
 	m.apply(Action{ID: 1, Verb: Deny, Region: "eu", Name: "db"}, Result{})
 	m.apply(Action{ID: 2, Verb: Write, Region: "eu", Name: "app/a"}, Result{})
 	m.apply(Action{ID: 3, Verb: Write, Region: "eu", Name: "app/a"}, Result{})
-	if f := m.check(Action{}, healthy()); f != nil || m.divergence() != "" {
+	if f := m.check(healthy()); f != nil || m.divergence() != "" {
 		t.Fatal(f, m.divergence())
 	}
 	return m
@@ -65,7 +65,7 @@ func TestCheck(t *testing.T) {
 			m.apply(a, Result{})
 		}
 		tt.change(after)
-		if f := m.check(Action{}, after); f != nil {
+		if f := m.check(after); f != nil {
 			got = f.Rule
 		}
 		if got != tt.want {
@@ -112,5 +112,16 @@ func TestShrink(t *testing.T) {
 	}
 	if got, _ := Shrink(whole, run(whole), run); !slices.Equal(got.Actions, whole.Only(causes).Actions) {
 		t.Errorf("got %v", got.Actions)
+	}
+}
+
+func TestCheckEffects(t *testing.T) {
+	for _, verb := range []Verb{Wait, Write, Deny, Register, Withdraw} {
+		m := healthyModel(t)
+		m.states["us"].HasSecret = true
+		m.apply(Action{ID: 4, Verb: verb, Region: "eu", Name: "new"}, Result{})
+		if f := m.checkEffects(); (f == nil) != (verb == Wait) {
+			t.Errorf("verb %d has no effect: %v", verb, f)
+		}
 	}
 }

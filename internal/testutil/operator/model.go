@@ -13,6 +13,8 @@ type version struct {
 	id     int
 	writer string
 	token  string
+	// acknowledged is false if the outcome is unknown.
+	acknowledged bool
 	// forfeited is set if regions may return to an earlier version: an operator has accepted the loss
 	// or chosen another home, or all copies were destroyed. The last copy must still be listed.
 	forfeited bool
@@ -43,12 +45,17 @@ type model struct {
 	moved    map[string]bool
 	// withdrawn is set once Secret was withdrawn, and secretGone once its copy has disappeared.
 	withdrawn, hadSecret, secretGone bool
+	// withdrawalDue is set while the home of Secret has an acknowledged withdrawal.
+	withdrawalDue bool
+	// owners has the region of each registered service whose instance must survive.
+	owners map[string]string
 }
 
 func newModel(regions []string) *model {
 	m := &model{
 		regions: regions, held: map[string]map[string]*version{}, recovering: map[string]bool{}, removals: map[pair]map[string]bool{},
 		backups: map[string]bool{}, adopters: map[string][]string{}, moved: map[string]bool{}, parted: map[pair]bool{},
+		owners: map[string]string{},
 	}
 	for _, region := range regions {
 		m.held[region] = map[string]*version{}
@@ -90,13 +97,15 @@ func (m *model) apply(a Action, r Result) {
 	m.moved[a.Region] = m.moved[a.Region] || a.Verb == Move || a.NewAddresses
 	switch a.Verb {
 	case Write:
-		m.write(a, a.Value(), r.Token)
+		m.write(a, a.Value(), r)
 	case Delete:
-		m.write(a, "", r.Token)
+		m.write(a, "", r)
 	case Deny:
-		m.write(a, Denied, "")
+		m.write(a, Denied, Result{Err: r.Err})
+	case Register:
+		m.owners[a.Name] = a.Region
 	case Withdraw:
-		m.withdrawn = true
+		m.withdrawn, m.withdrawalDue = true, m.withdrawalDue || r.Err == nil
 	case Backup:
 		m.backups[a.BackupDir()] = m.lacksPeer(a.Region)
 	case Restore, Rebuild:
@@ -120,8 +129,8 @@ func (m *model) apply(a Action, r Result) {
 	}
 }
 
-func (m *model) write(a Action, value, token string) {
-	v := &version{Record: Record{a.Name, value}, id: a.ID, writer: a.Region, token: token, secretFrom: map[string]bool{}}
+func (m *model) write(a Action, value string, r Result) {
+	v := &version{Record: Record{a.Name, value}, id: a.ID, writer: a.Region, token: r.Token, acknowledged: r.Err == nil, secretFrom: map[string]bool{}}
 	v.forfeited = m.disputed(prefixOf(a.Name), a.Region)
 	for p := range m.removals {
 		if p.region == a.Region && !v.forfeited {
@@ -149,12 +158,19 @@ func (m *model) destroy(a Action) {
 	if a.Region == m.regions[1] {
 		m.hadSecret, m.secretGone = false, false
 	}
+	m.withdrawalDue = m.withdrawalDue && a.Region != m.regions[0]
+	// A region does not ask the peers that it has removed, now or in the backup.
+	ignores := func(source, holder string) bool {
+		return m.recovering[source] && m.removals[pair{source, holder}] != nil || source == a.Region && m.backups[a.BackupDir()]
+	}
+	maps.DeleteFunc(m.owners, func(service, owner string) bool {
+		return !m.anyRegion(func(holder string, s *State) bool {
+			return !m.recovering[holder] && slices.Contains(s.Registered, service) && !ignores(owner, holder)
+		})
+	})
 	for _, v := range m.versions {
-		// A home does not ask the peers that it has removed, now or in the backup.
 		survives := m.anyRegion(func(holder string, s *State) bool {
-			home := s.Homes[prefixOf(v.Name)]
-			ignored := m.recovering[home] && m.removals[pair{home, holder}] != nil || home == a.Region && m.backups[a.BackupDir()]
-			return m.held[holder][v.Name] == v && !ignored
+			return m.held[holder][v.Name] == v && !ignores(s.Homes[prefixOf(v.Name)], holder)
 		})
 		v.forfeited = v.forfeited || !survives
 	}
@@ -170,6 +186,9 @@ func (m *model) destroy(a Action) {
 
 // acceptLoss gives up what a healing region has not recovered.
 func (m *model) acceptLoss(region string) {
+	maps.DeleteFunc(m.owners, func(service, owner string) bool {
+		return owner == region && !slices.Contains(m.states[region].Registered, service)
+	})
 	for _, v := range m.versions {
 		isHome := m.anyRegion(func(_ string, s *State) bool { return s.Homes[prefixOf(v.Name)] == region })
 		v.forfeited = v.forfeited || isHome && m.states[region].Records[v.Name] != v.Value

@@ -1,32 +1,28 @@
 package operator
 
-import (
-	"slices"
-	"strings"
-	"time"
-)
+import "time"
 
 // repairRounds bounds how often the operator looks at the regions and acts.
 const repairRounds = 12
 
 // repair ends the partitions, acts on what the regions report until they have converged, and checks
-// that a write to each home reaches all of them.
+// that a write to each home reaches all of them. It never accepts a loss, because a region that
+// reaches all its peers must heal by itself.
 func (r *runner) repair() {
-	r.step(Action{Verb: Reconnect, Pause: settleTime})
+	r.step(Action{Verb: Reconnect, Pause: time.Second})
+	r.await(settleTime)
 	for round := 0; round < repairRounds && r.failure == nil && r.divergence() != ""; round++ {
 		r.rejoin()
 		if round >= 2 { // the regions get time to resolve it themselves
 			r.agreeOnHomes()
 			r.replaceRetained()
 		}
-		if round >= repairRounds/2 { // accepting a loss is the last resort
-			r.followProblems()
-		}
 		r.await(settleTime)
 	}
 	r.requireConvergence()
 	clear(r.parted)
 	r.step(Action{Verb: Wait})
+	r.fail(r.checkEffects())
 	r.readSessions(true)
 	for i, p := range Placements() {
 		a, _ := r.resolve(Action{ID: 1000 + i, Verb: Write, Region: r.regions[0], Name: p.Prefix + "last"})
@@ -90,15 +86,6 @@ func (r *runner) replaceRetained() {
 		a, ok := r.resolve(Action{Verb: Deny, Region: r.regions[0], Name: v.Name})
 		if retained && v.forfeited && ok && r.states[a.Region].Records[v.Name] == "" {
 			r.step(a)
-		}
-	}
-}
-
-// followProblems lifts the fence of a region whose problems name that as the next command.
-func (r *runner) followProblems() {
-	for _, region := range r.regions {
-		if slices.ContainsFunc(r.states[region].Problems, func(p Problem) bool { return strings.Contains(p.Command, "region unfence") }) {
-			r.step(Action{Verb: Unfence, Region: region})
 		}
 	}
 }

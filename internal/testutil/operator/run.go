@@ -79,10 +79,18 @@ func (r *runner) step(a Action) {
 	}
 	if a.Pause > 0 {
 		r.log("sleep %g", a.Pause.Seconds())
-		r.driver.Sleep(a.Pause)
 	}
-	if states := r.observe(); r.failure == nil {
-		r.fail(r.check(a, states))
+	// Checks during the pause catch violations that the regions correct by themselves.
+	before := r.states
+	for left, interval := a.Pause, 400*time.Millisecond; r.failure == nil; interval = min(2*interval, 4*time.Second) {
+		r.driver.Sleep(min(left, interval))
+		if states := r.observe(); r.failure == nil {
+			r.fail(r.check(states))
+		}
+		if left -= interval; left <= 0 {
+			r.fail(r.afterPause(a.Pause, before))
+			break
+		}
 	}
 	r.readSessions(false)
 }
