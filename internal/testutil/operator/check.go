@@ -96,8 +96,9 @@ func (m *model) checkRecords(region string) *Failure {
 		was, now := held[name], Record{name, s.Records[name]}
 		switch later := m.find(now, was.id); {
 		case now == was.Record:
-		case now.Value == "" && was.Value != Denied && m.mayHide(region, prefixOf(name)):
-			// The version stays held, so it must be back when the records have a home again.
+		case now.Value == "" && was.Value != Denied && (m.hidden[[2]string{region, name}] || m.mayHide(region, prefixOf(name))):
+			// The version stays held, so it must be back when the regions have converged.
+			m.hidden[[2]string{region, name}] = true
 		case later != nil && (now.Value != "" || !was.forfeited):
 			held[name] = later
 		case was.Value == Denied: // no action deletes or discards an intention
@@ -111,6 +112,7 @@ func (m *model) checkRecords(region string) *Failure {
 		}
 	}
 	for name, value := range s.Records {
+		delete(m.hidden, [2]string{region, name})
 		v := m.find(Record{name, value}, 0)
 		if v == nil {
 			return violated(ShowsWrites, "%s shows %s = %s, which was rejected or never written", region, name, value)

@@ -38,6 +38,8 @@ type model struct {
 	removals map[pair]map[string]bool
 	// parted has the pairs between which there has been a removal, until the regions have converged.
 	parted map[pair]bool
+	// hidden has the regions and names that a removal has hidden, until they are shown again.
+	hidden map[[2]string]bool
 	// backups says for each backup whether its region lacked a peer at the time.
 	backups map[string]bool
 	// adopters has the regions that have adopted each prefix, in order.
@@ -55,7 +57,7 @@ func newModel(regions []string) *model {
 	m := &model{
 		regions: regions, held: map[string]map[string]*version{}, recovering: map[string]bool{}, removals: map[pair]map[string]bool{},
 		backups: map[string]bool{}, adopters: map[string][]string{}, moved: map[string]bool{}, parted: map[pair]bool{},
-		owners: map[string]string{},
+		owners: map[string]string{}, hidden: map[[2]string]bool{},
 	}
 	for _, region := range regions {
 		m.held[region] = map[string]*version{}

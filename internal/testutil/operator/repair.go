@@ -21,6 +21,7 @@ func (r *runner) repair() {
 	}
 	r.requireConvergence()
 	clear(r.parted)
+	clear(r.hidden)
 	r.step(Action{Verb: Wait})
 	r.fail(r.checkEffects())
 	r.readSessions(true)
