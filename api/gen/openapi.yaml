@@ -12589,7 +12589,8 @@ components:
                          Limit: at most 64 KiB.
             description: |-
                 PostgresRotation writes the fields `user` and `password`. PostgreSQL has one password for each
-                 role, so each version is a login of its own that acts as `role`.
+                 role, so each version is a login of its own that acts as `role`. If the secret has its login in
+                 the field `username`, that field is updated too.
         PreviewChangeRequest:
             type: object
             properties:
@@ -13111,6 +13112,11 @@ components:
                 update_only:
                     type: boolean
                     description: Rejects the write if the secret does not exist.
+                expires_from_ttl:
+                    type: boolean
+                    description: |-
+                        With `expires`: treats that time as a result of the secret's `ttl`, so that later versions do not
+                         inherit it. Imports set it.
         PutSecretResponse:
             type: object
             properties:
@@ -14479,7 +14485,9 @@ components:
                     type: array
                     items:
                         type: string
-                    description: The steps that failed after the new version was stored. They are retried.
+                    description: |-
+                        The steps that failed after the new version was stored, which are retried, and the old
+                         credentials that the rotation does not revoke.
         Route:
             type: object
             properties:
@@ -15215,6 +15223,11 @@ components:
                     description: |-
                         `postgres` or `webhook`, if that rotation method revokes the credential of the version after its
                          overlap period.
+                expires_from_ttl:
+                    type: boolean
+                    description: |-
+                        True if `expires` came from the `ttl` of the secret, and false if the write specified it. Absent
+                         if the version does not expire, or was written below feature level 7.
             description: SecretVersion describes one version of a secret.
         SecretsStatus:
             type: object

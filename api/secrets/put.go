@@ -87,6 +87,8 @@ func checkPut(req *pb.PutSecretRequest) error {
 		return fault.Field("value", "is required with merge, ttl and expires")
 	case len(req.GetRemoveFields()) > 0 && !req.GetMerge():
 		return fault.Field("remove_fields", "requires merge")
+	case req.GetExpiresFromTtl() && req.GetExpires() == nil:
+		return fault.Field("expires_from_ttl", "requires expires")
 	case req.GetTtl() != nil && req.GetExpires() != nil:
 		return fault.Field("ttl", "cannot be combined with expires")
 	case req.GetTtl() != nil:
@@ -161,7 +163,7 @@ func checkRemoved(d *store.Draft, names []string) error {
 // of the secret has set starts again with each version, like Vault's delete_version_after.
 func keptExpiry(m *pb.Secret) *timestamppb.Timestamp {
 	v := secretspec.Version(m, 0)
-	if m.GetTtl() != nil && v.GetExpires().AsTime().Equal(v.GetCreated().AsTime().Add(m.GetTtl().AsDuration())) {
+	if secretspec.ExpiresFromTTL(m, v) {
 		return nil
 	}
 	return v.GetExpires()
@@ -194,11 +196,11 @@ func addVersion(ctx context.Context, d *store.Draft, req *pb.PutSecretRequest, k
 		return fault.New(fault.TooLarge, "the merged value exceeds the limits of %d fields and %s", secretspec.MaxFields, fault.Size(secretspec.MaxValueBytes))
 	case err != nil:
 	case req.GetTtl() != nil:
-		v.Expires = timestamppb.New(d.Now.Add(req.GetTtl().AsDuration()))
+		d.SetExpiry(v, timestamppb.New(d.Now.Add(req.GetTtl().AsDuration())), false)
 	case req.GetExpires() != nil:
-		v.Expires = req.GetExpires()
+		d.SetExpiry(v, req.GetExpires(), req.GetExpiresFromTtl())
 	case req.GetMerge() && kept != nil:
-		v.Expires = kept
+		d.SetExpiry(v, kept, false)
 	}
 	return err
 }

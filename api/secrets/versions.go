@@ -52,7 +52,7 @@ func (s *Service) UndeleteSecretVersions(ctx context.Context, req *pb.UndeleteSe
 }
 
 // RollbackSecret writes the value of an earlier version as a new version, with its expiry unless that
-// has passed.
+// has passed or came from the TTL of the secret.
 func (s *Service) RollbackSecret(ctx context.Context, req *pb.RollbackSecretRequest) (*pb.RollbackSecretResponse, error) {
 	header, m, err := s.update(ctx, access.VerbPut, req, func(d *store.Draft, _ registry.Write) error {
 		if err := cmp.Or(existing(d), mayAddVersion(d.Secret, req.ExpectVersion)); err != nil {
@@ -71,8 +71,8 @@ func (s *Service) RollbackSecret(ctx context.Context, req *pb.RollbackSecretRequ
 		}
 		restored := secretspec.Version(d.Secret, from)
 		v, err := d.AddWritten(ctx, value, restored)
-		if err == nil && restored.GetExpires().AsTime().After(d.Now) {
-			v.Expires = restored.GetExpires()
+		if err == nil && restored.GetExpires().AsTime().After(d.Now) && !secretspec.ExpiresFromTTL(d.Secret, restored) {
+			d.SetExpiry(v, restored.GetExpires(), false)
 		}
 		return err
 	})

@@ -66,6 +66,13 @@ func Unrevoked(m *pb.Secret, v *pb.SecretVersion) bool {
 	return v.GetRevokedBy() != "" && v.GetRevokedBy() == Method(m) && !v.GetRetired()
 }
 
+// LeftValid reports whether a rotation has replaced a version whose credential it will not revoke in
+// the external system.
+func LeftValid(m *pb.Secret, v *pb.SecretVersion) bool {
+	external := v.GetRevokedBy() != "" || Method(m) == MethodPostgres || Method(m) == MethodWebhook
+	return external && v.GetValidUntil() != nil && !v.GetRetired() && !Unrevoked(m, v)
+}
+
 // CheckRollback rejects a rollback to a version whose credential is revoked, or could be revoked
 // while it is current.
 func CheckRollback(m *pb.Secret, v *pb.SecretVersion, now time.Time) error {

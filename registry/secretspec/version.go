@@ -3,6 +3,7 @@ package secretspec
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -36,6 +37,20 @@ func State(v *pb.SecretVersion, now time.Time) string {
 		return Expired
 	}
 	return v.GetState()
+}
+
+// ExpiresFromTTL reports whether the expiry of a version came from the TTL of its secret. Such an expiry
+// starts again, like Vault's delete_version_after. Versions from below feature level 7 do not record
+// this, so it is inferred for them.
+func ExpiresFromTTL(m *pb.Secret, v *pb.SecretVersion) bool {
+	switch {
+	case v.GetExpires() == nil:
+		return false
+	case v.ExpiresFromTtl != nil:
+		return v.GetExpiresFromTtl()
+	}
+	return strings.HasPrefix(v.GetMessage(), "imported from Vault: ") ||
+		m.GetTtl() != nil && v.GetExpires().AsTime().Equal(v.GetCreated().AsTime().Add(m.GetTtl().AsDuration()))
 }
 
 // InOverlap reports whether a rotation replaced a version, and its overlap period has not ended.

@@ -23,6 +23,8 @@ import (
 const (
 	userField     = "user"
 	passwordField = "password"
+	// usernameField is the usual name of userField in secrets that come from Vault.
+	usernameField = "username"
 )
 
 // newAttempt generates a credential.

@@ -48,6 +48,8 @@ type job struct {
 	repeated bool
 	// overlapLimit is the end of the overlap period that the job's rotation was asked for, or zero.
 	overlapLimit time.Time
+	// staleFields names the fields of the new version that have a password in a connection string.
+	staleFields []string
 }
 
 func (r *Runner) newJob(ctx context.Context, ref registry.Ref) *job {
@@ -139,7 +141,7 @@ func (j *job) runManual(req *Request) (*pb.RotateSecretResponse, error) {
 	}
 	switch {
 	case req.ID != "" && slices.Contains(j.began.GetStatus().GetRotation().GetRequestIds(), req.ID):
-		return &pb.RotateSecretResponse{Header: &pb.WriteHeader{Revision: j.cfg.View().At().Data, Duplicate: true}, Secret: j.began}, nil
+		return &pb.RotateSecretResponse{Header: &pb.WriteHeader{Revision: j.cfg.View().At().Data, Duplicate: true}, Secret: j.began, Warnings: j.warnings()}, nil
 	case j.began.GetRotation() == nil:
 		return nil, fault.New(fault.Invalid, "secret %q has no rotation settings", j.ref.Name).WithHint(
 			"for a random password, run `supercluster secret rotate %s --password password`; for PostgreSQL or a webhook, "+
@@ -160,7 +162,7 @@ func (j *job) runManual(req *Request) (*pb.RotateSecretResponse, error) {
 		_ = j.conclude(err)
 		resp.Warnings = []string{"old credentials are not revoked yet, which will be retried: " + describe(err)}
 	}
-	resp.Secret = j.latest
+	resp.Secret, resp.Warnings = j.latest, append(resp.Warnings, j.warnings()...)
 	return resp, nil
 }
 

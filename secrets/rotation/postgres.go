@@ -152,7 +152,7 @@ func (db *database) install(ctx context.Context, a *attempt, _ *pb.SecretValue) 
 		if err := db.create(ctx, name, verifier); err != nil {
 			return postgresFailure("create a login", err)
 		}
-		return nil
+		return db.copyAttributes(ctx, name)
 	}); err != nil {
 		return err
 	}

@@ -76,8 +76,9 @@ func disconnect(ctx context.Context, conn *pgconn.PgConn) {
 
 // The SQLSTATE codes that rotation handles.
 const (
-	invalidPassword  = "28P01"
-	dependentObjects = "2BP01"
+	invalidPassword       = "28P01"
+	dependentObjects      = "2BP01"
+	insufficientPrivilege = "42501"
 )
 
 var sqlState = regexp.MustCompile(`^[0-9A-Z]{5}$`)
@@ -87,7 +88,7 @@ var serverProblems = map[string]string{
 	invalidPassword: "the user or the password is wrong, or the password has expired",
 	"28000":         "the login is not allowed; check that pg_hba.conf has a line for the admin and one for +ROLE, and that sslmode matches them",
 	"3D000":         "the database does not exist",
-	"42501": "permission denied; the admin needs CREATEROLE, the ADMIN option on the role and the right to set the role's parameters, " +
+	insufficientPrivilege: "permission denied; the admin needs CREATEROLE, the ADMIN option on the role and the right to set the role's parameters, " +
 		"and both need CONNECT on the database",
 	"42704": "the role does not exist",
 	"42710": "a role with the name of the login already exists",

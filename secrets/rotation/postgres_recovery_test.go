@@ -42,7 +42,7 @@ func adoptedLogins(n *pgNode) {
 		v := secretspec.Version(d.Secret, 0)
 		v.Rotated, v.RotationId, v.RevokedBy = true, id, secretspec.MethodPostgres
 	})
-	if n.rotate("db", 0); n.login(sibling) != nil || n.expires(sibling) {
+	if n.rotateWarned(0, "is not revoked"); n.login(sibling) != nil || n.expires(sibling) {
 		n.Fatal("the login of another secret was retired")
 	}
 }

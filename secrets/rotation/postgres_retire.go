@@ -193,7 +193,8 @@ func (db *database) settleOther(ctx context.Context, c *credential, others []acc
 			c.outcome = revoked
 			return nil
 		}
-		if role.name != db.role || role.admin {
+		// Without the value, only an expiry that an earlier rotation has set is brought forward.
+		if role.name != db.role || role.admin || c.value == nil && role.until.IsZero() {
 			c.outcome = foreign
 			return nil
 		}

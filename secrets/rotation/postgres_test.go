@@ -39,6 +39,7 @@ func TestPostgres(t *testing.T) {
 		"load": underLoad, "life": lifeOfALogin, "store": storeFaults, "network": networkFaults, "rollback": rollbacks,
 		"writes": concurrentWrites, "foreign": foreignRoles, "errors": connectionErrors, "pruned": prunedVersions,
 		"adopted": adoptedLogins, "restored": restoredLogins, "leak": leakDuringAnOutage,
+		"username": usernameFields, "destroyed": destroyedInOverlap, "unknown": unknownCredentials, "standby": replicationRoles,
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The name needs quoting, and is cut in the middle of a character for the logins.
@@ -331,7 +332,7 @@ func foreignRoles(n *pgNode) {
 	sibling := n.rotate("sibling", 0)
 	for _, f := range []fields{lookalike, sibling, n.read("admin", 0)} {
 		n.put("db", f)
-		n.rotate("db", 0)
+		n.rotateWarned(0, fmt.Sprint(n.version("db"), " is not revoked"))
 		if n.login(f) != nil || n.expires(f) || secretspec.Version(n.secret("db"), n.version("db")-1).GetRetired() {
 			n.Fatalf("role %s was retired", f["user"])
 		}
@@ -340,7 +341,7 @@ func foreignRoles(n *pgNode) {
 	// A login that owns an object cannot be dropped, which is not a failure.
 	owner := n.read("db", 0)
 	n.sql("CREATE SCHEMA stray AUTHORIZATION %s", identifier(owner["user"]))
-	n.rotate("db", 0)
+	n.rotateWarned(0, "is not revoked")
 	n.wantDead(owner)
 	due := n.status("db").GetCleanup().AsTime().Add(dropDelay)
 	n.eventually("an attempt to drop the login", func() bool { return n.status("db").GetCleanup().AsTime().After(due) })

@@ -80,7 +80,7 @@ func (j *job) readLedger(ctx context.Context) (l *ledger, err error) {
 					return err
 				}
 			}
-			c := l.add(identity(d.Secret.GetRotation(), v, value), v, value)
+			c := l.add(identity(d.Secret, v, value), v, value)
 			if v.GetVersion() == l.version && v.GetState() == secretspec.Active {
 				l.current = c
 			}
@@ -95,15 +95,30 @@ func (j *job) readLedger(ctx context.Context) (l *ledger, err error) {
 
 // identity identifies the credential of a version, whose value is nil if it is destroyed. It returns
 // "" if the credential is not known.
-func identity(r *pb.SecretRotation, v *pb.SecretVersion, value *pb.SecretValue) string {
+func identity(m *pb.Secret, v *pb.SecretVersion, value *pb.SecretValue) string {
+	r := m.GetRotation()
 	switch pg := r.GetPostgres(); {
 	case pg != nil && value == nil && v.GetRotated():
 		return loginName(pg.GetRole(), v.GetRotationId())
+	case pg != nil && value == nil && heldRolePassword(m, v):
+		return pg.GetRole()
 	case pg != nil:
-		return value.GetFields()[userField]
+		return cmp.Or(value.GetFields()[userField], value.GetFields()[usernameField])
 	}
 	whole, _ := proto.MarshalOptions{Deterministic: true}.Marshal(value) // it was decoded from this form
 	return cmp.Or(value.GetFields()[r.GetWebhook().GetPassword().GetField()], string(whole))
+}
+
+// heldRolePassword reports whether a destroyed version that a user wrote had the password of the role
+// itself. A version that is still to be revoked after a retirement has examined it has either that
+// password or a generated login, and it cannot have a login that was generated after it.
+func heldRolePassword(m *pb.Secret, v *pb.SecretVersion) bool {
+	for _, w := range m.GetStatus().GetVersions() {
+		if w.GetRotated() && secretspec.Unrevoked(m, w) {
+			return secretspec.Unrevoked(m, v) && v.GetVersion() < w.GetVersion() && w.GetVersion() <= m.GetStatus().GetRotation().GetCheckedVersion()
+		}
+	}
+	return false
 }
 
 // add adds a version to the credential with the same rotation ID or identity, and returns that.
@@ -155,6 +170,11 @@ func (j *job) retire() (err error) {
 	l, failure := revoke(ctx)
 	if l == nil {
 		return failure
+	}
+	for _, c := range l.credentials {
+		if c.outcome == foreign && !c.end.IsZero() {
+			j.log.Warn("rotation cannot revoke the credential of an old version; revoke it yourself", "version", c.versions[0].GetVersion())
+		}
 	}
 	_, err = j.update(j.ctx, record.Writer{}, func(d *store.Draft, status *pb.SecretRotationStatus) error {
 		for _, c := range l.credentials {

@@ -213,7 +213,9 @@ func (j *job) commit(ctx context.Context, a *attempt) (uint64, error) {
 			abandon(d)
 		}
 		startOverlap(d, a, revokedBy)
-		v, err := d.Add(merged(current, a.Fields))
+		next := rotatedValue(d.Secret.GetRotation(), current, a.Fields)
+		j.staleFields = staleFields(d.Secret.GetRotation(), next)
+		v, err := d.Add(next)
 		if err != nil {
 			return err
 		}
@@ -225,6 +227,9 @@ func (j *job) commit(ctx context.Context, a *attempt) (uint64, error) {
 	if err == nil {
 		if a.Overlap != nil {
 			j.overlapLimit = j.latest.GetStatus().GetRotation().GetLast().AsTime().Add(*a.Overlap).Truncate(time.Microsecond)
+		}
+		if len(j.staleFields) > 0 {
+			j.log.Warn("the secret has a connection string with a password, which rotation does not update", "count", len(j.staleFields))
 		}
 		j.log.Info("rotated a secret", "version", j.latest.GetStatus().GetVersion(), "rotation", a.ID)
 	} else if errors.Is(err, errSuperseded) && j.database != nil {
@@ -254,6 +259,16 @@ func startOverlap(d *store.Draft, a *attempt, revokedBy string) {
 			v.ValidUntil = timestamppb.New(end)
 		}
 	}
+}
+
+// rotatedValue returns the value of a new version. If the field username has the PostgreSQL login, it
+// changes together with the password.
+func rotatedValue(r *pb.SecretRotation, current *pb.SecretValue, generated map[string]string) *pb.SecretValue {
+	next, old := merged(current, generated), current.GetFields()
+	if name, ok := old[usernameField]; ok && r.GetPostgres() != nil && (old[userField] == "" || name == old[userField] || name == r.GetPostgres().GetRole()) {
+		secretspec.SetField(next, usernameField, []byte(generated[userField]))
+	}
+	return next
 }
 
 // merged returns a copy of a value with some fields replaced.

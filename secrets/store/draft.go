@@ -51,9 +51,7 @@ func (d *Draft) Add(value *pb.SecretValue) (*pb.SecretVersion, error) {
 	v := &pb.SecretVersion{
 		Version: status.GetVersion(), State: secretspec.Active, Created: timestamppb.New(d.Now), Author: d.writer.Actor, Message: d.writer.Message,
 	}
-	if ttl := d.Secret.GetTtl(); ttl != nil {
-		v.Expires = timestamppb.New(d.Now.Add(ttl.AsDuration()))
-	}
+	d.startTTL(v)
 	status.Versions, status.Fields = append(status.Versions, v), secretspec.FieldNames(value)
 	d.SetValue(v.GetVersion(), value)
 	d.prune()
@@ -130,19 +128,33 @@ func (d *Draft) Destroy(v *pb.SecretVersion) {
 	}
 }
 
-// Undelete makes a deleted or expired version active. An expiry that has passed starts again with the
-// secret's TTL, or is removed.
+// Undelete makes a deleted or expired version active. An expiry that has passed, or that came from the
+// secret's TTL, starts again with the present TTL or is removed.
 func (d *Draft) Undelete(v *pb.SecretVersion) error {
 	if v.GetState() == secretspec.Destroyed {
 		return fault.New(fault.Conflict, "version %d of secret %q is destroyed, so it cannot be restored", v.GetVersion(), d.Secret.GetName())
 	}
+	restart := v.GetState() == secretspec.Deleted && secretspec.ExpiresFromTTL(d.Secret, v)
 	v.State, v.Deleted = secretspec.Active, nil
-	if secretspec.State(v, d.Now) == secretspec.Expired {
-		if v.Expires = nil; d.Secret.GetTtl() != nil {
-			v.Expires = timestamppb.New(d.Now.Add(d.Secret.GetTtl().AsDuration()))
-		}
+	if restart || secretspec.State(v, d.Now) == secretspec.Expired {
+		d.startTTL(v)
 	}
 	return nil
+}
+
+// startTTL makes a version expire after the TTL of the secret, or never if it has none.
+func (d *Draft) startTTL(v *pb.SecretVersion) {
+	v.Expires, v.ExpiresFromTtl = nil, nil
+	if ttl := d.Secret.GetTtl(); ttl != nil {
+		d.SetExpiry(v, timestamppb.New(d.Now.Add(ttl.AsDuration())), true)
+	}
+}
+
+// SetExpiry sets the time at which a version expires, and whether it came from the TTL of the secret.
+func (d *Draft) SetExpiry(v *pb.SecretVersion, at *timestamppb.Timestamp, fromTTL bool) {
+	if v.Expires, v.ExpiresFromTtl = at, nil; d.store.hasLevel(record.LevelRecovery) {
+		v.ExpiresFromTtl = &fromTTL
+	}
 }
 
 // valueOps encrypts the changed values.

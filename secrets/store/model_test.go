@@ -67,9 +67,10 @@ func (m *modelSecret) step(n *node, name string, rng *rand.Rand) {
 		if (err != nil) != v.destroyed {
 			n.t.Fatalf("undelete of %+v: %v", v, err)
 		}
-		if v.deleted = false; v.expired() {
+		if v.expired() || v.deleted && !v.expires.IsZero() {
 			v.expires = m.expiry()
 		}
+		v.deleted = false
 	default:
 		n.edit(name, func(d *Draft) error { d.Secret = nil; return nil })
 		*m = modelSecret{}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"supercluster/region/record"
+	"supercluster/region/state"
 	"supercluster/registry"
 )
 
@@ -50,4 +51,22 @@ func (s *Store) CatchUp(ctx context.Context) error {
 		return err
 	}
 	return s.views.Wait(ctx, at)
+}
+
+// hasLevel reports whether the region has reached a feature level. A Region that does not expose its
+// state has no levels, and supports everything.
+func (s *Store) hasLevel(level uint32) bool {
+	region, ok := s.region.(interface {
+		Pin() (state.Reader, func(), error)
+	})
+	if !ok {
+		return true
+	}
+	rows, release, err := region.Pin()
+	if err != nil {
+		return false
+	}
+	defer release()
+	reached, err := state.AppliedLevel(rows)
+	return err == nil && reached >= level
 }

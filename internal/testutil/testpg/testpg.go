@@ -5,6 +5,7 @@ package testpg
 import (
 	"context"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io/fs"
 	"net/url"
@@ -125,6 +126,20 @@ func (s *Server) check(err error) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+}
+
+// AddRule appends a line to pg_hba.conf, and asks the server to reload it.
+func (s *Server) AddRule(ctx context.Context, line string) error {
+	file, err := os.OpenFile(filepath.Join(s.dir, "hba"), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(file, line)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	_, err = s.Query(ctx, "SELECT pg_reload_conf()")
+	return err
 }
 
 // Connect logs in to the database postgres.

@@ -412,7 +412,8 @@ func (x *KeyPairRotation) GetAlgorithm() string {
 }
 
 // PostgresRotation writes the fields `user` and `password`. PostgreSQL has one password for each
-// role, so each version is a login of its own that acts as `role`.
+// role, so each version is a login of its own that acts as `role`. If the secret has its login in
+// the field `username`, that field is updated too.
 type PostgresRotation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The host and port of the primary server. The port defaults to 5432.
@@ -777,9 +778,12 @@ type SecretVersion struct {
 	RotationId string `protobuf:"bytes,11,opt,name=rotation_id,json=rotationId,proto3" json:"rotation_id,omitempty"`
 	// `postgres` or `webhook`, if that rotation method revokes the credential of the version after its
 	// overlap period.
-	RevokedBy     string `protobuf:"bytes,12,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RevokedBy string `protobuf:"bytes,12,opt,name=revoked_by,json=revokedBy,proto3" json:"revoked_by,omitempty"`
+	// True if `expires` came from the `ttl` of the secret, and false if the write specified it. Absent
+	// if the version does not expire, or was written below feature level 7.
+	ExpiresFromTtl *bool `protobuf:"varint,13,opt,name=expires_from_ttl,json=expiresFromTtl,proto3,oneof" json:"expires_from_ttl,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SecretVersion) Reset() {
@@ -894,6 +898,13 @@ func (x *SecretVersion) GetRevokedBy() string {
 		return x.RevokedBy
 	}
 	return ""
+}
+
+func (x *SecretVersion) GetExpiresFromTtl() bool {
+	if x != nil && x.ExpiresFromTtl != nil {
+		return *x.ExpiresFromTtl
+	}
+	return false
 }
 
 // SecretRotationStatus is the state of the rotation of a secret.
@@ -1161,7 +1172,7 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\ftenant_bound\x18\t \x01(\bR\vtenantBound\x12)\n" +
 	"\x10home_incarnation\x18\f \x01(\x04R\x0fhomeIncarnation\x12/\n" +
 	"\x13replication_problem\x18\r \x01(\tR\x12replicationProblem\x12'\n" +
-	"\x0frestore_problem\x18\x0e \x01(\tR\x0erestoreProblem\"\xc4\x03\n" +
+	"\x0frestore_problem\x18\x0e \x01(\tR\x0erestoreProblem\"\x88\x04\n" +
 	"\rSecretVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x124\n" +
@@ -1178,7 +1189,9 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\vrotation_id\x18\v \x01(\tR\n" +
 	"rotationId\x12\x1d\n" +
 	"\n" +
-	"revoked_by\x18\f \x01(\tR\trevokedBy\"\x9a\x03\n" +
+	"revoked_by\x18\f \x01(\tR\trevokedBy\x12-\n" +
+	"\x10expires_from_ttl\x18\r \x01(\bH\x00R\x0eexpiresFromTtl\x88\x01\x01B\x13\n" +
+	"\x11_expires_from_ttl\"\x9a\x03\n" +
 	"\x14SecretRotationStatus\x12.\n" +
 	"\x04last\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12.\n" +
 	"\x04next\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04next\x12\x18\n" +
@@ -1269,6 +1282,7 @@ func file_supercluster_v1_secret_proto_init() {
 		return
 	}
 	file_supercluster_v1_resource_proto_init()
+	file_supercluster_v1_secret_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

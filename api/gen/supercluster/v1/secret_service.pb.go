@@ -128,9 +128,12 @@ type PutSecretRequest struct {
 	// With `merge_labels`: the keys of the labels to remove.
 	RemoveLabels []string `protobuf:"bytes,18,rep,name=remove_labels,json=removeLabels,proto3" json:"remove_labels,omitempty"`
 	// Rejects the write if the secret does not exist.
-	UpdateOnly    bool `protobuf:"varint,19,opt,name=update_only,json=updateOnly,proto3" json:"update_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	UpdateOnly bool `protobuf:"varint,19,opt,name=update_only,json=updateOnly,proto3" json:"update_only,omitempty"`
+	// With `expires`: treats that time as a result of the secret's `ttl`, so that later versions do not
+	// inherit it. Imports set it.
+	ExpiresFromTtl bool `protobuf:"varint,20,opt,name=expires_from_ttl,json=expiresFromTtl,proto3" json:"expires_from_ttl,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *PutSecretRequest) Reset() {
@@ -278,6 +281,13 @@ func (x *PutSecretRequest) GetRemoveLabels() []string {
 func (x *PutSecretRequest) GetUpdateOnly() bool {
 	if x != nil {
 		return x.UpdateOnly
+	}
+	return false
+}
+
+func (x *PutSecretRequest) GetExpiresFromTtl() bool {
+	if x != nil {
+		return x.ExpiresFromTtl
 	}
 	return false
 }
@@ -1130,7 +1140,8 @@ type RotateSecretResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *WriteHeader           `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Secret *Secret                `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
-	// The steps that failed after the new version was stored. They are retried.
+	// The steps that failed after the new version was stored, which are retried, and the old
+	// credentials that the rotation does not revoke.
 	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1422,7 +1433,7 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
 	"\x11BinaryFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xc1\x05\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xeb\x05\n" +
 	"\x10PutSecretRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -1444,7 +1455,8 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\fmerge_labels\x18\x11 \x01(\bR\vmergeLabels\x12#\n" +
 	"\rremove_labels\x18\x12 \x03(\tR\fremoveLabels\x12\x1f\n" +
 	"\vupdate_only\x18\x13 \x01(\bR\n" +
-	"updateOnlyB\x11\n" +
+	"updateOnly\x12(\n" +
+	"\x10expires_from_ttl\x18\x14 \x01(\bR\x0eexpiresFromTtlB\x11\n" +
 	"\x0f_expect_version\"\x82\x03\n" +
 	"\x0eSecretSettings\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x12C\n" +

@@ -1,0 +1,48 @@
+package rotation
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/secretspec"
+)
+
+// connectionString matches a PostgreSQL URL or a list of parameters that has a password.
+var connectionString = regexp.MustCompile(`(?i)postgres[a-z0-9+]*://[^/@:]*:[^@]+@|[ ;?&]password=`)
+
+// staleFields returns the fields that repeat a PostgreSQL credential, which a rotation copies
+// unchanged. It does not compare them with the old password: a caller who may write that field but not
+// read the others could then test guesses.
+func staleFields(r *pb.SecretRotation, value *pb.SecretValue) (names []string) {
+	for _, name := range secretspec.FieldNames(value) {
+		if r.GetPostgres() != nil && connectionString.MatchString(value.GetFields()[name]) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// warnings reports what a rotation has left for the user to do.
+func (j *job) warnings() (all []string) {
+	for _, name := range j.staleFields {
+		all = append(all, fmt.Sprintf("field %q has a connection string with a password, which rotation does not update; "+
+			"clients must read the fields user and password", name))
+	}
+	var left []string
+	for _, v := range j.latest.GetStatus().GetVersions() {
+		if secretspec.LeftValid(j.latest, v) {
+			left = append(left, strconv.FormatUint(v.GetVersion(), 10))
+		}
+	}
+	if len(left) == 0 {
+		return all
+	}
+	why := "it was destroyed, or belongs to another rotation method"
+	if pg := j.latest.GetRotation().GetPostgres(); pg != nil {
+		why = fmt.Sprintf("it was destroyed, or its field user or username is missing, names the admin, or names neither role %q nor a login of this secret", pg.GetRole())
+	}
+	return append(all, fmt.Sprintf("the credential of version %s is not revoked and may still work, so revoke it yourself: %s", strings.Join(left, ", "), why))
+}
