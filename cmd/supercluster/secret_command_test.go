@@ -55,6 +55,8 @@ func TestSecretCommand(t *testing.T) {
 	t.Chdir(t.TempDir())
 	withSecretCLI(t, func(s secretCLI) {
 		t.Run("exact bytes", s.testExactBytes)
+		t.Run("field names", s.testFieldNames)
+		t.Run("from file", s.testFromFile)
 		t.Run("documents", s.testDocuments)
 		t.Run("errors hide values", s.testErrorsHideValues)
 		t.Run("exit codes", s.testExitCodes)
@@ -177,5 +179,29 @@ func (s secretCLI) testExitCodes(t *testing.T) {
 		{4, "undelete codes"},
 	} {
 		s.wantExit(t, step.code, append([]string{"secret"}, strings.Fields(step.line)...)...)
+	}
+}
+
+func (s secretCLI) testFieldNames(t *testing.T) {
+	s.wantExit(t, 2, "secret", "put", "bare", "postgres://app:example@db/app?sslmode=require")
+	s.wantExit(t, 2, "secret", "put", "bare", "user=app", "q0Zr8vJkP1xWm3Ty5uBn7cLd9eFh2gSa4iOp6lKjHbM=")
+	s.wantExit(t, 4, "secret", "get", "bare")
+	s.must(t, "", "secret", "put", "marked", "\ufeffDB=main", "USER=app")
+	s.wantField(t, "marked", "DB", "main")
+}
+
+func (s secretCLI) testFromFile(t *testing.T) {
+	for name, text := range map[string]string{".env": "\ufeffDB=\"a b\"\r\nPORT=1\r\n", "a.json": `{"DB":"a b","PORT":1}`, "a.yml": "DB: a b\nPORT: 1\n"} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s.must(t, "", "secret", "put", "file/"+name, "--from-file", name, "--description", "with a setting")
+		s.wantField(t, "file/"+name, "PORT", "1")
+		s.must(t, text, "secret", "put", "file/"+name, "--from-file", "-", "PORT=other")
+		s.wantField(t, "file/"+name, "DB", "a b")
+		s.wantField(t, "file/"+name, "PORT", "other")
+	}
+	for _, flags := range []string{"--from-file=", "--from-file=missing", "--from-file=.env --from-file=a.yml", "--from-file=.env --remove=DB"} {
+		s.wantExit(t, 2, strings.Fields("secret put file/.env "+flags)...)
 	}
 }

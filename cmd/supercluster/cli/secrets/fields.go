@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 	"supercluster/registry/secretspec"
 )
 
@@ -40,7 +41,7 @@ func (f field) errorf(kind fault.Kind, format string, args ...any) *fault.Error 
 }
 
 func parseField(position int, arg string) field {
-	name, text, hasValue := strings.Cut(arg, "=")
+	name, text, hasValue := strings.Cut(strings.TrimPrefix(arg, syntax.Mark), "=")
 	f := field{position: position, name: name, text: text}
 	switch bare := strings.TrimLeft(text, `\`); {
 	case !hasValue:
@@ -65,8 +66,11 @@ func parseFields(args []string, canPrompt bool) ([]field, error) {
 			return nil, f.errorf(fault.Invalid, "has no name").WithHint("write FIELD=@FILE or FIELD=-")
 		case f.origin == fromPrompt && !canPrompt:
 			return nil, f.errorf(fault.Invalid, "has no value, and standard input is not a terminal on which to prompt for it").WithHint(fieldForms)
-		case secretspec.CheckValue(&pb.SecretValue{Fields: map[string]string{f.name: ""}}) != nil:
+		case !validName(f.name):
 			return nil, f.errorf(fault.Invalid, "has a name that is empty, too long or not plain text").WithHint(fieldForms)
+		case f.looksLikeValue(len(args) == 1):
+			return nil, f.errorf(fault.Invalid, "looks like a value without a field name, and field names are not encrypted").
+				WithHint("put a name before it, as in value=VALUE; if it does start with the name, use FIELD=@FILE or FIELD=-")
 		case seen[f.name] != 0:
 			return nil, f.errorf(fault.Invalid, "has the same name as field %d", seen[f.name]).WithHint("specify each field once")
 		case f.origin == fromInput && input != 0:
@@ -77,6 +81,10 @@ func parseFields(args []string, canPrompt bool) ([]field, error) {
 		fields, seen[f.name] = append(fields, f), f.position
 	}
 	return fields, nil
+}
+
+func validName(name string) bool {
+	return !hasInvisible(name) && secretspec.CheckValue(&pb.SecretValue{Fields: map[string]string{name: ""}}) == nil
 }
 
 const fieldForms = "write FIELD=VALUE, FIELD=@FILE or FIELD=-, and quote a value that contains spaces"
@@ -93,6 +101,9 @@ func readFields(ctx context.Context, a *cli.App, fields []field) (*pb.SecretValu
 		}
 		if len(data) == 0 && f.origin != fromArgument {
 			a.Remark("warning: field %d is empty", f.position)
+		}
+		if f.origin == fromArgument && strings.HasSuffix(f.text, "\r") {
+			a.Remark("warning: field %d ends with a carriage return; to read a .env file, use --from-file", f.position)
 		}
 		secretspec.SetField(value, f.name, data)
 		return nil

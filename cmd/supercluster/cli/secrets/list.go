@@ -108,6 +108,8 @@ func stateText(m *pb.Secret, v *pb.SecretVersion, now time.Time) string {
 		return state + ", overlap until " + end
 	case secretspec.Unrevoked(m, v):
 		return state + ", not yet revoked, overlap ended " + end
+	case secretspec.LeftValid(m, v):
+		return state + ", overlap ended " + end + ", not revoked"
 	}
 	return state + ", overlap ended " + end
 }

@@ -26,6 +26,10 @@ const putHelp = `Write a new version of a secret. The version has exactly the gi
 For a value that starts with @, or that is a single dash, add a backslash: 'FIELD=\@text', 'FIELD=\-'. One backslash is
 removed from those that precede such a value; all others are kept. A field can have up to 1 MiB.
 
+Field names are not encrypted, so an argument that looks like a value without a name, such as a URL, is rejected.
+
+--from-file reads fields from a .env, JSON or YAML file. FIELD arguments replace its fields of the same name.
+
 Without fields, the command changes only the settings that --description, --label, --max-versions, --regions and
 --require-version specify. If there are none, it prompts for a field named "value".`
 
@@ -36,6 +40,7 @@ type putFlags struct {
 	ifVersion        func() *uint64
 	ttl              lifetime
 	expires, regions string
+	fromFile         []string
 	settings         pb.SecretSettings
 }
 
@@ -52,6 +57,7 @@ func (p *putFlags) add(cmd *cobra.Command) {
 		}
 		return pflag.NormalizedName(name)
 	})
+	f.StringArrayVar(&p.fromFile, "from-file", nil, "read fields from this .env, JSON or YAML `file`; - is standard input")
 	f.BoolVar(&p.merge, "merge", false, "keep the other fields and the expiry of the current version")
 	f.StringArrayVar(&p.remove, "remove", nil, "remove this field and keep the others (repeatable)")
 	f.BoolVar(&p.create, "create", false, "fail if the secret already has a value (alias --create-only)")
@@ -69,6 +75,7 @@ func putCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "put NAME [FIELD=VALUE|FIELD=@FILE|FIELD=-|FIELD]...", Short: "Write a new version of a secret, or change its settings", Long: putHelp,
 		Example: `  supercluster secret put db/main user=app password
+  supercluster secret put app/env --from-file .env
   supercluster secret put tls/shop key=@shop.key --ttl 90d
   printf %s "$PASSWORD" | supercluster secret put db/main password=- --merge --if-version 3
   supercluster secret put db/main --regions dc2,dc3`,
@@ -92,8 +99,8 @@ func putCommand(a *cli.App) *cobra.Command {
 		return err
 	}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if len(fields) > 0 || request.GetMerge() {
-			if request.Value, err = readFields(cmd.Context(), a, fields); err != nil {
+		if len(fields)+len(flags.fromFile) > 0 || request.GetMerge() {
+			if request.Value, err = flags.readValue(cmd.Context(), a, fields); err != nil {
 				return err
 			}
 		}
@@ -111,6 +118,31 @@ func putCommand(a *cli.App) *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// readValue combines the fields of --from-file with those of the arguments.
+func (p *putFlags) readValue(ctx context.Context, a *cli.App, fields []field) (*pb.SecretValue, error) {
+	if len(p.fromFile) == 0 {
+		return readFields(ctx, a, fields)
+	}
+	value, err := readFieldFile(a, p.fromFile[0])
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range p.remove {
+		if _, ok := secretspec.Field(value, name); ok {
+			return nil, fault.Field("--remove", "names a field that the file sets")
+		}
+	}
+	given, err := readFields(ctx, a, fields)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range fields {
+		data, _ := secretspec.Field(given, f.name)
+		secretspec.SetField(value, f.name, data)
+	}
+	return value, secretspec.CheckValue(value)
 }
 
 func notePut(t *cli.Table, request *pb.PutSecretRequest, m *pb.Secret) {
@@ -138,9 +170,12 @@ func (p *putFlags) parse(cmd *cobra.Command, args []string, canPrompt bool) (*pb
 	if err != nil {
 		return nil, nil, err
 	}
+	if len(p.fromFile) > 1 || slices.Contains(p.fromFile, "") {
+		return nil, nil, fault.Field("--from-file", "requires the path of one file")
+	}
 	given := args[1:]
 	onlySettings := len(request.GetUpdate()) > 0 && !p.merge && request.GetTtl() == nil && request.GetExpires() == nil
-	if len(given) == 0 && len(p.remove) == 0 && !onlySettings {
+	if len(given) == 0 && len(p.remove)+len(p.fromFile) == 0 && !onlySettings {
 		if !canPrompt {
 			return nil, nil, fault.New(fault.Invalid, "no field is specified, and standard input is not a terminal on which to prompt for one").WithHint(fieldForms)
 		}

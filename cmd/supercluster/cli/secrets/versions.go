@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -63,6 +64,8 @@ func rollbackExpiry(r *pb.RollbackSecretResponse) string {
 	switch {
 	case expires != nil:
 		return ", expires " + cli.TimeText(expires)
+	case from.GetExpires().AsTime().After(time.Now()):
+		return ", which does not expire, because the secret no longer has a ttl"
 	case from.GetExpires() != nil:
 		return fmt.Sprintf(", which does not expire, although version %d expired at %s", from.GetVersion(), cli.TimeText(from.GetExpires()))
 	case from == nil: // the rollback has removed it
