@@ -52,6 +52,15 @@ func (c *Core) Admit(caller *Caller, r *Rule) error {
 	return c.Quotas.Take(r.Class, caller.Principal.Name)
 }
 
+// AdmitFurther authorizes a call that is part of a request which Admit has already charged. Only a
+// write still counts against the caller's own quota.
+func (c *Core) AdmitFurther(caller *Caller, r *Rule) error {
+	if err := c.authorize(caller, r); err != nil || r.Class != ClassWrite {
+		return err
+	}
+	return c.Quotas.Take(r.Class, caller.Principal.Name)
+}
+
 // MayAdmit returns the error that Admit would return, but does not charge an allowed call.
 func (c *Core) MayAdmit(caller *Caller, r *Rule) error {
 	if err := c.authorize(caller, r); err != nil {

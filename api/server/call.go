@@ -44,6 +44,8 @@ type httpCall struct {
 	listing func() string
 	// vault is set for a request to the Vault API.
 	vault bool
+	// charged is set after the first call of a request to the Vault API, which makes its calls in turn.
+	charged bool
 	// consul is set for a request to the Consul API.
 	consul bool
 	// etcd is set for a request to the JSON gateway of the etcd API.

@@ -98,6 +98,12 @@ func (s *Server) admit(ctx context.Context, c *call) error {
 	if err := s.authenticate(ctx, c); err != nil {
 		return err
 	}
+	if h := c.http; h != nil && h.vault {
+		if h.charged {
+			return withAlternatives(s.core.AdmitFurther(&c.Caller, &c.row.Rule), &c.Caller, &c.row.Rule)
+		}
+		h.charged = true
+	}
 	return withAlternatives(s.core.Admit(&c.Caller, &c.row.Rule), &c.Caller, &c.row.Rule)
 }
 

@@ -52,7 +52,7 @@ func TestVault_TLS(t *testing.T) {
 		want              string
 		sealed, keepAlive bool
 	}{
-		{request: "GET /v1/auth/token/lookup-self", token: n.token, status: 200, want: `"ttl":0`, keepAlive: true},
+		{request: "GET /v1/auth/token/lookup-self", token: n.token, status: 200, want: `"ttl":315360000`, keepAlive: true},
 		{request: "GET /v1/auth/token/lookup-self", status: 403, want: "missing client token"},
 		{request: "GET /v1/auth/token/lookup-self", token: DevVaultToken, status: 403, want: "permission denied"},
 		{request: "PUT /v1/secret/data/a", announced: 1000, status: 403, want: "permission denied"},

@@ -101,7 +101,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	req := &request{http: r, ctx: r.Context()}
 	resp, err := h.serve(req)
 	if err != nil {
-		resp = req.explain(failure(err))
+		resp = req.explain(req.noteInvalidToken(failure(err), err))
 	}
 	resp.send(w, req.warnings)
 }

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"supercluster/api/core"
+	"supercluster/api/status"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
 	"supercluster/region/record"
@@ -90,6 +91,17 @@ func (req *request) readHeaders(hasNamespace func(tenant, namespace string) bool
 		return fault.Field(namespaceHeader, "must be one NAMESPACE or TENANT/NAMESPACE")
 	}
 	return nil
+}
+
+// noteInvalidToken adds the text on which Vault Agent and Vault Proxy log in again, if the request
+// failed because its token is not valid.
+func (req *request) noteInvalidToken(failed response, cause error) response {
+	token, _ := Token(req.http.Header) // empty if the headers are ambiguous
+	if body, ok := failed.body.(errorBody); ok && token != "" && fault.Is(status.FromGRPC(cause), fault.Unauthenticated) {
+		body.Errors = append(body.Errors, "invalid token")
+		failed.body = body
+	}
+	return failed
 }
 
 // explain replaces a failure that is due to a tenant's name in the namespace header. Its status is not

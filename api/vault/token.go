@@ -7,19 +7,23 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 )
 
+// unlimitedTTL is reported for a token that does not expire: ten years, in seconds. Vault Agent
+// accepts 0 only for Vault's root token, and otherwise logs in again every second.
+const unlimitedTTL = 10 * 365 * 24 * 60 * 60
+
 // identity is the caller, in the terms of a Vault token.
 type identity struct {
 	*pb.WhoAmIResponse
 	token string
 	// policies has the names of the caller's roles.
 	policies []string
-	// ttl is the remaining lifetime in seconds, or 0 if the token does not expire.
+	// ttl is the remaining lifetime in seconds, or unlimitedTTL.
 	ttl int64
 }
 
 func (h *Handler) identify(req *request) (identity, error) {
 	who, err := h.RBAC.WhoAmI(req.ctx, &pb.WhoAmIRequest{})
-	id := identity{WhoAmIResponse: who, policies: []string{}}
+	id := identity{WhoAmIResponse: who, policies: []string{}, ttl: unlimitedTTL}
 	id.token, _ = Token(req.http.Header) // authentication has checked it
 	for _, grant := range who.GetRoles() {
 		id.policies = append(id.policies, grant.GetRole())

@@ -133,7 +133,7 @@ func TestVaultAPI(t *testing.T) {
 	}
 	for name, test := range map[string]func(*testing.T){
 		"Values": d.testValues, "Patch": d.testPatch, "Metadata": d.testMetadata, "BadInput": d.testBadInput, "Paths": d.testPaths,
-		"List": d.testList, "Access": d.testAccess, "Guards": d.testGuards,
+		"List": d.testList, "Access": d.testAccess, "Guards": d.testGuards, "Expiry": d.testExpiry, "Quota": d.testQuota, "Agent": d.testAgent,
 		"Go": d.testGoClient, "CLI": d.testVaultCLI, "hvac": d.testHVAC, "Differential": d.testAgainstVault,
 	} {
 		t.Run(name, test)
@@ -318,7 +318,7 @@ func (d *vaultDev) testAccess(t *testing.T) {
 	app.want(t, "GET auth/token/lookup-self", "", 200, `"policies":["app"],"renewable":false,"ttl":3`)
 	app.want(t, "PUT auth/token/renew-self", `{"increment":"8h"}`, 200, `"lease_duration":3`)
 	app.want(t, "PUT auth/token/revoke-self", "", 204, "")
-	app.want(t, "GET auth/token/lookup-self", "", 403, denied)
+	app.want(t, "GET auth/token/lookup-self", "", 403, `{"errors":["permission denied","invalid token"]`)
 	lister.want(t, "GET auth/token/lookup-self", "", 200, `"type":"service"`)
 }
 

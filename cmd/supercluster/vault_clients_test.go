@@ -1,16 +1,20 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testvault"
 )
 
@@ -119,4 +123,91 @@ func (d *vaultDev) testHVAC(t *testing.T) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
+}
+
+func (d *vaultDev) testExpiry(t *testing.T) {
+	c := importOK(api.NewClient(&api.Config{Address: d.url, HttpClient: d.client}))
+	c.SetToken(d.token)
+	for name, renew := range map[string]func(name string){
+		"patch": func(name string) { d.want(t, "PATCH secret/data/"+name, `{"data":{"b":2}}`, 200, "") },
+		"undelete": func(name string) {
+			d.want(t, "DELETE secret/data/"+name, "", 204, "")
+			d.want(t, "PUT secret/undelete/"+name, `{"versions":[1]}`, 204, "")
+		},
+		"rollback": func(name string) { d.cli(t, "", "secret rollback "+name+" 1") },
+	} {
+		name = "expiry/" + name
+		d.want(t, "PUT secret/metadata/"+name, `{"delete_version_after":"1h"}`, 204, "")
+		d.want(t, "PUT secret/data/"+name, `{"data":{"a":1}}`, 200, "")
+		for _, ttl := range []time.Duration{720 * time.Hour, 2 * time.Hour, 0} {
+			d.want(t, "PUT secret/metadata/"+name, fmt.Sprintf(`{"delete_version_after":%q}`, ttl), 204, "")
+			renew(name)
+			at := importOK(c.KVv2("secret").Get(t.Context(), name)).VersionMetadata.DeletionTime
+			if at.IsZero() != (ttl == 0) || ttl != 0 && time.Until(at).Round(time.Hour) != ttl {
+				t.Errorf("%s with %v: the deletion time is %v", name, ttl, at)
+			}
+		}
+	}
+}
+
+// readerOf creates a token that can read the secrets of a tenant.
+func (d *vaultDev) readerOf(t *testing.T, tenant, name, flags string) vaultEndpoint {
+	d.cli(t, fmt.Sprintf("kind: role\nname: %[1]s\nrules: [{verbs: [get, list, reveal], kinds: [secret]}]\n---\n"+
+		"kind: binding\nname: %[1]s\nroles: [%[1]s]\nsubjects: [{token: %[1]s}]\n", name), "apply -f - -t "+tenant)
+	return d.as(d.cli(t, "", "token create -t "+tenant+" "+name+" "+flags))
+}
+
+func (d *vaultDev) testQuota(t *testing.T) {
+	d.cli(t, "", "tenant create limited")
+	for i := range 100 {
+		d.want(t, fmt.Sprintf("PUT secret/data/apps/%d/%d", i/10, i), `{"data":{}}`, 200, "", "X-Vault-Namespace: limited/default")
+	}
+	reader := d.readerOf(t, "limited", "app", "")
+	d.cli(t, "", "tenant quota limited --max-requests 1")
+	reader.want(t, "LIST secret/metadata/apps", "", 200, `"8/","9/"]`)
+	importOK(0, procs.WaitUntil(within(t, time.Minute), "the quota to apply", func(context.Context) bool {
+		code, _ := reader.send(t, "LIST secret/metadata/apps", "")
+		return code == 429
+	}))
+}
+
+// testAgent starts Vault Agent with a token that does not expire, and then replaces the token.
+func (d *vaultDev) testAgent(t *testing.T) {
+	program, dir := os.Getenv("SUPERCLUSTER_VAULT_AGENT"), t.TempDir()
+	if program == "" { // the open-source version that the other tests use has neither templates nor token_file
+		t.Skip("SKIP: set SUPERCLUSTER_VAULT_AGENT to the path of a recent vault program, such as 1.21")
+	}
+	write := func(name, text string) { importOK(0, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)) }
+	first, second := d.readerOf(t, "default", "agent1", ""), d.readerOf(t, "default", "agent2", "--ttl 90d")
+	write("token", first.token)
+	write("agent.hcl", `auto_auth { method "token_file" { config = { token_file_path = "token" } } }
+template_config { static_secret_render_interval = "1s" }
+template {
+  contents = "{{ with secret \"secret/data/agent\" }}{{ .Data.data.a }}{{ end }}"
+  destination = "rendered"
+}`)
+	var log lockedBuffer
+	cmd := exec.CommandContext(t.Context(), program, "agent", "-config=agent.hcl")
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, []string{"HOME=" + dir, "VAULT_ADDR=" + d.url}, &log, &log
+	importOK(0, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test kills it
+	renders := func(value string) {
+		t.Helper()
+		d.cli(t, "", "secret put agent a="+value)
+		if err := procs.WaitUntil(within(t, time.Minute), "the value "+value, func(context.Context) bool {
+			text, _ := os.ReadFile(filepath.Join(dir, "rendered"))
+			return string(text) == value
+		}); err != nil {
+			t.Fatalf("%v\n%s", err, log.String())
+		}
+	}
+	for _, value := range []string{"1", "2", "3"} {
+		renders(value)
+	}
+	if logins := strings.Count(log.String(), "authentication successful"); logins != 1 {
+		t.Errorf("the agent logged in %d times", logins)
+	}
+	write("token", second.token)
+	first.want(t, "PUT auth/token/revoke-self", "", 204, "")
+	renders("4")
 }
