@@ -24,6 +24,7 @@ const (
 
 // duties is what a node does besides serving, until ctx ends. An error means that it must not go on.
 func (r *Region) duties(ctx context.Context, p *parts) error {
+	p.startRevision = r.Freshness().Positions.Data
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.arrive(ctx, p) })
 	g.Go(func() error { return r.lead(ctx, p) })

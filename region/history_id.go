@@ -1,6 +1,7 @@
 package region
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"time"
@@ -16,6 +17,8 @@ type historyRecord struct {
 	roster.HistoryID
 	// Origin is that of the roster, so the record in a backup does not count after a restore.
 	Origin uint64 `json:"origin"`
+	// Restored is the data revision of the backup that this history began with, if there was one.
+	Restored *uint64 `json:"restored,omitempty"`
 }
 
 // storedHistory returns the history id in the state, which is empty if there is none, and the
@@ -69,6 +72,9 @@ func (r *Region) proposeHistory(ctx context.Context, p *parts, revision uint64) 
 	if own := p.folder.History().Describe(); own.Stage == roster.StageUsed && !p.hasOlderNode(r.level) {
 		rec.Since = time.Now().UnixNano()
 	}
+	if p.folder.JustRestored() || p.folder.Restored() > 0 && revision > 0 {
+		rec.Restored = new(cmp.Or(p.startRevision, r.Freshness().Positions.Data))
+	}
 	txn, err := r.nodeTxn(p)
 	if err != nil {
 		return err
@@ -100,4 +106,24 @@ func (r *Region) HistoryID() string {
 		return ""
 	}
 	return p.folder.History().Describe().ID
+}
+
+// RestoredRevision returns the data revision of the backup that the region was last restored from. It
+// fails on a restored node until the region has recorded that revision.
+func (r *Region) RestoredRevision() (revision uint64, restored bool, err error) {
+	p := r.parts.Load()
+	if p == nil {
+		return 0, false, fault.New(fault.Unavailable, "this node is not running")
+	}
+	var rec historyRecord
+	if _, err := p.readJSON(state.HistoryKey(), &rec); err != nil {
+		return 0, false, err
+	}
+	switch current := rec.Origin == p.folder.Roster().Origin; {
+	case !current && p.folder.Restored() > 0:
+		return 0, false, fault.New(fault.Unavailable, "this node is starting")
+	case !current || rec.Restored == nil:
+		return 0, false, nil
+	}
+	return *rec.Restored, true, nil
 }

@@ -108,6 +108,9 @@ type Region struct {
 
 // parts is what exists while the node runs.
 type parts struct {
+	// startRevision is the data revision at which the node began its duties, or 0 if it had no state yet.
+	startRevision uint64
+
 	folder *node.Folder
 	node   *node.Node
 	store  *store.Store

@@ -50,8 +50,10 @@ func tooMany(err error) bool {
 
 // StreamToGRPC is ToGRPC for the end of a stream. Clients give up a watch or a keep-alive on the text "no
 // leader", so only streams that require a leader get it. On any other text with its code, they resume.
+// They also give up on the code of "too many requests", so a rate limit has the code Unavailable too.
 func StreamToGRPC(err error) error {
-	if _, decided := errors.AsType[exact](err); !decided && status.Public(err).Kind == fault.Unavailable {
+	kind := status.Public(err).Kind
+	if _, decided := errors.AsType[exact](err); !decided && (kind == fault.Unavailable || kind == fault.Busy) {
 		return grpcstatus.Error(codes.Unavailable, status.Public(err).Text())
 	}
 	return ToGRPC(err)

@@ -83,6 +83,9 @@ func (api *API) orStopped(err error) error {
 // asWatch runs a wait that counts against the limits on watches.
 func (api *API) asWatch(ctx context.Context, run func() error) error {
 	release, err := api.space(ctx).CountWatch()
+	if f, ok := fault.As(err); ok && f.Kind == fault.Busy { // unlike a rate limit, this does not pass by itself
+		return fault.Wrap(fault.Busy, exact{rpctypes.ErrGRPCRequestTooManyRequests}, "%s", f.Message)
+	}
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"supercluster/api/rpc"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/registry/access"
 )
 
@@ -51,6 +52,9 @@ func (s *watchService) Watch(stream etcdserverpb.Watch_WatchServer) error {
 
 func (s *watchService) watch(ctx context.Context, stream etcdserverpb.Watch_WatchServer, out *sender) error {
 	watchers, err := s.api.space(ctx).Stream(ctx)
+	if f, ok := fault.As(err); ok && f.Kind == fault.Busy {
+		retry.Sleep(ctx, f.RetryAfter) // older clients open the stream again without a pause
+	}
 	if err != nil {
 		return err
 	}
@@ -60,7 +64,7 @@ func (s *watchService) watch(ctx context.Context, stream etcdserverpb.Watch_Watc
 	go func() {
 		// The watchers outlive a client that has only finished sending.
 		requests := watchRequests{watchers: watchers, call: core.CallFrom(ctx)}
-		if err := requests.receive(stream); !errors.Is(err, io.EOF) {
+		if err := requests.receive(ctx, stream); !errors.Is(err, io.EOF) {
 			end(err)
 		}
 	}()
@@ -82,14 +86,14 @@ type watchRequests struct {
 	nextID   int64
 }
 
-func (r *watchRequests) receive(stream etcdserverpb.Watch_WatchServer) error {
+func (r *watchRequests) receive(ctx context.Context, stream etcdserverpb.Watch_WatchServer) error {
 	for !r.watchers.Flooded() {
 		req, err := stream.Recv()
 		switch {
 		case err != nil:
 			return err
 		case req.GetCreateRequest() != nil:
-			if err := r.create(req.GetCreateRequest()); fault.Is(err, fault.Unavailable) {
+			if err := r.create(ctx, req.GetCreateRequest()); fault.Is(err, fault.Unavailable) {
 				return err // the client resumes on another node
 			} else if err != nil {
 				r.watchers.Reject(err)
@@ -103,7 +107,7 @@ func (r *watchRequests) receive(stream etcdserverpb.Watch_WatchServer) error {
 	return errSlowClient
 }
 
-func (r *watchRequests) create(req *etcdserverpb.WatchCreateRequest) error {
+func (r *watchRequests) create(ctx context.Context, req *etcdserverpb.WatchCreateRequest) error {
 	key := req.GetKey()
 	if len(key) == 0 {
 		key = []byte{0}
@@ -127,7 +131,7 @@ func (r *watchRequests) create(req *etcdserverpb.WatchCreateRequest) error {
 			w.ID++
 		}
 	}
-	err := r.watchers.Add(w)
+	err := r.watchers.Resume(ctx, w)
 	switch {
 	case err == nil && req.GetWatchId() == 0:
 		r.nextID = w.ID + 1

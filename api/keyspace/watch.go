@@ -163,7 +163,10 @@ func (s *Stream) Add(w Watch) error {
 	return s.add(w)
 }
 
-func (s *Stream) add(watch Watch) error {
+func (s *Stream) add(watch Watch) error { return s.addUnlessLost(watch, false) }
+
+// addUnlessLost creates a watcher. If a restore may have lost its revision, it is canceled as compacted.
+func (s *Stream) addUnlessLost(watch Watch, lost bool) error {
 	snap, err := pin(s.hub.region, s.at)
 	if err != nil {
 		return err
@@ -187,8 +190,12 @@ func (s *Stream) add(watch Watch) error {
 	}
 	now := max(snap.revision, s.hub.revision)
 	s.push(Message{Type: Created, ID: watch.ID, Revision: now})
-	if watch.Start != 0 && watch.Start < floor {
-		s.push(Message{Type: Canceled, ID: watch.ID, Revision: now, Err: errCompacted(watch.Start, floor)})
+	if lost || watch.Start != 0 && watch.Start < floor {
+		why := errCompacted(watch.Start, floor)
+		if lost && watch.Start >= floor {
+			why = errRestored(watch.Start, now)
+		}
+		s.push(Message{Type: Canceled, ID: watch.ID, Revision: now, Err: why})
 		s.lighten(watch.weight())
 		return nil
 	}

@@ -29,7 +29,7 @@ func (s *KeyService) WatchKeys(req *pb.WatchKeysRequest, to grpc.ServerStreaming
 			return err
 		}
 	}
-	if err := stream.Add(keyspace.Watch{Span: span, Start: from, Previous: req.GetPrevious(), Progress: true}); err != nil {
+	if err := stream.Resume(ctx, keyspace.Watch{Span: span, Start: from, Previous: req.GetPrevious(), Progress: true}); err != nil {
 		return err
 	}
 	return core.ServeWatch(ctx, s.Core.Watches, core.CallFrom(ctx).Caller, tenantOf(req), to, from,

@@ -1,0 +1,110 @@
+package keyspace
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/retry"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry/access"
+)
+
+// A restored region issues the revisions after its backup a second time, so a client that resumes a
+// watch from one of them may have seen writes that are lost. No watch can start at these revisions. The
+// first attempt raises the revision of the region past them, so that clients can list the keys again
+// and watch from there. The restore itself does not raise it, because the restored state must equal the
+// backup.
+
+const (
+	// restoreGap is the number of revisions that a restore is assumed to have lost at most.
+	restoreGap = 1_000_000_000
+	// restoreActor is the author of the change that raises the revision.
+	restoreActor = "restore"
+	// restorePause delays an error on which clients retry at once.
+	restorePause = 100 * time.Millisecond
+)
+
+// restorable is a Region that can have been restored from a backup.
+type restorable interface {
+	RestoredRevision() (revision uint64, restored bool, err error)
+}
+
+// Resume is Add for a start revision that a client has chosen. If a restore may have lost writes before
+// that revision, the watcher is created and then canceled as compacted.
+func (s *Stream) Resume(ctx context.Context, w Watch) error {
+	if err := s.space.allow(access.VerbWatch, w.Span); err != nil {
+		return err
+	}
+	lost, err := s.space.keys.mayBeLost(ctx, w.Start)
+	if err != nil {
+		retry.Sleep(ctx, restorePause)
+		return fault.Wrap(fault.Unavailable, err, "the region was restored, and cannot resume watches yet")
+	}
+	return s.addUnlessLost(w, lost)
+}
+
+// mayBeLost reports whether the revision before start may be one that a restore has lost.
+func (k *Keys) mayBeLost(ctx context.Context, start uint64) (bool, error) {
+	region, ok := k.cfg.Region.(restorable)
+	if !ok || start == 0 {
+		return false, nil
+	}
+	backup, restored, err := region.RestoredRevision()
+	if err != nil || !restored || start <= backup+1 {
+		return false, err
+	}
+	safe := min(backup+restoreGap, record.MaxRevision)
+	if k.Revision() < safe {
+		if err := k.skipTo(ctx, safe); err != nil {
+			return false, err
+		}
+	}
+	if start <= k.Revision()+1 {
+		return start < safe, nil
+	}
+	// Either this node is behind, or the revision was also raised in the history that is lost.
+	latest, err := k.cfg.Region.Linearize(ctx)
+	return start < safe || start > latest.Data+1, err
+}
+
+// skipTo raises the revision of the region.
+func (k *Keys) skipTo(ctx context.Context, revision uint64) error {
+	if err := k.checkRecoveryBegun(); err != nil {
+		return err
+	}
+	writer := record.Writer{Time: time.Now().UnixNano(), Actor: restoreActor, Message: "a client resumed a watch after a restore"}
+	_, err := k.cfg.Core.Writes.Apply(ctx, record.Op{Type: record.OpAdvance, Advance: &record.Advance{Revision: revision, Writer: writer}})
+	return err
+}
+
+// checkRecoveryBegun fails until a federated region has stored the revision from which it heals. It
+// tells its peers that no write up to that revision was lost, so that must not be a raised one.
+func (k *Keys) checkRecoveryBegun() error {
+	rows, release, err := k.cfg.Region.Pin()
+	if err != nil {
+		return err
+	}
+	defer release()
+	row, _, err := state.ReadFederation(rows)
+	if err != nil || row.Fence != record.FenceHealing {
+		return err
+	}
+	rec, _, err := state.Get(rows, record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "recovery"}, 0)
+	if err != nil {
+		return err
+	}
+	if progress := new(pb.StoredRecovery); proto.Unmarshal(rec.Value, progress) != nil || progress.GetFencedAt() != row.FencedAt {
+		return fault.New(fault.Unavailable, "the region has not begun to heal")
+	}
+	return nil
+}
+
+func errRestored(start, now uint64) error {
+	return fault.New(fault.Compacted, "the region was restored from a backup, so changes before revision %d may have been lost", start).
+		WithHint("list the keys again, and watch from the revision of that list").WithRevision(now)
+}
