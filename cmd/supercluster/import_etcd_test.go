@@ -196,6 +196,7 @@ func importScenarios(t *testing.T, r importRegion, endpoint string) {
 	c := importOK(clientv3.New(clientv3.Config{Endpoints: []string{endpoint}}))
 	defer c.Close()
 	t.Run("follow", func(t *testing.T) { testImportFollow(r.in(t, "follow"), importSource{c, t, endpoint}) })
+	t.Run("prefix", func(t *testing.T) { testImportIdlePrefix(r.in(t, "idle"), importSource{c, t, endpoint}) })
 	t.Run("outage", func(t *testing.T) { testImportOutage(r.in(t, "outage"), importSource{c, t, endpoint}) })
 	t.Run("interrupted", func(t *testing.T) { testImportInterrupted(r.in(t, "interrupted"), importSource{c, t, endpoint}) })
 }
@@ -262,6 +263,45 @@ func testImportFollow(r importRegion, s importSource) {
 	}
 	if r.key("/last") == nil || r.key("/leader") != nil || r.ttl(short) != 0 || r.ttl(idle) != 700*time.Second {
 		t.Error("the last changes are missing")
+	}
+}
+
+// testImportIdlePrefix writes outside the prefix all the time.
+func testImportIdlePrefix(r importRegion, s importSource) {
+	s.put("/idle/a", "1")
+	s.put("/idle/b", "1")
+	writing, stop := context.WithCancel(r.t.Context())
+	ended := make(chan struct{})
+	defer func() { stop(); <-ended }()
+	go func() {
+		defer close(ended)
+		for writing.Err() == nil {
+			_, _ = s.Put(writing, "/other", "1")
+		}
+	}()
+	ctx, cancel := context.WithTimeout(r.t.Context(), 30*time.Second)
+	defer cancel()
+	inSync := 0
+	report, err := r.library(ctx, []string{s.endpoint}, etcd.Options{Prefix: "/idle/", Follow: true, Progress: func(status etcd.Status) {
+		if s.put("/other", "2"); status.Phase == etcd.Following && status.Behind == 0 {
+			if inSync++; inSync == 3 {
+				cancel()
+			}
+		}
+	}})
+	const warning = "still being written to"
+	if err != nil || inSync < 3 || strings.Contains(fmt.Sprint(report.Warnings), warning) {
+		r.t.Errorf("in sync %d times: %+v (error %v)", inSync, report, err)
+	}
+	for _, late := range []clientv3.Op{clientv3.OpPut("/idle/a", "2"), clientv3.OpDelete("/idle/b")} {
+		report, err := r.library(r.t.Context(), []string{s.endpoint}, etcd.Options{Prefix: "/idle/", Mirror: true, Progress: func(status etcd.Status) {
+			if status.Phase == etcd.Verifying {
+				importOK(s.Do(r.t.Context(), late))
+			}
+		}})
+		if err != nil || !strings.Contains(fmt.Sprint(report.Warnings), warning) {
+			r.t.Errorf("a late change of %s: %+v (error %v)", late.KeyBytes(), report, err)
+		}
 	}
 }
 

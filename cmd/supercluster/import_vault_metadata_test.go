@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // newerVault responds like a Vault with features that the one in testvault lacks: namespaces, custom
@@ -70,6 +71,11 @@ func TestImportVault_MetadataOverTLS(t *testing.T) {
 		s.wantField(t, "a", "f", "1.10")
 		if out := s.must(t, "", "secret", "get", "a"); strings.Contains(out, "expires") {
 			t.Errorf("a version that does not expire in Vault expires here:\n%s", out)
+		}
+		out := s.must(t, "", "secret", "put", "b", "c=1", "--merge", "--if-version", "1")
+		_, text, _ := strings.Cut(strings.TrimSpace(out), "expires ")
+		if at, err := time.Parse(time.RFC3339, text); err != nil || time.Until(at).Round(time.Hour) != 48*time.Hour {
+			t.Errorf("a merge must start delete_version_after again: %s", out)
 		}
 	})
 }

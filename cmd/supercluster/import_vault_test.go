@@ -35,6 +35,7 @@ func TestImportVault(t *testing.T) {
 		v := vaultImport{s, server}
 		t.Run("all mounts", v.testAllMounts)
 		t.Run("changes", v.testChanges)
+		t.Run("local changes", v.testLocalChanges)
 		t.Run("all versions", v.testAllVersions)
 		t.Run("overwrite", v.testOverwrite)
 		t.Run("unfinished delete", v.testUnfinishedDelete)
@@ -192,6 +193,17 @@ func (v vaultImport) testChanges(t *testing.T) {
 	if r := v.imports(t, "secret/c flat --overwrite", 0, nil); r.Copied != 0 {
 		t.Errorf("--overwrite again: %+v", r)
 	}
+}
+
+func (v vaultImport) testLocalChanges(t *testing.T) {
+	v.write(t, "sys/mounts/plain", `{"type":"kv"}`)
+	v.write(t, "plain/a", `{"a":"1"}`)
+	v.imports(t, "plain", 0, nil)
+	v.must(t, "", "secret", "put", "plain/a", "a=local")
+	v.imports(t, "plain", 0, map[string]string{"plain/a": "skipped 0 it has changed here since the import, but not in Vault"})
+	v.write(t, "plain/a", `{"a":"2"}`)
+	v.imports(t, "plain", 5, map[string]string{"plain/a": "failed 0 it has changed both here and in Vault"})
+	v.wantField(t, "plain/a", "a", "local")
 }
 
 func (v vaultImport) testRemoved(t *testing.T) {

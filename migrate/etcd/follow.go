@@ -26,6 +26,8 @@ type follower struct {
 	// reached is how far the watch claims to be. Older versions of etcd report progress before they have sent
 	// all events, so it only decides what is displayed and when to verify.
 	reached int64
+	// polled is the revision of the source at the last poll.
+	polled int64
 	// stale is set if events cannot bring the destination up to date.
 	stale bool
 	swept time.Time
@@ -170,7 +172,14 @@ func (f *follower) poll(ctx context.Context, sweep bool) error {
 	if err := f.stayAhead(ctx, revision); err != nil {
 		return err
 	}
-	f.Progress(Status{Phase: Following, Revision: revision, Behind: max(revision-f.reached, 0)})
+	// Writes outside the prefix raise the revision too. The watch shows that they do not concern it only
+	// in its response to the progress request that follows a poll.
+	shown := revision
+	if f.Prefix != "" && f.polled != 0 && f.reached >= f.polled {
+		shown = min(f.reached, revision)
+	}
+	f.polled = revision
+	f.Progress(Status{Phase: Following, Revision: shown, Behind: max(shown-f.reached, 0)})
 	if !sweep || time.Since(f.swept) < sweepEvery {
 		return nil
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"supercluster/internal/fault"
 )
 
@@ -56,7 +58,7 @@ type Status struct {
 	// Done and Total count keys. Total is 0 until it is known.
 	Done, Total int64
 	// Revision is the latest revision of the source, and Behind how many revisions before it have not been
-	// applied. They are set while following.
+	// applied. They are set while following. With a prefix, Revision can be one poll old.
 	Revision, Behind int64
 }
 
@@ -245,7 +247,7 @@ func (im *importer) finish(ctx context.Context, p *pass) (err error) {
 	case err != nil:
 		im.report.warn("cannot check whether etcd has changed since revision %d: %s", p.revision, message(err))
 	case now > p.revision && !im.shared:
-		im.report.warn("etcd is still being written to: it is at revision %d, and changes after revision %d were not copied", now, p.revision)
+		im.warnOfChanges(ctx, p, now)
 		if err := im.stayAhead(ctx, now); err != nil {
 			return err
 		}
@@ -260,4 +262,25 @@ func (im *importer) finish(ctx context.Context, p *pass) (err error) {
 		return err
 	}
 	return im.checkLeases(ctx) // clients get a whole TTL to take over
+}
+
+var errChanged = errors.New("the keys have changed")
+
+// warnOfChanges warns if the selected keys have changed between a pass and a later revision.
+func (im *importer) warnOfChanges(ctx context.Context, p *pass, now int64) {
+	keys, err := int64(0), errChanged
+	if im.Prefix != "" {
+		err = im.source.scan(ctx, im.Prefix, now, func(kv *mvccpb.KeyValue) error {
+			if keys++; kv.GetModRevision() > p.revision {
+				return errChanged
+			}
+			return nil
+		})
+	}
+	switch {
+	case errors.Is(err, errChanged), err == nil && keys != p.Keys:
+		im.report.warn("etcd is still being written to: it is at revision %d, and changes after revision %d were not copied", now, p.revision)
+	case err != nil:
+		im.report.warn("cannot check whether etcd has changed since revision %d: %s", p.revision, message(err))
+	}
 }

@@ -145,7 +145,8 @@ func (c *copier) addVersion(ctx context.Context, v version) (err error) {
 	}
 	request, settings := &pb.PutSecretRequest{Value: from.value}, proto.CloneOf(c.settings)
 	if at := v.expires(); !at.IsZero() {
-		request.Expires = timestamppb.New(at)
+		// Without the settings, the secret here has no TTL that could start again.
+		request.Expires, request.ExpiresFromTtl = timestamppb.New(at), settings != nil
 	} else if settings != nil {
 		settings.Ttl = nil // the version is older than that setting, so it does not expire
 	}

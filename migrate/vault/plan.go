@@ -5,27 +5,32 @@ import (
 	"slices"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry/secretspec"
 )
 
-const overwriteHint = "--overwrite adds Vault's value as a new version"
+const (
+	overwriteHint = "--overwrite adds Vault's value as a new version"
+	changedHere   = "it has changed here since the import, but not in Vault"
+)
 
 // lastImport returns the origin of the newest local version that was copied from this entry, and
-// whether that is the current version. The origin is zero if there is none.
-func (c *copier) lastImport() (last origin, isCurrent bool) {
+// that version. Both are zero if there is none.
+func (c *copier) lastImport() (last origin, local *pb.SecretVersion) {
 	for _, v := range slices.Backward(c.local.GetStatus().GetVersions()) {
 		if o := parseOrigin(v.GetMessage()); o.path == c.path() && o.accessor == c.mount.Accessor {
-			return o, v.GetVersion() == c.local.GetStatus().GetVersion()
+			return o, v
 		}
 	}
-	return origin{}, false
+	return origin{}, nil
 }
 
 // plan returns the versions to write. It sets the result of the item if the secret is to be left alone.
 func (c *copier) plan(ctx context.Context) ([]version, error) {
 	current := secretspec.Version(c.local, 0)
-	last, imported := c.lastImport()
+	last, copied := c.lastImport()
+	imported := copied != nil && copied.GetVersion() == current.GetVersion()
 	if c.newest.value == nil {
 		return c.planUnreadable(current == nil || imported, last), nil
 	}
@@ -58,11 +63,32 @@ func (c *copier) plan(ctx context.Context) ([]version, error) {
 	case imported && !compared:
 		c.item.skip("it was imported before; detecting a change in KV version 1 requires reveal (%s)", overwriteHint)
 	case seen && !imported:
-		c.item.skip("it has changed here since the import, but not in Vault (%s)", overwriteHint)
+		c.item.skip("%s (%s)", changedHere, overwriteHint)
+	case !versioned && copied != nil:
+		return nil, c.skipIfOnlyChangedHere(ctx, copied)
 	default:
 		return nil, fault.New(fault.Exists, "version %d of the secret here was not imported from this path", current.GetVersion()).WithHint(overwriteHint)
 	}
 	return nil, nil
+}
+
+// skipIfOnlyChangedHere handles a secret of KV version 1 that has a newer version here than the one
+// that was copied. Vault has no version numbers for it, so its value is compared with that copy.
+func (c *copier) skipIfOnlyChangedHere(ctx context.Context, copied *pb.SecretVersion) error {
+	if state := secretspec.State(copied, time.Now()); state != secretspec.Active {
+		return fault.New(fault.Exists, "it has changed here, and the imported version is %s, so a change in Vault cannot be ruled out", state).WithHint(overwriteHint)
+	}
+	switch stored, err := c.target.reveal(ctx, c.item.Name, copied.GetVersion()); {
+	case err != nil:
+		return err
+	case stored == nil:
+		c.item.skip("it has changed here since the import; detecting a change in KV version 1 requires reveal (%s)", overwriteHint)
+	case equal(stored, c.newest.value):
+		c.item.skip("%s (%s)", changedHere, overwriteHint)
+	default:
+		return fault.New(fault.Exists, "it has changed both here and in Vault since the import").WithHint(overwriteHint)
+	}
+	return nil
 }
 
 // planReplacement overwrites a version that was not imported. It adds one version only, so that the
