@@ -215,9 +215,9 @@ func (r *configReader) text(to *string) field {
 }
 
 func (r *configReader) boolean(to *bool) field {
-	return r.scalar("true or false", func(s string) bool {
-		*to = s == "true"
-		return *to || s == "false"
+	return r.scalar("true or false", func(s string) (ok bool) {
+		*to, ok = syntax.Bool(s)
+		return ok
 	})
 }
 

@@ -57,6 +57,7 @@ func TestReadConfig_Errors(t *testing.T) {
 		one("check_timeout: 1s"):       "requires check",
 		one("reload_timeout: 1s"):      "requires reload",
 		one("reload_on_start: true"):   "requires reload",
+		one("reload_on_start: True"):   "requires reload",
 		one("reload_on_start: maybe"):  "true or false",
 		one("reload_timeout: 30"):      "positive duration",
 		"templates: [{source: a}]":     "requires a destination",

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"supercluster/internal/syntax"
 )
 
 // Field is one key of the configuration.
@@ -195,10 +197,11 @@ func boolean(key, flag, doc string, at func(*Server) *bool) Field {
 			if err != nil {
 				return err
 			}
-			if v != "true" && v != "false" {
+			value, ok := syntax.Bool(v)
+			if !ok {
 				return fmt.Errorf("%q is not true or false", v)
 			}
-			*at(s) = v == "true"
+			*at(s) = value
 			return nil
 		},
 		get: func(s *Server) []string { return []string{strconv.FormatBool(*at(s))} },

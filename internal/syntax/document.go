@@ -2,6 +2,7 @@ package syntax
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"regexp"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // Documents reads a file of JSON, one text or several in a row, or of YAML. Aliases and merge keys are replaced by what they stand for, a key
-// is text, and none stands twice in a map. Errors name the file.
+// is text, and none stands twice in a map. Nesting and aliases are limited. Errors name the file.
 func Documents(file string, b []byte) ([]*yaml.Node, error) {
 	return plainIn(file, b, anyOf, func(e *Error) string { return e.Text })
 }
@@ -26,6 +27,11 @@ func plainIn(file string, b []byte, read func([]byte) ([]*yaml.Node, error), tex
 	var all []*yaml.Node
 	if err == nil {
 		all, err = read(joined(b))
+	}
+	if err == nil {
+		if err = withinLimits(all); err != nil {
+			err = cmp.Or(selfReference(all, map[*yaml.Node]bool{}), err)
+		}
 	}
 	if err == nil {
 		err = plainAll(all)
@@ -69,21 +75,17 @@ func plainAll(documents []*yaml.Node) error {
 	return nil
 }
 
-// plain replaces aliases and merge keys in place. It holds the nodes that it came to, false for those it is in.
+// plain replaces aliases and merge keys in place. It holds the finished nodes. The documents must have
+// passed withinLimits, which rules out cycles.
 type plain map[*yaml.Node]bool
 
 func (p plain) node(n *yaml.Node) (*yaml.Node, error) {
-	at := n.Line
 	if n.Kind == yaml.AliasNode {
 		n = n.Alias
 	}
-	if done, seen := p[n]; seen {
-		if !done {
-			return nil, fail(at, "an alias refers to a node that contains it")
-		}
+	if p[n] {
 		return n, nil
 	}
-	p[n] = false
 	for i, c := range n.Content {
 		var err error
 		if n.Content[i], err = p.node(c); err != nil {

@@ -41,7 +41,7 @@ func parseDescription(path string, data []byte) (id *Identity, feed []byte, err 
 		return nil, nil, broken("contains a key or a certificate")
 	}
 	var d description
-	if err := yaml.Unmarshal(data, &d); err != nil {
+	if text, err := syntax.Canonical(data); err != nil || yaml.Unmarshal(text, &d) != nil {
 		if flaw := syntax.Flaw(data); flaw != nil {
 			return nil, nil, broken("is not valid YAML: %v", flaw)
 		}

@@ -130,8 +130,9 @@ func (r *reader) scalar(n *yaml.Node, name string, to reflect.Value) {
 	valid, expected := n.Kind == yaml.ScalarNode && !isNull(n), "a string"
 	switch to.Kind() {
 	case reflect.Bool:
-		to.SetBool(n.Value == "true")
-		valid, expected = n.Value == "true" || n.Value == "false", "true or false"
+		value, ok := syntax.Bool(n.Value)
+		to.SetBool(value)
+		valid, expected = ok, "true or false"
 	case reflect.Int:
 		number, err := strconv.ParseFloat(n.Value, 64)
 		to.SetInt(int64(int32(number)))

@@ -145,7 +145,7 @@ func (a *App) readContexts() (contexts, error) {
 	if err == nil {
 		if flaw := syntax.Flaw(data); flaw != nil {
 			err = flaw
-		} else {
+		} else if data, err = syntax.Canonical(data); err == nil {
 			err = yaml.UnmarshalStrict(data, &file)
 		}
 	}

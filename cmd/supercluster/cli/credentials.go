@@ -212,7 +212,8 @@ func (a *App) readCredentials() (credentials, error) {
 		return file, nil
 	case err != nil:
 		return file, fault.Wrap(fault.Invalid, err, "cannot read the credentials file")
-	case syntax.Flaw(data) != nil || yaml.Unmarshal(data, &file) != nil: // these errors may quote a token
+	}
+	if data, err = syntax.Canonical(data); err != nil || yaml.Unmarshal(data, &file) != nil { // these errors may quote a token
 		return credentials{}, fault.New(fault.Invalid, "the credentials file %s is malformed", path).
 			WithHint("delete it, then log in or add the contexts again")
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/syntax"
 )
 
 // parseValue reads a value from the command line. It is JSON if it starts like an object, a list or
@@ -22,6 +23,8 @@ func parseValue(option, text string) (*structpb.Value, error) {
 	} else if err != nil {
 		return nil, fault.Field(option, "%.80q is not valid JSON: %v", text, err).
 			WithHint(`protect it from the shell with single quotes, as in 'groups=["beta"]'`)
+	} else if _, err := syntax.Limited([]byte(text)); err != nil {
+		return nil, fault.Field(option, "%.80q is not valid: %v", text, err)
 	}
 	value, err := structpb.NewValue(v)
 	if err != nil {
