@@ -11,6 +11,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/apr1"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 )
@@ -43,6 +44,9 @@ func keyOf(c *pb.Consumer) registry.ConsumerKey {
 	return registry.ConsumerKey{NamespaceKey: registry.NamespaceKey{Tenant: c.GetTenant(), Namespace: c.GetNamespace()}, Name: c.GetName()}
 }
 
+// apr1Cost stands for an apr1 hash among the costs of bcrypt.
+const apr1Cost = -1
+
 // index has the consumers with credentials.
 type index struct {
 	byName       map[registry.ConsumerKey]*consumer
@@ -63,6 +67,8 @@ func (x *index) put(c *consumer) {
 	}
 	if cost, err := bcrypt.Cost([]byte(c.GetPasswordHash())); err == nil {
 		x.costs[key.NamespaceKey] = cost
+	} else if apr1.IsHash(c.GetPasswordHash()) {
+		x.costs[key.NamespaceKey] = apr1Cost
 	}
 	for _, cred := range credentialsOf(c.Consumer) {
 		x.byName[key], x.byCredential[cred] = c, append(x.byCredential[cred], c)
@@ -138,6 +144,9 @@ func (all *consumers) find(cred credential) (*consumer, error) {
 func (all *consumers) decoy(in registry.NamespaceKey) *consumer {
 	all.mu.RLock()
 	defer all.mu.RUnlock()
+	if all.current.costs[in] == apr1Cost {
+		return &consumer{Consumer: &pb.Consumer{PasswordHash: "$apr1$........$" + strings.Repeat(".", 22)}}
+	}
 	return &consumer{Consumer: &pb.Consumer{PasswordHash: fmt.Sprintf("$2a$%02d$%s", max(all.current.costs[in], bcrypt.MinCost), strings.Repeat(".", 53))}}
 }
 

@@ -11,6 +11,7 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"golang.org/x/crypto/bcrypt"
 
+	"supercluster/internal/apr1"
 	"supercluster/internal/fairqueue"
 	"supercluster/internal/fault"
 	"supercluster/registry"
@@ -64,9 +65,7 @@ func (p *passwords) verify(ctx context.Context, tenant string, c *consumer, pass
 		if c.knownBy(sum) { // a request before this one had the same
 			return nil
 		}
-		hash := []byte(c.GetPasswordHash())
-		cost, _ := bcrypt.Cost(hash) // records of other regions were not validated here
-		if cost > registry.MaxPasswordCost || bcrypt.CompareHashAndPassword(hash, password) != nil {
+		if !matches(c.GetPasswordHash(), password) {
 			return fault.New(fault.Unauthenticated, "invalid user name or password")
 		}
 		c.verified.Store(&sum)
@@ -77,4 +76,14 @@ func (p *passwords) verify(ctx context.Context, tenant string, c *consumer, pass
 func (c *consumer) knownBy(sum [sha256.Size]byte) bool {
 	known := c.verified.Load()
 	return known != nil && hmac.Equal(known[:], sum[:])
+}
+
+// matches reports whether a bcrypt or apr1 hash is that of a password.
+func matches(hash string, password []byte) bool {
+	cost, err := bcrypt.Cost([]byte(hash))
+	if err != nil {
+		return apr1.Matches(hash, password)
+	}
+	// Records of other regions were not validated here.
+	return cost <= registry.MaxPasswordCost && bcrypt.CompareHashAndPassword([]byte(hash), password) == nil
 }

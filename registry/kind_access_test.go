@@ -37,3 +37,20 @@ func TestAccess_DenyRulesAreGuarded(t *testing.T) {
 		}
 	}
 }
+
+func TestForwardingSettings_RequireLevel7(t *testing.T) {
+	all := &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}
+	for _, r := range []*pb.Resource{
+		ResourceOf(record.KindAccess, &pb.Access{Name: "a", Target: all, External: &pb.ExternalAuthorization{Service: "a", Path: "/", SendAll: true}}),
+		ResourceOf(record.KindTransform, &pb.Transform{Name: "a", Target: all, ForwardBody: pb.BodyForwarding_BODY_FORWARDING_BUFFER}),
+		ResourceOf(record.KindResilience, &pb.Resilience{Name: "a", Target: all, Outliers: &pb.Outliers{IgnoreResponses: new(true)}}),
+		ResourceOf(record.KindGateway, &pb.Gateway{Name: "a", Listeners: []*pb.GatewayListener{{Name: "a", Port: 80, NormalizeSlashes: true, KeepSlashes: true}}}),
+		ResourceOf(record.KindConsumer, &pb.Consumer{Name: "a", PasswordHash: "$apr1$abcdefgh$abcdefghijklmnopqrstuv"}),
+		ResourceOf(record.KindService, &pb.Service{Name: "a", PrivateConnections: true}),
+		ResourceOf(record.KindRoute, &pb.Route{Name: "a", Hosts: []string{"a"}, Service: "a", Rewrite: &pb.Rewrite{Regex: "^/$", Substitution: "/?a", AppendQuery: true}}),
+	} {
+		if op, _, err := PutResourceOp(newStore(t).view, r, Condition{}, Write{}); err != nil || op.Level() != record.LevelRecovery {
+			t.Errorf("%v: level %d, %v", r, op.Level(), err)
+		}
+	}
+}

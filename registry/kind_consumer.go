@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/apr1"
 	"supercluster/internal/fault"
 	"supercluster/internal/tree"
 	"supercluster/region/record"
@@ -83,13 +84,13 @@ func normalConsumer(m *pb.Consumer) error {
 	if strings.Contains(m.GetUsername(), ":") {
 		return fault.Field("consumer.username", "must not contain a colon, which separates the username from the password in basic authentication").WithHint("choose a username without a colon")
 	}
-	if err := valid.Line("consumer.username", m.GetUsername(), 256); err != nil || m.GetPasswordHash() == "" {
+	if err := valid.Line("consumer.username", m.GetUsername(), 256); err != nil || m.GetPasswordHash() == "" || apr1.IsHash(m.GetPasswordHash()) {
 		return err
 	}
 	const field, hint = "consumer.password_hash", "create a hash with `supercluster consumer password` or `htpasswd -nB`"
 	parts := passwordHashForm.FindStringSubmatch(m.GetPasswordHash())
 	if parts == nil {
-		return fault.Field(field, "is not a valid bcrypt hash").WithHint(hint)
+		return fault.Field(field, "is not a valid bcrypt hash or apr1 hash").WithHint(hint)
 	}
 	if cost, _ := strconv.Atoi(parts[1]); cost < 4 || cost > MaxPasswordCost {
 		return fault.Field(field, "has cost %d, but the cost must be between 4 and %d", cost, MaxPasswordCost).WithHint(hint)
@@ -126,8 +127,12 @@ func distinctConsumer(v *View, in NamespaceKey, m *pb.Consumer) error {
 	return nil
 }
 
-// ConsumerWarnings says that a consumer has no credentials, as after a file without them replaced it.
+// ConsumerWarnings says that a consumer has a weak hash, or no credentials, as after a file without
+// them replaced it.
 func ConsumerWarnings(m *pb.Consumer) []string {
+	if apr1.IsHash(m.GetPasswordHash()) {
+		return []string{"the password has an apr1 (MD5) hash, which is weak; replace it: supercluster consumer password " + m.GetName()}
+	}
 	if len(m.GetKeys()) > 0 || m.GetPasswordHash() != "" {
 		return nil
 	}

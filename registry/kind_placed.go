@@ -158,5 +158,8 @@ func (k placedKind[M]) put(v *View, m proto.Message, c Condition, w Write) (reco
 	if err == nil && compat.IsHardened(in) {
 		op.Txn.Needs = record.LevelHardened // older nodes would ignore them
 	}
+	if err == nil && compat.HasLevel7Forwarding(in) {
+		op.Txn.Needs = record.LevelRecovery
+	}
 	return op, in, err
 }

@@ -91,6 +91,9 @@ func PutRouteOp(v *View, in *pb.Route, expect uint64, w Write) (record.Op, *pb.R
 	if err == nil && (out.GetMirror().GetKeepHost() || policy.IsHardenedRoute(out)) {
 		op.Txn.Needs = record.LevelHardened // older nodes would ignore the field
 	}
+	if err == nil && compat.HasLevel7Forwarding(out) {
+		op.Txn.Needs = record.LevelRecovery
+	}
 	return op, out, err
 }
 

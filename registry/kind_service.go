@@ -47,6 +47,9 @@ func PutServiceOp(v *View, in *pb.Service, expect uint64, w Write) (record.Op, *
 	if err == nil && out.GetProxyProtocol() != 0 {
 		op.Txn.Needs = record.LevelHardened // older nodes would ignore the field
 	}
+	if err == nil && out.GetPrivateConnections() {
+		op.Txn.Needs = record.LevelRecovery
+	}
 	return op, out, err
 }
 

@@ -323,9 +323,9 @@ func (s *gatewayStep) record() bool {
 	before := g.owners
 	g.listeners, g.forwards, g.owners = names, forwards, s.p.view.OwnersOf(g.key)
 	g.given = g.owners.Given()
-	trusted := g.trusted
-	g.trusted = ir.TrustedBy(s.p.view, g.target())
-	return !g.owners.Same(before) || !slices.EqualFunc(trusted, g.trusted, slices.Equal)
+	trusted, kept := g.trusted, g.slashes
+	g.trusted, g.slashes = ir.TrustedBy(s.p.view, g.target()), ir.KeepsSlashes(s.p.view, g.target())
+	return kept != g.slashes || !g.owners.Same(before) || !slices.EqualFunc(trusted, g.trusted, slices.Equal)
 }
 
 // dismiss ends the streams of clients that may not be the gateway any more.

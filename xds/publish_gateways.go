@@ -24,6 +24,7 @@ type gateway struct {
 	hosts     *resources.HostWriter
 
 	listeners []string         // their names
+	slashes   bool             // see ir.KeepsSlashes
 	proxied   atomic.Bool      // see sendsProxyProtocol
 	trusted   [][]netip.Prefix // see ir.TrustedBy
 	// plain are the other edges of the namespace. The gateway has their hosts while there is no policy for it; nil while there is one.

@@ -306,7 +306,7 @@ func instanceOf(s *registry.ServiceView, i *registry.InstanceView, key inboundKe
 		return nil
 	}
 	out := &sidecar.Instance{Service: s.Key, ID: key.id, Listen: netip.AddrPortFrom(cmp.Or(key.bind, i.Addr), port), TLS: s.Definition.GetTls()}
-	out.ProxyProtocol = s.Definition.GetProxyProtocol()
+	out.ProxyProtocol, out.Private = s.Definition.GetProxyProtocol(), s.Definition.GetPrivateConnections()
 	if key != (inboundKey{id: key.id}) {
 		out.Variant = out.Listen.Addr().String() + "-" + cmp.Or(key.app, i.Addr).String()
 	}

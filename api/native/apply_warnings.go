@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
@@ -31,9 +32,15 @@ func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []accep
 		overlaps[in] = ir.OverlapsOf(some, routesOf(v, in))
 	}
 	ofVersions := api.versionWarner(ctx, v)
+	start := time.Now()
+	deadline, limited := ctx.Deadline()
 	for _, x := range items {
 		if err := ctx.Err(); err != nil {
 			return err
+		}
+		if limited && time.Since(start) > deadline.Sub(start)/3 { // the rest of the time is for the writes
+			x.result.Warnings = []string{"this document and the following ones were not checked for warnings, for lack of time: increase --timeout to see them"}
+			return nil
 		}
 		switch m := x.Message.(type) {
 		case *pb.Instance:

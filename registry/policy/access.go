@@ -168,7 +168,7 @@ func normalExternal(field string, x *pb.ExternalAuthorization) error {
 // normalHTTPCheck validates the settings that only an authorization service over HTTP has.
 func normalHTTPCheck(field string, x *pb.ExternalAuthorization) error {
 	if x.GetPath() == "" && hasHTTPCheckSettings(x) {
-		return fault.Field(field+".path", "is required with accept_2xx, login_url and headers").WithHint("a gRPC service receives all headers and chooses the response itself")
+		return fault.Field(field+".path", "is required with accept_2xx, login_url, send_all and headers").WithHint("a gRPC service receives all headers and chooses the response itself")
 	}
 	var headers map[string]string
 	if len(x.GetHeaders()) > 0 {
@@ -192,7 +192,7 @@ func normalHTTPCheck(field string, x *pb.ExternalAuthorization) error {
 }
 
 func hasHTTPCheckSettings(x *pb.ExternalAuthorization) bool {
-	return x.GetAccept_2Xx() || x.GetLoginUrl() != "" || len(x.GetHeaders()) > 0
+	return x.GetSendAll() || x.GetAccept_2Xx() || x.GetLoginUrl() != "" || len(x.GetHeaders()) > 0
 }
 
 // IsHardenedAccess reports whether a policy has settings that require feature level 6.

@@ -50,6 +50,9 @@ func NormalizeResilience(m *pb.Resilience) error {
 	if err := normalEjection("resilience.breaker", m.GetBreaker()); err != nil {
 		return err
 	}
+	if o := m.GetOutliers(); o.GetIgnoreResponses() && o.GetRatio() > 0 {
+		return fault.Field("resilience.outliers.ignore_responses", "cannot be combined with ratio").WithHint("use failures")
+	}
 	return normalEjection("resilience.outliers", m.GetOutliers())
 }
 

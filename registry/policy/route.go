@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"net/url"
 	"strings"
 	"unicode"
@@ -41,7 +42,7 @@ func NormalizeRoute(out *pb.Route) error {
 	if err := normalDestination(out); err != nil {
 		return err
 	}
-	if err := normalRewrite(out); err != nil {
+	if err := cmp.Or(normalRewrite(out), checkAppendQuery("route.rewrite", out.GetRewrite()), checkAppendQuery("route.redirect", out.GetRedirect())); err != nil {
 		return err
 	}
 	if err := normalMirror(out); err != nil {

@@ -122,3 +122,23 @@ func MatchesEmpty(regex string) bool {
 	matches, err := regexp.MatchString(regex, "")
 	return err == nil && matches
 }
+
+// Substitution is the part of a rewrite or a redirect that replaces the matches of an expression.
+type Substitution interface {
+	GetRegex() string
+	GetSubstitution() string
+	GetAppendQuery() bool
+}
+
+func checkAppendQuery(field string, s Substitution) error {
+	if !s.GetAppendQuery() {
+		return nil
+	}
+	if !strings.Contains(s.GetSubstitution(), "?") {
+		return fault.Field(field+".append_query", "requires a substitution with a query").WithHint("write the parameters after a `?` in the substitution")
+	}
+	if _, size := pattern.Compact(s.GetRegex()); size > pattern.MaxCompact {
+		return fault.Field(field+".regex", "has about %d instructions, the limit with append_query is %d", size, pattern.MaxCompact)
+	}
+	return nil
+}

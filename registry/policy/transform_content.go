@@ -23,6 +23,9 @@ const (
 	maxErrorURL      = 4096
 )
 
+// MaxBufferedBody is the size in bytes up to which `forward_body: buffer` keeps a body in memory.
+const MaxBufferedBody = 64 << 20
+
 // HasContentSettings reports whether a transform sets max_body_size, cache or error_pages.
 func HasContentSettings(m *pb.Transform) bool {
 	return m.MaxBodySize != nil || m.GetCache() != nil || len(m.GetErrorPages()) > 0

@@ -117,3 +117,24 @@ func removeTemplated(h *pb.HeaderChange) {
 		}
 	}
 }
+
+// OriginalHeaders returns the request headers whose original values the templates of a transform read.
+func OriginalHeaders(t *pb.Transform) (names []string) {
+	h := t.GetResponse().GetHeaders()
+	texts := slices.Concat(slices.Sorted(maps.Values(h.GetSetTemplate())), slices.Sorted(maps.Values(h.GetAddTemplate())))
+	for _, page := range t.GetErrorPages() {
+		texts = append(texts, page.GetRedirect())
+	}
+	for _, text := range texts {
+		for _, v := range template.Read(text).Variables() {
+			switch v.Name {
+			case template.OriginalHeader:
+				names = append(names, v.Key)
+			case template.OriginalCookie:
+				names = append(names, "cookie")
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -7,9 +7,21 @@ local function values(value)
   return type(value) == "table" and value or {value}
 end
 
+-- sent_names returns the names of the request headers that the service receives.
+local function sent_names(headers)
+  if not settings.send_all then return settings.send end
+  local names, seen = {}, {expect = true, te = true}
+  for name in pairs(headers) do
+    if not (seen[name] or hop_by_hop[name] or name:find("^:") or name:find("^x%-envoy%-") or name:find("^x%-supercluster%-scratch%-")) then
+      names[#names + 1], seen[name] = name, true
+    end
+  end
+  return names
+end
+
 local function check_headers(headers)
   local check = {[":method"] = headers:get(":method"), [":authority"] = headers:get(":authority"), [":path"] = settings.path}
-  for _, name in ipairs(settings.send) do
+  for _, name in ipairs(sent_names(headers)) do
     local all = {}
     for i = 0, headers:getNumValues(name) - 1 do
       all[i + 1] = headers:getAtIndex(name, i)
@@ -21,6 +33,7 @@ local function check_headers(headers)
   check["x-forwarded-method"], check["x-forwarded-host"], check["x-forwarded-uri"] = check[":method"], check[":authority"], headers:get(":path")
   for name, scratch in pairs(settings.headers) do
     check[name] = headers:get(scratch)
+    if settings.send_all and check[name] == "" then check[name] = nil end
     headers:remove(scratch)
   end
   return check

@@ -1,6 +1,7 @@
 package httpfilters
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	sizev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/body_size_limit/v3"
 	bufferv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/buffer/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
@@ -17,12 +19,15 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
 const (
 	bodyLimitName  = "body_limit"
+	bufferName     = "body_buffer"
 	statusTooLarge = 413
 )
 
@@ -61,6 +66,38 @@ func bufferingLimit(limit uint64) (proto.Message, error) {
 		run(everyPredicate(negated(sized), negated(when(isUpgrade()))), &bufferv3.Buffer{MaxRequestBytes: wrapperspb.UInt32(uint32(min(limit, math.MaxUint32)))}),
 	)
 	return rules, errors.Join(errs...)
+}
+
+// bufferSize returns the number of bytes of a body that a transform buffers.
+func bufferSize(t *pb.Transform) uint64 {
+	if t.GetForwardBody() != pb.BodyForwarding_BODY_FORWARDING_BUFFER {
+		return 0
+	}
+	return min(cmp.Or(t.GetMaxBodySize(), policy.MaxBufferedBody), policy.MaxBufferedBody)
+}
+
+// bufferOf returns the filter that reads a body of unknown length and sets its content-length.
+func bufferOf(p ir.Policies) (proto.Message, error) {
+	size := bufferSize(p.Transform)
+	if size == 0 || p.GRPC {
+		return nil, nil
+	}
+	sized, sizedErr := headerMatches("content-length", ".+")
+	call, callErr := headerMatches("content-type", `application/grpc([+;].*)?`)
+	upgrade, upgradeErr := isUpgrade()
+	rule, err := runWhen(everyPredicate(negated(sized), negated(call), negated(upgrade)), &bufferv3.Buffer{MaxRequestBytes: wrapperspb.UInt32(uint32(size))})
+	return firstRule(rule), errors.Join(sizedErr, callErr, upgradeErr, err)
+}
+
+// bufferForRetries lets the router keep the bodies that a route buffers, so that it can resend them.
+func bufferForRetries(out *routev3.Route, r ir.Route) {
+	size := bufferSize(r.Policies.Transform)
+	for _, b := range r.Backends {
+		size = max(size, bufferSize(b.Policies.Transform))
+	}
+	if size > 0 && out.GetRoute() != nil && !r.GRPC() {
+		out.RequestBodyBufferLimit = wrapperspb.UInt64(max(size, envoyconf.BufferLimit))
+	}
 }
 
 func aborting(status uint32) *faultv3.HTTPFault {

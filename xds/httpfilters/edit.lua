@@ -46,12 +46,12 @@ local function replace(headers, all, response, texts)
 end
 
 -- substituted applies a substitution that has a query. found is the text before the match, the match and its groups, each followed
--- by a space. Text that moves from the path into the query cannot start another parameter.
+-- by a space. Text that moves from the path into the query cannot start another parameter, or turn into a space.
 local function substituted(path, found, substitution)
   local parts = {}
   for part in found:gmatch("([^ ]*) ") do parts[#parts + 1] = part end
   if #parts < 2 then return path, "" end
-  local function in_query(text) return (text:gsub("&", "%%26")) end
+  local function in_query(text) return (text:gsub("[&+]", {["&"] = "%26", ["+"] = "%2B"})) end
   local function expand(text, escape)
     return (text:gsub("\\(.)", function(c) return c == "\\" and c or escape(parts[tonumber(c) + 2] or "") end))
   end
@@ -67,24 +67,35 @@ local function change_query(handle, headers, context)
     path, added = substituted(path, take(headers, context:get("found")):sub(2, -2), context:get("substitution"))
   end
   if context:get("drop_query") then query = "" end
+  if context:get("append_query") then added, query = query, added end
   query = added .. (added ~= "" and query ~= "" and "&" or "") .. query
   handle:streamInfo():dynamicMetadata():set(namespace, "uri", uri)
   headers:replace("x-envoy-original-path", uri)
   headers:replace(":path", query == "" and path or path .. "?" .. query)
 end
 
-function envoy_on_request(handle)
+local function edit_request(handle)
   local headers, context = handle:headers(), handle:filterContext()
   local scheme, rules = context:get("scheme"), context:get("replace")
   if scheme and (headers:get("x-forwarded-proto") or ""):lower() ~= scheme then
     headers:replace(":authority", (headers:get(":authority"):gsub(":%d*$", "")))
   end
   if context:get("substitution") or context:get("drop_query") then change_query(handle, headers, context) end
+  for _, name in ipairs(context:get("originals") or {}) do
+    handle:streamInfo():dynamicMetadata():set(namespace, "header " .. name, take(headers, "x-supercluster-scratch-original-" .. name))
+  end
   if not rules then return end
   local texts = {}
   for _, rule in ipairs(rules) do texts[rule.with] = take(headers, rule.with):sub(1, max_text) end
   handle:streamInfo():dynamicMetadata():set(namespace, "texts", texts)
   replace(headers, rules, false, texts)
+end
+
+function envoy_on_request(handle)
+  edit_request(handle)
+  if not handle:filterContext():get("drop_body") then return end
+  handle:headers():replace("content-length", "0")
+  for chunk in handle:bodyChunks() do chunk:setBytes("") end
 end
 
 function envoy_on_response(handle)

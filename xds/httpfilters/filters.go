@@ -40,6 +40,7 @@ var httpFilters = append(compressFilters(), []httpFilter{
 	{AccessName, &chainv3.FilterChainConfig{}, accessOf, false},
 	{quotaName, &chainv3.FilterChainConfig{}, quotaOf, false}, // after access, which knows the consumer
 	{WAFName, &compositev3.Composite{}, wafOf, false},         // before what changes requests, and so hides what a client sent
+	{bufferName, &compositev3.Composite{}, bufferOf, false},   // after what refuses requests
 	{LuaName, luaIdle(), luaOf, false},
 	{extProcName, &compositev3.Composite{}, extProcOf, false},
 	{headersName, &headersv3.HeaderMutation{}, headersOf, false},
@@ -82,6 +83,7 @@ func ListenerFilters(grpc bool) ([]*hcmv3.HttpFilter, error) {
 func Enable(out *routev3.Route, r ir.Route) (err error) {
 	r.Policies.GRPC = r.GRPC()
 	bufferForFirewall(out, r)
+	bufferForRetries(out, r)
 	if out.TypedPerFilterConfig, err = Enabled(r.Policies, false); err != nil {
 		return err
 	}

@@ -51,19 +51,31 @@ func AddEdits(entry *routev3.Route, r ir.Route) error {
 	for _, c := range backends {
 		// A preflight entry has only one of the backends.
 		at := slices.IndexFunc(r.Backends, func(b ir.Backend) bool { return envoyconf.EnvoyName(b.Target) == c.GetName() })
-		if context := maps.Clone(e.context); at >= 0 && replacementContext(context, r.Backends[at].Policies.Transform) {
+		if context := maps.Clone(e.context); at >= 0 && transformContext(context, r.Backends[at].Policies.Transform, true) {
 			if err := runEditScript(&c.TypedPerFilterConfig, context); err != nil {
 				return err
 			}
 		}
 	}
-	if len(backends) == 0 && entry.GetRoute() != nil {
-		replacementContext(e.context, r.Policies.Transform)
+	if len(backends) == 0 {
+		transformContext(e.context, r.Policies.Transform, entry.GetRoute() != nil)
 	}
 	if len(e.context) == 0 {
 		return nil
 	}
 	return runEditScript(&entry.TypedPerFilterConfig, e.context)
+}
+
+// transformContext adds the settings of editScript for a transform, and reports whether it has any.
+func transformContext(context map[string]any, t *pb.Transform, forwards bool) bool {
+	before := len(context)
+	if names := changedOriginals(t); len(names) > 0 {
+		context["originals"] = contextList(names)
+	}
+	if forwards && t.GetForwardBody() == pb.BodyForwarding_BODY_FORWARDING_DROP {
+		context["drop_body"] = true
+	}
+	return forwards && replacementContext(context, t) || len(context) > before
 }
 
 func (e *entryEdit) rewrite(action *routev3.RouteAction, to *pb.Rewrite) {
@@ -77,7 +89,7 @@ func (e *entryEdit) rewrite(action *routev3.RouteAction, to *pb.Rewrite) {
 			action.HostRewriteSpecifier = &routev3.RouteAction_HostRewrite{HostRewrite: format}
 		}
 	}
-	if e.substitute(to.GetRegex(), to.GetSubstitution()) {
+	if e.substitute(to) {
 		action.RegexRewrite = nil
 	}
 	if to.GetDropQuery() {
@@ -98,18 +110,19 @@ func (e *entryEdit) redirect(entry *routev3.Route, r ir.Route) {
 			e.first, scope.lowerAuthority = append(e.first, lowerHost(locationHostHeader, scope.authority)), requestHeader(locationHostHeader)
 		}
 		entry.ResponseHeadersToAdd = append(entry.ResponseHeadersToAdd, writing("location", scope.format(ir.LocationTemplate(to.GetUrl())), overwrite, true).GetAppend())
-	case e.substitute(to.GetRegex(), to.GetSubstitution()):
+	case e.substitute(to):
 		action.PathRewriteSpecifier, action.StripQuery = nil, false
 		e.context["drop_query"] = to.GetDropQuery()
-		if dropsPort {
-			e.context["scheme"] = to.GetScheme()
-		}
+	}
+	if dropsPort {
+		e.context["scheme"] = to.GetScheme()
 	}
 }
 
 // substitute makes editScript apply a substitution that has a query, and reports whether this is one.
 // The router would append the query of the request after a second `?`.
-func (e *entryEdit) substitute(regex, substitution string) bool {
+func (e *entryEdit) substitute(to policy.Substitution) bool {
+	regex, substitution := to.GetRegex(), to.GetSubstitution()
 	if !ir.AddsQuery(regex, substitution) {
 		return false
 	}
@@ -124,6 +137,9 @@ func (e *entryEdit) substitute(regex, substitution string) bool {
 	found := celOperator(extract("request.url_path", `^(\C*?)(?:`+compact+`)`, `\1 `)).String() + celOperator(extract("request.url_path", compact, groups)).String()
 	e.first = append(e.first, writing(foundHeader, "["+found+"]", overwrite, true))
 	e.context["found"], e.context["substitution"] = foundHeader, ir.ASCIIPath(substitution)
+	if to.GetAppendQuery() {
+		e.context["append_query"] = true
+	}
 	return true
 }
 

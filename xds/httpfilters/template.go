@@ -133,15 +133,24 @@ func (s templateScope) operator(v template.Variable) operator {
 	case "host":
 		return celOperator(extract(s.lowerAuthority, `^(\[[^\]]*\]|[^:]*)`, `\1`))
 	case "uri":
-		return celOperator(s.uri)
+		if s.uri == originalURI { // x-envoy-original-path has the slashes that the client sent
+			return celOperator(s.uri)
+		}
+		return celOperator(keptOr("sent", s.uri))
+	case template.OriginalHeader:
+		return celOperator(originalHeader(v.Key))
 	case "path":
 		return celOperator(extract(s.uri, `^(\C*?)(?:\?|$)`, `\1`))
 	case template.Header:
 		return celOperator(requestHeader(v.Key))
 	case template.ResponseHeader:
 		return celOperator(responseHeader(v.Key))
-	case template.Cookie:
-		return celOperator(extract(requestHeader("cookie"), `(?:^|; *)`+regexp.QuoteMeta(v.Key)+`=(\C*?)(?:;|$)`, `\1`))
+	case template.Cookie, template.OriginalCookie:
+		cookies := requestHeader("cookie")
+		if v.Name == template.OriginalCookie {
+			cookies = originalHeader("cookie")
+		}
+		return celOperator(extract(cookies, `(?:^|; *)`+regexp.QuoteMeta(v.Key)+`=(\C*?)(?:;|$)`, `\1`))
 	case template.Query:
 		query := extract(s.uri, `\?(\C*)`, `\1`)
 		if v.Key != "" {
@@ -175,3 +184,12 @@ func celString(text string) string {
 	}
 	return "'" + b.String() + "'"
 }
+
+// keptOr returns a CEL expression for a value in requestMetadata, or else for another expression.
+func keptOr(key, otherwise string) string {
+	const all, kept = "metadata.filter_metadata", "metadata.filter_metadata['" + requestMetadata + "']"
+	return fmt.Sprintf("('%s' in %s && %s in %s ? %[4]s[%[3]s] : %[5]s)", requestMetadata, all, celString(key), kept, otherwise)
+}
+
+// originalHeader returns a CEL expression for a request header before the changes of a transform.
+func originalHeader(name string) string { return keptOr("header "+name, requestHeader(name)) }

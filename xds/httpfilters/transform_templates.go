@@ -69,6 +69,9 @@ func requestMutations(t *pb.Transform) []*mutationv3.HeaderMutation {
 	for n, r := range slices.Concat(request, response) {
 		e.before = append(e.before, writing(replacementHeader(n), e.format(r.GetWith()), overwrite, true))
 	}
+	for _, name := range changedOriginals(t) {
+		e.before = append(e.before, writing(originalPrefix+name, celOperator(requestHeader(name)).String(), overwrite, true))
+	}
 	for _, name := range e.GetRemove() {
 		e.changes = append(e.changes, removal(name))
 	}
@@ -184,4 +187,12 @@ func HeaderTemplates(h *pb.HeaderChange) []string {
 // UsesHost reports whether one of some templates has `${host}`.
 func UsesHost(templates ...string) bool {
 	return slices.ContainsFunc(templates, func(text string) bool { return template.Read(text).Uses("host") })
+}
+
+// originalPrefix starts the names of the headers that pass the values of changedOriginals to editScript.
+const originalPrefix = policy.ScratchHeaderPrefix + "original-"
+
+// changedOriginals returns the request headers that a transform changes, and whose original values it reads.
+func changedOriginals(t *pb.Transform) []string {
+	return slices.DeleteFunc(policy.OriginalHeaders(t), func(name string) bool { return !changesHeader(t.GetRequest().GetHeaders(), name) })
 }

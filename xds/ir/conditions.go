@@ -145,7 +145,12 @@ func exampleOrigin(r *pb.Route) (listener string, client netip.Addr) {
 // hiddenByPriority returns the name of a route with a higher priority that receives all requests of
 // r on a host, or "".
 func (v Overlaps) hiddenByPriority(host string, r Route) string {
-	for _, other := range v[strings.ToLower(host)] {
+	if all := v[strings.ToLower(host)]; len(all) == 0 || all[0].priority() <= r.priority() {
+		return ""
+	}
+	x := v.indexOf(host)
+	for n := range x.candidates(r.lead()) {
+		other := &x.routes[n]
 		if other.priority() <= r.priority() {
 			break
 		}
@@ -162,7 +167,17 @@ func (v Overlaps) takenOver(in registry.NamespaceKey, host string, r Route) (all
 	if same := v.others(host, r); len(same) > 1 && same[0].Name == r.Name {
 		all = append(all, in.Target(pb.TargetKind_TARGET_KIND_ROUTE, same[1].Name))
 	}
-	for _, other := range slices.Backward(v[strings.ToLower(host)]) {
+	routes := v[strings.ToLower(host)]
+	if r.Compare != ComparePrefix && len(routes) > 0 && routes[len(routes)-1].priority() < r.priority() {
+		x := v.indexOf(host)
+		routes = nil
+		for _, n := range x.byLead[r.lead()] {
+			if x.routes[n].Prefix == r.Prefix { // it can hide no others
+				routes = append(routes, x.routes[n])
+			}
+		}
+	}
+	for _, other := range slices.Backward(routes) {
 		if other.priority() >= r.priority() {
 			break
 		}

@@ -28,7 +28,7 @@ func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, n
 	}
 	h.Routes = slices.Clone(h.Routes)
 	own, in := m.policies(v, gateway), registry.NamespaceOf(m.tenant, namespace)
-	trusted := TrustedBy(v, gateway)
+	trusted, keeps := TrustedBy(v, gateway), KeepsSlashes(v, gateway)
 	for n := range h.Routes {
 		r := &h.Routes[n]
 		r.Backends = slices.Clone(r.Backends)
@@ -39,7 +39,7 @@ func (m *Mesh) HostBy(v *registry.View, gateway registry.TargetKey, namespace, n
 			r.Policies.Transform = responseOnly(unmatchedBy(v, in, gateway, false))
 		}
 		r.by(gateway.NamespaceKey, in, own.WAF != nil)
-		r.Trusted = trusted
+		r.Trusted, r.KeepsSlashes = trusted, keeps
 	}
 	h.Unmatched = unmatchedBy(v, in, gateway, scripts)
 	if in.Tenant != gateway.Tenant {
@@ -109,11 +109,11 @@ func ParseFigure(name string) (in registry.NamespaceKey, route string) {
 	return registry.NamespaceKey{Tenant: tenant, Namespace: namespace}, route
 }
 
-// Treated reports whether policies for a gateway, or its trusted networks, change its hosts.
+// Treated reports whether policies for a gateway, or the settings of its listeners, change its hosts.
 func (m *Mesh) Treated(v *registry.View, gateway registry.TargetKey) bool {
 	locks := len(merged[*pb.Telemetry](m, v, record.KindTelemetry, []registry.TargetKey{gateway}).GetLocked()) > 0
 	_, limited := v.TrafficPolicyFor(record.KindLimit, gateway) // also if only for other tenants
-	return locks || limited || len(TrustedBy(v, gateway)) > 0 || m.policies(v, gateway) != Policies{}
+	return locks || limited || len(TrustedBy(v, gateway)) > 0 || KeepsSlashes(v, gateway) || m.policies(v, gateway) != Policies{}
 }
 
 // Forwards returns the clusters that the listeners of a gateway lead to, existing or not.
@@ -157,4 +157,10 @@ func TrustedBy(v *registry.View, gateway registry.TargetKey) (all [][]netip.Pref
 		}
 	}
 	return all
+}
+
+// KeepsSlashes reports whether a listener of a gateway has keep_slashes.
+func KeepsSlashes(v *registry.View, gateway registry.TargetKey) bool {
+	g, ok := v.Gateway(registry.GatewayKey{NamespaceKey: gateway.NamespaceKey, Name: gateway.Name})
+	return ok && slices.ContainsFunc(g.Message.GetListeners(), (*pb.GatewayListener).GetKeepSlashes)
 }

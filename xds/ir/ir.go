@@ -36,6 +36,8 @@ type Cluster struct {
 	Resolved *Endpoints
 	// ProxyProtocol is the header that starts each connection to an endpoint outside the mesh.
 	ProxyProtocol pb.ProxyProtocol
+	// Private is set if clients must not share connections to the endpoints.
+	Private bool
 	// Backups is set if an instance of the service is a backup.
 	Backups bool
 	// FailOpen makes a proxy use all endpoints when it finds none healthy itself.
@@ -155,6 +157,10 @@ type Route struct {
 	From string
 	// Trusted is TrustedBy for the gateway that serves the route.
 	Trusted [][]netip.Prefix
+	// KeepsSlashes is the function of that name for the gateway that serves the route.
+	KeepsSlashes bool
+	// index is set for the first route of each host in Overlaps.
+	index *pathIndex
 }
 
 // Same reports whether two routes are equal.

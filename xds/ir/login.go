@@ -3,7 +3,6 @@ package ir
 import (
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -101,14 +100,12 @@ func (v Overlaps) above(host string, r *pb.Route) (all []*pb.Route) {
 			prefixes = append(prefixes, path[:end], path[:end+1])
 		}
 	}
-	for rest := v[host]; len(rest) > 0; { // once for each priority, by which the routes are sorted first
-		first := rest[0]
-		for _, prefix := range prefixes {
-			if same := v.withPath(host, Route{Compare: ComparePrefix, Prefix: prefix, Rule: first.Rule}); len(same) > 0 {
-				all = append(all, same[0].Rule, same[len(same)-1].Rule)
-			}
+	x, next := v.indexOf(host), 0
+	for n := range x.candidates(path) {
+		if other := &x.routes[n]; n >= next && other.Compare == ComparePrefix && slices.Contains(prefixes, other.Prefix) {
+			same := v.withPath(host, *other)
+			all, next = append(all, same[0].Rule, same[len(same)-1].Rule), n+len(same)
 		}
-		rest = rest[sort.Search(len(rest), func(n int) bool { return rest[n].priority() != first.priority() }):]
 	}
 	return all
 }

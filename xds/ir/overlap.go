@@ -18,6 +18,7 @@ import (
 
 // Overlaps are the routes of the hosts of some route, by host and in matching order, including those that are never
 // matched. They show which requests a route gets, and which it takes from others. If some redirect, they are those of all hosts.
+// They are not safe for concurrent use.
 type Overlaps map[string][]Route
 
 // OverlapsOf returns the routes that share a host with some. all are the routes of the namespace, sorted by name.

@@ -166,9 +166,13 @@ func exampleValues(exact, patterns map[string]string) map[string]string {
 func (v Overlaps) first(q Request) (Route, bool) {
 	q.Path = urlpath.Normalized(q.Path)
 	for host := PlainHost(q.Host); ; host = registry.WiderHost(host) {
-		for _, r := range v[host] {
-			if r.matches(&q) {
-				return r, true
+		x := v.indexOf(host)
+		for n := range x.candidates(q.Path) {
+			if x.tries--; x.tries < 0 {
+				return Route{}, false
+			}
+			if x.matches(n, &q) {
+				return x.routes[n], true
 			}
 		}
 		if host == "*" {
@@ -195,7 +199,7 @@ func redirected(from address, r Route) address {
 	}
 	switch {
 	case to.GetRegex() != "":
-		from.path = substituted(to.GetRegex(), to.GetSubstitution(), urlpath.Normalized(from.path))
+		from.path = substituted(to, urlpath.Normalized(from.path))
 	case to.GetPath() != "":
 		from.path = ASCIIPath(to.GetPath()) + from.path[len(path):]
 	case to.GetPrefix() != "":

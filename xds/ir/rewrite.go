@@ -74,7 +74,7 @@ func (r Route) Result(q Request) string {
 	}
 	switch {
 	case to.GetRegex() != "":
-		return substituted(to.GetRegex(), to.GetSubstitution(), target)
+		return substituted(to, target)
 	case to.GetPath() != "":
 		return ASCIIPath(to.GetPath()) + target[len(path):]
 	case to.GetPrefix() != "":

@@ -32,7 +32,7 @@ func (v Overlaps) rewriteWarnings(r *pb.Route) []string {
 	var all, flaws []string
 	for _, q := range v.requestsFor(r) {
 		path, query, _ := strings.Cut(q.Path, "?")
-		result := substituted(to.GetRegex(), to.GetSubstitution(), path)
+		result := substituted(to, path)
 		if strings.Contains(result, "?") && !AddsQuery(to.GetRegex(), to.GetSubstitution()) {
 			query = "?" + cmp.Or(query, "x=1")
 			path, result = path+query, result+query

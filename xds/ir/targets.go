@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"supercluster/registry/policy"
 	"supercluster/registry/policy/pattern"
 	"supercluster/registry/policy/template"
 )
@@ -23,7 +24,8 @@ func AddsQuery(regex, substitution string) bool {
 }
 
 // substituted returns a path and query after a substitution.
-func substituted(regex, substitution, target string) string {
+func substituted(s policy.Substitution, target string) string {
+	regex, substitution := s.GetRegex(), s.GetSubstitution()
 	path, _, _ := strings.Cut(target, "?")
 	query := target[len(path):]
 	re, err := regexp.Compile(regex)
@@ -37,12 +39,15 @@ func substituted(regex, substitution, target string) string {
 	if at == nil {
 		return path + query
 	}
-	inQuery := strings.NewReplacer("&", "%26").Replace
+	inQuery := strings.NewReplacer("&", "%26", "+", "%2B").Replace
 	to, added, _ := strings.Cut(ASCIIPath(substitution), "?")
 	added = substitutionPart.ReplaceAllStringFunc(added, func(part string) string {
 		return inQuery(string(re.ExpandString(nil, expansion(part), path, at)))
 	})
 	parts := slices.DeleteFunc([]string{added + inQuery(path[at[1]:]), strings.TrimPrefix(query, "?")}, func(s string) bool { return s == "" })
+	if s.GetAppendQuery() {
+		slices.Reverse(parts)
+	}
 	path = path[:at[0]] + string(re.ExpandString(nil, expansion(to), path, at))
 	if len(parts) == 0 {
 		return path

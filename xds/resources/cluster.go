@@ -77,6 +77,7 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	endure(m, c.Policies.Resilience)
 	failOver(m, c)
 	if c.Protocol != pb.Protocol_PROTOCOL_TCP {
+		m.ConnectionPoolPerDownstreamConnection = c.Private
 		http := httpOptions(c.Protocol)
 		if err := admit(http, c.Policies.Resilience); err != nil {
 			return nil, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -16,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -162,6 +164,14 @@ func (w gatewayListener) http(codec hcmv3.HttpConnectionManager_CodecType) (*lis
 		}
 	}
 	if err := cmp.Or(w.observed.observe(m), w.tuneRequests(m)); err != nil {
+		return nil, err
+	}
+	if w.listener.GetKeepSlashes() && !w.listener.GetRedirectHttps() {
+		err = httpfilters.KeepSlashes(m)
+	} else if slices.ContainsFunc(w.gateway.GetListeners(), (*pb.GatewayListener).GetKeepSlashes) {
+		err = httpfilters.SkipGuesses(m)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return networkFilter(hcmName, m)

@@ -126,7 +126,7 @@ func (w gatewayListener) acceptProxyProtocol(m *listenerv3.Listener) error {
 // tuneRequests applies the HTTP settings of a listener.
 func (w gatewayListener) tuneRequests(m *hcmv3.HttpConnectionManager) error {
 	l := w.listener
-	if l.GetNormalizeSlashes() {
+	if l.GetNormalizeSlashes() && !l.GetKeepSlashes() {
 		m.MergeSlashes, m.PathWithEscapedSlashesAction = true, hcmv3.HttpConnectionManager_UNESCAPE_AND_FORWARD
 	}
 	if l.GetDropUnderscoreHeaders() {

@@ -116,6 +116,11 @@ func ejection(p *pb.Resilience) *clusterv3.OutlierDetection {
 		BaseEjectionTime:         durationpb.New(recovery(f)),
 		MaxEjectionTime:          durationpb.New(recovery(f)), // or it would double each time
 	}
+	if o, ok := f.(*pb.Outliers); ok && o.GetIgnoreResponses() {
+		d.SplitExternalLocalOriginErrors, d.EnforcingLocalOriginSuccessRate = true, never
+		d.ConsecutiveLocalOriginFailure = wrapperspb.UInt32(cmp.Or(f.GetFailures(), failuresInRow))
+		return d
+	}
 	if f.GetFailures() > 0 || f.GetRatio() == 0 {
 		d.EnforcingConsecutive_5Xx = always
 		d.Consecutive_5Xx = wrapperspb.UInt32(cmp.Or(f.GetFailures(), failuresInRow))

@@ -3,6 +3,7 @@ package resources
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -27,6 +28,7 @@ func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*r
 		return nil, err
 	}
 	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: first}
+	var guesses []*routev3.Route
 	for _, r := range host.Routes {
 		own := retry
 		if r.Backups {
@@ -38,12 +40,15 @@ func virtualHost(host ir.Host, retry retries, has func(cluster string) bool) (*r
 		if err == nil {
 			entries, err = completeEntries(entries, r)
 		}
+		if err == nil && r.KeepsSlashes {
+			guesses, err = httpfilters.AppendGuesses(guesses, entries, r)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("route %q: %w", r.Name, err)
 		}
 		vh.Routes = append(vh.Routes, entries...)
 	}
-	vh.Routes = append(vh.Routes, last...)
+	vh.Routes = slices.Concat(guesses, vh.Routes, last)
 	return vh, httpfilters.LimitHost(vh, host)
 }
 

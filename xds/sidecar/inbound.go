@@ -55,7 +55,9 @@ type Instance struct {
 	TLS *pb.BackendTLS
 	// ProxyProtocol is the header that the sidecar sends to the instance, with the address of the caller's proxy.
 	ProxyProtocol pb.ProxyProtocol
-	Policy        intention.Policy
+	// Private is set if callers must not share connections to the instance.
+	Private bool
+	Policy  intention.Policy
 	// Guards are those of Policy. If nil, Build derives them.
 	Guards *Guards
 	// Dialect is that of the sidecar.
@@ -100,7 +102,7 @@ func Build(i *Instance) (Inbound, error) {
 	l.FilterChains = []*listenerv3.FilterChain{{FilterChainMatch: &listenerv3.FilterChainMatch{ServerNames: []string{"*.mesh"}}}}
 	protection := []string{strconv.FormatBool(i.Policy.Strict)}
 	for _, p := range i.Ports {
-		cluster, err := resources.InstanceCluster(ir.Cluster{Name: i.clusterName(p), Protocol: p.Protocol, TLS: i.TLS, ProxyProtocol: i.ProxyProtocol}, p.Addr)
+		cluster, err := resources.InstanceCluster(ir.Cluster{Name: i.clusterName(p), Protocol: p.Protocol, TLS: i.TLS, ProxyProtocol: i.ProxyProtocol, Private: i.Private}, p.Addr)
 		if err != nil {
 			return out, err
 		}

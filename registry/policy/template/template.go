@@ -36,6 +36,9 @@ const (
 	ResponseHeader = "response_header"
 	Cookie         = "cookie"
 	Query          = "query"
+	// OriginalHeader and OriginalCookie give a response the values before the changes to the request.
+	OriginalHeader = "original_header"
+	OriginalCookie = "original_cookie"
 )
 
 var (
@@ -66,7 +69,7 @@ func (v Variable) String() string {
 
 // OfResponse reports whether the variable has a value only once there is a response.
 func (v Variable) OfResponse() bool {
-	return v.Name == ResponseHeader || slices.Contains(responseNames, v.Name)
+	return v.Name == ResponseHeader || v.Name == OriginalHeader || v.Name == OriginalCookie || slices.Contains(responseNames, v.Name)
 }
 
 // Part is either literal text or a list of variables, of which the first that is not empty applies.
@@ -132,17 +135,17 @@ func parseVariable(s string) (Variable, error) {
 	switch {
 	case !keyed && (slices.Contains(requestNames, name) || slices.Contains(responseNames, name)):
 		return Variable{Name: name}, nil
-	case name == Header || name == ResponseHeader:
+	case name == Header || name == ResponseHeader || name == OriginalHeader:
 		if key = strings.ToLower(key); !headerKey.MatchString(key) {
 			return Variable{}, fmt.Errorf("has the variable %s, which needs a header name of up to 128 letters, digits and `-_.`, as in `%s.x-user`", valid.Quote(s), name)
 		}
 		if strings.HasPrefix(key, ScratchHeaderPrefix) {
 			return Variable{}, fmt.Errorf("has the variable %s, whose header is reserved for the proxy", valid.Quote(s))
 		}
-		if name == Header && key == "host" {
+		if name != ResponseHeader && key == "host" {
 			return Variable{Name: "authority"}, nil
 		}
-	case name == Cookie || name == Query:
+	case name == Cookie || name == Query || name == OriginalCookie:
 		if !valueKey.MatchString(key) {
 			return Variable{}, fmt.Errorf("has the variable %s, which needs a name of up to 64 letters, digits and `-_.~[]`, as in `%s.id`", valid.Quote(s), name)
 		}

@@ -174,6 +174,10 @@ filter_chains:
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.Composite
       - disabled: true
+        name: body_buffer
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.composite.v3.Composite
+      - disabled: true
         name: envoy.filters.http.lua
         typed_config:
           '@type': type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
@@ -215,6 +219,7 @@ filter_chains:
           '@type': type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
       http_protocol_options:
         accept_http_10: true
+        allow_custom_methods: true
         default_host_for_http_10: host.invalid
         ignore_http_11_upgrade:
         - ignore_case: true

@@ -677,7 +677,12 @@ type ExternalAuthorization struct {
 	LoginUrl string `protobuf:"bytes,9,opt,name=login_url,json=loginUrl,proto3" json:"login_url,omitempty"`
 	// Additional headers for the request to the service. Each value is a template. Requires `path`.
 	// Limit: at most 32 entries.
-	Headers       map[string]string `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Headers map[string]string `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Sends all request headers to an HTTP service, except those that describe the connection or the
+	// length of the body. An empty value in `headers` omits that header. Requires `path` and feature
+	// level 7.
+	// Default: `false`.
+	SendAll       bool `protobuf:"varint,11,opt,name=send_all,json=sendAll,proto3" json:"send_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -780,6 +785,13 @@ func (x *ExternalAuthorization) GetHeaders() map[string]string {
 		return x.Headers
 	}
 	return nil
+}
+
+func (x *ExternalAuthorization) GetSendAll() bool {
+	if x != nil {
+		return x.SendAll
+	}
+	return false
 }
 
 // An authorization rule. A request matches the rule if it meets all of its conditions.
@@ -1061,7 +1073,7 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"\x06scopes\x18\x03 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x10\"\ar\x05\x10\x01\x18\x80\x01R\x06scopes\x12$\n" +
 	"\bcallback\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\bcallback\x12 \n" +
 	"\x06logout\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x02R\x06logout\x123\n" +
-	"\asession\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asession\"\x88\x04\n" +
+	"\asession\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asession\"\xa3\x04\n" +
 	"\x15ExternalAuthorization\x12!\n" +
 	"\aservice\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\aservice\x12\x1b\n" +
 	"\x04port\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12\x1c\n" +
@@ -1074,7 +1086,8 @@ const file_supercluster_v1_access_proto_rawDesc = "" +
 	"accept_2xx\x18\b \x01(\bR\taccept2xx\x12%\n" +
 	"\tlogin_url\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\bloginUrl\x12W\n" +
 	"\aheaders\x18\n" +
-	" \x03(\v23.supercluster.v1.ExternalAuthorization.HeadersEntryB\b\xbaH\x05\x9a\x01\x02\x10 R\aheaders\x1a:\n" +
+	" \x03(\v23.supercluster.v1.ExternalAuthorization.HeadersEntryB\b\xbaH\x05\x9a\x01\x02\x10 R\aheaders\x12\x19\n" +
+	"\bsend_all\x18\v \x01(\bR\asendAll\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xeb\x02\n" +

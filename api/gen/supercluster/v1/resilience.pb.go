@@ -998,9 +998,13 @@ type Outliers struct {
 	// The maximum percentage of instances that can be ejected at the same time.
 	// Default: `50`.
 	// Limit: at most 100.
-	MaxEjected    uint32 `protobuf:"varint,5,opt,name=max_ejected,json=maxEjected,proto3" json:"max_ejected,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MaxEjected uint32 `protobuf:"varint,5,opt,name=max_ejected,json=maxEjected,proto3" json:"max_ejected,omitempty"`
+	// Counts only connection errors and timeouts as failures, whatever the status of a response. Cannot
+	// be combined with `ratio`. Requires feature level 7.
+	// Default: `false`.
+	IgnoreResponses *bool `protobuf:"varint,6,opt,name=ignore_responses,json=ignoreResponses,proto3,oneof" json:"ignore_responses,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Outliers) Reset() {
@@ -1066,6 +1070,13 @@ func (x *Outliers) GetMaxEjected() uint32 {
 		return x.MaxEjected
 	}
 	return 0
+}
+
+func (x *Outliers) GetIgnoreResponses() bool {
+	if x != nil && x.IgnoreResponses != nil {
+		return *x.IgnoreResponses
+	}
+	return false
 }
 
 // Concurrency limits, which each proxy applies to all instances of the service together. Requests
@@ -1219,14 +1230,16 @@ const file_supercluster_v1_resilience_proto_rawDesc = "" +
 	"\fmin_requests\x18\x03 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\vminRequests\x125\n" +
 	"\brecovery\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\brecovery\x126\n" +
 	"\x05probe\x18\x05 \x01(\x0e2\x16.supercluster.v1.ProbeB\b\xbaH\x05\x82\x01\x02\x10\x01R\x05probe\x12\x1b\n" +
-	"\thalf_open\x18\x06 \x01(\rR\bhalfOpen\"\xde\x01\n" +
+	"\thalf_open\x18\x06 \x01(\rR\bhalfOpen\"\xa3\x02\n" +
 	"\bOutliers\x12$\n" +
 	"\bfailures\x18\x01 \x01(\rB\b\xbaH\x05*\x03\x18\x90NR\bfailures\x12\x1d\n" +
 	"\x05ratio\x18\x02 \x01(\rB\a\xbaH\x04*\x02\x18dR\x05ratio\x12,\n" +
 	"\fmin_requests\x18\x03 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\vminRequests\x125\n" +
 	"\brecovery\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\brecovery\x12(\n" +
 	"\vmax_ejected\x18\x05 \x01(\rB\a\xbaH\x04*\x02\x18dR\n" +
-	"maxEjected\"\xb3\x01\n" +
+	"maxEjected\x12.\n" +
+	"\x10ignore_responses\x18\x06 \x01(\bH\x00R\x0fignoreResponses\x88\x01\x01B\x13\n" +
+	"\x11_ignore_responses\"\xb3\x01\n" +
 	"\x06Bounds\x12.\n" +
 	"\vconnections\x18\x01 \x01(\rB\a\xbaH\x04*\x02(\x01H\x00R\vconnections\x88\x01\x01\x12&\n" +
 	"\apending\x18\x02 \x01(\rB\a\xbaH\x04*\x02(\x01H\x01R\apending\x88\x01\x01\x12(\n" +
@@ -1334,6 +1347,7 @@ func file_supercluster_v1_resilience_proto_init() {
 	file_supercluster_v1_resilience_proto_msgTypes[1].OneofWrappers = []any{}
 	file_supercluster_v1_resilience_proto_msgTypes[2].OneofWrappers = []any{}
 	file_supercluster_v1_resilience_proto_msgTypes[4].OneofWrappers = []any{}
+	file_supercluster_v1_resilience_proto_msgTypes[6].OneofWrappers = []any{}
 	file_supercluster_v1_resilience_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

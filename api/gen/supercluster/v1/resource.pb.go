@@ -959,8 +959,12 @@ type Service struct {
 	// client's address.
 	// Default: no header.
 	ProxyProtocol ProxyProtocol `protobuf:"varint,9,opt,name=proxy_protocol,json=proxyProtocol,proto3,enum=supercluster.v1.ProxyProtocol" json:"proxy_protocol,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Gives each client connection its own connections to the instances. Set it for a service that
+	// authenticates connections instead of requests, as NTLM does. Requires feature level 7.
+	// Default: `false`.
+	PrivateConnections bool `protobuf:"varint,17,opt,name=private_connections,json=privateConnections,proto3" json:"private_connections,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
@@ -1068,6 +1072,13 @@ func (x *Service) GetProxyProtocol() ProxyProtocol {
 		return x.ProxyProtocol
 	}
 	return ProxyProtocol_PROXY_PROTOCOL_UNSPECIFIED
+}
+
+func (x *Service) GetPrivateConnections() bool {
+	if x != nil {
+		return x.PrivateConnections
+	}
+	return false
 }
 
 // An instance is one running copy of a service, with its address and health checks. It belongs to
@@ -3587,7 +3598,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x04Port\x12>\n" +
 	"\x04name\x18\x01 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12\x1d\n" +
 	"\x04port\x18\x02 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12?\n" +
-	"\bprotocol\x18\x03 \x01(\x0e2\x19.supercluster.v1.ProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\bprotocol\"\x91\x05\n" +
+	"\bprotocol\x18\x03 \x01(\x0e2\x19.supercluster.v1.ProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\bprotocol\"\xc2\x05\n" +
 	"\aService\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -3600,7 +3611,8 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x03tls\x18\b \x01(\v2\x1b.supercluster.v1.BackendTLSR\x03tls\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x12O\n" +
-	"\x0eproxy_protocol\x18\t \x01(\x0e2\x1e.supercluster.v1.ProxyProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\rproxyProtocol\x1a;\n" +
+	"\x0eproxy_protocol\x18\t \x01(\x0e2\x1e.supercluster.v1.ProxyProtocolB\b\xbaH\x05\x82\x01\x02\x10\x01R\rproxyProtocol\x12/\n" +
+	"\x13private_connections\x18\x11 \x01(\bR\x12privateConnections\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\v\n" +

@@ -400,7 +400,10 @@ type Rewrite struct {
 	HostTemplate string `protobuf:"bytes,6,opt,name=host_template,json=hostTemplate,proto3" json:"host_template,omitempty"`
 	// Removes the query string of the request.
 	// Default: `false`.
-	DropQuery     bool `protobuf:"varint,7,opt,name=drop_query,json=dropQuery,proto3" json:"drop_query,omitempty"`
+	DropQuery bool `protobuf:"varint,7,opt,name=drop_query,json=dropQuery,proto3" json:"drop_query,omitempty"`
+	// Places the query parameters in `substitution` after those of the request. Requires feature level 7.
+	// Default: `false`.
+	AppendQuery   bool `protobuf:"varint,8,opt,name=append_query,json=appendQuery,proto3" json:"append_query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +487,13 @@ func (x *Rewrite) GetDropQuery() bool {
 	return false
 }
 
+func (x *Rewrite) GetAppendQuery() bool {
+	if x != nil {
+		return x.AppendQuery
+	}
+	return false
+}
+
 // An HTTP redirect. At least one field other than `status` must be set. The other parts of the URL,
 // including the query string, are taken from the request.
 type Redirect struct {
@@ -522,7 +532,10 @@ type Redirect struct {
 	// The entire Location header as a template, such as `https://${host}${uri}`. It can be combined only
 	// with `status`.
 	// Limit: at most 4,096 characters.
-	Url           string `protobuf:"bytes,10,opt,name=url,proto3" json:"url,omitempty"`
+	Url string `protobuf:"bytes,10,opt,name=url,proto3" json:"url,omitempty"`
+	// Places the query parameters in `substitution` after those of the request. Requires feature level 7.
+	// Default: `false`.
+	AppendQuery   bool `protobuf:"varint,11,opt,name=append_query,json=appendQuery,proto3" json:"append_query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -625,6 +638,13 @@ func (x *Redirect) GetUrl() string {
 		return x.Url
 	}
 	return ""
+}
+
+func (x *Redirect) GetAppendQuery() bool {
+	if x != nil {
+		return x.AppendQuery
+	}
+	return false
 }
 
 // Static files, which the proxy reads from its own host. The directory must be one that the proxy's
@@ -1035,7 +1055,7 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x04port\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04port\x12&\n" +
 	"\x06weight\x18\x04 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=H\x00R\x06weight\x88\x01\x01\x12\x1f\n" +
 	"\x06region\x18\x05 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06regionB\t\n" +
-	"\a_weight\"\x83\x02\n" +
+	"\a_weight\"\xa6\x02\n" +
 	"\aRewrite\x12 \n" +
 	"\x06prefix\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x06prefix\x12\x1c\n" +
 	"\x04path\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04path\x12\x1e\n" +
@@ -1044,7 +1064,8 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x04host\x18\x05 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\x12-\n" +
 	"\rhost_template\x18\x06 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fhostTemplate\x12\x1d\n" +
 	"\n" +
-	"drop_query\x18\a \x01(\bR\tdropQuery\"\xee\x02\n" +
+	"drop_query\x18\a \x01(\bR\tdropQuery\x12!\n" +
+	"\fappend_query\x18\b \x01(\bR\vappendQuery\"\x91\x03\n" +
 	"\bRedirect\x12,\n" +
 	"\x06scheme\x18\x01 \x01(\tB\x14\xbaH\x11r\x0fR\x00R\x04httpR\x05httpsR\x06scheme\x12\x1c\n" +
 	"\x04host\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04host\x12\x1d\n" +
@@ -1057,7 +1078,8 @@ const file_supercluster_v1_routing_proto_rawDesc = "" +
 	"\x05regex\x18\b \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x05regex\x12,\n" +
 	"\fsubstitution\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\fsubstitution\x12\x1a\n" +
 	"\x03url\x18\n" +
-	" \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x03url\"\xc4\x03\n" +
+	" \x01(\tB\b\xbaH\x05r\x03\x18\x80 R\x03url\x12!\n" +
+	"\fappend_query\x18\v \x01(\bR\vappendQuery\"\xc4\x03\n" +
 	"\x05Files\x12\x1c\n" +
 	"\x04root\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x04root\x12+\n" +
 	"\fstrip_prefix\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vstripPrefix\x12'\n" +

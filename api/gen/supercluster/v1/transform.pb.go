@@ -25,6 +25,65 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// How a proxy forwards the body of a request.
+type BodyForwarding int32
+
+const (
+	// Not set; inherited from a more general policy, or else equivalent to stream.
+	BodyForwarding_BODY_FORWARDING_UNSPECIFIED BodyForwarding = 0
+	// The body is forwarded as it arrives.
+	BodyForwarding_BODY_FORWARDING_STREAM BodyForwarding = 1
+	// The body is kept in memory for retries, up to `max_body_size` and at most 64 MiB. A body of unknown
+	// length is read completely and forwarded with Content-Length; a larger one is rejected with status
+	// 413. gRPC calls and WebSockets are still streamed.
+	BodyForwarding_BODY_FORWARDING_BUFFER BodyForwarding = 2
+	// The service receives an empty body.
+	BodyForwarding_BODY_FORWARDING_DROP BodyForwarding = 3
+)
+
+// Enum value maps for BodyForwarding.
+var (
+	BodyForwarding_name = map[int32]string{
+		0: "BODY_FORWARDING_UNSPECIFIED",
+		1: "BODY_FORWARDING_STREAM",
+		2: "BODY_FORWARDING_BUFFER",
+		3: "BODY_FORWARDING_DROP",
+	}
+	BodyForwarding_value = map[string]int32{
+		"BODY_FORWARDING_UNSPECIFIED": 0,
+		"BODY_FORWARDING_STREAM":      1,
+		"BODY_FORWARDING_BUFFER":      2,
+		"BODY_FORWARDING_DROP":        3,
+	}
+)
+
+func (x BodyForwarding) Enum() *BodyForwarding {
+	p := new(BodyForwarding)
+	*p = x
+	return p
+}
+
+func (x BodyForwarding) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (BodyForwarding) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_transform_proto_enumTypes[0].Descriptor()
+}
+
+func (BodyForwarding) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_transform_proto_enumTypes[0]
+}
+
+func (x BodyForwarding) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use BodyForwarding.Descriptor instead.
+func (BodyForwarding) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{0}
+}
+
 // A compression algorithm.
 type Compression int32
 
@@ -66,11 +125,11 @@ func (x Compression) String() string {
 }
 
 func (Compression) Descriptor() protoreflect.EnumDescriptor {
-	return file_supercluster_v1_transform_proto_enumTypes[0].Descriptor()
+	return file_supercluster_v1_transform_proto_enumTypes[1].Descriptor()
 }
 
 func (Compression) Type() protoreflect.EnumType {
-	return &file_supercluster_v1_transform_proto_enumTypes[0]
+	return &file_supercluster_v1_transform_proto_enumTypes[1]
 }
 
 func (x Compression) Number() protoreflect.EnumNumber {
@@ -79,7 +138,7 @@ func (x Compression) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Compression.Descriptor instead.
 func (Compression) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{0}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{1}
 }
 
 // The action when a service that the proxy consults fails or does not respond in time.
@@ -119,11 +178,11 @@ func (x OnError) String() string {
 }
 
 func (OnError) Descriptor() protoreflect.EnumDescriptor {
-	return file_supercluster_v1_transform_proto_enumTypes[1].Descriptor()
+	return file_supercluster_v1_transform_proto_enumTypes[2].Descriptor()
 }
 
 func (OnError) Type() protoreflect.EnumType {
-	return &file_supercluster_v1_transform_proto_enumTypes[1]
+	return &file_supercluster_v1_transform_proto_enumTypes[2]
 }
 
 func (x OnError) Number() protoreflect.EnumNumber {
@@ -132,7 +191,7 @@ func (x OnError) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OnError.Descriptor instead.
 func (OnError) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{2}
 }
 
 // How a body is sent to an external processing service.
@@ -176,11 +235,11 @@ func (x BodyMode) String() string {
 }
 
 func (BodyMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_supercluster_v1_transform_proto_enumTypes[2].Descriptor()
+	return file_supercluster_v1_transform_proto_enumTypes[3].Descriptor()
 }
 
 func (BodyMode) Type() protoreflect.EnumType {
-	return &file_supercluster_v1_transform_proto_enumTypes[2]
+	return &file_supercluster_v1_transform_proto_enumTypes[3]
 }
 
 func (x BodyMode) Number() protoreflect.EnumNumber {
@@ -189,7 +248,7 @@ func (x BodyMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BodyMode.Descriptor instead.
 func (BodyMode) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_transform_proto_rawDescGZIP(), []int{3}
 }
 
 // A transform policy modifies requests and responses. At least one setting must be present. A
@@ -247,7 +306,10 @@ type Transform struct {
 	Cache *Cache `protobuf:"bytes,12,opt,name=cache,proto3" json:"cache,omitempty"`
 	// Replacements for error responses. The first entry that applies to a response is used.
 	// Limit: at most 32 entries.
-	ErrorPages    []*ErrorPage `protobuf:"bytes,13,rep,name=error_pages,json=errorPages,proto3" json:"error_pages,omitempty"`
+	ErrorPages []*ErrorPage `protobuf:"bytes,13,rep,name=error_pages,json=errorPages,proto3" json:"error_pages,omitempty"`
+	// How request bodies are forwarded. Requires feature level 7.
+	// Default: `stream`.
+	ForwardBody   BodyForwarding `protobuf:"varint,17,opt,name=forward_body,json=forwardBody,proto3,enum=supercluster.v1.BodyForwarding" json:"forward_body,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,6 +461,13 @@ func (x *Transform) GetErrorPages() []*ErrorPage {
 		return x.ErrorPages
 	}
 	return nil
+}
+
+func (x *Transform) GetForwardBody() BodyForwarding {
+	if x != nil {
+		return x.ForwardBody
+	}
+	return BodyForwarding_BODY_FORWARDING_UNSPECIFIED
 }
 
 // A cache of responses to GET and HEAD requests. It follows the Cache-Control and Vary headers, and
@@ -1185,7 +1254,7 @@ var File_supercluster_v1_transform_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_transform_proto_rawDesc = "" +
 	"\n" +
-	"\x1fsupercluster/v1/transform.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xd8\x06\n" +
+	"\x1fsupercluster/v1/transform.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1dsupercluster/v1/traffic.proto\"\xa6\a\n" +
 	"\tTransform\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -1205,7 +1274,8 @@ const file_supercluster_v1_transform_proto_rawDesc = "" +
 	"\rmax_body_size\x18\v \x01(\x04H\x00R\vmaxBodySize\x88\x01\x01\x12,\n" +
 	"\x05cache\x18\f \x01(\v2\x16.supercluster.v1.CacheR\x05cache\x12E\n" +
 	"\verror_pages\x18\r \x03(\v2\x1a.supercluster.v1.ErrorPageB\b\xbaH\x05\x92\x01\x02\x10 R\n" +
-	"errorPagesB\x10\n" +
+	"errorPages\x12L\n" +
+	"\fforward_body\x18\x11 \x01(\x0e2\x1f.supercluster.v1.BodyForwardingB\b\xbaH\x05\x82\x01\x02\x10\x01R\vforwardBodyB\x10\n" +
 	"\x0e_max_body_size\"\xbf\x01\n" +
 	"\x05Cache\x12\x1d\n" +
 	"\aenabled\x18\x01 \x01(\bH\x00R\aenabled\x88\x01\x01\x12+\n" +
@@ -1281,7 +1351,12 @@ const file_supercluster_v1_transform_proto_rawDesc = "" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12=\n" +
 	"\bon_error\x18\x04 \x01(\x0e2\x18.supercluster.v1.OnErrorB\b\xbaH\x05\x82\x01\x02\x10\x01R\aonError\x12F\n" +
 	"\frequest_body\x18\x05 \x01(\x0e2\x19.supercluster.v1.BodyModeB\b\xbaH\x05\x82\x01\x02\x10\x01R\vrequestBody\x12H\n" +
-	"\rresponse_body\x18\x06 \x01(\x0e2\x19.supercluster.v1.BodyModeB\b\xbaH\x05\x82\x01\x02\x10\x01R\fresponseBody*n\n" +
+	"\rresponse_body\x18\x06 \x01(\x0e2\x19.supercluster.v1.BodyModeB\b\xbaH\x05\x82\x01\x02\x10\x01R\fresponseBody*\x83\x01\n" +
+	"\x0eBodyForwarding\x12\x1f\n" +
+	"\x1bBODY_FORWARDING_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16BODY_FORWARDING_STREAM\x10\x01\x12\x1a\n" +
+	"\x16BODY_FORWARDING_BUFFER\x10\x02\x12\x18\n" +
+	"\x14BODY_FORWARDING_DROP\x10\x03*n\n" +
 	"\vCompression\x12\x1b\n" +
 	"\x17COMPRESSION_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10COMPRESSION_ZSTD\x10\x01\x12\x16\n" +
@@ -1310,67 +1385,69 @@ func file_supercluster_v1_transform_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_transform_proto_rawDescData
 }
 
-var file_supercluster_v1_transform_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_supercluster_v1_transform_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_supercluster_v1_transform_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_supercluster_v1_transform_proto_goTypes = []any{
-	(Compression)(0),            // 0: supercluster.v1.Compression
-	(OnError)(0),                // 1: supercluster.v1.OnError
-	(BodyMode)(0),               // 2: supercluster.v1.BodyMode
-	(*Transform)(nil),           // 3: supercluster.v1.Transform
-	(*Cache)(nil),               // 4: supercluster.v1.Cache
-	(*ErrorPage)(nil),           // 5: supercluster.v1.ErrorPage
-	(*MessageChange)(nil),       // 6: supercluster.v1.MessageChange
-	(*HeaderChange)(nil),        // 7: supercluster.v1.HeaderChange
-	(*HeaderReplacement)(nil),   // 8: supercluster.v1.HeaderReplacement
-	(*BodyChange)(nil),          // 9: supercluster.v1.BodyChange
-	(*Cors)(nil),                // 10: supercluster.v1.Cors
-	(*Compress)(nil),            // 11: supercluster.v1.Compress
-	(*ExtProc)(nil),             // 12: supercluster.v1.ExtProc
-	nil,                         // 13: supercluster.v1.HeaderChange.SetEntry
-	nil,                         // 14: supercluster.v1.HeaderChange.AddEntry
-	nil,                         // 15: supercluster.v1.HeaderChange.SetTemplateEntry
-	nil,                         // 16: supercluster.v1.HeaderChange.AddTemplateEntry
-	nil,                         // 17: supercluster.v1.BodyChange.RenameEntry
-	nil,                         // 18: supercluster.v1.BodyChange.PickEntry
-	(*Target)(nil),              // 19: supercluster.v1.Target
-	(*Meta)(nil),                // 20: supercluster.v1.Meta
-	(*Source)(nil),              // 21: supercluster.v1.Source
-	(*Rollout)(nil),             // 22: supercluster.v1.Rollout
-	(*durationpb.Duration)(nil), // 23: google.protobuf.Duration
+	(BodyForwarding)(0),         // 0: supercluster.v1.BodyForwarding
+	(Compression)(0),            // 1: supercluster.v1.Compression
+	(OnError)(0),                // 2: supercluster.v1.OnError
+	(BodyMode)(0),               // 3: supercluster.v1.BodyMode
+	(*Transform)(nil),           // 4: supercluster.v1.Transform
+	(*Cache)(nil),               // 5: supercluster.v1.Cache
+	(*ErrorPage)(nil),           // 6: supercluster.v1.ErrorPage
+	(*MessageChange)(nil),       // 7: supercluster.v1.MessageChange
+	(*HeaderChange)(nil),        // 8: supercluster.v1.HeaderChange
+	(*HeaderReplacement)(nil),   // 9: supercluster.v1.HeaderReplacement
+	(*BodyChange)(nil),          // 10: supercluster.v1.BodyChange
+	(*Cors)(nil),                // 11: supercluster.v1.Cors
+	(*Compress)(nil),            // 12: supercluster.v1.Compress
+	(*ExtProc)(nil),             // 13: supercluster.v1.ExtProc
+	nil,                         // 14: supercluster.v1.HeaderChange.SetEntry
+	nil,                         // 15: supercluster.v1.HeaderChange.AddEntry
+	nil,                         // 16: supercluster.v1.HeaderChange.SetTemplateEntry
+	nil,                         // 17: supercluster.v1.HeaderChange.AddTemplateEntry
+	nil,                         // 18: supercluster.v1.BodyChange.RenameEntry
+	nil,                         // 19: supercluster.v1.BodyChange.PickEntry
+	(*Target)(nil),              // 20: supercluster.v1.Target
+	(*Meta)(nil),                // 21: supercluster.v1.Meta
+	(*Source)(nil),              // 22: supercluster.v1.Source
+	(*Rollout)(nil),             // 23: supercluster.v1.Rollout
+	(*durationpb.Duration)(nil), // 24: google.protobuf.Duration
 }
 var file_supercluster_v1_transform_proto_depIdxs = []int32{
-	19, // 0: supercluster.v1.Transform.target:type_name -> supercluster.v1.Target
-	6,  // 1: supercluster.v1.Transform.request:type_name -> supercluster.v1.MessageChange
-	6,  // 2: supercluster.v1.Transform.response:type_name -> supercluster.v1.MessageChange
-	10, // 3: supercluster.v1.Transform.cors:type_name -> supercluster.v1.Cors
-	11, // 4: supercluster.v1.Transform.compress:type_name -> supercluster.v1.Compress
-	12, // 5: supercluster.v1.Transform.ext_proc:type_name -> supercluster.v1.ExtProc
-	20, // 6: supercluster.v1.Transform.meta:type_name -> supercluster.v1.Meta
-	21, // 7: supercluster.v1.Transform.source:type_name -> supercluster.v1.Source
-	22, // 8: supercluster.v1.Transform.rollout:type_name -> supercluster.v1.Rollout
-	4,  // 9: supercluster.v1.Transform.cache:type_name -> supercluster.v1.Cache
-	5,  // 10: supercluster.v1.Transform.error_pages:type_name -> supercluster.v1.ErrorPage
-	23, // 11: supercluster.v1.Cache.ttl:type_name -> google.protobuf.Duration
-	7,  // 12: supercluster.v1.MessageChange.headers:type_name -> supercluster.v1.HeaderChange
-	9,  // 13: supercluster.v1.MessageChange.body:type_name -> supercluster.v1.BodyChange
-	13, // 14: supercluster.v1.HeaderChange.set:type_name -> supercluster.v1.HeaderChange.SetEntry
-	14, // 15: supercluster.v1.HeaderChange.add:type_name -> supercluster.v1.HeaderChange.AddEntry
-	15, // 16: supercluster.v1.HeaderChange.set_template:type_name -> supercluster.v1.HeaderChange.SetTemplateEntry
-	16, // 17: supercluster.v1.HeaderChange.add_template:type_name -> supercluster.v1.HeaderChange.AddTemplateEntry
-	8,  // 18: supercluster.v1.HeaderChange.replace:type_name -> supercluster.v1.HeaderReplacement
-	17, // 19: supercluster.v1.BodyChange.rename:type_name -> supercluster.v1.BodyChange.RenameEntry
-	18, // 20: supercluster.v1.BodyChange.pick:type_name -> supercluster.v1.BodyChange.PickEntry
-	23, // 21: supercluster.v1.Cors.max_age:type_name -> google.protobuf.Duration
-	0,  // 22: supercluster.v1.Compress.with:type_name -> supercluster.v1.Compression
-	23, // 23: supercluster.v1.ExtProc.timeout:type_name -> google.protobuf.Duration
-	1,  // 24: supercluster.v1.ExtProc.on_error:type_name -> supercluster.v1.OnError
-	2,  // 25: supercluster.v1.ExtProc.request_body:type_name -> supercluster.v1.BodyMode
-	2,  // 26: supercluster.v1.ExtProc.response_body:type_name -> supercluster.v1.BodyMode
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	20, // 0: supercluster.v1.Transform.target:type_name -> supercluster.v1.Target
+	7,  // 1: supercluster.v1.Transform.request:type_name -> supercluster.v1.MessageChange
+	7,  // 2: supercluster.v1.Transform.response:type_name -> supercluster.v1.MessageChange
+	11, // 3: supercluster.v1.Transform.cors:type_name -> supercluster.v1.Cors
+	12, // 4: supercluster.v1.Transform.compress:type_name -> supercluster.v1.Compress
+	13, // 5: supercluster.v1.Transform.ext_proc:type_name -> supercluster.v1.ExtProc
+	21, // 6: supercluster.v1.Transform.meta:type_name -> supercluster.v1.Meta
+	22, // 7: supercluster.v1.Transform.source:type_name -> supercluster.v1.Source
+	23, // 8: supercluster.v1.Transform.rollout:type_name -> supercluster.v1.Rollout
+	5,  // 9: supercluster.v1.Transform.cache:type_name -> supercluster.v1.Cache
+	6,  // 10: supercluster.v1.Transform.error_pages:type_name -> supercluster.v1.ErrorPage
+	0,  // 11: supercluster.v1.Transform.forward_body:type_name -> supercluster.v1.BodyForwarding
+	24, // 12: supercluster.v1.Cache.ttl:type_name -> google.protobuf.Duration
+	8,  // 13: supercluster.v1.MessageChange.headers:type_name -> supercluster.v1.HeaderChange
+	10, // 14: supercluster.v1.MessageChange.body:type_name -> supercluster.v1.BodyChange
+	14, // 15: supercluster.v1.HeaderChange.set:type_name -> supercluster.v1.HeaderChange.SetEntry
+	15, // 16: supercluster.v1.HeaderChange.add:type_name -> supercluster.v1.HeaderChange.AddEntry
+	16, // 17: supercluster.v1.HeaderChange.set_template:type_name -> supercluster.v1.HeaderChange.SetTemplateEntry
+	17, // 18: supercluster.v1.HeaderChange.add_template:type_name -> supercluster.v1.HeaderChange.AddTemplateEntry
+	9,  // 19: supercluster.v1.HeaderChange.replace:type_name -> supercluster.v1.HeaderReplacement
+	18, // 20: supercluster.v1.BodyChange.rename:type_name -> supercluster.v1.BodyChange.RenameEntry
+	19, // 21: supercluster.v1.BodyChange.pick:type_name -> supercluster.v1.BodyChange.PickEntry
+	24, // 22: supercluster.v1.Cors.max_age:type_name -> google.protobuf.Duration
+	1,  // 23: supercluster.v1.Compress.with:type_name -> supercluster.v1.Compression
+	24, // 24: supercluster.v1.ExtProc.timeout:type_name -> google.protobuf.Duration
+	2,  // 25: supercluster.v1.ExtProc.on_error:type_name -> supercluster.v1.OnError
+	3,  // 26: supercluster.v1.ExtProc.request_body:type_name -> supercluster.v1.BodyMode
+	3,  // 27: supercluster.v1.ExtProc.response_body:type_name -> supercluster.v1.BodyMode
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_transform_proto_init() }
@@ -1389,7 +1466,7 @@ func file_supercluster_v1_transform_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_transform_proto_rawDesc), len(file_supercluster_v1_transform_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,

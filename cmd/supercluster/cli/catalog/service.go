@@ -179,6 +179,7 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().Var(cli.PairsFlag(&meta), "meta", "metadata as KEY=VALUE; can be repeated")
 	closed := cmd.Flags().Bool("fail-closed", false, "if no instance in any region is healthy, return no endpoints instead of the last known endpoints")
 	proxyProtocol := cmd.Flags().String("proxy-protocol", "", "make proxies start each connection with a PROXY protocol header: v1 or v2")
+	private := cmd.Flags().Bool("private-connections", false, "never share a connection to an instance between clients, as NTLM requires")
 	var tls tlsFlags
 	tls.add(cmd.Flags(), "tls-", "upstream TLS")
 	cmd.Flags().StringVar(&tls.tls.Certificate, "tls-certificate", "", "upstream TLS: path of the PEM client certificate on each proxy's machine")
@@ -186,7 +187,7 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 	expect := cli.RevisionFlag(cmd)
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		s := &pb.Service{Name: args[0], Metadata: meta, FailClosed: *closed}
+		s := &pb.Service{Name: args[0], Metadata: meta, FailClosed: *closed, PrivateConnections: *private}
 		warnOfLists(a, nil, meta)
 		var err error
 		if s.Tls, err = tls.message(a); err != nil {
@@ -317,6 +318,9 @@ func serviceTable(t *cli.Table, r *pb.GetServiceResponse) {
 		t.Note("service %s, protocol %s, defined at revision %d", s.GetName(), cli.ProtocolText(s.GetProtocol()), cli.HomeRevision(s))
 	} else {
 		t.Note("service %s, protocol %s (not defined: using defaults)", s.GetName(), cli.ProtocolText(s.GetProtocol()))
+	}
+	if s.GetPrivateConnections() {
+		t.Note("private connections: clients never share a connection to an instance")
 	}
 	if s.GetFailClosed() {
 		t.Note("fail-closed: clients receive no endpoints when no instance is healthy")

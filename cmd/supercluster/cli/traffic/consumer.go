@@ -210,9 +210,10 @@ func passwordCommand(a *cli.App) *cobra.Command {
 
 func consumerImportCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "import FILE", Short: "Import consumers from an htpasswd file with bcrypt hashes",
-		Long: `Create a consumer for each user in an htpasswd file with bcrypt hashes (htpasswd -B). If the file contains any other
-type of hash, nothing is imported. The user Ann.Lee becomes the consumer ann-lee with the username Ann.Lee. Existing
+		Use: "import FILE", Short: "Import consumers from an htpasswd file with bcrypt or apr1 hashes",
+		Long: `Create a consumer for each user in an htpasswd file with bcrypt hashes (htpasswd -B), or with the weaker apr1
+hashes, which cause a warning. If the file contains any other type of hash, nothing is imported.
+The user Ann.Lee becomes the consumer ann-lee with the username Ann.Lee. Existing
 consumers keep their keys and plans.`,
 		Example: "  supercluster consumer import /etc/nginx/htpasswd", Args: cli.Args(1, 1),
 	}
@@ -237,6 +238,7 @@ consumers keep their keys and plans.`,
 			}); err != nil {
 				return err
 			}
+			a.Warn("consumer", u.GetName(), registry.ConsumerWarnings(u))
 		}
 		return nil
 	}
