@@ -10,7 +10,9 @@ import (
 // actionKeywords has the actions that neither route a request nor protect anything.
 var actionKeywords = tableOf(
 	fixed{notNeeded, noteLogs, "capture,set-log-level,do-log"},
-	fixed{notNeeded, noteTuning, "set-nice,set-priority-class,set-priority-offset,wait-for-body,wait-for-handshake,strict-mode"},
+	fixed{notNeeded, noteTuning, "set-nice,wait-for-handshake,strict-mode"},
+	fixed{differs, noteStreaming, "wait-for-body"},
+	fixed{differs, "Requests wait for a connection in the order of their arrival.", "set-priority-class,set-priority-offset"},
 	fixed{notNeeded, "The rules that read the counter have their own verdicts.", "sc-*"},
 	fixed{notNeeded, "`cache-use` enables the cache, which stores every response that it may.", "cache-store"},
 	fixed{differs, "The gateway does not mark packets.", "set-mark,set-tos,set-fc-*,set-bc-*"},

@@ -93,7 +93,7 @@ func (w *walk) termsOf(k criterion, p *proxy) ([]match, error) {
 			return k.pathTerms(k.method, k.values)
 		}
 		k.differs(noteRawPaths)
-		return k.field(uriKey, wholeValue, k.fold, k.values)
+		return k.escapedField(uriKey, k.values)
 	case "base":
 		return k.baseTerms()
 	case "query":
@@ -150,7 +150,7 @@ func (k criterion) pathTerms(method string, values []string) ([]match, error) {
 		values = slices.DeleteFunc(slices.Clone(values), func(value string) bool { return !strings.HasPrefix(value, "/") || strings.Contains(value, "?") })
 	}
 	k.differs(noteRawPaths)
-	return k.field(pathKey, wholeValue, k.fold, values)
+	return k.escapedField(pathKey, values)
 }
 
 var errOneValue = errors.New("routes cannot select one value of a header")

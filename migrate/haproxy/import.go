@@ -36,6 +36,8 @@ type converter struct {
 
 	// computesBackends is set if a rule builds the name of a backend, so that any backend can be in use.
 	computesBackends bool
+	// frontendCloses is set if any frontend closes the connections to servers after each response.
+	frontendCloses bool
 
 	hasBind    bool
 	bound      []*listener
@@ -101,6 +103,7 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 func (c *converter) convert() {
 	for _, p := range c.proxies {
 		c.hasBind = c.hasBind || len(p.lists["bind"]) > 0
+		c.frontendCloses = p.isFrontend() && p.isHTTP() && p.closesConnections() || c.frontendCloses
 		c.tables[p.name] = cmp.Or(p.settings["stick-table"], c.tables[p.name])
 	}
 	for _, s := range c.sections {
@@ -126,6 +129,7 @@ func (c *converter) convert() {
 	}
 	c.addPolicies()
 	c.addGateway()
+	c.result.ReadOriginalHeaders()
 	if len(c.result.Documents) > conversion.MaxDocuments && c.stopped == nil {
 		c.stopped = conversion.Invalid(c.current.Position, "the import results in more than %d documents", conversion.MaxDocuments).WithHint(hintSplit)
 	}

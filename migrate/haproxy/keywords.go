@@ -15,7 +15,7 @@ var repeatable = strings.Split("acl,bind,block,http-request,http-response,http-a
 // single lists the keys of the directives whose last line counts.
 var single = strings.Split("mode,balance,cookie,appsession,default_backend,disabled,enabled,dispatch,retries,retry-on,monitor-uri,stick-table,"+
 	"unique-id-header,server,default-server,option forwardfor,option forwarded,option originalto,option allbackups,option redispatch,check type,"+
-	"timeout server,timeout client,timeout tunnel,timeout connect,timeout check,timeout http-keep-alive,rate-limit sessions", ",")
+	"timeout server,timeout client,timeout tunnel,timeout connect,timeout check,timeout http-keep-alive,rate-limit sessions,http-reuse,connection mode", ",")
 
 // aliases maps directives to the key of a directive with the same role.
 var aliases = map[string]string{
@@ -25,6 +25,8 @@ var aliases = map[string]string{
 	"http-error": "errors", "crt": "ssl-f-use", "option httpchk": "check type", "option tcp-check": "check type", "option mysql-check": "check type",
 	"option pgsql-check": "check type", "option redis-check": "check type", "option smtpchk": "check type", "option ldap-check": "check type",
 	"option ssl-hello-chk": "check type", "option spop-check": "check type", "option external-check": "check type",
+	"option httpclose": "connection mode", "option http-server-close": "connection mode", "option forceclose": "connection mode",
+	"option http-tunnel": "connection mode", "option http-keep-alive": "connection mode",
 }
 
 // keyOf returns the key under which a proxy keeps a directive, or "" if its verdict does not depend on the proxy.
@@ -102,6 +104,8 @@ const (
 	noteStatistics  = "The gateway has no statistics page. Use `supercluster traffic`, the web UI or Envoy's admin port."
 	noteResolution  = "The proxy resolves host names continuously, with the resolvers of its host, and uses every address."
 	noteTuning      = "It tunes HAProxy's sockets and buffers, and does not affect routing."
+	noteStreaming   = "The gateway forwards a request before its body has arrived, so a slow client keeps the service busy."
+	noteEachRequest = "The gateway selects an instance for each request. For NTLM with several instances, set `balance.hash.source` in the resilience policy."
 	noteProcess     = "It configures the HAProxy process. Envoy's process is set up where it is started."
 )
 
@@ -110,20 +114,18 @@ var proxyKeywords = tableOf(
 		"log-format*,log-tag,log-steps,error-log-format,capture,declare,option http-ignore-probes,filter trace"},
 	fixed{notNeeded, noteStatistics, "option contstats,option socket-stats,description,id,guid"},
 	fixed{notNeeded, noteTuning, "backlog,option splice-*,option tcp-smart-*,option nolinger,option http-no-delay,option independent-streams," +
-		"option independant-streams,max-keep-alive-queue,max-session-srv-conns,option use-small-buffers,fullconn,option http-buffer-request"}, //nolint:misspell // HAProxy accepts both spellings
-	fixed{notNeeded, noteProcess, "bind-process,grace,load-server-state-from-file,server-state-file-name,option idle-close-on-response"},
+		"option independant-streams,max-keep-alive-queue,max-session-srv-conns,option use-small-buffers,fullconn"}, //nolint:misspell // HAProxy accepts both spellings
+	fixed{notNeeded, noteProcess, "bind-process,grace,server-state-file-name,option idle-close-on-response"},
 	fixed{notNeeded, "The gateway always sends TCP keepalive probes.", "option tcpka,option clitcpka,option srvtcpka,clitcpka-*,srvtcpka-*"},
-	fixed{notNeeded, "The gateway keeps connections alive and reuses them.", "option http-keep-alive,http-reuse,option http-pretend-keepalive," +
-		"option prefer-last-server,option http-use-htx"},
+	fixed{notNeeded, "The gateway keeps connections alive.", "option http-pretend-keepalive,option http-use-htx"},
+	fixed{differs, noteEachRequest, "option prefer-last-server"},
+	fixed{differs, noteStreaming, "option http-buffer-request"},
+	fixed{differs, "Weights, addresses and maintenance states that were set at run time are not imported.", "load-server-state-from-file"},
 	fixed{notNeeded, "The gateway cancels a request when its client disconnects.", "option abortonclose"},
 	fixed{notNeeded, "The gateway waits for the data that it needs by itself.", "tcp-request inspect-delay,tcp-response inspect-delay"},
 	fixed{notNeeded, "The gateway orders its filters by itself.", "filter compression,filter comp-*,filter cache,filter-sequence"},
 	fixed{notNeeded, "The gateway generates a UUID for each request.", "unique-id-format"},
 	fixed{notNeeded, "It belongs to a check or a cookie that has its own verdict.", "external-check,dynamic-cookie-key"},
-	fixed{
-		differs, "The gateway keeps connections alive and reuses them, instead of closing them after each response.",
-		"option httpclose,option http-server-close,option forceclose,option http-tunnel",
-	},
 	fixed{differs, "The gateway keeps connections alive by the Connection header, and removes Proxy-Connection.", "option http-use-proxy-header"},
 	fixed{differs, noteConnections, "maxconn"},
 	fixed{differs, "The gateway uses its own timeout: see docs/traffic/resilience.md.", "timeout *"},
@@ -161,6 +163,8 @@ func judgeProxyKeyword(l *line) bool {
 	switch {
 	case f == nil:
 		return false
+	case off && wordAt(words, 1) == "abortonclose":
+		l.Differs("%s", f.note)
 	case off:
 		l.NotNeeded("It turns off an option that the gateway does not have.")
 	case slices.Contains(words, "usesrc"):
@@ -175,13 +179,17 @@ var globalKeywords = tableOf(
 	fixed{differs, noteConnections, "maxconn,maxconnrate,maxsessrate,maxsslconn,maxsslrate"},
 	fixed{differs, noteCiphers, "ssl-default-*,ssl-dh-param-file,tune.ssl.default-dh-param,ssl-security-level"},
 	fixed{differs, "The gateway sends header names in lower case.", "h1-case-adjust*"},
+	fixed{differs, "The gateway accepts 100 request headers with 60 KiB in total.", "tune.bufsize,tune.http.maxhdr"},
+	fixed{differs, "The gateway accepts 1,000 concurrent requests on a connection.", "tune.h2.max-concurrent-streams"},
+	fixed{differs, "A listener's socket has mode 0666 and the path in `bind`. Restrict its directory instead.", "unix-bind"},
+	fixed{differs, "The gateway sends only the chain in each certificate file. Append the intermediate certificates.", "issuers-chain-path"},
 	fixed{notNeeded, noteLogs, "log,log-*"},
 	fixed{notNeeded, "HAProxy's runtime API has no use here. Use the `supercluster` command or the API.", "stats,stats-file"},
 	fixed{notNeeded, noteTuning, "tune.*,maxpipes,maxcomprate,maxcompcpuusage,maxzlibmem,no*,busy-polling,spread-checks,max-spread-checks,h1-*,h2-*,ssl-*"},
 	fixed{notNeeded, "The rules that use it have their own verdicts.", "lua-*,51degrees-*,deviceatlas-*,wurfl-*,httpclient.*,set-var,set-var-fmt"},
 	fixed{notNeeded, noteProcess, "daemon,master-worker,mworker-*,chroot,user,group,uid,gid,pidfile,nbproc,nbthread,thread-*,cpu-*,numa-*,ulimit-n," +
 		"fd-hard-limit,debug,debug.*,quiet,description,node,localpeer,hard-stop-after,close-spread-time,grace,external-check,insecure-*,set-dumpable," +
-		"setcap,strict-limits,zero-warning,expose-*,profiling.*,server-state-*,unix-bind,default-path,issuers-chain-path,cluster-secret,anonkey," +
+		"setcap,strict-limits,zero-warning,expose-*,profiling.*,server-state-*,default-path,cluster-secret,anonkey," +
 		"limited-quic,harden.*,ocsp-update.*,prealloc-fd,pp2-never-send-local,trace,warn-blocked-traffic-after,dns-accept-family,acme.*,http-err-codes," +
 		"http-fail-codes,key-base,crt-base,ca-base,force-cfg-parser-pause,max-threads-per-group,shm-*"},
 )

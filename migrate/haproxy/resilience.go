@@ -69,6 +69,9 @@ func (c *converter) resilienceOf(p *proxy, servers []*server, http bool) *resili
 	if d, ok := timeoutOf(l); ok {
 		r.merge(&pb.Resilience{Timeouts: &pb.Timeouts{Idle: idleTime(d)}}, l)
 	}
+	if http {
+		r.retryAfterTimeout(p)
+	}
 	if l := p.settings["timeout connect"]; l != nil {
 		l.Differs("The gateway waits 2s for a connection, and then tries again.")
 	}
@@ -87,6 +90,21 @@ func (c *converter) resilienceOf(p *proxy, servers []*server, http bool) *resili
 		r.merge(&pb.Resilience{ProxyCheck: check}, from...)
 	}
 	return r
+}
+
+// retryAfterTimeout converts `retry-on response-timeout`. The idle timeout must outlast all attempts.
+func (r *resilience) retryAfterTimeout(p *proxy) {
+	on, l := p.settings["retry-on"], p.settings["timeout server"]
+	try, _ := timeoutOf(l)
+	if on == nil || try == 0 || r.message.GetTimeouts() == nil || !slices.Contains(on.words, "response-timeout") && !slices.Contains(on.words, "all-retryable-errors") {
+		return
+	}
+	t := r.message.GetTimeouts()
+	if t.Try = idleTime(try); t.GetIdle().AsDuration() > 0 {
+		attempts := time.Duration(1 + cmp.Or(r.message.GetRetry().GetAttempts(), 2))
+		t.Idle = idleTime(max(t.GetIdle().AsDuration(), attempts*t.GetTry().AsDuration()+time.Second))
+	}
+	l.Differs("It also becomes `timeouts.try`, and `timeouts.idle` covers all attempts. Only GET, HEAD and OPTIONS are retried after it.")
 }
 
 // idleTime returns a timeout in the range of `timeouts.idle`, where 0 is none.

@@ -41,7 +41,7 @@ func newRewrite(expression, substitution string) (*rewrite, error) {
 	if err := checkExpressions([]string{expression}); err != nil {
 		return nil, err
 	}
-	compiled, err := regexp.Compile(expression)
+	compiled, err := regexp.Compile(orEscaped(expression))
 	if err != nil {
 		return nil, err
 	}
@@ -252,16 +252,18 @@ type queryChange struct {
 	text string
 	// replaces is set if the client's parameters are removed.
 	replaces bool
+	// appends is set if the text follows them.
+	appends bool
 }
 
 func queryRule(l *line, format string) *rule {
 	return &rule{continues: true, role: diverting, do: func(sc *scope) {
 		sc.line = l
 		rest, keeps := strings.CutSuffix(format, "&%[query]")
+		appends := false
 		if !keeps {
-			if rest, keeps = strings.CutPrefix(format, "%[query]&"); keeps {
-				l.Differs("The new parameters come before those of the request.")
-			}
+			rest, appends = strings.CutPrefix(format, "%[query]&")
+			keeps = appends
 		}
 		text, err := sc.substitution(rest)
 		if err != nil || strings.Contains(text, `\`) {
@@ -273,9 +275,17 @@ func queryRule(l *line, format string) *rule {
 			sc.state.push(sc.rewriteCases(sc.state.pending)...)
 			return
 		}
-		change := &queryChange{line: l, text: text, replaces: !keeps}
+		change := &queryChange{line: l, text: text, replaces: !keeps, appends: appends}
 		if earlier := sc.state.query; earlier != nil && keeps {
-			change.text, change.replaces = strings.Trim(text+"&"+earlier.text, "&"), earlier.replaces
+			if !earlier.replaces && earlier.appends != appends {
+				sc.close(errors.New("a route adds parameters either before or after those of the request; use a Lua transform"))
+				return
+			}
+			parts := []string{text, earlier.text}
+			if appends {
+				slices.Reverse(parts)
+			}
+			change.text, change.replaces = strings.Trim(strings.Join(parts, "&"), "&"), earlier.replaces
 		}
 		sc.state.query, sc.state.from = change, appended(sc.state.from, l)
 	}}
@@ -298,6 +308,7 @@ func (s *state) routeRewrite() *pb.Rewrite {
 				out.Regex, out.Substitution, out.Path = "^(.*)$", cmp.Or(out.GetPath(), `\1`), ""
 			}
 			out.Substitution += "?" + q.text
+			out.AppendQuery = q.appends && !q.replaces
 		}
 	}
 	if template, known := s.header("host"); changes(s.request, "host") && known {

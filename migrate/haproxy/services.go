@@ -51,6 +51,7 @@ func (c *converter) serviceOf(key serviceKey) *service {
 	servers = c.withCheckPorts(p, c.connectTo(out, p, servers))
 	policy := c.resilienceOf(p, servers, key.http)
 	out.FailClosed = policy.message.GetProxyCheck() != nil
+	out.PrivateConnections = key.http && c.needsPrivateConnections(p, servers, out, policy.message.GetBounds() != nil)
 	c.add(out, p.head)
 	c.addInstances(out.GetName(), key, servers, policy.message.GetProxyCheck().GetPort())
 	if policy.message.Name, policy.message.Target = out.GetName(), target(pb.TargetKind_TARGET_KIND_SERVICE, out.GetName()); len(policy.from) > 0 {
@@ -197,6 +198,9 @@ func (c *converter) placeInstance(out *pb.Instance, s *server) bool {
 	if s.address.socket != "" {
 		out.Address = "unix:" + path.Clean(s.address.socket)
 		c.result.Allow(path.Dir(s.address.socket))
+		if l := c.global["chroot"]; l != nil {
+			l.Differs("HAProxy looks for the sockets of servers inside this directory. Add it to the addresses of their instances.")
+		}
 		return true
 	}
 	if ip, err := netip.ParseAddr(out.GetAddress()); err == nil || out.GetAddress() == "" || out.GetAddress() == "*" {

@@ -139,7 +139,7 @@ func (r *request) external(n *node) *pb.ExternalAuthorization {
 		r.close(n)
 		return nil
 	}
-	n.Differs("The check has the method and Host of the original request. Of its other headers, it has only Authorization, Cookie, Accept and those in `send`.")
+	n.Differs("The check has the method and Host of the original request. It has no body, and none of the headers that auth_request_set reads.")
 	n.Differs("If the service does not approve a request, the client receives its response. If it fails, the status is 503, not 500.")
 	out := &pb.ExternalAuthorization{Service: sub.route.GetService(), Path: path, Accept_2Xx: true, Timeout: durationpb.New(time.Minute)}
 	headers := sub.transform.GetRequest().GetHeaders()
@@ -153,8 +153,14 @@ func (r *request) external(n *node) *pb.ExternalAuthorization {
 			out.Send = append(out.Send, name)
 		}
 	}
-	for _, name := range []string{"proxy_pass_request_body", "proxy_pass_request_headers"} {
-		sub.block.setting(name)
+	sub.block.setting("proxy_pass_request_body")
+	if out.SendAll = !sub.block.disabled("proxy_pass_request_headers"); !out.GetSendAll() {
+		sub.block.setting("proxy_pass_request_headers").Differs("The check still has the headers Authorization, Cookie and Accept.")
+	}
+	for _, name := range headers.GetRemove() {
+		if out.GetHeaders()[name] == "" {
+			put(&out.Headers, name, "") // the client must not supply it
+		}
 	}
 	r.takeHeaders(out)
 	if page := r.errorPage(401); page != nil {

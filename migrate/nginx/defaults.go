@@ -12,7 +12,8 @@ func (c *converter) noteDefaults(leaves []*leaf) {
 	}
 	c.result.Default("TRACE requests are routed like others. NGINX responds to them with status 405.")
 	c.result.Default("A path or query with bytes that are not ASCII receives status 400, unless they are percent-encoded.")
-	c.result.Default("The gateway accepts an invalid escape such as `%%zz`, and reads `/../x` as `/x`. NGINX responds to both with status 400.")
+	c.result.Default("The gateway reads `/../x` as `/x`, and accepts an invalid escape such as `%%zz` if no location depends on the path. NGINX responds to both with status 400.")
+	c.result.Default("Routes and services see the path with `.` and `..` resolved, `\\` as a slash, letters and digits decoded, and characters such as `|` encoded.")
 	c.result.Default("An Upgrade header for anything but WebSockets, h2c or TLS receives status 403.")
 	for _, l := range leaves {
 		if forwards(l.route) {
@@ -30,12 +31,5 @@ func (c *converter) noteDefaults(leaves []*leaf) {
 				c.result.Default("A repeated header is compared as one value with commas, which an exact value does not match. Before 1.23, NGINX compares the first.")
 			}
 		}
-	}
-}
-
-// noteBackslash states that an expression for one path segment does not match a segment with an encoded backslash.
-func noteBackslash(location *node) {
-	if _, source := locationPath(location); strings.Contains(source, "[^/") && location.contains(restricts) {
-		location.Differs("The gateway turns `%%5C` into a slash, so `[^/]` does not match it. Such a request is routed and forwarded with the slash, and this location may not apply.")
 	}
 }

@@ -22,7 +22,7 @@ var converted = byName(map[shape]string{
 		set_real_ip_from real_ip_header real_ip_recursive ssi autoindex
 		proxy_pass proxy_hide_header proxy_read_timeout proxy_intercept_errors proxy_next_upstream_tries proxy_cache proxy_cache_key
 		proxy_timeout proxy_protocol proxy_ssl proxy_ssl_verify proxy_ssl_name proxy_ssl_server_name proxy_ssl_trusted_certificate
-		proxy_ssl_certificate proxy_ssl_certificate_key
+		proxy_ssl_certificate proxy_ssl_certificate_key proxy_request_buffering
 		grpc_pass grpc_hide_header grpc_read_timeout grpc_intercept_errors grpc_next_upstream_tries grpc_ssl_verify grpc_ssl_name
 		grpc_ssl_server_name grpc_ssl_trusted_certificate grpc_ssl_certificate grpc_ssl_certificate_key
 		ssl ssl_certificate ssl_certificate_key ssl_verify_client ssl_client_certificate ssl_reject_handshake ssl_preread`,
@@ -97,7 +97,7 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 		http2_recv_buffer_size http3_max_concurrent_streams http3_stream_buffer_size quic_retry quic_gso quic_host_key slice
 		proxy_force_ranges max_ranges mp4_buffer_size mp4_max_buffer_size proxy_ignore_client_abort proxy_half_close
 		ssl_dyn_rec_enable http2_pool_size http2_streams_index_size quic_active_connection_id_limit`,
-	{conversion.NotNeeded, "The gateway streams requests and responses."}:                  "proxy_buffering proxy_request_buffering",
+	{conversion.NotNeeded, "The gateway streams responses."}:                               "proxy_buffering",
 	{conversion.NotNeeded, "The gateway uses HTTP/1.1 and reuses connections."}:            "proxy_http_version keepalive keepalive_requests keepalive_time keepalive_min_timeout keepalive_disable",
 	{conversion.NotNeeded, "Listeners accept HTTP/2. `listen ... quic` enables HTTP/3."}:   "http2 http3",
 	{conversion.NotNeeded, "Browsers no longer support it."}:                               "http2_push http2_push_preload http2_max_concurrent_pushes msie_padding msie_refresh gzip_disable",
@@ -147,6 +147,46 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 	{conversion.Manual, "Divide the requests with the `backends` of a route."}:                         "split_clients",
 	{conversion.Manual, "Add `proxy_check` to a resilience policy for the service."}:                   "health_check match check",
 })
+
+// An effect is a difference that a directive of fixedVerdicts makes, unless its argument is harmless.
+type effect struct{ harmless, note string }
+
+var effects = byName(map[effect]string{
+	{"off", "The gateway streams responses, so a slow client keeps the service busy."}:                      "proxy_buffering",
+	{"off", "The gateway cancels a request when its client disconnects."}:                                   "proxy_ignore_client_abort",
+	{"off", "The gateway leaves Range requests to the service."}:                                            "proxy_force_ranges",
+	{"0", "The gateway requests whole responses, not slices."}:                                              "slice",
+	{"", "The gateway serves one range of a file, whatever this limit."}:                                    "max_ranges",
+	{"on", "The gateway sends responses of unknown length in chunks."}:                                      "chunked_transfer_encoding",
+	{"1.1", "The gateway sends HTTP/1.1."}:                                                                  "proxy_http_version",
+	{"off", "The gateway does not write request bodies to files."}:                                          "client_body_in_file_only",
+	{"on", "The gateway keeps one direction of a connection open after the other has closed."}:              "proxy_half_close",
+	{"on", "Listeners always accept HTTP/2."}:                                                               "http2",
+	{"", "The gateway accepts 1,000 concurrent requests on a connection."}:                                  "http2_max_concurrent_streams",
+	{"", "The gateway limits neither the age of a connection nor the number of its requests."}:              "keepalive_requests keepalive_time http2_max_requests",
+	{"on", "Each proxy issues session tickets, with keys of its own."}:                                      "ssl_session_tickets ssl_session_ticket_key",
+	{"on", "The gateway can resume TLS sessions with services."}:                                            "proxy_ssl_session_reuse grpc_ssl_session_reuse",
+	{"off", "The gateway does not accept early data over TCP."}:                                             "ssl_early_data",
+	{"any", "The gateway also compresses responses to requests with a Via header."}:                         "gzip_proxied",
+	{"0", "The gateway rejects wrong credentials without a delay. Slow down guessing with a limit policy."}: "auth_delay",
+	{"off", "The gateway does not convert responses to another charset."}:                                   "source_charset override_charset",
+	{"off", "The gateway does not replace the errors of an error page."}:                                    "recursive_error_pages",
+	{"on", "The gateway always sends the request body."}:                                                    "mirror_request_body",
+	{"", "The gateway decides itself which validators a file gets."}:                                        "etag if_modified_since",
+})
+
+// effectOf returns the difference that a directive with a fixed verdict makes in its place, or "".
+func effectOf(n *node) string {
+	switch argument := strings.ToLower(strings.Join(n.args, " ")); {
+	case n.name == "gzip_disable" && !strings.Contains(argument, "msie"):
+		return "The gateway compresses responses for these clients too."
+	case n.name == "ssl_trusted_certificate" && (n.parent.holder("ssl_verify_client") != nil || n.parent.contains(func(o *node) bool { return o.name == "ssl_verify_client" })):
+		return "NGINX also accepts the client certificates of these CAs. Add them to `clients.ca` of the listener if clients use them."
+	case argument != effects[n.name].harmless:
+		return effects[n.name].note
+	}
+	return ""
+}
 
 // scriptModules are the prefixes of the directives for applications that the gateway cannot run or call.
 var scriptModules = []string{"fastcgi_", "uwsgi_", "scgi_", "memcached_", "passenger_", "lua_"}

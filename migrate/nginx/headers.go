@@ -27,6 +27,8 @@ func (r *request) shapeWith(n *node) {
 // changeable reports whether a transform can change a header, and gives the directive a verdict if not.
 func changeable(n *node, name string) bool {
 	switch {
+	case name == "upgrade" && strings.HasSuffix(n.name, "_set_header") && n.arg(1) == "":
+		n.Differs("The gateway still forwards WebSocket upgrades. To refuse them, add a route that matches this header.")
 	case conversion.IsManagedHeader(name):
 		n.NotNeeded("The gateway manages this header itself.")
 	case !httpguts.ValidHeaderFieldName(name) || len(name) > 128 || name == "host":
@@ -108,9 +110,6 @@ func (r *request) requestHeaders(module string, rewrite *pb.Rewrite, d destinati
 			r.shapeWith(n)
 			setHeader(headersOf(&r.transform.Request), n, name, v)
 		}
-	}
-	if n := r.block.inherited(module + "pass_request_body"); len(n) > 0 && n[0].arg(0) == "off" && r.role == fromClient {
-		n[0].Manual("The gateway forwards the request body. Make the service ignore it.")
 	}
 	if n := r.block.inherited(module + "pass_request_headers"); len(n) > 0 && n[0].arg(0) == "off" && r.role == fromClient {
 		n[0].Manual("The gateway forwards the request headers. List those that the service must not see in `remove` of a transform policy.")

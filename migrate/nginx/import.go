@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/migrate/conversion"
 )
 
@@ -38,8 +39,8 @@ type converter struct {
 	listeners []*listener
 	sites     []*site
 	routes    int
-	services  map[string]string // names, by their settings
-	consumers map[string]*user  // by user name
+	services  map[string]*pb.Service // by their settings; nil if it is not valid
+	consumers map[string]*user       // by user name
 	// backends are the documents of services and consumers.
 	backends []*conversion.Document
 
@@ -61,7 +62,7 @@ type converter struct {
 func Import(file string, o conversion.Options) (*conversion.Result, error) {
 	c := &converter{
 		source: &source{Options: o, main: file}, result: &conversion.Result{Source: conversion.NGINX}, at: conversion.Position{File: file, Line: 1},
-		defined: map[string]bool{}, services: map[string]string{}, consumers: map[string]*user{}, patterns: map[patternKey]compiled{},
+		defined: map[string]bool{}, services: map[string]*pb.Service{}, consumers: map[string]*user{}, patterns: map[patternKey]compiled{},
 		overlaps: map[string]answer{}, levels: map[*node]*level{}, tables: map[*node]*table{}, addresses: map[*node]*addressRules{},
 		users: map[string]*userFile{}, named: map[definitionKey]*node{}, reached: map[*node]bool{}, assigned: map[string]bool{},
 		passwordFiles: map[string]bool{}, served: map[*node]bool{}, authorities: map[string]string{}, checked: map[string]error{},
@@ -87,7 +88,20 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 		return nil, c.err
 	}
 	c.judgeRest(root, nil)
+	c.requireServer(root)
+	c.result.ReadOriginalHeaders()
 	return c.result, nil
+}
+
+// requireServer turns the includes without files into manual steps if they may hold all servers.
+func (c *converter) requireServer(root *node) {
+	for _, scope := range root.children {
+		for _, n := range scope.byName["include"] {
+			if len(c.listeners) == 0 && isGlob(n.arg(0)) {
+				n.Manual("No server was found, and no file matches the pattern. Import again with --root, or import the output of `nginx -T`.")
+			}
+		}
+	}
 }
 
 // complete adds the blocks that a fragment leaves out.

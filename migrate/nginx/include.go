@@ -46,6 +46,8 @@ func load(src *source, result *conversion.Result) (*node, error) {
 		return nil, conversion.Unreadable(src.main, unreadable)
 	case err == nil && len(root.children) == 0:
 		return nil, conversion.Invalid(start, "the file has no directives")
+	case err == nil:
+		err = src.dump.checkComplete(root)
 	}
 	return root, err
 }
@@ -53,7 +55,7 @@ func load(src *source, result *conversion.Result) (*node, error) {
 // file adds the directives of a file to a block. A file that cannot be read does not end the import.
 func (l *loader) file(into *node, file string, from conversion.Position, depth int) (unreadable, err error) {
 	identity, err := filepath.EvalSymlinks(l.resolve(file))
-	if err != nil {
+	if _, dumped := l.dump.files[file]; err != nil || dumped {
 		identity = file
 	}
 	if at := slices.Index(l.open, identity); at >= 0 {
@@ -62,6 +64,9 @@ func (l *loader) file(into *node, file string, from conversion.Position, depth i
 	statements, known := l.parsed[identity]
 	if !known {
 		text, err := l.read(file)
+		if len(l.open) == 0 {
+			text = l.dump.split(text)
+		}
 		if err == nil {
 			text, err = l.substitute(text)
 		}
@@ -143,6 +148,12 @@ func (l *loader) include(into, n *node, depth int) error {
 		n.Converted()
 	case environmentName.MatchString(name):
 		lack(into, n, "The path contains an environment variable that is not set. Pass its value with --env.")
+	case isGlob(name) && len(l.dump.files) > 0 && !accessRules.MatchString(name):
+		n.NotNeeded("No file of the dump matches the pattern.")
+		into.adopt(n)
+	case isGlob(name) && into.within("server") != nil && !accessRules.MatchString(name) && len(l.find(filepath.Dir(name))) == 0:
+		n.Differs("The directory does not exist here, so any rules in its files are missing. If it has files on the NGINX host, import the output of `nginx -T`.")
+		into.adopt(n)
 	case isGlob(name) && accessRules.MatchString(name):
 		lack(into, n, "No file matches the pattern, whose name suggests access rules. Import again with --root, or remove the directive.")
 	case isGlob(name):

@@ -97,7 +97,6 @@ func (c *converter) addLocation(l *level, n *node, static []location) []location
 		path = ""
 	case "~", "~*":
 		if loc.pattern, err = c.compile(path, modifier == "~*", true); err == nil {
-			noteBackslash(n)
 			l.regexes.list = append(l.regexes.list, loc)
 			return static
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/apr1"
 	"supercluster/migrate/conversion"
 )
 
@@ -78,6 +79,9 @@ func (c *converter) usersOf(n *node) *userFile {
 			continue
 		}
 		hash, _, _ := strings.Cut(rest, ":")
+		if apr1.IsHash(hash) {
+			c.result.Default("Some passwords have apr1 (MD5) hashes, which work but are weak. Replace them with `supercluster consumer password NAME`.")
+		}
 		u := c.consumers[username]
 		if u == nil {
 			u = &user{name: c.result.Name("consumer", username), hash: hash}
@@ -105,7 +109,7 @@ func (c *converter) usersOf(n *node) *userFile {
 			f.todo = "No users could be read from the file. Import them with `supercluster consumer import`, and run `supercluster consumer set NAME --plan " + f.plan + "` for each."
 		}
 	case len(without) > 0:
-		f.todo = "Only bcrypt hashes can be imported, one for each user name. Run `supercluster consumer password NAME` for: " + strings.Join(without[:min(len(without), 20)], ", ") + "."
+		f.todo = "Only bcrypt and apr1 hashes can be imported, one for each user name. Run `supercluster consumer password NAME` for: " + strings.Join(without[:min(len(without), 20)], ", ") + "."
 	}
 	return f
 }

@@ -7,8 +7,8 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
+	"supercluster/migrate/conversion"
 	"supercluster/registry/valid"
 )
 
@@ -228,27 +228,15 @@ type scanned struct {
 	alternates bool // it has a `|` outside all groups
 }
 
-// token matches the next part of an expression: an escape, a class, the start of a group, a count or a character.
-var token = regexp.MustCompile(`(?s)^(?:\\[xpP]\{\w+\}|\\.|\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]|\(\?P?[<']\w+[>']|\(\?<?[=!>]|\(\?[a-zA-Z-]*[:)]|\{\d+,?\d*\}|.)`)
-
-func tokens(source string) []string {
-	var all []string
-	for source != "" {
-		size := 1
-		if c := source[0]; c == '\\' || c == '[' || c == '(' || c == '{' || c >= utf8.RuneSelf {
-			size = max(1, len(token.FindString(source)))
-		}
-		all, source = append(all, source[:size]), source[size:]
-	}
-	return all
-}
+func tokens(source string) []string { return conversion.Tokens(source) }
 
 func opensGroup(t string) bool { return t[0] == '(' && !strings.HasSuffix(t, ")") }
 
 func scan(source string, encode bool) scanned {
 	s, depth := scanned{names: []string{""}}, 0
 	var b strings.Builder
-	for _, t := range tokens(source) {
+	all := tokens(source)
+	for i, t := range all {
 		switch {
 		case opensGroup(t):
 			depth++
@@ -262,44 +250,10 @@ func scan(source string, encode bool) scanned {
 		case t == `\Z`:
 			t = "$"
 		case encode:
-			t = orEncoded(t)
+			t = orEncoded(t, all[i+1:])
 		}
 		b.WriteString(t)
 	}
 	s.text = b.String()
 	return s
-}
-
-// reserved are the ASCII characters whose escapes the gateway does not decode before it matches a path.
-const reserved = " !\"#$%&'()*+,:;<=>?@[]^`{|}"
-
-// orEncoded extends a character or a small class to its percent-encoded forms.
-func orEncoded(t string) string {
-	var members []string
-	switch r, size := utf8.DecodeRuneInString(t); {
-	case r == '[' && len(t) > 1 && t[1] != '^':
-		if class, err := regexp.Compile(t); err == nil {
-			members = class.FindAllString(reserved, -1)
-		}
-	case t == `\s`:
-		members = []string{" "}
-	case r == '\\' && len(t) == 2 && strings.Contains(reserved, t[1:]):
-		members = []string{t[1:]}
-	case size == len(t) && (r >= utf8.RuneSelf || strings.Contains(reserved, t) && !strings.Contains("$*+?^[]{}()", t)):
-		members = []string{t}
-	}
-	if len(members) == 0 {
-		return t
-	}
-	for i, m := range members {
-		members[i] = ""
-		for _, c := range []byte(m) {
-			members[i] += fmt.Sprintf("%%%02X", c)
-		}
-	}
-	encoded := strings.Join(members, "|")
-	if strings.ContainsAny(encoded, "ABCDEF") {
-		encoded = "(?i:" + encoded + ")"
-	}
-	return "(?:" + encoded + "|" + t + ")"
 }

@@ -98,6 +98,7 @@ var sharedSettings = []setting{
 	{name: "request", matters: forwards},
 	{name: "response", matters: always},
 	{name: "max_body_size", matters: always},
+	{name: "forward_body", matters: forwards},
 	{name: "compress", matters: hasBody},
 	{name: "error_pages", matters: canFail},
 }

@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/conversion"
 )
 
 // A destination is the argument of proxy_pass or grpc_pass.
@@ -95,11 +97,11 @@ func (r *request) proxy(n *node) {
 	route.Rewrite = unlessEmpty(route.GetRewrite())
 	if r.role == fromClient {
 		r.proxyResponse(n, module, d)
-		route.Timeouts = r.timeouts(module)
+		route.Timeouts = r.tryNextServer(module, r.upstreamAt(n, d.address), r.timeouts(module))
 		r.retries(module)
 		route.Mirror = r.mirror()
 		if module == "proxy_" {
-			r.transform.Cache = r.cache()
+			r.transform.Cache, r.transform.ForwardBody = r.cache(), r.bodyForwarding()
 		}
 		r.noteProxyDefaults()
 	}
@@ -110,7 +112,8 @@ func (r *request) noteProxyDefaults() {
 	r.result.Default("The gateway responds with status 503, not 502, when no instance of a service accepts a connection.")
 	r.result.Default("The gateway sends HTTP/1.1 to services, not HTTP/1.0, reuses connections, and always forwards WebSocket upgrades.")
 	r.result.Default("The gateway adds X-Forwarded-For, X-Forwarded-Proto and X-Request-Id to requests, and sends header names in lower case.")
-	r.result.Default("Without proxy_read_timeout, the gateway waits 1 hour for data from a service, not 60 seconds.")
+	r.result.Default("Without proxy_read_timeout, the gateway waits 1 hour for data from a service, not 60 seconds, unless it can try another server.")
+	r.result.Default(conversion.NoteNoContent)
 }
 
 // forwardedURI returns the change from the original URI to the one that the service receives.
@@ -145,7 +148,19 @@ func (r *request) forwardedURI(n *node, d destination) (*pb.Rewrite, error) {
 			query = join(own, text("&"), query)
 		}
 	}
-	return r.rewriteTo(path, query)
+	out, err := r.rewriteTo(path, query)
+	// NGINX forwards the client's spelling only if nothing has touched the path.
+	touched := len(r.rewrites) > 0 || len(d.uri) > 0
+	if written := n.arg(0); err == nil && touched && !strings.Contains(written, "request_uri") && out.GetPath()+out.GetPrefix()+out.GetRegex() == "" && r.role == fromClient {
+		if matched := r.when.on("path").match; matched != nil && matched.prefix && matched.isPlain() && strings.HasSuffix(matched.lead, "/") {
+			out.Prefix = escapePath(matched.lead)
+		} else {
+			out.Regex, out.Substitution = "^/", "/"
+		}
+	} else if err == nil && strings.Contains(written, "request_uri") && out.GetRegex() != "" {
+		n.Differs("The service receives the path with `%%2F` decoded and slashes merged.")
+	}
+	return out, err
 }
 
 func (r *request) rewriteTo(path, query value) (*pb.Rewrite, error) {
@@ -159,6 +174,7 @@ func (r *request) rewriteTo(path, query value) (*pb.Rewrite, error) {
 	switch {
 	case len(own) > 0:
 		out.Regex, out.Substitution, err = join(path, text("?"), own).substitution()
+		out.AppendQuery, err = query.appends(), cmp.Or(err, query.checkOrder(out.GetRegex()))
 	case path.name() == "path", isConstant && isExact && constant == exact:
 	case isConstant:
 		out.Path = escapePath(constant)
@@ -211,7 +227,7 @@ func (r *request) retries(module string) {
 	case n.has("off") || retry.Attempts != nil && retry.GetAttempts() == 0:
 		retry = &pb.Retry{Attempts: proto.Uint32(0)}
 	default:
-		n.Differs("The gateway can retry on the same instance, retries PUT and DELETE only with non_idempotent, and does not retry after a read timeout.")
+		n.Differs("The gateway can retry on the same instance, and retries PUT and DELETE only with non_idempotent.")
 		for _, condition := range n.args {
 			if on, ok := retryStatuses[condition]; ok && !slices.Contains(retry.GetOn(), on) {
 				retry.On = append(retry.On, on)

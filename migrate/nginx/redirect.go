@@ -84,7 +84,11 @@ func (r *request) redirect(n *node, status uint32, target, query value) {
 	redirect := &pb.Redirect{Url: template}
 	if err != nil || keeps && len(own) > 0 {
 		// A template has no groups, and cannot leave out the separator of an empty query.
-		if fields, reason := r.redirectFields(target, own, keeps); reason == nil {
+		fields, reason := r.redirectFields(target, own, keeps)
+		if reason == nil && len(own) > 0 {
+			fields.AppendQuery, reason = query.appends(), query.checkOrder(fields.GetRegex())
+		}
+		if reason == nil {
 			if redirect = fields; fields.GetHost() == "" && fields.GetPort() == 0 {
 				r.result.Default("A redirect without `url` is always absolute. It has the port in the Host header, unless it changes the scheme.")
 			}

@@ -193,9 +193,8 @@ func (c *converter) normalizeSlashes(s *site) {
 	}
 	for _, l := range s.listeners {
 		if byPath {
-			l.NormalizeSlashes = true
-			c.result.Default("Listeners with `normalize_slashes` match paths as NGINX does, but services and redirects also receive them with `%%2F` decoded and slashes merged.")
-			c.result.Default("Listeners with `normalize_slashes` also turn `%%5C` into a slash, which NGINX does not. Routes, services and redirects all see that path.")
+			l.NormalizeSlashes, l.KeepSlashes = true, true
+			c.result.Default("If `..%%2F` leads to another location, the status can be 403. In rare cases, a path with `//` or `%%2F` is redirected to its normalized form.")
 		}
 	}
 }

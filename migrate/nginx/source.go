@@ -19,6 +19,7 @@ import (
 type source struct {
 	conversion.Options
 	main  string
+	dump  dump
 	bytes int // read so far
 	// secrets holds the words of the substituted variables that seem to be passwords or keys.
 	secrets []string
@@ -32,6 +33,9 @@ var configurationDirectories = []string{
 // find returns the files that a path or a glob in the configuration refers to. Without a root, a copy
 // of the configuration directory takes precedence over the directory on this machine.
 func (s *source) find(name string) []string {
+	if found := s.dump.find(name); len(found) > 0 || len(s.dump.files) > 0 && isGlob(name) {
+		return found
+	}
 	beside := func(relative string) []string {
 		// A fragment is usually one level below the directory of nginx.conf.
 		for _, dir := range []string{filepath.Dir(s.main), filepath.Join(filepath.Dir(s.main), "..")} {
@@ -84,6 +88,10 @@ var errTooLarge = errors.New("the files of the configuration exceed " + fault.Si
 
 // read returns the text of a file. Only the main file can be a pipe.
 func (s *source) read(file string) (string, error) {
+	if text, ok := s.dump.files[file]; ok {
+		delete(s.dump.unread, file)
+		return text, nil
+	}
 	if file != s.main {
 		file = s.resolve(file)
 		if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {

@@ -40,6 +40,7 @@ func (r *request) service(n *node, d destination) (string, error) {
 	if n.name == "grpc_pass" {
 		definition.Protocol = pb.Protocol_PROTOCOL_GRPC
 	}
+	definition.PrivateConnections = n.name == "proxy_pass" && !r.sharesConnections(r.upstreamAt(n, d.address))
 	if d.isSecure() {
 		definition.Tls = r.backendTLS(strings.TrimSuffix(n.name, "pass"), d.address)
 	}
@@ -48,11 +49,10 @@ func (r *request) service(n *node, d destination) (string, error) {
 
 // serviceAt returns the name of the service for an upstream or an address, and adds it if it is new.
 func (c *converter) serviceAt(n *node, address string, defaultPort uint32, definition *pb.Service) (string, error) {
-	upstream := c.definition(n, "upstream", address)
+	upstream := c.upstreamAt(n, address)
 	host, port, err := splitAddress(address, defaultPort)
-	if upstream == nil && err == nil {
-		upstream = c.definition(n, "upstream", host) // NGINX ignores the port after the name of an upstream
-	}
+	private := definition.GetPrivateConnections() // one location that needs it is enough
+	definition.PrivateConnections = false
 	settings, _ := proto.MarshalOptions{Deterministic: true}.Marshal(definition) // it has no required fields
 	key, name := fmt.Sprintf("%s %d %s", host, port, settings), host
 	switch {
@@ -67,14 +67,17 @@ func (c *converter) serviceAt(n *node, address string, defaultPort uint32, defin
 	}
 	if _, known := c.services[key]; !known {
 		definition.Name = c.result.Name("service", name)
-		if c.services[key] = ""; c.addService(definition, n, upstream, &pb.Instance{Address: host, Port: port}) {
-			c.services[key] = definition.GetName()
+		if c.services[key] = nil; c.addService(definition, n, upstream, &pb.Instance{Address: host, Port: port}) {
+			c.services[key] = definition
 		}
 	}
-	if c.services[key] == "" {
+	if c.services[key] == nil {
 		return "", errors.New("the gateway does not accept the service")
 	}
-	return c.services[key], nil
+	if private {
+		c.services[key].PrivateConnections = true
+	}
+	return c.services[key].GetName(), nil
 }
 
 // addService adds a service with the servers of an upstream, or else with one instance.
@@ -89,11 +92,12 @@ func (c *converter) addService(definition *pb.Service, n, upstream *node, only *
 	upstream.Converted()
 	c.served[upstream] = true
 	c.addInstances(definition.GetName(), upstream)
-	if balance, by := balanceOf(upstream); balance != nil {
+	balance, by := balanceOf(upstream)
+	if outliers := outliersOf(upstream, definition.GetProtocol()); balance != nil || outliers != nil {
 		c.addBackend(&pb.Resilience{
-			Name: c.result.Name("resilience", definition.GetName()), Balance: balance,
+			Name: c.result.Name("resilience", definition.GetName()), Balance: balance, Outliers: outliers,
 			Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: definition.GetName()},
-		}, by)
+		}, cmp.Or(by, upstream))
 	}
 	return true
 }
@@ -138,7 +142,7 @@ func judgeServerOptions(n *node) {
 		switch name, _, _ := strings.Cut(option, "="); name {
 		case "weight", "backup", "resolve":
 		case "max_fails", "fail_timeout":
-			n.Differs("The gateway ejects an instance for a few seconds after repeated connection failures.")
+			n.Differs("The gateway ejects an instance after consecutive failures. An HTTP service takes their number and the time from its first server; above 1, timeouts do not add up.")
 		case "max_conns":
 			n.Differs("Connections are not limited for each instance. `bounds` in a resilience policy limits them for the service.")
 		case "slow_start":

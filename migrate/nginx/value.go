@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	regexes "supercluster/registry/policy/pattern"
 )
 
 // A value is a text with parts that depend on the request.
@@ -150,6 +152,25 @@ func (v value) ownQuery() (own value, keeps bool) {
 		own = slices.DeleteFunc(own, func(p part) bool { return p.kind == literalPart && p.text == "" })
 	}
 	return own, keeps
+}
+
+// appends reports whether a query has parameters of its own after those of the request.
+func (v value) appends() bool {
+	at := slices.IndexFunc(v, func(p part) bool { return p.is("query") })
+	after, _ := v[max(at, 0):].ownQuery()
+	return at >= 0 && len(after) > 0
+}
+
+// checkOrder returns the reason why a substitution for an expression cannot build a query.
+func (v value) checkOrder(regex string) error {
+	at := slices.IndexFunc(v, func(p part) bool { return p.is("query") })
+	if before, _ := v[:at+1].ownQuery(); len(before) > 0 && v.appends() {
+		return errors.New("it adds parameters both before and after those of the request")
+	}
+	if _, size := regexes.Compact(regex); size > regexes.MaxCompact {
+		return errors.New("its expression is too large for a substitution with a query")
+	}
+	return nil
 }
 
 // unusable returns the reason why the gateway cannot compute a part.

@@ -17,6 +17,8 @@ func (c *converter) survey(block *node) {
 			block.barrier = n
 		case isConverted:
 			c.checkEnvironment(n)
+		case isFixed && effectOf(n) != "":
+			n.Differs("%s", effectOf(n))
 		case isFixed && fixed.verdict != conversion.NotNeeded && (n.arg(0) == "off" || n.arg(0) == "0" && fixed.verdict == conversion.Manual):
 			n.NotNeeded("The gateway does not do this either.")
 		case isFixed && fixed.verdict == conversion.NotNeeded:

@@ -24,6 +24,9 @@ import (
 //	Echo-Status: 404
 //	Echo-Header: Location: /elsewhere   (can be repeated)
 //	Echo-Body: text                     (default: the name of the backend)
+//	Echo-Hang: B1                       (that backend does not respond)
+//	Echo-Raw: Content-Length: 2         (status 204 with this header)
+//	Echo-Login: ann                     (all requests of the connection report this user)
 type backend struct {
 	name   string
 	server *http.Server
@@ -56,6 +59,13 @@ func (b *backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	seen := observation{"backend": b.name, "method": r.Method, "uri": r.RequestURI, "host": r.Host, "size": strconv.FormatInt(size, 10), "protocol": r.Proto}
 	if c, ok := b.conns.Load(r.RemoteAddr); ok {
 		seen["proxy-protocol"], seen["tls"] = c.(*sniffed).client, c.(*sniffed).secure
+		if user := r.Header.Get("Echo-Login"); user != "" {
+			c.(*sniffed).user.Store(user)
+		}
+		seen["user"], _ = c.(*sniffed).user.Load().(string)
+	}
+	if b.misbehaves(w, r) {
+		return
 	}
 	seen.addHeaders("request.", r.Header)
 	encoded, _ := json.Marshal(seen)
@@ -76,6 +86,23 @@ func (b *backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.WriteHeader(cmp.Or(status, http.StatusOK))
 	_, _ = io.WriteString(w, cmp.Or(r.Header.Get("Echo-Body"), b.name))
+}
+
+// misbehaves handles Echo-Hang and Echo-Raw, and reports whether one of them applies.
+func (b *backend) misbehaves(w http.ResponseWriter, r *http.Request) bool {
+	if r.Header.Get("Echo-Hang") == b.name {
+		<-r.Context().Done()
+		return true
+	}
+	header := r.Header.Get("Echo-Raw")
+	if header == "" {
+		return false
+	}
+	if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+		_, _ = io.WriteString(conn, "HTTP/1.1 204 No Content\r\n"+header+"\r\n\r\n")
+		_ = conn.Close()
+	}
+	return true
 }
 
 type sniffing struct {
@@ -102,6 +129,7 @@ type sniffed struct {
 	stream io.ReadWriter
 	// client is the version of the PROXY protocol and the client's address, and secure is "true" with TLS.
 	client, secure string
+	user           atomic.Value
 }
 
 // buffered is a connection whose first bytes were read ahead.

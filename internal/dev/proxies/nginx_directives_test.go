@@ -367,7 +367,7 @@ func TestNginx_Passwords(t *testing.T) {
 	t.Parallel()
 	hash, err := bcrypt.GenerateFromPassword([]byte("open sesame"), bcrypt.MinCost)
 	must(t, err)
-	p := start(t, "nginx", scenario{files: map[string]string{"staff": "Ann:" + string(hash) + "\n", "guests": "bob:" + string(hash) + "\n"}, config: `
+	p := start(t, "nginx", scenario{files: map[string]string{"staff": "Ann:" + string(hash) + "\n", "guests": "bob:$apr1$abc./XYZ$xKj4BfhPBAzzSczYma6qU.\n"}, config: `
 server {
     listen 127.0.0.1:@P1@;
     auth_basic "Staff only";
@@ -383,6 +383,10 @@ server {
 	p.eventually(request{headers: as("Ann:open sesame"), want: reaches("B1", "/")})
 	p.eventually(request{headers: as("Ann:wrong"), want: refused("401")})
 	p.eventually(request{path: "/guests", want: refused("401")})
+	p.eventually(request{path: "/guests", headers: as("bob:wrong"), want: refused("401")})
+	if !p.states("apr1") {
+		t.Error("the report does not warn of the weak hash")
+	}
 	p.eventually(request{path: "/guests", headers: as("bob:open sesame"), want: reaches("B1", "/guests")})
 	p.compare(
 		request{path: "/public", want: reaches("B1", "/public")},

@@ -49,8 +49,8 @@ func TestNginx_Details(t *testing.T) {
 			t.Errorf("two hosts get the statuses %s and %s (gateway: %t)", first["status"], second["status"], s == p.gateway)
 		}
 	}
+	p.cases("an encoded backslash", request{path: "/api/x%5Cy/admin", want: refused("403")})
 	p.cases("stated differences",
-		request{path: "/api/x%5Cy/admin", differs: status("403", "200", "`[^/]` does not match")},
 		request{method: "TRACE", path: "/api/x", differs: status("405", "200", "TRACE")},
 		request{path: "/api/é", differs: status("200", "400", "not ASCII")},
 		request{path: "/../api/x", differs: status("400", "200", "/../x")},

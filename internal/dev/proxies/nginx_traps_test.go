@@ -141,7 +141,7 @@ func nginxRoutingTraps(p *pair) {
 		request{path: "/%61dm", want: refused("403")},
 		request{path: "/%40private", want: refused("403")},
 		request{path: "/both/a//b", want: reaches("B2", "/v2/a/b")},
-		request{path: "/a//b%2Fc", differs: []difference{{"uri", "/a//b%2Fc", "/a/b/c", "slashes merged"}}},
+		request{path: "/a//b%2Fc", want: observation{"uri": "/a//b%2Fc"}},
 	)
 	p.cases("08_ReturnDropsTheQueryAndRewriteKeepsIt",
 		request{path: "/return?q=1", want: movedTo("301", "http://a.test:@P1@/x")},

@@ -30,7 +30,7 @@ The report is printed to the standard output. It has a verdict for every directi
 difference, not needed, or manual. Routes whose security rules cannot be converted reject all requests.
 
 The exit code is 0 if no step is manual, 5 if the files were written but some steps are manual, and 2 if the
-configuration cannot be read.`
+configuration cannot be read or has no server.`
 
 func nginxCommand(a *cli.App) *cobra.Command {
 	return proxyCommand(a, nginx.Import, &cobra.Command{
@@ -66,7 +66,12 @@ func proxyCommand(a *cli.App, convert importer, cmd *cobra.Command) *cobra.Comma
 		if err != nil {
 			return nil, err
 		}
-		return convert(file, o)
+		result, err := convert(file, o)
+		if err == nil && result.IsEmpty() {
+			return nil, fault.New(fault.Invalid, "no server was found in %s, so there is nothing to import", file).
+				WithHint("import it together with the files that define the servers")
+		}
+		return result, err
 	}, cmd)
 }
 

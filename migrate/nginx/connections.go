@@ -1,0 +1,101 @@
+package nginx
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
+)
+
+// upstreamAt returns the upstream that an address names, or nil. NGINX ignores a port after the name.
+func (c *converter) upstreamAt(n *node, address string) *node {
+	host, _, _ := splitAddress(address, 80) // the caller reports an invalid address
+	return cmp.Or(c.definition(n, "upstream", address), c.definition(n, "upstream", host))
+}
+
+// sharesConnections reports whether NGINX can send the requests of several clients on one connection.
+// If not, the service may rely on that, and authenticate connections.
+func (r *request) sharesConnections(upstream *node) bool {
+	if upstream == nil || upstream.own("keepalive") == nil || upstream.own("ntlm") != nil {
+		return false
+	}
+	version := r.block.inherited("proxy_http_version")
+	return slices.ContainsFunc(r.block.inherited("proxy_set_header"), func(n *node) bool {
+		value := strings.ToLower(n.arg(1)) // a variable is usually `close`, except for WebSockets
+		return strings.EqualFold(n.arg(0), "connection") && (value == "keep-alive" || value == "" && len(version) > 0 && version[0].arg(0) != "1.0")
+	})
+}
+
+// activeServers returns the servers of an upstream that are not marked as down. upstream can be nil.
+func activeServers(upstream *node) []*node {
+	if upstream == nil {
+		return nil
+	}
+	servers, _ := partition(upstream.byName["server"], func(n *node) bool { return !n.has("down") })
+	return servers
+}
+
+// outliersOf converts max_fails and fail_timeout, which NGINX ignores for a single server.
+func outliersOf(upstream *node, protocol pb.Protocol) *pb.Outliers {
+	servers := activeServers(upstream)
+	if len(servers) < 2 || protocol != pb.Protocol_PROTOCOL_HTTP && protocol != pb.Protocol_PROTOCOL_GRPC {
+		return nil
+	}
+	failures, err := strconv.ParseUint(cmp.Or(servers[0].option("max_fails"), "1"), 10, 13)
+	recovery, _ := parseTime(cmp.Or(servers[0].option("fail_timeout"), "10s"))
+	if err != nil || failures == 0 || recovery < time.Second {
+		return nil
+	}
+	out := &pb.Outliers{Failures: uint32(failures), Recovery: durationpb.New(min(recovery, time.Hour)), IgnoreResponses: new(true)}
+	if slices.ContainsFunc(servers, func(n *node) bool { return n.has("backup") }) {
+		out.Failures = 1 // a request must get past all other servers within its retries
+	}
+	return out
+}
+
+// tryNextServer makes the read timeout apply to each attempt, so that a request leaves a server that
+// does not respond. The idle timeout would end the request instead.
+func (r *request) tryNextServer(module string, upstream *node, t *pb.Timeouts) *pb.Timeouts {
+	const defaultReadTimeout, mostAttempts = time.Minute, 8
+	attempts := min(len(activeServers(upstream)), mostAttempts)
+	if next := r.block.setting(module + "next_upstream"); attempts < 2 || next != nil && (!next.has("timeout") || next.has("off")) {
+		return t
+	}
+	r.result.Default("After a timeout or a broken connection, only GET, HEAD and OPTIONS requests go to the next server. NGINX also repeats PUT and DELETE.")
+	if t == nil {
+		return &pb.Timeouts{Try: durationpb.New(defaultReadTimeout)}
+	}
+	try := t.GetIdle().AsDuration()
+	if try == 0 {
+		return t
+	}
+	idle := min(time.Duration(attempts)*try+time.Second, day)
+	r.block.setting(module+"read_timeout").Differs("With %d servers, it limits each wait for the response headers, and a later pause can last %v.", attempts, idle)
+	return &pb.Timeouts{Try: t.GetIdle(), Idle: durationpb.New(idle)}
+}
+
+// bodyForwarding converts proxy_request_buffering and proxy_pass_request_body.
+func (r *request) bodyForwarding() pb.BodyForwarding {
+	if r.block.disabled("proxy_pass_request_body") {
+		return pb.BodyForwarding_BODY_FORWARDING_DROP
+	}
+	// HTTP/1.0 has no chunks, so NGINX buffers them even if buffering is off.
+	version := r.block.inherited("proxy_http_version")
+	if r.block.disabled("proxy_request_buffering") && len(version) > 0 && version[0].arg(0) != "1.0" {
+		r.result.Default("Without request buffering, a request with a body above 1 MiB is not retried, even if its instance is down.")
+		return pb.BodyForwarding_BODY_FORWARDING_UNSPECIFIED
+	}
+	if limit := *r.bodyLimit(); limit == 0 || limit > policy.MaxBufferedBody {
+		r.block.setting("client_max_body_size").Differs("The gateway can buffer %d MiB, so it streams these bodies: a chunked body arrives without Content-Length, "+
+			"and retries are limited to bodies of 1 MiB. If that matters, set `forward_body: buffer` in the transform.", policy.MaxBufferedBody>>20)
+		return pb.BodyForwarding_BODY_FORWARDING_UNSPECIFIED
+	}
+	r.result.Default("Request bodies are buffered in memory, not on disk. A body with Content-Length is forwarded while it arrives.")
+	return pb.BodyForwarding_BODY_FORWARDING_BUFFER
+}
