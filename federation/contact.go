@@ -145,9 +145,9 @@ func (c *contact) problems(state.Reader) (all []*pb.FederationProblem, _ error) 
 func (c *contact) rejected(peer string, cause error) *pb.FederationProblem {
 	if link.RejectedByPeer(cause) {
 		return &pb.FederationProblem{
-			Code: "peer-rejects", Region: peer, Command: "supercluster region peer ls --server PEER",
+			Code: "peer-rejects", Region: peer, Command: "supercluster region peer invite",
 			Summary: fmt.Sprintf("region %q rejects the certificate of this region: it has removed this region, has other keys for it, "+
-				"or has a wrong clock; accept a new invitation from it, or remove it here too", peer),
+				"or has a wrong clock; accept a new invitation there, with --replace-keys if this region has new keys, or remove it here too", peer),
 		}
 	}
 	return &pb.FederationProblem{

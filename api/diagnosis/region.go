@@ -93,7 +93,10 @@ func (s *Survey) peers(c *Check) {
 	s.federationProblems(c, status)
 	for _, p := range f.GetPeers() {
 		name, current := p.GetRegion().GetName(), p.GetAge() != nil && p.GetAge().AsDuration() <= maxCopyAge
-		const links = "allow UDP traffic to its federation port; `supercluster federation links` shows the last error"
+		links := "allow UDP traffic to its federation port; `supercluster federation links` shows the last error"
+		if p.GetLink() == "refused" {
+			links = "one side does not trust the other; `supercluster federation links` shows the last error"
+		}
 		if !current {
 			c.Add(Failed, links, "nothing was received from %s in the last %v", name, maxCopyAge)
 		} else if p.GetLink() != "up" {

@@ -39,6 +39,9 @@ func (s *space) stepsTo(c *claim) ([]*pb.AdoptionStep, error) {
 	if selector, err := state.ImportSelector(s.rows, c.from); err != nil || len(selector) > 0 {
 		return steps, err // only a part of what was imported is adopted
 	}
+	if slices.ContainsFunc(s.claims, func(o claim) bool { return o.by == c.from && o.home != c.from && o.prefix == s.Home(c.prefix).Prefix }) {
+		return steps, nil // the former home had handed the records over, so its channels no longer have them
+	}
 	return steps, state.EachFeedState(s.rows, c.from, func(channel uint32, f *record.FeedState) error {
 		step.Adopted[channel] = &pb.AdoptedPosition{Incarnation: f.Position.Incarnation, Revision: f.Revision}
 		return nil

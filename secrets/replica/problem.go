@@ -53,11 +53,27 @@ func (r *Runner) Problems() (all []*pb.FederationProblem) {
 		}
 		if n > 0 {
 			all = append(all, &pb.FederationProblem{
-				Code: "secret-" + p.reason, Command: "supercluster secret get NAME", Summary: fmt.Sprintf("%d %s; the log of the leader has the names", n, text),
+				Code: "secret-" + p.reason, Command: t.listCommand(p.reason), Summary: fmt.Sprintf("%d %s", n, text),
 			})
 		}
 	}
 	return all
+}
+
+// listCommand returns the command that names the secrets with a problem in the first namespace that
+// has any. The caller holds the lock.
+func (t *term) listCommand(reason string) (command string) {
+	view := t.cfg.Views.View()
+	for id, o := range t.tracked {
+		if o.problem.reason != reason {
+			continue
+		}
+		in, _ := view.NamespaceNamed(id.tenant, id.namespace)
+		if next := fmt.Sprintf("supercluster secret list --deleted --tenant %s -n %s", in.Tenant, in.Namespace); command == "" || next < command {
+			command = next
+		}
+	}
+	return command
 }
 
 // transient reports whether an error is expected to pass without an operator.

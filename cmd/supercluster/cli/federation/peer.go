@@ -85,7 +85,9 @@ func readInvitation(a *cli.App, file string) (*pb.Invitation, error) {
 	bad := fault.New(fault.Invalid, "%s does not contain an invitation", file).WithHint("create one with `supercluster region peer invite` in the other region")
 	text, err := syntax.Text(data)
 	if err == nil && !json.Valid(text) {
-		text, err = yaml.YAMLToJSON(text)
+		if text, err = syntax.Canonical(text); err == nil {
+			text, err = yaml.YAMLToJSON(text)
+		}
 	}
 	if err != nil {
 		return nil, bad
@@ -135,6 +137,7 @@ so that it recovers the records that its old key signed.`,
 					return
 				}
 				t.Note("Next, in both regions, make a tenant of the other region visible: supercluster tenant link NAME --region REGION --as NAME")
+				t.Note("Regions that were peers before get their links back by themselves.")
 			})
 		})
 	}

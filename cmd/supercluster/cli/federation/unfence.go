@@ -91,6 +91,6 @@ func lossLines(status *pb.GetFederationResponse) []string {
 	return append(lines,
 		"Lifting the fence makes this region's data replace the copies in its peers.",
 		"Each peer lists the records that it drops in `supercluster federation superseded`.",
-		"Changes that were not recovered are undone: a policy can return to an older version that allows more,",
+		"Changes that were not recovered are undone: a policy or a secret can return to an older version,",
 		"and deleted records, removed peers and withdrawn secrets can come back.")
 }

@@ -60,8 +60,16 @@ func copiesFrom(ctx context.Context, c *cli.Client, home string) (names []string
 	if err != nil {
 		return nil, err
 	}
+	// A copy has only one name of its home. A caller who may not list the peers must use that one.
+	peers, _ := c.Federation.ListPeers(ctx, &pb.ListPeersRequest{})
+	id := home
+	for _, p := range peers.GetPeers() {
+		if r := p.GetRegion(); r.GetName() == home || id == home && slices.Contains(r.GetAliases(), home) {
+			id = r.GetId()
+		}
+	}
 	for _, r := range resources {
-		if status := r.GetSecret().GetStatus(); slices.Contains([]string{status.GetHome(), status.GetHomeId()}, home) {
+		if status := r.GetSecret().GetStatus(); status.GetHome() == home || status.GetHomeId() == id {
 			names = append(names, r.GetSecret().GetName())
 		}
 	}

@@ -39,6 +39,9 @@ func listCommand(a *cli.App) *cobra.Command {
 				m := withExpiry(r.GetSecret())
 				if state := secretspec.Version(m, 0).GetState(); *deleted || state != secretspec.Deleted && state != secretspec.Destroyed {
 					all = append(all, m)
+					if problem := cmp.Or(m.GetStatus().GetRestoreProblem(), m.GetStatus().GetReplicationProblem()); problem != "" {
+						a.Remark("warning: secret %q: %s", m.GetName(), problem)
+					}
 				}
 			}
 			if len(resources) == 0 && prefix != "" {
