@@ -85,3 +85,36 @@ func checkClaims(i *pb.Issuer, c claims) error {
 	}
 	return nil
 }
+
+// checkPurpose rejects the JWTs that a provider signs with the same keys, but that are neither ID
+// tokens nor access tokens. typ is the header of that name.
+func checkPurpose(typ string, c claims) error {
+	explicit, isExplicit := strings.CutSuffix(typ, "+jwt") // RFC 8725, section 3.11
+	_, isEvent := c["events"].(map[string]any)             // RFC 8417, which includes logout tokens
+	other := func(claim string) bool {
+		return slices.Contains([]string{"refresh", "offline", "logout"}, strings.ToLower(c.text(claim)))
+	}
+	if isExplicit && !slices.Contains([]string{"at", "id", "id_token", "id-token"}, explicit) || isEvent || other("typ") || other("token_use") {
+		return rejected("the JWT was issued for another purpose, such as a logout or a refresh").WithHint("send an ID token or an access token")
+	}
+	return nil
+}
+
+// checkParty rejects a JWT that is addressed to the issuer's client ID, but was issued to another
+// client (OpenID Connect Core, section 3.1.3.7). For any other audience these claims name the
+// workload that requested the JWT, which can be anyone.
+func checkParty(i *pb.Issuer, c claims) error {
+	if slices.ContainsFunc(c.texts("aud"), func(a string) bool { return a != i.GetClientId() && slices.Contains(i.GetAudiences(), a) }) {
+		return nil
+	}
+	for _, claim := range []string{"azp", "client_id"} {
+		if _, required := i.GetRequiredClaims()[claim]; required {
+			return nil // the administrator has chosen the clients
+		}
+		if c[claim] != nil && !slices.Contains(i.GetAudiences(), c.text(claim)) {
+			return rejected("the %q claim says that the JWT was issued to %.200q, which is not the client of issuer %s", claim, c.text(claim), i.GetName()).
+				WithHint("run `supercluster login`; a workload needs an audience other than the client ID")
+		}
+	}
+	return nil
+}

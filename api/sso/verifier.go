@@ -233,5 +233,5 @@ func (v *Verifier) verifyWith(ctx context.Context, i *issuer, token oidc.Token, 
 		return verified{}, err
 	}
 	identity, identityErr := identityOf(i.Issuer, c)
-	return verified{i, identity, c.expires()}, cmp.Or(err, checkClaims(i.Issuer, c), identityErr)
+	return verified{i, identity, c.expires()}, cmp.Or(err, checkPurpose(token.Type(), c), checkParty(i.Issuer, c), checkClaims(i.Issuer, c), identityErr)
 }

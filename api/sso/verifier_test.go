@@ -130,6 +130,9 @@ func TestAuthenticate_BadJWTs(t *testing.T) {
 		{"long expired", id.Sign(testoidc.Claims{"exp": at(-time.Hour)}), "the token has expired"},
 		{"just expired", id.Sign(testoidc.Claims{"exp": at(-5 * time.Second)}), "has expired"},
 		{"not valid yet", id.Sign(testoidc.Claims{"nbf": at(time.Hour)}), "not valid yet"},
+		{"a logout token", id.Sign(testoidc.Claims{"events": map[string]any{}}), "another purpose"},
+		{"a typed logout token", id.SignPayload(payload, map[jose.HeaderKey]any{"typ": "application/Logout+JWT"}), "another purpose"},
+		{"a refresh token", id.Sign(testoidc.Claims{"typ": "Refresh"}), "another purpose"},
 		{"no user", id.Sign(testoidc.Claims{"sub": nil}), `no "sub" claim`},
 		{"a newline in the user", id.Sign(testoidc.Claims{"sub": "ann\nbob"}), "control characters"},
 		{"a repeated claim", id.SignPayload(slices.Concat([]byte(`{"sub":"bob",`), payload[1:]), nil), "malformed claims"},
@@ -149,6 +152,7 @@ func TestAuthenticate_Claims(t *testing.T) {
 	f, id := newFixture(t), testoidc.New(issuerURL)
 	requiring := func(name, value string) *pb.Issuer { return &pb.Issuer{RequiredClaims: map[string]string{name: value}} }
 	cluster := &pb.Issuer{Type: pb.IssuerType_ISSUER_TYPE_KUBERNETES}
+	login, both := &pb.Issuer{ClientId: testoidc.Audience}, []string{"wiki", testoidc.Audience}
 	var many []string
 	for n := range maxGroups + 1 {
 		many = append(many, fmt.Sprint(n))
@@ -178,6 +182,12 @@ func TestAuthenticate_Claims(t *testing.T) {
 		{requiring("account", "42"), c{"account": 42}, allowed, "oidc:corp/ann"},
 		{requiring("account", "42"), c{"account": 42.9}, denied, `"account" claim`},
 		{cluster, c{"sub": "system:serviceaccount:shop:web", "groups": "a"}, allowed, "kubernetes:corp/shop/web"},
+		{login, c{"aud": both, "azp": "wiki"}, denied, `issued to "wiki"`},
+		{login, c{"client_id": "wiki"}, denied, `issued to "wiki"`},
+		{login, c{"aud": both, "azp": testoidc.Audience}, allowed, "oidc:corp/ann"},
+		{login, c{"aud": both}, allowed, "oidc:corp/ann"},
+		{&pb.Issuer{}, c{"aud": both, "azp": "pipeline"}, allowed, "oidc:corp/ann"},
+		{cluster, c{"aud": both, "sub": "system:serviceaccount:shop:web"}, allowed, "kubernetes:corp/shop/web"},
 		{cluster, c{"sub": "shop:web"}, denied, "not a service account"},
 		{cluster, c{"sub": "system:serviceaccount:shop/x:web"}, denied, "not a service account"},
 	} {

@@ -3,6 +3,7 @@ package oidc
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -41,6 +42,12 @@ func Parse(token string) (Token, error) {
 // UnverifiedClaims returns the claims without checking the signature. Use them only to select the
 // rules to verify the token with.
 func (t Token) UnverifiedClaims() []byte { return t.signed.UnsafePayloadWithoutVerification() }
+
+// Type returns the typ header in lower case, without the optional prefix `application/`.
+func (t Token) Type() string {
+	typ, _ := t.signed.Signatures[0].Header.ExtraHeaders[jose.HeaderType].(string)
+	return strings.TrimPrefix(strings.ToLower(typ), "application/")
+}
 
 // Rules are the requirements for a token.
 type Rules struct {
