@@ -308,3 +308,22 @@ func TestDelivery_ABacklogIsNotPacedByIsolatedFailures(t *testing.T) {
 	}
 	n.await("a", caughtUp)
 }
+
+func TestDelivery_HealthOnlyWhenTheStatusChanges(t *testing.T) {
+	n, r := newNode(t), testreceiver.Start(t)
+	op, _, err := registry.RegisterOp(n.views.View(), &pb.Instance{
+		Service: "job", Id: "a", Address: "127.0.0.1", Port: 1, Checks: []*pb.Check{{Id: "c", Type: pb.CheckType_CHECK_TYPE_TCP}},
+	}, n.writer())
+	n.do(op, err)
+	n.hook("a", r.URL, `kinds: "health"`)
+	const passing, critical = pb.Health_HEALTH_PASSING, pb.Health_HEALTH_CRITICAL
+	for i, health := range []pb.Health{passing, passing, passing, critical, critical, passing} {
+		in, _ := n.views.View().Instance(registry.ServiceOf("", "", "job").Instance("a"))
+		n.do(registry.CheckStatusOp(in, &pb.CheckStatus{CheckId: "c", Health: health, Output: fmt.Sprint("load", i)}, n.writer()))
+	}
+	n.start()
+	n.put("last")
+	if got := r.Await("last"); len(got) != 4 {
+		t.Errorf("got %q, want three changes of the status and the entry", got)
+	}
+}

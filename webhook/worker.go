@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/signedhook"
@@ -116,7 +119,7 @@ func (w *worker) deliver(ctx context.Context, commits []record.Commit, end uint6
 	if i := slices.IndexFunc(commits, w.replacedBy); i >= 0 {
 		commits, end, finished = commits[:i], commits[i].Position.Revision-1, errFinished
 	}
-	queue := w.selected(commits, end)
+	queue := slices.DeleteFunc(w.selected(commits, end), func(c change) bool { return w.repeatsHealth(ctx, c) })
 	backlog := func() bool { return uint64(len(queue))+max(w.term.head(), end)-end > backlogSize }
 	for len(queue) > 0 {
 		w.progress.pass(queue[0].commit.Position.Revision - 1)
@@ -165,6 +168,22 @@ func (w *worker) selects(r *record.Record) bool {
 	}
 	imported := r.Origin.Home != [16]byte{} || k.Scope > record.ScopeRegion
 	return strings.HasPrefix(k.Name, m.GetPrefix()) && (!imported || !m.GetLocalOnly())
+}
+
+// repeatsHealth reports whether a change rewrites the status of a check with the health that it had,
+// as a new output does. If the earlier status cannot be read, the change is delivered.
+func (w *worker) repeatsHealth(ctx context.Context, c change) bool {
+	ev := &c.commit.Events[c.index]
+	k := ev.Record.Key
+	if k.Kind != record.KindCheckStatus || ev.Type == record.EventDelete || ev.Previous == 0 {
+		return false
+	}
+	found, _, err := w.term.cfg.Region.Range(ctx, record.Range{
+		Shard: k.Shard, Tenant: k.Tenant, Namespace: k.Namespace, Kind: k.Kind, Scope: k.Scope, From: k.Name, To: k.Name + "\x00",
+	}, c.commit.Position.Revision-1, record.LevelLocal)
+	var before, now pb.CheckStatus
+	return err == nil && len(found.Records) == 1 && proto.Unmarshal(found.Records[0].Value, &before) == nil &&
+		proto.Unmarshal(ev.Record.Value, &now) == nil && before.GetHealth() == now.GetHealth()
 }
 
 // insist sends a message until the receiver accepts it. backlog reports whether many more are waiting.
