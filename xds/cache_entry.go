@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/mem"
 
+	"supercluster/registry/intention"
 	"supercluster/xds/resources"
 )
 
@@ -21,12 +22,14 @@ type encoded struct {
 	hosts   map[string]*encoded // the virtual hosts in a route configuration, by name
 	plain   *encoded            // a listener without logs and traces; nil if it has none
 	host    *hostSource         // what a virtual host was built from; guarded by the lock of the cache
+
+	intentions *intention.Policy // see resources.Resource
 }
 
 func encodedOf(r *resources.Resource) *encoded {
 	e := &encoded{
 		version: r.Version, delta: mem.SliceBuffer(r.Delta), sotw: mem.SliceBuffer(r.SotW), message: r.Message, zones: formsOf(r.Zones),
-		marks: r.Marks, missing: r.Missing,
+		marks: r.Marks, missing: r.Missing, intentions: r.Intentions,
 	}
 	if r.Plain != nil {
 		e.plain = encodedOf(r.Plain)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"supercluster/xds/ondemand"
@@ -223,7 +224,7 @@ func (w *workingSet) resolveAsked(p *publication, load func(e *entry)) {
 			continue
 		}
 		w.watch(watchWildcards, "")
-		if w.dir.wildcards == 0 {
+		if w.dir.wildcards == 0 || w.namesPort(name) {
 			continue
 		}
 		if e := w.dir.resolve(name); e != nil {
@@ -242,6 +243,13 @@ func (w *workingSet) resolveAsked(p *publication, load func(e *entry)) {
 			}
 		}
 	}
+}
+
+// namesPort reports whether a host is SERVICE.NAMESPACE.PORT for a service that the sidecar has
+// declared or called. Wildcard hosts cannot tell such a name from a public one; see ir.Host.Reserved.
+func (w *workingSet) namesPort(host string) bool {
+	_, known := w.services[host[:max(0, strings.LastIndexByte(host, '.'))]]
+	return known
 }
 
 func (w *workingSet) loadClusters(p *publication, names []string) {

@@ -31,6 +31,9 @@
 // time to time in other bytes, which makes Envoy read them again. A gateway's listener names a fixed
 // list of slots instead, into which each stream puts the certificates (stream_slots.go).
 //
+// Each stream sends the filters of TCP listeners separately, so that their changes close no
+// connection (stream_filters.go).
+//
 // A sidecar with a workload identity has, besides the wildcard sets of its group, sets of its own: the listener and clusters of its
 // instance (publish_sidecars.go), and those of its upstreams (publish_upstreams.go). Code that asks what a client gets must use
 // audience.covers and audience.covered. The inbound resources of an instance are built when its record, its service's definition or

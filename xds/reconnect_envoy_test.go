@@ -71,7 +71,7 @@ func (s *running) awaitQuiet(t *testing.T, after time.Time) {
 	eventually(t, "the sidecar has everything", func() bool {
 		return slices.ContainsFunc(s.snapshot(), func(st *stream) bool {
 			session := st.session.Load()
-			return st.connected.After(after) && len(session.types(time.Now())) == resources.Types && !session.anyDue() && session.oldest().IsZero()
+			return st.connected.After(after) && len(session.types(time.Now())) == int(resources.Secret)+1 && !session.anyDue() && session.oldest().IsZero()
 		})
 	})
 }

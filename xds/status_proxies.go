@@ -107,6 +107,9 @@ func (s *session) types(now time.Time) []*pb.ProxyType {
 		if sub.typ == resources.Secret {
 			s.slots.describe(pt)
 		}
+		if sub.typ == resources.Filter {
+			pt.Subscribed = uint32(len(s.filters.subscribed))
+		}
 		sub.eachHeld(func(h *heldBack) { pt.HeldBack = append(pt.HeldBack, h.rejectionOn(sub.session.node)) })
 		types = append(types, pt)
 	}

@@ -60,10 +60,8 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 			}
 			idle = false
 		}
-		if sub.typ == resources.Secret {
-			if r := s.slots.next(sub, now); r != nil {
-				return r, time.Time{}, true
-			}
+		if r := sub.nextWithoutEntry(now); r != nil {
+			return r, time.Time{}, true
 		}
 	}
 	return nil, again, idle
@@ -145,7 +143,7 @@ type content struct {
 	removed []string
 	// withdrawn are listeners that are removed although they exist.
 	withdrawn []string
-	slot      *encoded // the certificate for a slot, which has no entry
+	slot      *encoded // a filter or the certificate for a slot, which has no entry
 }
 
 // compose returns a response for a subscription, or nil if there is nothing to send after all.

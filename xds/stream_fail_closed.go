@@ -197,7 +197,7 @@ func (s *session) listenerFor(e *entry) *encoded {
 	} else if form.plain != nil {
 		form = form.plain
 	}
-	return s.enforced.send(k, form)
+	return s.filters.split(e.name, s.enforced.send(k, form))
 }
 
 // inboundRoutesFor returns the form of a sidecar's inbound route configuration to send.
@@ -237,6 +237,9 @@ func (s *session) withdrawListeners(sub *subscription, c *content) {
 	})
 	if s.delta { // otherwise what is absent is removed
 		c.removed = append(c.removed, c.withdrawn...)
+	}
+	for _, name := range c.removed {
+		delete(s.filters.listeners, name)
 	}
 }
 

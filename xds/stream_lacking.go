@@ -9,6 +9,7 @@ import (
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"
+	"supercluster/xds/proxyless"
 	"supercluster/xds/resources"
 )
 
@@ -48,6 +49,8 @@ func (s *session) lacks(to []piece) []piece {
 	defer s.cache.mu.RUnlock()
 	for t := range s.subscriptions {
 		switch sub := &s.subscriptions[t]; {
+		case sub.typ == resources.Filter:
+			to = s.filters.lacks(s, to)
 		case sub.typ != resources.VirtualHost:
 			to = sub.lacks(to)
 		case s.client.role != ir.RoleGRPC && s.needsHosts():
@@ -190,7 +193,9 @@ func (s *session) eachShaper(shapers *ir.Shapers, p piece, visit func(registry.R
 			shapers.Cluster(cluster, visit)
 		}
 	case resources.Route:
-		if grpc {
+		if grpc && proxyless.IsServerName(name) {
+			shapers.Inbound(s.client.namespace.Service(s.client.claim.service), visit)
+		} else if grpc {
 			shapers.Calls(name, visit)
 		}
 	case resources.VirtualHost:

@@ -6,6 +6,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
+	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
 )
@@ -60,6 +61,7 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	}
 	// The time that the client gets to subscribe starts now, since the stream may have waited for its turn.
 	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, control, time.Now())
+	s.filters.enabled = st.delta && c.resumes() && c.role != ir.RoleMeshGateway && (srv.cfg.Level == nil || srv.cfg.Level() >= record.LevelRecovery)
 	s.send = st.tryFlush
 	st.session.Store(s)
 	close(st.opened)

@@ -78,6 +78,8 @@ func (s *session) handleAnswer(sub *subscription, nonce string, rejected bool, t
 	switch {
 	case sub.typ == resources.Secret && s.slots.pending != nil:
 		s.slots.answer(sub, rejected, text, now)
+	case sub.typ == resources.Filter:
+		s.filters.answer(sub, rejected, text, now)
 	case rejected:
 		if bad := s.reject(sub, text, now); len(bad) > 0 {
 			s.logRejection(sub, bad)

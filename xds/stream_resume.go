@@ -70,6 +70,9 @@ func (s *session) resume(sub *subscription, versions map[string]string, now time
 		case skips:
 			sub.dirty.add(e)
 		}
+		if sub.typ == resources.Listener {
+			s.filters.resume(e.name, marks, form)
+		}
 		if form.marks != (resources.Marks{}) {
 			s.enforced.has[resourceKey{sub.typ, e.name}] = form
 		}

@@ -57,6 +57,7 @@ type session struct {
 	building      bool                   // some are being built
 	enforced      enforcement
 	slots         slotStream
+	filters       filterStream
 	resumption    resumption
 	loading       loading
 	subscriptions [resources.Types]subscription
@@ -116,7 +117,7 @@ func (s *session) anyDue() bool {
 	due := len(s.unknownTypes) > 0 || s.loading.due()
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || sub.typ == resources.Secret && s.slots.busy())
+		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || sub.busy())
 	}
 	return due
 }
@@ -230,6 +231,9 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 	if err := s.checkNames(add); err != nil {
 		return err
 	}
+	if t == resources.Filter {
+		return s.filters.subscribe(add, remove, s.limits.Names)
+	}
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
 	add, err := s.demand(t, add, req.GetInitialResourceVersions())
@@ -323,7 +327,7 @@ func (s *session) handleSotW(req *sotwRequest, now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t, ok := resources.TypeOf(req.typeURL)
-	if !ok || t == resources.VirtualHost {
+	if !ok || t == resources.VirtualHost || t == resources.Filter {
 		return nil // in this protocol a missing resource is not answered: the client waits for it
 	}
 	sub := &s.subscriptions[t]

@@ -123,6 +123,23 @@ func (sub *subscription) upserts() bool {
 	return sub.mustAnswer || sub.sendAll || !sub.forced.empty() || !sub.dirty.empty()
 }
 
+// busy reports whether resources without an entry may be due: certificate slots and filters.
+func (sub *subscription) busy() bool {
+	return sub.typ == resources.Secret && sub.session.slots.busy() || sub.typ == resources.Filter && sub.session.filters.unsettled
+}
+
+// nextWithoutEntry returns the next response with such resources, or nil.
+func (sub *subscription) nextWithoutEntry(now time.Time) *response {
+	switch sub.typ {
+	case resources.Secret:
+		return sub.session.slots.next(sub, now)
+	case resources.Filter:
+		return sub.session.filters.next(sub, now)
+	default:
+		return nil
+	}
+}
+
 // answered reports whether the client was sent a response, or needed none because it had everything from an earlier stream.
 func (sub *subscription) answered() bool { return sub.nonce > 0 || !sub.ackedAt.IsZero() }
 

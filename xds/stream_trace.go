@@ -89,7 +89,7 @@ func (s *session) settleDeliveries() {
 	var busy uint8
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		if sub.requested && (sub.pending || sub.upserts() || tracesRemoval(sub.typ) && !sub.gone.empty() || sub.typ == resources.Secret && s.slots.busy()) {
+		if sub.requested && (sub.pending || sub.upserts() || tracesRemoval(sub.typ) && !sub.gone.empty() || sub.busy()) {
 			busy |= typeBit(sub.typ)
 		}
 	}

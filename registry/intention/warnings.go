@@ -46,12 +46,18 @@ func Warnings(v *registry.View, m *pb.Intention) (all []string) {
 			all = append(all, fmt.Sprintf("several regions are named %q: a deny applies to all of them, and an allow to none but this one; use the region's ID", source.Region))
 		}
 	}
+	if source := sourceOf(v, m); m.GetAction() == Allow && source.Tenant != k.Tenant && !source.Gateway {
+		all = append(all, OtherTenantText(k))
+	}
 	s, ok := v.Service(k)
 	if !ok {
 		return append(all, fmt.Sprintf("there is no service %q: the intention takes effect once it has instances with a sidecar", k.Name))
 	}
 	if len(m.GetHttp()) > 0 && hasTCP(s) {
 		all = append(all, fmt.Sprintf("service %q has a TCP port, on which an allow with HTTP rules allows nothing and a deny rejects every connection", k.Name))
+	}
+	if m.GetAction() == Deny && hasTCP(s) && s.Mesh.Sidecars > 0 {
+		all = append(all, ReconnectText(k.Name))
 	}
 	if m.GetAction() == Deny && m.GetSource() != workload.Any && s.Mesh.Sidecars > 0 {
 		// A deny of some requests is taken for covered by any deny of callers without a certificate.
@@ -60,6 +66,18 @@ func Warnings(v *registry.View, m *pb.Intention) (all []string) {
 		}
 	}
 	return slices.Concat(all, Unenforced(v, s), precedenceWarnings(v, k, m))
+}
+
+// OtherTenantText warns that an intention does not let the proxies of another tenant find a service.
+func OtherTenantText(k registry.ServiceKey) string {
+	return fmt.Sprintf("proxies of another tenant cannot find service %q, so a call through them gets 404 or reaches a service of their own tenant: "+
+		"connect to the sidecar port directly with the caller's workload certificate, or call a gateway that serves tenant %q", k.Name, k.Tenant)
+}
+
+// ReconnectText warns of what happens to the TCP connections of some services when a caller loses access.
+func ReconnectText(services string) string {
+	return "when a caller loses access, all open TCP connections to " + services + " are closed after the sidecars' drain time, " +
+		"because Envoy cannot close those of one caller: allowed callers must reconnect"
 }
 
 // AnonymousText warns that a caller can avoid a deny by calling a service without a certificate.
@@ -178,11 +196,14 @@ func MeshWarnings(v *registry.View, m *pb.MeshPolicy) (all []string) {
 	is := func(p *pb.MeshPolicy) bool {
 		return p != nil && p.GetName() == m.GetName() && registry.TargetOf(p) == own
 	}
-	var down, reduced, open []string
+	var down, reduced, open, tcp []string
 	for _, s := range servicesOf(v, own) {
 		name, settings, n := s.Key.Name, v.MeshSettings(s.Key), len(outside(s))
 		if s.Key.Namespace != own.Namespace {
 			name = s.Key.Namespace + "/" + name
+		}
+		if settings.DefaultAction == Deny && is(settings.DefaultFrom) && s.Mesh.Sidecars > 0 && hasTCP(s) {
+			tcp = append(tcp, name)
 		}
 		switch strict := v.Strict(s); {
 		case n == 0:
@@ -199,6 +220,9 @@ func MeshWarnings(v *registry.View, m *pb.MeshPolicy) (all []string) {
 	}
 	if len(reduced) > 0 {
 		all = append(all, "in strict mode, proxies do not call the instances without a sidecar of: "+listed(reduced))
+	}
+	if len(tcp) > 0 {
+		all = append(all, ReconnectText(listed(tcp)))
 	}
 	if len(open) > 0 {
 		all = append(all, "default_action is not enforced on the instances without a sidecar of: "+listed(open))

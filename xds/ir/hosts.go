@@ -89,15 +89,15 @@ func (m *Mesh) Host(role Role, namespace, name string) (Host, bool) {
 		return Host{Name: name, Domains: []string{name}, Unmatched: ns.unmatched}, name == "*" && ns.unmatched != nil
 	}
 	h := Host{Name: name, Domains: []string{name}, Routes: slices.Clip(own.routes), Unmatched: ns.unmatched}
-	if role == RoleSidecar {
-		if r, ok := m.routeAt(namespace, name); ok {
-			h.Routes = ordered(append(h.Routes, r))
-		}
+	if role != RoleSidecar {
+		h.inheritAll(ns)
+		return h, true
 	}
-	h.inheritAll(ns)
-	if role == RoleSidecar {
-		h.Routes = withoutEdgeRoutes(h.Routes)
+	if r, ok := m.routeAt(namespace, name); ok {
+		h.Routes = ordered(append(h.Routes, r))
 	}
+	m.inheritInSidecar(namespace, &h)
+	h.Routes = withoutEdgeRoutes(h.Routes)
 	return h, true
 }
 

@@ -92,6 +92,8 @@ type Host struct {
 	Routes []Route
 	// Unmatched is the transform for the responses that belong to none of the routes, or nil.
 	Unmatched *pb.Transform
+	// Reserved are regular expressions for the names of services, to which Routes do not apply.
+	Reserved []string
 }
 
 // Compare says how a route compares paths.

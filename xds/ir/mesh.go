@@ -30,6 +30,8 @@ type Mesh struct {
 	clusters   map[string]Cluster
 	endpoints  map[string]*Endpoints
 	namespaces map[string]*namespace
+	// namespaceNames are all namespaces of the tenant, sorted.
+	namespaceNames []string
 	// rulesTo are the registry's routes that name each cluster, existing or not.
 	rulesTo map[string]map[registry.RouteKey]struct{}
 	// offers are the services for which the sidecars of other namespaces have hosts.
@@ -184,6 +186,7 @@ func (m *Mesh) plan(v *registry.View, touched []registry.ServiceKey, c registry.
 	s.offers(touched, c)
 	s.collectors(c)
 	s.unmatched(c)
+	s.reserveNames(c)
 	return Diff{Clusters: sorted(s.clusters), Endpoints: sorted(s.endpoints), Hosts: s.changes(), Planned: len(touched)}
 }
 

@@ -46,7 +46,7 @@ func SecondPassCluster(n Names) (*resources.Resource, error) {
 	}
 	return cluster(n.SecondPass, maxPassing, socket, &httpv3.HttpProtocolOptions{
 		UpstreamProtocolOptions: &httpv3.HttpProtocolOptions_UseDownstreamProtocolConfig{UseDownstreamProtocolConfig: &httpv3.HttpProtocolOptions_UseDownstreamHttpConfig{
-			HttpProtocolOptions:  &corev3.Http1ProtocolOptions{},
+			HttpProtocolOptions:  &corev3.Http1ProtocolOptions{EnableTrailers: true},
 			Http2ProtocolOptions: &corev3.Http2ProtocolOptions{AllowConnect: true, InitialStreamWindowSize: wrapperspb.UInt32(envoyconf.StreamWindow)},
 		}},
 	})

@@ -67,7 +67,6 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	// At most half of the endpoints are ejected, so the only instance of a service never is.
 	m.OutlierDetection = outlierDetection()
 	m.UpstreamConnectionOptions = &clusterv3.UpstreamConnectionOptions{TcpKeepalive: endpointKeepalive()}
-	m.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{unacknowledged()}}
 	m.CircuitBreakers = &clusterv3.CircuitBreakers{Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{
 		MaxConnections:     wrapperspb.UInt32(maxRequests),
 		MaxPendingRequests: wrapperspb.UInt32(maxRequests),
@@ -78,6 +77,7 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	failOver(m, c)
 	if c.Protocol != pb.Protocol_PROTOCOL_TCP {
 		m.ConnectionPoolPerDownstreamConnection = c.Private
+		m.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{unacknowledged()}}
 		http := httpOptions(c.Protocol)
 		if err := admit(http, c.Policies.Resilience); err != nil {
 			return nil, err
@@ -145,7 +145,7 @@ func httpOptions(p pb.Protocol) *httpv3.HttpProtocolOptions {
 		}
 	} else {
 		explicit.ProtocolConfig = &httpv3.HttpProtocolOptions_ExplicitHttpConfig_HttpProtocolOptions{
-			HttpProtocolOptions: &corev3.Http1ProtocolOptions{},
+			HttpProtocolOptions: &corev3.Http1ProtocolOptions{EnableTrailers: true},
 		}
 	}
 	return &httpv3.HttpProtocolOptions{
@@ -160,6 +160,9 @@ func endpointKeepalive() *corev3.TcpKeepalive { return keepalive(8, 3, 4) }
 
 // unacknowledged sets TCP_USER_TIMEOUT of Linux. A region that became unreachable resets no connections. Without this
 // option, requests in flight would wait for about 15 minutes instead of being retried elsewhere.
+//
+// The option also closes a connection whose peer is alive but does not read. TCP services do not get
+// it: a database stops reading while it waits for a lock, and its connections cannot be retried.
 func unacknowledged() *corev3.SocketOption {
 	const levelTCP, userTimeout = 6, 18
 	return &corev3.SocketOption{

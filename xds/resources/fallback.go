@@ -119,7 +119,8 @@ func (known knownRoutes) skipExpressions(routes []*routev3.Route) (kept []*route
 		bypasses := func(passed []string) bool {
 			return slices.ContainsFunc(checks, func(c string) bool { return !slices.Contains(passed, c) })
 		}
-		if hasExpression(r.GetMatch()) && !isBarrier(r) && known[routeIdentity(r)] == nil && !slices.ContainsFunc(later, bypasses) {
+		reserves := r.GetDirectResponse().GetBody().GetInlineString() == reservedBody
+		if hasExpression(r.GetMatch()) && !isBarrier(r) && !reserves && known[routeIdentity(r)] == nil && !slices.ContainsFunc(later, bypasses) {
 			continue
 		}
 		kept = append(kept, r)

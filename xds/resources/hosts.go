@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
@@ -106,4 +107,21 @@ func (w *HostWriter) RoutesWith(hosts [][]byte) *Resource {
 	}
 	value = protowire.AppendVarint(protowire.AppendTag(value, fieldIgnorePort, protowire.VarintType), 1)
 	return wrap(Route, w.routes, versionOf(value), value)
+}
+
+// reservedBody is the response to a call of a service that a sidecar does not have.
+const reservedBody = "no service has this name\n"
+
+// reservedNames returns the entries that keep calls of missing services from wildcard routes.
+func reservedNames(host ir.Host) (all []*routev3.Route) {
+	const port = `(:\d*)?`
+	for _, names := range host.Reserved {
+		m := prefix("/")
+		m.Headers = []*routev3.HeaderMatcher{
+			envoyconf.Header(":authority", envoyconf.Pattern("(?i)"+names+port)),
+			unless(":authority", envoyconf.Pattern("(?i)"+ir.Localhost+port)),
+		}
+		all = append(all, &routev3.Route{Match: m, Action: answering(envoyconf.StatusUnavailable, reservedBody)})
+	}
+	return all
 }

@@ -129,6 +129,7 @@ func http1Options() *corev3.Http1ProtocolOptions {
 	return &corev3.Http1ProtocolOptions{
 		AllowCustomMethods:    true, // such as LIST in the API of Vault
 		AcceptHttp_10:         true,
+		EnableTrailers:        true,
 		DefaultHostForHttp_10: hostlessName,
 		IgnoreHttp_11Upgrade: []*matcherv3.StringMatcher{{
 			MatchPattern: &matcherv3.StringMatcher_Prefix{Prefix: "TLS/"},

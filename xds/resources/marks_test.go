@@ -8,7 +8,7 @@ import (
 
 func TestMarks_RoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		version, m := rapid.Uint64().Draw(t, "version"), Marks{rapid.Uint64().Draw(t, "security"), rapid.Uint64().Draw(t, "holds")}
+		version, m := rapid.Uint64().Draw(t, "version"), Marks{rapid.Uint64().Draw(t, "security"), rapid.Uint64().Draw(t, "holds"), rapid.Uint64().Draw(t, "generation")}
 		if v, got := ParseMarks(m.Text(version)); v != version || got != m {
 			t.Fatalf("%s is read as %x %v", m.Text(version), v, got)
 		}

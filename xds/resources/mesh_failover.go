@@ -8,6 +8,7 @@ import (
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	"google.golang.org/protobuf/proto"
@@ -40,6 +41,21 @@ func markFailures() *hcmv3.LocalReplyConfig {
 		}
 	}
 	return &hcmv3.LocalReplyConfig{Mappers: []*hcmv3.ResponseMapper{mapper(failedInFlight, "UC", "UR"), mapper(failedToConnect, "UF")}}
+}
+
+// LeaveOnFailure adds the filter with which a sidecar ends a caller's connection when it cannot reach
+// its application. A client that connects through a TCP proxy would otherwise stay on this instance.
+func LeaveOnFailure(m *hcmv3.HttpConnectionManager) error {
+	const script = `function envoy_on_response(handle)
+  if handle:headers():get("` + FailureHeader + `") == "` + failedToConnect + `" then
+    handle:streamInfo():drainConnectionUponCompletion()
+  end
+end`
+	config, err := envoyconf.Pack(&luav3.Lua{
+		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: script}},
+	})
+	m.HttpFilters = append(m.HttpFilters, &hcmv3.HttpFilter{Name: "leave-on-failure", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: config}})
+	return err
 }
 
 func anyFailure() *routev3.HeaderMatcher {

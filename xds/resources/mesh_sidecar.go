@@ -75,6 +75,7 @@ func InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
 		m.LbPolicy, m.LbConfig, m.LoadBalancingPolicy, m.CommonLbConfig = clusterv3.Cluster_CLUSTER_PROVIDED, nil, nil, nil
 	}
 	m.EdsClusterConfig, m.OutlierDetection = nil, nil
+	m.UpstreamBindConfig = nil         // no network lies in between, and the application may pause its reading
 	m.AltStatName = "inbound.instance" // with a dot, so that these requests are not counted a second time
 	out, err := encode(Cluster, c.Name, &m)
 	return out.naming(r.Secrets), err

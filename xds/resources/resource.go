@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/registry/intention"
 	"supercluster/xds/envoyconf"
 )
 
@@ -24,8 +25,9 @@ const (
 	Route
 	VirtualHost // only in the delta protocol
 	Secret
+	Filter // only in the delta protocol; see SplitFilters
 
-	Types = 6 // number of types
+	Types = 7 // number of types
 )
 
 var typeURLs = [Types]string{
@@ -35,6 +37,7 @@ var typeURLs = [Types]string{
 	"type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
 	"type.googleapis.com/envoy.config.route.v3.VirtualHost",
 	"type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret",
+	"type.googleapis.com/envoy.config.core.v3.TypedExtensionConfig",
 }
 
 // URL returns the type URL.
@@ -42,7 +45,7 @@ func (t Type) URL() string { return typeURLs[t] }
 
 // String returns the short name for users.
 func (t Type) String() string {
-	return [Types]string{"cluster", "endpoint", "listener", "route", "host", "secret"}[t]
+	return [Types]string{"cluster", "endpoint", "listener", "route", "host", "secret", "filter"}[t]
 }
 
 // TypeOf returns the type with a URL.
@@ -78,6 +81,8 @@ type Resource struct {
 	Marks Marks
 	// Missing are the features that a virtual host or listener lacks, since its dialect does not have them.
 	Missing Features
+	// Intentions are what the TCP ports of a sidecar's listener enforce; nil for other resources.
+	Intentions *intention.Policy
 }
 
 // VersionText formats a version for responses.
@@ -165,6 +170,8 @@ type Marks struct {
 	Security uint64
 	// Holds is a hash of the socket of a gateway's listener, or of the name of the secret in a slot.
 	Holds uint64
+	// Generation is part of the names of a listener's separate filters; 0 if it has none.
+	Generation uint64
 }
 
 // Text formats a version with its marks.
@@ -172,12 +179,16 @@ func (m Marks) Text(version uint64) string {
 	if m == (Marks{}) {
 		return VersionText(version)
 	}
-	return fmt.Sprintf("%016x-%016x-%016x", version, m.Security, m.Holds)
+	text := fmt.Sprintf("%016x-%016x-%016x", version, m.Security, m.Holds)
+	if m.Generation != 0 {
+		text += "-" + VersionText(m.Generation)
+	}
+	return text
 }
 
 // ParseMarks parses a result of Marks.Text. What it cannot read is 0.
 func ParseMarks(text string) (version uint64, m Marks) {
-	fields := []*uint64{&version, &m.Security, &m.Holds}
+	fields := []*uint64{&version, &m.Security, &m.Holds, &m.Generation}
 	for n, part := range strings.SplitN(text, "-", len(fields)) {
 		if v, ok := ParseVersion(part); ok {
 			*fields[n] = v

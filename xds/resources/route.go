@@ -168,10 +168,11 @@ func retryPolicy(on string, tiered bool) (*routev3.RetryPolicy, error) {
 // unmatchedEntries returns the entries before and after the routes of a host. They respond to
 // requests that no route handles, so that a transform for all requests applies to them.
 func unmatchedEntries(host ir.Host) (first, last []*routev3.Route, err error) {
+	guards := append(reservedNames(host), pathGuard(host)...)
 	if host.Unmatched == nil {
-		return pathGuard(host), nil, nil
+		return guards, nil, nil
 	}
-	for _, guard := range pathGuard(host) {
+	for _, guard := range guards {
 		entries, err := withoutRoute(guard, host.Unmatched)
 		if err != nil {
 			return nil, nil, err

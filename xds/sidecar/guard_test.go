@@ -303,3 +303,27 @@ func TestGuard_UnrelatedChangesKeepTCPFilters(t *testing.T) {
 		t.Error("a deny did not change the filters")
 	}
 }
+
+func TestGuard_NarrowsExactlyIfACallerLosesAccess(t *testing.T) {
+	random, w := rand.New(rand.NewPCG(7, 42)), newGuardWorld(t)
+	pick := func(all ...string) string { return all[random.IntN(len(all))] }
+	callers := []string{""}
+	for _, tenant := range []string{"d1/default", "d1/acme", "d2/ours", "d2/shop", "d3/default"} {
+		for _, name := range []string{"/default/web", "/default/api", "/prod/web", "/prod/api", "/other/api"} {
+			callers = append(callers, spiffe(tenant+name))
+		}
+	}
+	for round := range 1000 {
+		before, action := w.policy(), pb.IntentionAction(1+random.IntN(3))
+		if round%7 == 0 {
+			w.mesh("m", 0, action)
+		} else {
+			w.intend(pick("a", "b", "c", "d"), pick("*", "web", "default/*", "prod/*", "prod/web", "acme/prod/*")+pick("", "", "@dc1", "@dc2"), action)
+		}
+		now := w.policy()
+		want := slices.ContainsFunc(callers, func(id string) bool { return before.Decide(id, nil).Allowed && !now.Decide(id, nil).Allowed })
+		if now.Narrows(before) != want {
+			t.Fatalf("want %v for the change from %+v to %+v", want, before, now)
+		}
+	}
+}

@@ -131,6 +131,9 @@ func Build(i *Instance) (Inbound, error) {
 		return out, err
 	}
 	out.Listener, err = resources.EncodeProtected(resources.Listener, l.GetName(), l, protection...)
+	if err == nil && len(protection) > 1 {
+		out.Listener.Intentions = new(i.Policy)
+	}
 	return out, err
 }
 
@@ -203,6 +206,9 @@ func (i *Instance) filters(p Port, mutual bool) ([]*listenerv3.Filter, []string,
 	m.SetCurrentClientCertDetails = &hcmv3.HttpConnectionManager_SetCurrentClientCertDetails{Uri: true}
 	router, err := envoyconf.Pack(&routerv3.Router{SuppressEnvoyHeaders: true})
 	err = errors.Join(err, GuardRequests(m), observeRequests(i, p, m))
+	if i.Dialect.Supported() {
+		err = errors.Join(err, resources.LeaveOnFailure(m))
+	}
 	m.HttpFilters = append(m.HttpFilters, &hcmv3.HttpFilter{Name: "envoy.filters.http.router", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: router}})
 	filter, failed := resources.NetworkFilter("envoy.filters.network.http_connection_manager", m)
 	// gRPC requires h2. Without a negotiated protocol Envoy detects the codec, which a forwarded connection needs.

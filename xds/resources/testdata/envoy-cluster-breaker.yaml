@@ -39,7 +39,8 @@ typed_extension_protocol_options:
     common_http_protocol_options:
       idle_timeout: 4s
     explicit_http_config:
-      http_protocol_options: {}
+      http_protocol_options:
+        enable_trailers: true
 upstream_bind_config:
   socket_options:
   - description: TCP_USER_TIMEOUT

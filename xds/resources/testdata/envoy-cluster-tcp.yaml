@@ -23,14 +23,6 @@ outlier_detection:
   max_ejection_time: 10s
   split_external_local_origin_errors: true
 type: EDS
-upstream_bind_config:
-  socket_options:
-  - description: TCP_USER_TIMEOUT
-    int_value: "20000"
-    level: "6"
-    name: "18"
-    type:
-      stream: {}
 upstream_connection_options:
   tcp_keepalive:
     keepalive_interval: 3

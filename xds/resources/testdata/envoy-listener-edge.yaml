@@ -221,6 +221,7 @@ filter_chains:
         accept_http_10: true
         allow_custom_methods: true
         default_host_for_http_10: host.invalid
+        enable_trailers: true
         ignore_http_11_upgrade:
         - ignore_case: true
           prefix: TLS/

@@ -1,0 +1,96 @@
+package ir
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"supercluster/registry"
+)
+
+// A service without a definition disappears with its last instance. A wildcard route must not take
+// over its calls then, so sidecars reserve the host names that have the form of a service's name.
+
+const (
+	anyLabel = `[a-z0-9-]+`
+	// Localhost is the only name without a dot that is not reserved.
+	Localhost = "localhost"
+)
+
+// reservedIn returns regular expressions for the reserved names that a wildcard host would match.
+// They are separate because a handwritten bootstrap allows only small ones.
+func (m *Mesh) reservedIn(namespace, wildcard string) (all []string) {
+	suffix := strings.TrimPrefix(wildcard, "*")
+	switch suffix {
+	case "":
+		// With another namespace, the name of a port could be a public one, such as www.shop.com.
+		all = append(all, anyLabel+`(\.`+registry.DefaultNamespace+`\.`+anyLabel+`)?`)
+		for some := range slices.Chunk(m.namespaceNames, min(1+len(m.namespaceNames)/16, 32)) {
+			all = append(all, anyLabel+`\.(`+strings.Join(some, "|")+`)`)
+		}
+	case "." + namespace:
+		all = append(all, anyLabel+regexp.QuoteMeta(suffix))
+	}
+	for _, domain := range m.domains {
+		if strings.HasSuffix("."+domain, suffix) || strings.HasSuffix(suffix, "."+domain) {
+			all = append(all, `[\w.-]+\.service\.([\w.-]+\.)?`+regexp.QuoteMeta(domain))
+		}
+	}
+	return all
+}
+
+// inheritInSidecar is inheritAll, except for the reserved names.
+func (m *Mesh) inheritInSidecar(namespace string, h *Host) {
+	ns := m.namespaces[namespace]
+	if strings.HasPrefix(h.Name, "*") {
+		h.Reserved = m.reservedIn(namespace, h.Name)
+		h.inheritAll(ns)
+		return
+	}
+	own := len(h.Routes)
+	if h.inheritAll(ns); len(h.Routes) > own && m.isReserved(h.Name) {
+		h.Routes = append(h.Routes[:own], Route{Prefix: "/", Target: h.Name})
+	}
+}
+
+// isReserved reports whether the host `*` reserves a name.
+func (m *Mesh) isReserved(host string) bool {
+	switch labels := strings.Split(host, "."); {
+	case len(labels) == 1:
+		return host != Localhost && !strings.HasPrefix(host, "[")
+	case len(labels) == 2:
+		return slices.Contains(m.namespaceNames, labels[1])
+	case len(labels) == 3 && labels[1] == registry.DefaultNamespace:
+		return true
+	}
+	return slices.ContainsFunc(m.domains, func(domain string) bool {
+		before, ok := strings.CutSuffix(host, "."+domain)
+		return ok && strings.Contains(before+".", ".service.")
+	})
+}
+
+// reserveNames follows the namespaces of the tenant, and marks the hosts that depend on them.
+func (s *step) reserveNames(c registry.Changes) {
+	if !c.All && !c.Tenancy {
+		return
+	}
+	m := s.mesh
+	var names []string
+	for ns := range s.view.Namespaces(m.tenant) {
+		names = append(names, ns.GetName())
+	}
+	if slices.Sort(names); slices.Equal(names, m.namespaceNames) {
+		return
+	}
+	m.namespaceNames = names
+	for _, name := range names {
+		if ns := m.namespaces[name]; ns != nil {
+			for _, host := range slices.Sorted(maps.Keys(ns.hosts)) {
+				if host == "*" || strings.Count(host, ".") == 1 {
+					s.changeOf(name).hosts[host] = true
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package resources
+
+import (
+	"bytes"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
+	"google.golang.org/protobuf/proto"
+)
+
+// SplitFilters moves the filters of an encoded listener's TCP chains into resources of their own,
+// which Envoy can replace without closing connections. Their names, and so the chains, change with
+// the generation and with the destination. It returns no filters if there are none to move.
+//
+// A proxy filter with access logs stays in the listener, so that a proxy which cannot open a log
+// rejects the listener and gets Resource.Plain.
+func SplitFilters(message []byte, generation uint64) (listener []byte, filters map[string]*Resource, err error) {
+	if !bytes.Contains(message, []byte(proto.MessageName(&tcpv3.TcpProxy{}))) {
+		return message, nil, nil
+	}
+	var l listenerv3.Listener
+	if err := proto.Unmarshal(message, &l); err != nil {
+		return nil, nil, err
+	}
+	filters = map[string]*Resource{}
+	for _, chain := range l.GetFilterChains() {
+		var proxy tcpv3.TcpProxy
+		moved := chain.GetFilters()
+		if len(moved) == 0 || moved[len(moved)-1].GetTypedConfig().UnmarshalTo(&proxy) != nil {
+			continue
+		}
+		if len(proxy.GetAccessLog()) > 0 {
+			moved = moved[:len(moved)-1]
+		}
+		for _, f := range moved {
+			config := f.GetTypedConfig()
+			f.Name = "filter-" + VersionText(digest([]string{l.GetName(), VersionText(generation), proxy.GetCluster(), f.GetName()}))
+			// There is no default: without the filter, Envoy closes new connections.
+			f.ConfigType = &listenerv3.Filter_ConfigDiscovery{ConfigDiscovery: &corev3.ExtensionConfigSource{
+				ConfigSource: configSource(), TypeUrls: []string{config.GetTypeUrl()},
+			}}
+			if filters[f.GetName()], err = encode(Filter, f.GetName(), &corev3.TypedExtensionConfig{Name: f.GetName(), TypedConfig: config}); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	listener, err = proto.MarshalOptions{Deterministic: true}.Marshal(&l)
+	return listener, filters, err
+}

@@ -1,0 +1,178 @@
+package xds
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/intention"
+	"supercluster/registry/workload"
+	"supercluster/xds/resources"
+)
+
+func TestSidecar_WildcardsDoNotAnswerForMissingServices(t *testing.T) {
+	for _, uses := range [][]string{nil, {"pay"}} {
+		m, pay := newMeshRig(t, func(c *Config) { c.Domains = []string{"sc.internal"} }), rigApp(t)
+		m.r.register(t, "pay", pay)
+		m.r.register(t, "front", rigApp(t))
+		m.r.route(t, "all", "*", "/", "front")
+		m.r.route(t, "part", "cart", "/part", "front")
+		web := m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Listen: localAddress(freePort(t)), Uses: uses})
+		web.awaitStatus("pay", "/", http.StatusOK)
+		web.awaitStatus("db.back", "/", http.StatusOK)
+		m.r.deregister(t, "pay", pay)
+		m.r.addNamespace(t, 1, "back", 9)
+		for _, host := range []string{"pay", "PAY:80", "pay.default", "other.default.rpc", "pay.service.sc.internal", "db.back", "cart"} {
+			web.awaitStatus(host, "/", http.StatusServiceUnavailable)
+		}
+		for _, host := range []string{"shop.example", "www.back.example", "localhost:80", "127.0.0.1", "cart"} {
+			web.awaitStatus(host, "/part", http.StatusOK)
+		}
+		m.r.register(t, "pay", pay)
+		web.awaitStatus("pay", "/", http.StatusOK)
+	}
+}
+
+func TestSidecar_Trailers(t *testing.T) {
+	m := newMeshRig(t)
+	m.serve("db", handler(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Trailer", "X-Sum")
+		_, _ = io.WriteString(w, "body")
+		w.Header().Set("X-Sum", "c0ffee")
+	}))
+	web := m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Listen: localAddress(freePort(t)), Services: resources.ServicesOnDemand})
+	web.awaitStatus("other", "/", http.StatusNotFound)
+	c := m.callerAs(t, web.listen, workload.Name{})
+	for range 2 { // the first request loads the host
+		if res, _ := c.send("GET /", "TE: trailers"); res == nil || res.Trailer.Get("X-Sum") != "c0ffee" { //nolint:bodyclose // send has closed it
+			t.Errorf("got %+v", res)
+		}
+	}
+}
+
+func TestSidecar_CallerLeavesADeadApplication(t *testing.T) {
+	m, upstream := newMeshRig(t), localAddress(freePort(t))
+	m.r.define(t, &pb.Service{Name: "api", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	serve := func() *grpc.Server {
+		port, rpc := freePort(t), grpc.NewServer()
+		l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", localAddress(port))
+		if err != nil {
+			t.Fatal(err)
+		}
+		healthpb.RegisterHealthServer(rpc, health.NewServer())
+		go func() { _ = rpc.Serve(l) }()
+		t.Cleanup(rpc.Stop)
+		m.serve("api", port)
+		return rpc
+	}
+	m.caller("web", "api="+upstream)
+	first := serve()
+	conn, err := grpc.NewClient(upstream, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	works := func() bool {
+		_, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{})
+		return err == nil
+	}
+	eventually(t, "a call to the first instance", works)
+	serve()
+	first.Stop()
+	failed := -1
+	if eventually(t, "a call to the second instance", func() bool { failed++; return works() }); failed > 10 {
+		t.Errorf("%d calls failed", failed)
+	}
+}
+
+// A database does not read a COPY while it waits for a lock.
+func TestSidecar_PeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: outlasts a timeout of 20 s")
+	}
+	t.Parallel()
+	m, upstream := newMeshRig(t), localAddress(freePort(t))
+	app, _ := greeter(t) // it stops reading while nobody reads its echo
+	m.r.define(t, &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP})
+	m.serve("db", app)
+	m.caller("web", "db="+upstream).awaitStatus("other", "/", http.StatusNotFound)
+	c := m.callerAs(t, upstream, workload.Name{})
+	eventually(t, "the greeting", c.greeted)
+	_ = c.conn.SetDeadline(time.Now().Add(25 * time.Second))
+	sent, err := c.conn.Write(make([]byte, 256<<20))
+	if err == nil {
+		t.Fatal("the buffers took all data")
+	}
+	_ = c.conn.SetDeadline(time.Now().Add(time.Minute))
+	if got, err := io.CopyN(io.Discard, c.reader, int64(sent)); err != nil {
+		t.Errorf("%d of %d bytes came back: %v", got, sent, err)
+	}
+}
+
+func TestSidecar_AllowedConnectionsSurviveChanges(t *testing.T) {
+	envoyBinary(t)
+	t.Parallel()
+	m, port, upstream := newMeshRig(t), freePort(t), localAddress(freePort(t))
+	app, _ := greeter(t)
+	m.r.define(t, &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP})
+	m.r.register(t, "db", app, withSidecarPort(port))
+	m.setDefault(intention.Deny)
+	applied := func(kind, name string) {
+		t.Helper()
+		m.awaitPublished(t)
+		eventually(t, kind+" "+name+" is applied", func() bool {
+			x := &pb.TrafficStatus{Kind: kind, Tenant: "default", Namespace: "default", Name: name}
+			return m.Applied(t.Context(), []*pb.TrafficStatus{x}) == nil && x.GetClients() > 0 && x.GetApplied() == x.GetClients()
+		})
+	}
+	m.intend("web", "web", "db", intention.Allow)
+	m.sidecar(resources.EnvoyBootstrapOptions{Service: "db", Instance: strconv.Itoa(app)}, "--drain-time-s", "0")
+	m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Upstreams: []string{"db=" + upstream}}, "--drain-time-s", "0")
+	eventually(t, "the upstream is open", func() bool {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", upstream)
+		return err == nil && conn.Close() == nil
+	})
+	web := m.callerAs(t, upstream, workload.Name{})
+	eventually(t, "the greeting", func() bool { web.dial(); return web.exchange("", "hello\n") })
+
+	var other *meshCaller
+	for n := range 3 {
+		if n == 1 {
+			old := m.snapshot()
+			for _, st := range old {
+				st.end(errStopping())
+			}
+			eventually(t, "both sidecars have a new stream", func() bool {
+				return len(slices.DeleteFunc(m.snapshot(), func(st *stream) bool { return slices.Contains(old, st) })) == 2
+			})
+			applied("resilience", "db")
+			applied("intention", "web")
+		}
+		name := fmt.Sprint("other", n)
+		m.r.resource(t, `resilience {name: "db" target {kind: SERVICE name: "db"} retry {attempts: %d}}`, n+1)
+		m.intend(name, name, "db", intention.Allow)
+		applied("resilience", "db")
+		applied("intention", name)
+		other = m.callerAs(t, localAddress(port), rigName(name))
+		if eventually(t, name+" is allowed", other.greeted); !web.exchange("ping\n", "ping\n") {
+			t.Fatalf("change %d closed a connection that is still allowed", n)
+		}
+	}
+	// The rules are now the same as before the last change, which left the filter chain in place.
+	m.intend("other2", "other1", "db", intention.Allow)
+	eventually(t, "the connection that is no longer allowed ends", func() bool { return !other.exchange("ping\n", "ping\n") })
+	if eventually(t, "an allowed caller connects", web.greeted); other.greeted() {
+		t.Error("the denied caller connected again")
+	}
+}
