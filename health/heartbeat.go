@@ -269,10 +269,11 @@ func instanceOf(t *pb.HeartbeatTarget) registry.InstanceKey {
 }
 
 // registered reports whether the view has the target of a heartbeat: a TTL or external check of this
-// id, or any TTL check if the id is empty.
+// id, or any TTL check if the id is empty. An instance that its own process drains does not count, so
+// that the sender of the heartbeat registers it again.
 func registered(v *registry.View, k registry.InstanceKey, id string) bool {
 	in, ok := v.Instance(k)
-	return ok && slices.ContainsFunc(in.Checks, func(d *pb.Check) bool {
+	return ok && !in.Instance.GetHandover() && slices.ContainsFunc(in.Checks, func(d *pb.Check) bool {
 		return d.GetType() == pb.CheckType_CHECK_TYPE_TTL && (id == "" || d.GetId() == id) ||
 			d.GetType() == pb.CheckType_CHECK_TYPE_EXTERNAL && d.GetId() == id
 	})

@@ -241,6 +241,16 @@ func deregisterOps(ids namespaceIDs, k InstanceKey) []record.TxnOp {
 // somebody else removes it. It holds only while the
 // instance is as the view shows it; on Conflict, wait for a newer view and try again.
 func DrainOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error) {
+	return drainOp(v, k, until, false, w)
+}
+
+// HandoverOp is DrainOp for a process that drains its own instance, which another process with the
+// same ID may then register again. An operator's drain stays one. It requires record.LevelRecovery.
+func HandoverOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error) {
+	return drainOp(v, k, until, true, w)
+}
+
+func drainOp(v *View, k InstanceKey, until time.Time, handover bool, w Write) (record.Op, error) {
 	if err := w.check(); err != nil {
 		return record.Op{}, err
 	}
@@ -253,7 +263,8 @@ func DrainOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error
 		return record.Op{}, noInstance(k.Service.Name, k.ID)
 	}
 	_, maintenance := i.Maintenance()
-	mark, err := i.rewrite(true, until, maintenance)
+	handover = handover && (!i.Instance.GetDraining() || i.Instance.GetHandover())
+	mark, err := i.rewrite(true, handover, until, maintenance)
 	if err != nil {
 		return record.Op{}, err
 	}
@@ -262,9 +273,12 @@ func DrainOp(v *View, k InstanceKey, until time.Time, w Write) (record.Op, error
 }
 
 // rewrite returns a put of the instance's own record, in a state of draining and maintenance.
-func (i *InstanceView) rewrite(draining bool, until time.Time, maintenance bool) (record.TxnOp, error) {
+func (i *InstanceView) rewrite(draining, handover bool, until time.Time, maintenance bool) (record.TxnOp, error) {
 	stored := proto.CloneOf(i.Instance)
-	stored.Draining, stored.Region = draining, ""
+	stored.Draining, stored.Region, stored.Handover = draining, "", nil
+	if handover {
+		stored.Handover = &handover
+	}
 	value, err := encodeInstance(stored, maintenance)
 	op := put(i.ids.instance(i.Key), value)
 	if !until.IsZero() {

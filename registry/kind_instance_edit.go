@@ -320,7 +320,7 @@ func (b *editor) emitMaintenance(x *edited) error {
 	}
 	t.Needs = record.LevelHardened
 	if x.now == nil { // its revision must rise, also when the edit only deletes records
-		again, err := x.was.rewrite(x.was.Instance.GetDraining(), x.was.DrainUntil, m.Enable)
+		again, err := x.was.rewrite(x.was.Instance.GetDraining(), x.was.Instance.GetHandover(), x.was.DrainUntil, m.Enable)
 		if err != nil {
 			return err
 		}

@@ -30,6 +30,7 @@ func normalInstanceFrom(origin *pb.InstanceOrigin, in *pb.Instance, k NamespaceK
 	out := proto.CloneOf(in)
 	out.Tenant, out.Namespace = k.Tenant, k.Namespace
 	// What only answers have.
+	out.Handover = nil
 	out.Meta, out.Health, out.CheckStatus, out.Region, out.DrainUntil = nil, pb.Health_HEALTH_UNSPECIFIED, nil, "", nil
 	out.Source, out.Origin = nil, origin
 	if err := valid.UnreservedLabel("instance.service", in.GetService()); err != nil {

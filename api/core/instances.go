@@ -58,6 +58,15 @@ func (i *Instances) Register(ctx context.Context, c *Caller, in *pb.Instance, o 
 // Deregister removes an instance. If drain is positive, it marks the instance as draining instead,
 // and RunDrains removes it after that time.
 func (i *Instances) Deregister(ctx context.Context, c *Caller, key registry.InstanceKey, drain time.Duration, o *pb.WriteOptions) (record.Result, error) {
+	return i.deregister(ctx, c, key, drain, false, o)
+}
+
+// HandOver is Deregister for a process that removes its own instance; see registry.HandoverOp.
+func (i *Instances) HandOver(ctx context.Context, c *Caller, key registry.InstanceKey, drain time.Duration, o *pb.WriteOptions) (record.Result, error) {
+	return i.deregister(ctx, c, key, drain, true, o)
+}
+
+func (i *Instances) deregister(ctx context.Context, c *Caller, key registry.InstanceKey, drain time.Duration, handover bool, o *pb.WriteOptions) (record.Result, error) {
 	service := key.Service
 	if err := c.Decide(On(access.VerbDelete, access.KindInstance, service.Tenant, service.Namespace, service.Name+"/"+key.ID)); err != nil {
 		return record.Result{}, err
@@ -69,6 +78,9 @@ func (i *Instances) Deregister(ctx context.Context, c *Caller, key registry.Inst
 	res, err := i.writes.Rewrite(ctx, func(v *registry.View) (record.Op, error) {
 		if drain == 0 {
 			return registry.DeregisterOp(v, key, w)
+		}
+		if handover && i.cfg.Region.Status().FeatureLevel >= record.LevelRecovery {
+			return registry.HandoverOp(v, key, until, w)
 		}
 		return registry.DrainOp(v, key, until, w)
 	})

@@ -120,7 +120,7 @@ func (d Document) scalars(keys ...string) error {
 
 // serverSet are the fields that a write ignores because the server sets them.
 var serverSet = map[protoreflect.Name][]string{
-	"Instance": {"region", "health", "check_status", "drain_until", "origin"},
+	"Instance": {"region", "health", "check_status", "drain_until", "origin", "handover"},
 	"Route":    {"whole_segments"},
 	"Config":   {"author", "time", "message"},
 	"Tenant":   {"uid", "id"},

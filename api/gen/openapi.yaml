@@ -4628,6 +4628,14 @@ paths:
                      Limit: at most 1,024 bytes.
                   schema:
                     type: string
+                - name: handover
+                  in: query
+                  description: |-
+                    Set by a process that drains its own instance. Heartbeats then report the instance as unknown,
+                     so that another process with the same ID registers it again. It has no effect on an instance
+                     that is already draining without it, or below feature level 7.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -10502,6 +10510,12 @@ components:
                         - $ref: '#/components/schemas/InstanceOrigin'
                     description: |-
                         The discovery resource that imported the instance. Absent for other instances.
+                         Output only.
+                handover:
+                    type: boolean
+                    description: |-
+                        True while the instance is drained by its own process, so that another process with the same ID
+                         may take over.
                          Output only.
             description: |-
                 An instance is one running copy of a service, with its address and health checks. It belongs to
@@ -16509,6 +16523,14 @@ components:
                     description: |-
                         For a policy that is rolling out, the current step. For a policy that was rolled back, the
                          reason.
+                unconfirmed:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        For an intention or a mesh policy, the healthy instances of this region that must enforce it,
+                         but whose sidecar or gRPC server is connected to no responding node. They count as clients that
+                         have not acknowledged it. At most 20 are listed, as `NAMESPACE/SERVICE/ID`.
             description: |-
                 TrafficStatus is the delivery status of a route, gateway, certificate, traffic policy or service
                  definition.

@@ -206,6 +206,10 @@ func (c *intentionCheck) explain(p intention.Policy, caller string, d intention.
 	} else if d.Audited {
 		r.Reason += "; it is logged, because the default action is audit"
 	}
+	if d.Allowed && caller != "" && !p.Members.Has(caller) {
+		r.Reason += ", but only on a direct connection: the caller's proxy cannot reach another tenant"
+		c.warn("%s", intention.OtherTenantText(c.service))
+	}
 	for _, rule := range p.Rules {
 		if rule.Unreadable {
 			c.warn("%s", intention.UnreadableText(rule.Intention))

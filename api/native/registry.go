@@ -32,7 +32,11 @@ func (r registryService) RegisterInstance(ctx context.Context, req *pb.RegisterI
 
 func (r registryService) DeregisterInstance(ctx context.Context, req *pb.DeregisterInstanceRequest) (*pb.DeregisterInstanceResponse, error) {
 	key := registry.ServiceOf(req.GetTenant(), req.GetNamespace(), req.GetService()).Instance(req.GetId())
-	res, err := r.api.core.Instances.Deregister(ctx, core.CallFrom(ctx).Caller, key, req.GetDrain().AsDuration(), req.GetOptions())
+	deregister := r.api.core.Instances.Deregister
+	if req.GetHandover() {
+		deregister = r.api.core.Instances.HandOver
+	}
+	res, err := deregister(ctx, core.CallFrom(ctx).Caller, key, req.GetDrain().AsDuration(), req.GetOptions())
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/workload"
 	"supercluster/xds/ir"
 )
 
@@ -58,7 +60,7 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	resp.Statuses, resp.NextPageToken = collect(page, 0, slices.Values(all), statusOrder, func(r registry.ProxyRecord) *pb.TrafficStatus {
 		return p.statusOf(ctx, v, r, req.GetName() != "")
 	})
-	resp.SilentNodes = p.countApplied(ctx, resp.GetStatuses())
+	resp.SilentNodes = p.countApplied(ctx, v, resp.GetStatuses())
 	p.hideForeignRejections(ctx, v, ns.Tenant, resp.GetStatuses())
 	return resp, nil
 }
@@ -152,7 +154,7 @@ func (p proxyService) statusOf(ctx context.Context, v *registry.View, r registry
 }
 
 // countApplied adds to the statuses what the clients of all nodes say. It returns the nodes that did not answer.
-func (p proxyService) countApplied(ctx context.Context, all []*pb.TrafficStatus) (silent []string) {
+func (p proxyService) countApplied(ctx context.Context, v *registry.View, all []*pb.TrafficStatus) (silent []string) {
 	question := make([]*pb.TrafficStatus, 0, len(all))
 	for _, x := range all {
 		question = append(question, &pb.TrafficStatus{Kind: x.GetKind(), Tenant: x.GetTenant(), Namespace: x.GetNamespace(), Name: x.GetName()})
@@ -181,10 +183,77 @@ func (p proxyService) countApplied(ctx context.Context, all []*pb.TrafficStatus)
 		take(node, list.GetStatuses())
 		return nil
 	})
+	p.countUnconfirmed(ctx, v, all, answered)
+	var down []string
+	for _, node := range v.Nodes() {
+		if name := node.GetName(); !answered[name] && !slices.Contains(p.api.cfg.Region.Alive(), name) {
+			down = append(down, fmt.Sprintf("node %s is down or cut off: clients that are still connected to it are not counted", name))
+		}
+	}
 	for _, x := range all {
-		x.State = stateNow(x)
+		x.State, x.Warnings = stateNow(x), append(x.GetWarnings(), down...)
 	}
 	return slices.DeleteFunc(p.api.cfg.Region.Alive(), func(node string) bool { return answered[node] })
+}
+
+// maxUnconfirmed is the number of instances that a status names.
+const maxUnconfirmed = 20
+
+// countUnconfirmed adds the instances that must enforce an intention or a mesh policy, and that no node
+// has counted. A sidecar without a stream keeps accepting calls by the rules that it last received.
+func (p proxyService) countUnconfirmed(ctx context.Context, v *registry.View, all []*pb.TrafficStatus, answered map[string]bool) {
+	connected := sync.OnceValue(func() map[registry.InstanceKey]bool {
+		found := map[registry.InstanceKey]bool{}
+		for _, proxy := range p.allProxies(ctx) {
+			// A gRPC server does not have to state its instance.
+			_, name, ok := workload.ParseID(proxy.GetIdentity())
+			if ok && answered[proxy.GetNode()] && (proxy.GetInstance() != "" || proxy.GetRole() == string(ir.RoleGRPC)) {
+				found[registry.ServiceOf(name.Tenant, name.Namespace, name.Name).Instance(proxy.GetInstance())] = true
+			}
+		}
+		return found
+	})
+	visible := visibleTo(ctx, access.VerbList, access.KindProxy)
+	for x, instances := range enforcers(v, all) {
+		for _, i := range instances {
+			k := i.Key.Service
+			if connected()[i.Key] || i.Instance.GetProxyless() && connected()[k.Instance("")] {
+				continue
+			}
+			if x.Clients++; len(x.GetUnconfirmed()) < maxUnconfirmed && visible.all(k.Tenant, k.Namespace) {
+				x.Unconfirmed = append(x.Unconfirmed, k.Namespace+"/"+k.Name+"/"+i.Key.ID)
+			}
+		}
+		x.Clients = max(x.GetClients(), uint32(len(instances))) // some may have connected since they were counted
+	}
+}
+
+// enforcers returns the serving instances of this region that enforce each intention and mesh policy.
+func enforcers(v *registry.View, all []*pb.TrafficStatus) map[*pb.TrafficStatus][]*registry.InstanceView {
+	asked := map[registry.Ref]*pb.TrafficStatus{}
+	for _, x := range all {
+		if kind := record.KindNamed(x.GetKind()); kind == record.KindIntention || kind == record.KindMesh {
+			asked[registry.RefTo(kind, x.GetTenant(), x.GetNamespace(), x.GetName())] = x
+		}
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	found, shapers := map[*pb.TrafficStatus][]*registry.InstanceView{}, ir.NewShapers(v, all[0].GetTenant(), time.Now())
+	for s := range v.AllServices() {
+		if s.Mesh.Sidecars+s.Mesh.Proxyless == 0 || !shapers.Of(s.Key.Tenant) {
+			continue
+		}
+		serving := slices.DeleteFunc(slices.Clone(s.Local()), func(i *registry.InstanceView) bool {
+			return i.Health == pb.Health_HEALTH_CRITICAL || i.Instance.GetDraining() || i.Instance.GetSidecarPort() == 0 && !i.Instance.GetProxyless()
+		})
+		shapers.Inbound(s.Key, func(ref registry.Ref) {
+			if x := asked[ref]; x != nil {
+				found[x] = append(found[x], serving...)
+			}
+		})
+	}
+	return found
 }
 
 // stateNow is the state with what clients say.

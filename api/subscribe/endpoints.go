@@ -25,10 +25,14 @@ type endpoint struct {
 	Health   string  `json:"health"`
 	Region   string  `json:"region"`
 	Zone     string  `json:"zone"`
+
+	Tags     []string          `json:"tags,omitempty"`
+	Metadata map[string]string `json:"metadata,omitempty"`
 }
 
-// serviceEntry returns the entry for the plan of a service.
-func serviceEntry(name string, p *plan.Plan) *pb.TargetEntry {
+// serviceEntry returns the entry for the plan of a service. labels returns the instance whose tags
+// and metadata an endpoint shows, or nil.
+func serviceEntry(name string, p *plan.Plan, labels func(*plan.Endpoint) *pb.Instance) *pb.TargetEntry {
 	value := serviceValue{LastKnown: p.LastKnown(), Endpoints: []endpoint{}}
 	if p.Protocol != pb.Protocol_PROTOCOL_UNSPECIFIED {
 		value.Protocol = strings.ToLower(strings.TrimPrefix(p.Protocol.String(), "PROTOCOL_"))
@@ -41,10 +45,12 @@ func serviceEntry(name string, p *plan.Plan) *pb.TargetEntry {
 		for _, l := range tier.Localities {
 			for i := range l.Endpoints {
 				e := &l.Endpoints[i]
+				instance := labels(e)
 				value.Endpoints = append(value.Endpoints, endpoint{
 					Instance: e.Instance, Address: e.Address(), Port: e.Addr.Port(),
 					Weight: e.Weight, Share: float64(e.Weight) / total, Priority: priority,
 					Health: strings.ToLower(strings.TrimPrefix(e.Health.String(), "HEALTH_")), Region: e.Region, Zone: e.Zone,
+					Tags: instance.GetTags(), Metadata: instance.GetMetadata(),
 				})
 			}
 		}

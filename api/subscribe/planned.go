@@ -10,9 +10,15 @@ import (
 )
 
 // variant holds the options of a service target.
-type variant struct{ port, tag, zone string }
+type variant struct {
+	port, tag, zone string
+	// labeled adds the tags and the metadata of each instance.
+	labeled bool
+}
 
-func (t *target) variant() variant { return variant{t.GetPort(), t.GetTag(), t.GetZone()} }
+func (t *target) variant() variant {
+	return variant{t.GetPort(), t.GetTag(), t.GetZone(), t.GetKind() == kindInstances}
+}
 
 // absent stands for every port or tag that a service does not have. It is not valid as either.
 const absent = "\x00"
@@ -25,6 +31,7 @@ type result struct {
 
 // planned has the results for one service, and what they were computed from.
 type planned struct {
+	// key has no name for the list of the services of a namespace.
 	key    registry.ServiceKey
 	region string
 	// members is guarded by the mutex of the plans.
@@ -37,6 +44,8 @@ type planned struct {
 	tags, zones []string
 	// results is indexed by canonical variant.
 	results map[variant]*result
+	// listed has the items of the last list, so that a change encodes only its own service.
+	listed map[*registry.ServiceView][]byte
 }
 
 // planMember is a target that follows a service.
@@ -82,12 +91,26 @@ func (x *planned) resultFor(v *registry.View, o variant, previous map[variant]*r
 	if r := x.results[o]; r != nil {
 		return r
 	}
-	// A service or a port that does not exist has an empty plan.
-	computed, _ := plan.For(v, x.reach, plan.Client{Region: x.region, Zone: o.zone}, plan.Query{Service: x.key, Port: o.port, Tag: o.tag})
-	r := &result{entry: serviceEntry(x.key.Name, &computed), revision: v.At().Data}
+	r := &result{entry: x.entryFor(v, o), revision: v.At().Data}
 	if old := previous[o]; old != nil && old.entry.GetValue() == r.entry.GetValue() {
 		r = old
 	}
 	x.results[o] = r
 	return r
+}
+
+func (x *planned) entryFor(v *registry.View, o variant) *pb.TargetEntry {
+	if x.isList() {
+		return x.listEntry(v)
+	}
+	// A service or a port that does not exist has an empty plan.
+	computed, _ := plan.For(v, x.reach, plan.Client{Region: x.region, Zone: o.zone}, plan.Query{Service: x.key, Port: o.port, Tag: o.tag})
+	return serviceEntry(x.key.Name, &computed, func(e *plan.Endpoint) *pb.Instance {
+		if o.labeled {
+			if i, ok := v.Instance(x.key.InstanceIn(e.Scope, e.Instance)); ok {
+				return i.Instance
+			}
+		}
+		return nil
+	})
 }

@@ -78,13 +78,20 @@ func (p *plans) followView(ctx context.Context) {
 			p.refreshAll(c.All || c.Regions)
 			return nil
 		}
+		lists := map[*planned]bool{}
 		for key := range c.Services {
 			p.mu.Lock()
 			x := p.services[key]
+			if list := p.services[key.In().Service("")]; list != nil {
+				lists[list] = true
+			}
 			p.mu.Unlock()
 			if x != nil {
 				p.refresh(x, false)
 			}
+		}
+		for list := range lists {
+			p.refresh(list, false)
 		}
 		return nil
 	})
@@ -124,7 +131,7 @@ func (p *plans) update(x *planned, force bool) *registry.View {
 	service, _ := v.Service(x.key)
 	// The state of other regions matters only to a service that has instances there.
 	remote := service != nil && len(service.Instances) > len(service.Local())
-	if x.results != nil && !force && service == x.service && (reach == x.reach || !remote) {
+	if x.results != nil && !force && !x.isList() && service == x.service && (reach == x.reach || !remote) {
 		return v
 	}
 	previous := x.reset(service, reach)

@@ -86,7 +86,7 @@ func TestPlans_ShareVariantsThatMakeNoDifference(t *testing.T) {
 			for _, r := range s.inbox.take(nil).services {
 				got[s] = r
 			}
-			if value := got[s].entry.GetValue(); value != serviceEntry("web", &alone).GetValue() {
+			if value := got[s].entry.GetValue(); value != serviceEntry("web", &alone, func(*plan.Endpoint) *pb.Instance { return nil }).GetValue() {
 				t.Errorf("%+v: %s", o, value)
 			}
 			distinct[got[s]] = true

@@ -36,7 +36,7 @@ const regionPlaceholder = "{region}"
 type target struct {
 	*pb.SubscribeTarget
 	index uint32
-	// kind is 0 for a service.
+	// kind is 0 for the targets that are derived from services.
 	kind record.Kind
 	// names is empty for a prefix.
 	names []name
@@ -106,12 +106,17 @@ func (t *target) parse(region string) error {
 		t.kind, checkName = record.KindFlag, flagspec.Name
 	case "secret":
 		t.kind, checkName = record.KindSecret, secretspec.Name
-	case "service":
+	case kindServices:
+		if len(t.GetNames()) > 0 || t.GetPrefix() != "" || t.variant() != (variant{}) {
+			return fault.Field("kind", "services has no names, prefix, port, tag or zone")
+		}
+		t.names = []name{{}} // see planned.key
+	case "service", kindInstances:
 		if len(t.GetNames()) != 1 {
 			return fault.Field("names", "must contain exactly one name for a service")
 		}
 	default:
-		return fault.Field("kind", "%s cannot be subscribed to", valid.Quote(t.GetKind())).WithHint("use config, flag, secret or service")
+		return fault.Field("kind", "%s cannot be subscribed to", valid.Quote(t.GetKind())).WithHint("use config, flag, secret, service, instances or services")
 	}
 	if err := t.checkOptions(); err != nil {
 		return err
@@ -163,6 +168,13 @@ func (s *subscription) authorize(c *core.Caller, t *target) error {
 		return decide(read, t.kind, name, match)
 	}
 	switch {
+	case t.GetKind() == kindServices:
+		return c.Decide(core.On(access.VerbList, access.KindService, s.namespace.Tenant, s.namespace.Namespace, ""))
+	case t.GetKind() == kindInstances: // a lookup does not reveal tags and metadata
+		if err := c.Decide(core.InstancesOf(s.namespace.Tenant, s.namespace.Namespace, t.names[0].stored)); err != nil {
+			return err
+		}
+		fallthrough
 	case t.isService():
 		return decide(access.VerbDiscover, access.KindService, t.names[0].stored, access.MatchName)
 	case len(t.names) == 0:

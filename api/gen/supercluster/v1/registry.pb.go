@@ -922,8 +922,12 @@ type DeregisterInstanceRequest struct {
 	// How long the instance drains before it is removed. The call returns as soon as the instance is
 	// marked as draining.
 	// Limit: 0s to 1h.
-	Drain         *durationpb.Duration `protobuf:"bytes,5,opt,name=drain,proto3" json:"drain,omitempty"`
-	Options       *WriteOptions        `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
+	Drain   *durationpb.Duration `protobuf:"bytes,5,opt,name=drain,proto3" json:"drain,omitempty"`
+	Options *WriteOptions        `protobuf:"bytes,6,opt,name=options,proto3" json:"options,omitempty"`
+	// Set by a process that drains its own instance. Heartbeats then report the instance as unknown,
+	// so that another process with the same ID registers it again. It has no effect on an instance
+	// that is already draining without it, or below feature level 7.
+	Handover      bool `protobuf:"varint,7,opt,name=handover,proto3" json:"handover,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -998,6 +1002,13 @@ func (x *DeregisterInstanceRequest) GetOptions() *WriteOptions {
 		return x.Options
 	}
 	return nil
+}
+
+func (x *DeregisterInstanceRequest) GetHandover() bool {
+	if x != nil {
+		return x.Handover
+	}
+	return false
 }
 
 type DeregisterInstanceResponse struct {
@@ -4548,7 +4559,7 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\aoptions\x18\x02 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\x87\x01\n" +
 	"\x18RegisterInstanceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
-	"\binstance\x18\x02 \x01(\v2\x19.supercluster.v1.InstanceR\binstance\"\x8e\x02\n" +
+	"\binstance\x18\x02 \x01(\v2\x19.supercluster.v1.InstanceR\binstance\"\xaa\x02\n" +
 	"\x19DeregisterInstanceRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12#\n" +
@@ -4556,7 +4567,8 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x02id\x18\x04 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x01R\x02id\x12/\n" +
 	"\x05drain\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x05drain\x127\n" +
-	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"R\n" +
+	"\aoptions\x18\x06 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x1a\n" +
+	"\bhandover\x18\a \x01(\bR\bhandover\"R\n" +
 	"\x1aDeregisterInstanceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\"\x93\x02\n" +
 	"\x15SetMaintenanceRequest\x12\x1f\n" +

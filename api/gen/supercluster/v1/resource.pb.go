@@ -1195,7 +1195,11 @@ type Instance struct {
 	BackupOrder uint32 `protobuf:"varint,27,opt,name=backup_order,json=backupOrder,proto3" json:"backup_order,omitempty"`
 	// The discovery resource that imported the instance. Absent for other instances.
 	// Output only.
-	Origin        *InstanceOrigin `protobuf:"bytes,28,opt,name=origin,proto3" json:"origin,omitempty"`
+	Origin *InstanceOrigin `protobuf:"bytes,28,opt,name=origin,proto3" json:"origin,omitempty"`
+	// True while the instance is drained by its own process, so that another process with the same ID
+	// may take over.
+	// Output only.
+	Handover      *bool `protobuf:"varint,29,opt,name=handover,proto3,oneof" json:"handover,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1424,6 +1428,13 @@ func (x *Instance) GetOrigin() *InstanceOrigin {
 		return x.Origin
 	}
 	return nil
+}
+
+func (x *Instance) GetHandover() bool {
+	if x != nil && x.Handover != nil {
+		return *x.Handover
+	}
+	return false
 }
 
 // The origin of an imported instance.
@@ -3615,7 +3626,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x13private_connections\x18\x11 \x01(\bR\x12privateConnections\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb5\v\n" +
 	"\bInstance\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12D\n" +
@@ -3648,14 +3659,16 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"consulNode\x12\x16\n" +
 	"\x06backup\x18\x1a \x01(\bR\x06backup\x12*\n" +
 	"\fbackup_order\x18\x1b \x01(\rB\a\xbaH\x04*\x02\x18\x0fR\vbackupOrder\x127\n" +
-	"\x06origin\x18\x1c \x01(\v2\x1f.supercluster.v1.InstanceOriginR\x06origin\x1a8\n" +
+	"\x06origin\x18\x1c \x01(\v2\x1f.supercluster.v1.InstanceOriginR\x06origin\x12\x1f\n" +
+	"\bhandover\x18\x1d \x01(\bH\x00R\bhandover\x88\x01\x01\x1a8\n" +
 	"\n" +
 	"PortsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"b\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
+	"\t_handover\"b\n" +
 	"\x0eInstanceOrigin\x12\x1c\n" +
 	"\tdiscovery\x18\x01 \x01(\tR\tdiscovery\x12\x1a\n" +
 	"\bprovider\x18\x02 \x01(\tR\bprovider\x12\x16\n" +
@@ -4037,6 +4050,7 @@ func file_supercluster_v1_resource_proto_init() {
 	}
 	file_supercluster_v1_consul_proto_init()
 	file_supercluster_v1_routing_proto_init()
+	file_supercluster_v1_resource_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

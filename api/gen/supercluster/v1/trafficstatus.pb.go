@@ -130,7 +130,11 @@ type TrafficStatus struct {
 	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// For a policy that is rolling out, the current step. For a policy that was rolled back, the
 	// reason.
-	Rollout       string `protobuf:"bytes,11,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	Rollout string `protobuf:"bytes,11,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	// For an intention or a mesh policy, the healthy instances of this region that must enforce it,
+	// but whose sidecar or gRPC server is connected to no responding node. They count as clients that
+	// have not acknowledged it. At most 20 are listed, as `NAMESPACE/SERVICE/ID`.
+	Unconfirmed   []string `protobuf:"bytes,12,rep,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,6 +244,13 @@ func (x *TrafficStatus) GetRollout() string {
 		return x.Rollout
 	}
 	return ""
+}
+
+func (x *TrafficStatus) GetUnconfirmed() []string {
+	if x != nil {
+		return x.Unconfirmed
+	}
+	return nil
 }
 
 // TrafficRejection describes an xDS resource that a client has rejected.
@@ -724,7 +735,7 @@ var File_supercluster_v1_trafficstatus_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_trafficstatus_proto_rawDesc = "" +
 	"\n" +
-	"#supercluster/v1/trafficstatus.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bsupercluster/v1/kinds.proto\"\xed\x02\n" +
+	"#supercluster/v1/trafficstatus.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bsupercluster/v1/kinds.proto\"\x8f\x03\n" +
 	"\rTrafficStatus\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
@@ -739,7 +750,8 @@ const file_supercluster_v1_trafficstatus_proto_rawDesc = "" +
 	"rejections\x12\x1a\n" +
 	"\bwarnings\x18\n" +
 	" \x03(\tR\bwarnings\x12\x18\n" +
-	"\arollout\x18\v \x01(\tR\arollout\"\xe9\x01\n" +
+	"\arollout\x18\v \x01(\tR\arollout\x12 \n" +
+	"\vunconfirmed\x18\f \x03(\tR\vunconfirmed\"\xe9\x01\n" +
 	"\x10TrafficRejection\x12\x14\n" +
 	"\x05proxy\x18\x01 \x01(\tR\x05proxy\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x12\n" +
