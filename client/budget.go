@@ -20,6 +20,14 @@ const (
 
 type recordName struct{ kind, name string }
 
+// recordName returns what a name counts as. Both kinds of targets for a service share one limit.
+func (s *selector) recordName(name string) recordName {
+	if s.Kind == "instances" {
+		return recordName{"service", name}
+	}
+	return recordName{s.Kind, name}
+}
+
 // budget keeps the targets of a stream within the limits of one request. Beyond them, a server
 // would reject the whole stream, or a target that it has served so far.
 type budget struct {
@@ -54,7 +62,7 @@ func (b *budget) count(t *target, n int) {
 		counts, names = b.byPrefix, []string{s.Prefix}
 	}
 	for _, name := range names {
-		key := recordName{s.Kind, name}
+		key := s.recordName(name)
 		if counts[key] += n; counts[key] == 0 {
 			delete(counts, key)
 		}
@@ -72,11 +80,11 @@ func (b *budget) exceeded(s *selector) *fault.Error {
 		return fault.New(fault.Exhausted, "the targets of a client must fit in a request of %s", fault.Size(maxRequestSize))
 	}
 	limit := maxSameName
-	if s.Kind == "service" {
+	if s.recordName("").kind == "service" {
 		limit = maxSameService
 	}
 	for _, name := range s.Names {
-		if b.byName[recordName{s.Kind, name}] > limit {
+		if b.byName[s.recordName(name)] > limit {
 			return fault.New(fault.Exhausted, "a client can watch %q in at most %d targets", name, limit)
 		}
 	}

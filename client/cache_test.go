@@ -61,6 +61,17 @@ func TestCache_UsedIfTheServerIsSilent(t *testing.T) {
 	equal(t, watch[int](t, f, "n").Get(), 5)
 }
 
+func TestCache_EveryServerIsAskedFirst(t *testing.T) {
+	t.Parallel()
+	silent := testregion.New().Serve(t)
+	silent.Silent.Store(true)
+	f, _ := cachedFixture(t, cacheText("default", time.Now()), func(c *client.Config) {
+		c.Servers = append([]string{silent.Address}, c.Servers...)
+	})
+	f.Put("n", "6")
+	equal(t, watch[int](t, f, "n").Get(), 6)
+}
+
 func TestCache_NotUsedAfterARejection(t *testing.T) {
 	text := cacheText("default", time.Now())
 	f, _ := cachedFixture(t, text)

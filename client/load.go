@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// cacheAfter is how long a first load waits for a response before it uses the cache file.
-	cacheAfter = 2 * time.Second
+	// cacheAfter is how long a first load waits for all servers together before it uses the cache
+	// file, but each of them gets at least minShare.
+	cacheAfter, minShare = 2 * time.Second, time.Second
 	// firstPatience is how long a first load waits for a server while others have not been tried.
 	firstPatience = 3 * time.Second
 )
@@ -49,18 +50,20 @@ func (h *hub) load(ctx context.Context, t *target) error {
 }
 
 // fetch tries the servers in turn until one responds, an error is final or the time is up. If the
-// cache file has the target, it gives up after one round or after cacheAfter. It also gives up after
-// one round if a stale server has filled the target.
+// cache file has the target, it gives up after one round, in which every server is asked.
+// It also gives up after one round if a stale server has filled the target.
 func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 	c := h.client
 	ctx, cancel := context.WithTimeout(parent, c.config.Timeout)
 	defer cancel()
 	defer context.AfterFunc(h.ctx, cancel)()
-	start, rounds := time.Now(), rounds{servers: len(c.conns)}
+	rounds, servers := rounds{servers: len(c.conns)}, time.Duration(len(c.conns))
+	deadline, _ := ctx.Deadline()
+	share := min(max(cacheAfter/servers, minShare), time.Until(deadline)/servers)
 	for at := c.index(); ; at = c.advance(at) {
 		patience := maxSilence
 		if cached {
-			patience = cacheAfter - time.Since(start)
+			patience = share
 		} else if t.connected || rounds.failures < len(c.conns)-1 {
 			patience = firstPatience
 		}
@@ -84,7 +87,7 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 			return err
 		}
 		pause, complete := rounds.fail(err)
-		if complete && t.connected || cached && (complete || time.Since(start) >= cacheAfter) {
+		if complete && (t.connected || cached) {
 			c.advance(at)
 			return rounds.cause
 		}

@@ -29,7 +29,8 @@ type RegisterOption func(*Registration)
 func TTL(d time.Duration) RegisterOption { return func(r *Registration) { r.ttl = &d } }
 
 // Drain makes Close mark the instance as draining. It then receives no new requests, and the region
-// removes it after d. Close does not wait for that.
+// removes it after d. Close does not wait for that. Another registration with the same ID ends the
+// drain with its next heartbeat.
 func Drain(d time.Duration) RegisterOption { return func(r *Registration) { r.drain = d } }
 
 // A Registration keeps an instance registered. It is safe for concurrent use.
@@ -189,7 +190,7 @@ func (r *Registration) Close(ctx context.Context) error {
 	err := r.client.write(ctx, "", func(ctx context.Context, options *pb.WriteOptions) error {
 		_, err := pb.NewRegistryServiceClient(r.client).DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
 			Tenant: in.GetTenant(), Namespace: in.GetNamespace(), Service: in.GetService(), Id: in.GetId(),
-			Drain: durationpb.New(r.drain), Options: options,
+			Drain: durationpb.New(r.drain), Handover: r.drain > 0, Options: options,
 		})
 		return err
 	})

@@ -1,7 +1,7 @@
 // Agents for node:http and node:https that treat the host of a request as the name of a service.
 import http from "node:http";
 import https from "node:https";
-import { connect, type Socket } from "node:net";
+import { connect, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { dial, established, portInUrl, type Resolver } from "./dial.js";
@@ -46,10 +46,13 @@ export function serviceAgent<A extends http.Agent>(agent: A, resolve: Resolver, 
   const destroy = agent.destroy.bind(agent);
   return Object.assign(agent, {
     createConnection(options: http.ClientRequestArgs, done: Connected) {
-      open(options).then(
-        (socket) => process.nextTick(done, null, socket),
-        (error) => process.nextTick(done, error),
-      );
+      const release = reserve(agent, options);
+      const deliver = (socket: Socket) =>
+        process.nextTick(() => {
+          release();
+          done(null, socket);
+        });
+      open(options).then(deliver, (error: Error) => deliver(failing(error)));
     },
     keepSocketAlive: (socket: Duplex) => isPreferred(socket) && keepSocketAlive(socket),
     destroy() {
@@ -57,4 +60,31 @@ export function serviceAgent<A extends http.Agent>(agent: A, resolve: Resolver, 
       destroy();
     },
   });
+}
+
+/** The state with which an agent enforces `maxSockets` and `maxTotalSockets`. */
+interface Pool {
+  sockets: Record<string, Socket[] | undefined>;
+  totalSocketCount: number;
+  getName(options: http.ClientRequestArgs): string;
+}
+
+/** Counts a connection while it is being opened. An agent counts only those that it has received. */
+function reserve(agent: http.Agent, options: http.ClientRequestArgs): () => void {
+  const pool = agent as unknown as Pool;
+  const placeholder = new Socket();
+  const sockets = (pool.sockets[pool.getName(options)] ??= []);
+  sockets.push(placeholder);
+  pool.totalSocketCount++;
+  return () => {
+    sockets.splice(sockets.indexOf(placeholder), 1);
+    pool.totalSocketCount--;
+  };
+}
+
+/** Returns a socket that fails to connect. An agent serves its queue only when a socket closes. */
+function failing(error: Error): Socket {
+  const socket = Object.assign(new Socket(), { connecting: true }).on("error", () => {});
+  setImmediate(() => socket.destroy(error));
+  return socket;
 }

@@ -37,6 +37,8 @@ export interface Call<T> extends Limits {
   requestId?: string;
   /** Creates the reader of one response. */
   read: (token: string | undefined) => { push(chunk: Buffer): void; end(): T };
+  /** How long each server may be silent until all have been tried once. */
+  firstRoundMs?: number;
   /** Called whenever all servers have failed with a retryable error. */
   onRound?: (error: SuperClusterError) => void;
 }
@@ -105,13 +107,13 @@ export class Calls {
       let sent = false;
       // A server that hangs must leave time for the others.
       const patience = call.patienceMs ?? (count === 1 ? SILENCE_MS : Math.min(FIRST_RESPONSE_MS, timeoutMs / count));
-      const responseMs = Math.min(
-        patience * 2 ** (call.patienceMs ? Math.floor(slow / count) : round),
-        MAX_RESPONSE_MS,
-      );
+      const limit = round === 0 ? call.firstRoundMs : undefined;
+      const silenceMs = limit ?? SILENCE_MS;
+      const responseMs =
+        limit ?? Math.min(patience * 2 ** (call.patienceMs ? Math.floor(slow / count) : round), MAX_RESPONSE_MS);
       const started = performance.now();
       try {
-        const result = await this.#attempt(call, index, { signal, responseMs, onSent: () => (sent = true) });
+        const result = await this.#attempt(call, index, { signal, responseMs, silenceMs, onSent: () => (sent = true) });
         this.transport.preferred = index;
         return result;
       } catch (thrown) {
@@ -146,7 +148,11 @@ export class Calls {
     });
   }
 
-  async #attempt<T>(call: Call<T>, index: number, rest: Pick<Exchange, "signal" | "responseMs" | "onSent">) {
+  async #attempt<T>(
+    call: Call<T>,
+    index: number,
+    rest: Pick<Exchange, "signal" | "responseMs" | "silenceMs" | "onSent">,
+  ) {
     let reader: ReturnType<Call<T>["read"]> | undefined;
     const onResponse = (token: string | undefined) => (reader = call.read(token)).push;
     const { method, path, body, background } = call;
@@ -155,7 +161,6 @@ export class Calls {
       path,
       body,
       background,
-      silenceMs: SILENCE_MS,
       onResponse,
       ...rest,
     });

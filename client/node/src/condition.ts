@@ -52,20 +52,27 @@ export function compileCondition(definition: unknown): (context: Context) => boo
 /** Returns a function that reads an attribute, or returns undefined if it does not exist. */
 export function attributeReader(name: string): (context: Context) => unknown {
   const path = name.split(".");
-  const step = (value: unknown, key: string) =>
-    typeof value === "object" && value !== null && !Array.isArray(value) ? own(value, key) : undefined;
+  const step = (parent: unknown, key: string) => {
+    const value = asJson(parent);
+    return typeof value === "object" && value !== null && !Array.isArray(value) ? own(value, key) : undefined;
+  };
   return (context) => {
-    const value = own(context, name);
+    const value = step(context, name);
     return asJson(value !== undefined || path.length === 1 ? value : path.reduce(step, context)) ?? undefined;
   };
 }
 
 /** Converts a value to what the server would receive, so that both evaluate it in the same way. */
 function asJson(value: unknown): unknown {
+  if ((typeof value === "object" && value !== null) || typeof value === "bigint") {
+    const { toJSON } = value as { toJSON?: unknown };
+    if (typeof toJSON === "function") value = toJSON.call(value);
+    if (value instanceof String || value instanceof Number || value instanceof Boolean) value = value.valueOf();
+  }
   if (typeof value === "number") return Number.isFinite(value) ? value : null;
   if (typeof value === "bigint") return Number(value);
   if (typeof value === "function" || typeof value === "symbol") return null;
-  return value instanceof Date ? value.toJSON() : value;
+  return value;
 }
 
 function not(test: Test): Test {

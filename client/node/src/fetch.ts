@@ -1,7 +1,7 @@
 // A fetch function that treats the host of a URL as the name of a service.
 import http from "node:http";
 import https from "node:https";
-import { Readable, pipeline } from "node:stream";
+import { Readable, pipeline, type Transform } from "node:stream";
 import type { ReadableStream as WebStream } from "node:stream/web";
 import zlib from "node:zlib";
 import { onAbort } from "./abort.js";
@@ -13,10 +13,15 @@ import type { Endpoint } from "./service.js";
 const MAX_REDIRECTS = 20;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const WITHOUT_BODY = new Set([204, 205, 304]);
-const DECODERS = new Map([
-  ["gzip", zlib.createGunzip],
-  ["deflate", zlib.createInflate],
-  ["br", zlib.createBrotliDecompress as typeof zlib.createGunzip],
+const MAX_CODINGS = 5;
+/** Like the global fetch, the decoders accept a body that ends early, such as an empty one. */
+const LENIENT = { finishFlush: zlib.constants.Z_SYNC_FLUSH };
+const DECODERS = new Map<string, (first: Buffer) => Transform>([
+  ["gzip", () => zlib.createGunzip(LENIENT)],
+  ["x-gzip", () => zlib.createGunzip(LENIENT)],
+  // Some servers omit the zlib header, which names the method 8.
+  ["deflate", (first) => (first.readUInt8() % 16 === 8 ? zlib.createInflate : zlib.createInflateRaw)(LENIENT)],
+  ["br", () => zlib.createBrotliDecompress({ finishFlush: zlib.constants.BROTLI_OPERATION_FLUSH })],
 ]);
 
 /** One request. A redirect changes it. */
@@ -155,19 +160,34 @@ function toResponse(hop: Hop, incoming: http.IncomingMessage, redirected: boolea
   if (hop.method === "HEAD" || WITHOUT_BODY.has(status)) {
     incoming.resume();
   } else {
-    const decoder = DECODERS.get(headers.get("content-encoding")?.toLowerCase() ?? "");
-    body = toWebStream(decoder ? pipeline(incoming, decoder(), () => {}) : incoming);
+    const codings = headers.get("content-encoding")?.toLowerCase().split(",") ?? [];
+    if (codings.length > MAX_CODINGS) throw new SuperClusterError("unsupported", "the response has too many encodings");
+    const decoders = codings.flatMap((coding) => DECODERS.get(coding.trim()) ?? []);
+    const chunks = incoming[Symbol.asyncIterator]() as Chunks;
+    body = toWebStream(incoming, decoders.length === codings.length ? decoders.reduceRight(decode, chunks) : chunks);
   }
   const response = new Response(body, { status, statusText, headers });
   return Object.defineProperties(response, { url: { value: hop.url.href }, redirected: { value: redirected } });
 }
 
+type Chunks = AsyncIterableIterator<Buffer, undefined>;
+
+async function* decode(chunks: Chunks, create: (first: Buffer) => Transform): Chunks {
+  const first = await chunks.next();
+  if (first.done) return;
+  const decoder = create(first.value);
+  decoder.write(first.value);
+  yield* pipeline(Readable.from(chunks), decoder, () => {});
+}
+
 /** Unlike `Readable.toWeb`, this never enqueues after a cancellation, which is an uncaught exception. */
-function toWebStream(source: Readable): ReadableStream<Uint8Array> {
-  const chunks = source[Symbol.asyncIterator]() as AsyncIterator<Buffer, undefined>;
+function toWebStream(source: Readable, chunks: Chunks): ReadableStream<Uint8Array> {
   return new ReadableStream({
     async pull(controller) {
-      const { done, value } = await chunks.next();
+      const { done, value } = await chunks.next().catch((error: unknown) => {
+        source.destroy();
+        throw error;
+      });
       if (done) controller.close();
       else controller.enqueue(value);
     },

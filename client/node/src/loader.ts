@@ -6,7 +6,9 @@ import { SuperClusterError, toError } from "./errors.js";
 import { isStale, MessageReader, SUBSCRIBE_PATH, undoes, type Message } from "./protocol.js";
 import type { Target } from "./target.js";
 
+/** The servers share this time before the cache file is used, but each has at least MIN_PATIENCE_MS. */
 const CACHE_AFTER_MS = 2000;
+const MIN_PATIENCE_MS = 1000;
 
 /** The callers limit the time of a load, so its request has no timeout of its own. */
 const UNLIMITED_MS = 2 ** 31 - 1;
@@ -32,6 +34,8 @@ export class Loader {
   readonly #cache: CacheFile | undefined;
   readonly #loads = new Map<Target, Load>();
   readonly #queue = new Set<Target>();
+  /** The last target that waited for all servers in vain. */
+  #outage: { target: Target; error: SuperClusterError; at: number } | undefined;
 
   constructor(calls: Calls, cache: CacheFile | undefined) {
     this.#calls = calls;
@@ -42,6 +46,8 @@ export class Loader {
   load(target: Target): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#loads.set(target, { resolve, reject });
+      const outage = this.#currentOutage();
+      if (outage && this.#useCache(target, outage)) return;
       if (this.#queue.size === 0) setImmediate(() => this.#flush());
       this.#queue.add(target);
     });
@@ -58,6 +64,15 @@ export class Loader {
     if (!load || !this.#loads.has(target)) return undefined;
     const error = load.batch?.error ?? new SuperClusterError("deadline", `no server responded within ${timeoutMs} ms`);
     return this.#useCache(target, error) ? undefined : error;
+  }
+
+  /** Returns why no server responds, so that a program with many handles waits only once. */
+  #currentOutage(): SuperClusterError | undefined {
+    if (!this.#outage) return undefined;
+    const { target, error, at } = this.#outage;
+    // While the target has a handle, its stream shows when a server is back.
+    const current = target.observers.size > 0 || performance.now() - at < CACHE_AFTER_MS;
+    return current && target.fromCache && target.error?.retryable ? error : undefined;
   }
 
   #finish(target: Target, error?: SuperClusterError): void {
@@ -89,17 +104,25 @@ export class Loader {
   async #request(targets: Target[]): Promise<void> {
     const batch: Batch = { targets, waiting: new Set(targets), ended: new AbortController() };
     for (const target of targets) (this.#loads.get(target) as Load).batch = batch;
+    const started = performance.now();
     const fallBack = (error: SuperClusterError) => {
       if (batch.stale) this.#fillAll(batch, batch.stale);
-      for (const target of batch.waiting) this.#useCache(target, error);
+      const at = performance.now();
+      for (const target of batch.waiting) {
+        if (this.#useCache(target, error) && at - started > MIN_PATIENCE_MS / 2) this.#outage = { target, error, at };
+      }
     };
     const accept = (message: Message) => {
       if (!isStale(message) || this.#calls.transport.servers.length === 1) return message;
       if (message.ageMs < (batch.stale?.ageMs ?? Infinity)) batch.stale = message;
       throw new SuperClusterError("unavailable", "a server has not been up to date for more than 5 s");
     };
-    const silent = () => fallBack(batch.error ?? new SuperClusterError("unavailable", "no server responded in 2 s"));
-    const timer = this.#cache && setTimeout(silent, CACHE_AFTER_MS);
+    const servers = this.#calls.transport.servers.length;
+    const share = Math.min(Math.max(CACHE_AFTER_MS / servers, MIN_PATIENCE_MS), this.#calls.timeoutMs / servers);
+    const cached = targets.some((target) => this.#cache?.position(target));
+    // An attempt can also hang before its request is sent, for example in the token function.
+    const silent = () => fallBack(batch.error ?? new SuperClusterError("unavailable", "no server responded"));
+    const timer = cached ? setTimeout(silent, share * servers + MIN_PATIENCE_MS) : undefined;
     try {
       const message = await this.#calls.run({
         method: "POST",
@@ -107,9 +130,11 @@ export class Loader {
         body: JSON.stringify({ ...this.#calls.scope, once: true, targets: targets.map((target) => target.selector) }),
         signal: batch.ended.signal,
         timeoutMs: UNLIMITED_MS,
+        firstRoundMs: cached ? share : undefined,
         read: (token) => readSnapshot(targets.length, token, accept),
         onRound: (error) => fallBack((batch.error = error)),
       });
+      this.#outage = undefined;
       this.#fillAll(batch, message);
     } catch (thrown) {
       const error = toError(thrown, "internal", "the load failed");

@@ -145,3 +145,25 @@ test("a file of another tenant is reported and left alone", async (t) => {
   const offline = connect(t, (await broken(t)).url, { cacheFile });
   await assert.rejects(offline.watch("a", { timeoutMs: 50 }), { kind: /unavailable|deadline/ });
 });
+
+test("every server is asked before the file is used", async (t) => {
+  const cacheFile = file(t, encode([saved("a", "old")]));
+  const servers = [(await serve(t, () => {})).url, (await fake(t, { a: "new" })).url];
+  assert.equal((await connect(t, servers, { cacheFile }).watch("a")).get(), "new");
+});
+
+test("only the first handle waits for silent servers", async (t) => {
+  const names = ["a", "b", "c"];
+  const server = await fake(t, { d: "new" });
+  server.intercept = () => true;
+  const client = connect(t, server.url, {
+    cacheFile: file(t, encode([...names, "d"].map((name) => saved(name, "old")))),
+  });
+  for (const name of names) assert.equal((await client.watch(name)).get(), "old");
+  assert.equal(server.requests.filter(({ body }) => body.once).length, 1);
+  server.intercept = () => false;
+  server.server.closeAllConnections();
+  const first = await client.watch("a");
+  await until(() => first.status().connected);
+  assert.equal((await client.watch("d")).get(), "new");
+});

@@ -5,9 +5,9 @@ import https from "node:https";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { gzipSync } from "node:zlib";
+import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:zlib";
 import { certificate } from "./support/certificates.mjs";
-import { fake } from "./support/fake.mjs";
+import { fake, refuse } from "./support/fake.mjs";
 import { connect, defer, serve } from "./support/fixtures.mjs";
 import { seeded } from "./support/random.mjs";
 import { until } from "./support/wait.mjs";
@@ -135,4 +135,53 @@ test("closing the client during a registration leaves no instance", async (t) =>
   await assert.rejects(client.register({ service: "web", address: "127.0.0.1", port: 1 }), { kind: "closed" });
   await closing;
   assert.match(`${server.requests.at(-1).method} ${server.requests.at(-1).url}`, /^DELETE .*\/web\/instances\/i\?/);
+});
+
+test("an agent keeps to its limits, and fails the requests in its queue", async (t) => {
+  for (const limit of ["maxSockets", "maxTotalSockets"]) {
+    const web = await serve(t, echo("a"));
+    let connections = 0;
+    web.server.on("connection", () => connections++);
+    const { client } = await setup(t, endpoint(web));
+    const agent = client.httpAgent({ agent: { keepAlive: true, [limit]: 2 } });
+    defer(t, () => agent.destroy());
+    const many = (send) => Promise.all(Array.from({ length: 20 }, send));
+    await many(() => assert.rejects(get(http, "http://missing/", agent), { kind: "unavailable" }));
+    await many(() => get(http, "http://web/", agent));
+    assert.equal(connections, 2, limit);
+  }
+});
+
+test("fetch decodes a body as the global fetch does", async (t) => {
+  const bodies = [
+    ["gzip", "", ""],
+    ["br", "", ""],
+    ["x-gzip", gzipSync("a"), "a"],
+    ["deflate", deflateSync("a"), "a"],
+    ["deflate", deflateRawSync("a"), "a"],
+    ["gzip, br", brotliCompressSync(gzipSync("a")), "a"],
+    ["other", "a", "a"],
+  ];
+  const web = await serve(t, (request, response) => {
+    const [coding, body] = bodies[request.url.slice(1)] ?? ["gzip", "not compressed"];
+    response.writeHead(200, { "content-encoding": coding }).end(body);
+  });
+  const { client } = await setup(t, endpoint(web));
+  for (const [index, [coding, , want]] of bodies.entries()) {
+    assert.equal(await (await fetch(`${web.url}/${index}`)).text(), want, coding);
+    assert.equal(await (await client.fetch(`http://web/${index}`)).text(), want, coding);
+  }
+  await assert.rejects((await client.fetch("http://web/bad")).text());
+});
+
+test("a drain hands the instance over, unless the server is too old for that", async (t) => {
+  const { server, client } = await setup(t);
+  server.intercept = ({ url }, response) =>
+    url.includes("handover") ? refuse(response, 400, "invalid") : response.end("{}");
+  await (await client.register({ service: "web", id: "one", address: "127.0.0.1", port: 1 })).close({ drainMs: 1000 });
+  const deletes = server.requests.filter(({ url }) => url.includes("drain="));
+  assert.deepEqual(
+    deletes.map(({ url }) => url.includes("handover=true")),
+    [true, false],
+  );
 });

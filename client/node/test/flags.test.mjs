@@ -110,3 +110,15 @@ test("the OpenFeature provider recovers from a failed start", async (t) => {
   await until(() => features.providerStatus === "READY");
   assert.equal(await features.getBooleanValue("checkout", false), true);
 });
+
+test("attributes are evaluated as JSON.stringify sends them", () => {
+  const flag = new Flag(
+    toggle("f", { rules: [{ when: [{ attribute: "user.id", not_in: ["blocked"] }], variant: "on" }] }),
+  );
+  for (const name of ["blocked", "other"]) {
+    const id = { toJSON: () => name };
+    for (const user of [{ id }, { id: [id] }, { id: Object(name) }, { toJSON: () => ({ id }) }]) {
+      assert.equal(flag.evaluate({ user }).value, name === "other", JSON.stringify(user));
+    }
+  }
+});

@@ -116,8 +116,8 @@ def run_program(server, namespace):
         client = Client(URL, namespace=NAMESPACE, timeout={PATIENCE})
     """
 
-    def run(source):
-        program = textwrap.dedent(prelude) + textwrap.dedent(source)
+    def run(source, first=""):
+        program = first + textwrap.dedent(prelude) + textwrap.dedent(source)
         result = subprocess.run(
             [sys.executable, "-W", "ignore::DeprecationWarning", "-c", program],
             env={**os.environ, "PYTHONPATH": f"{tests}{os.pathsep}{tests.parent / 'src'}"},

@@ -1,6 +1,7 @@
 import hashlib
 import json
 import random
+import socket
 import time
 
 import pytest
@@ -161,3 +162,15 @@ def test_file_of_another_namespace_is_left_alone(connect, fake, dead, path, erro
     assert (errors[0].kind, path.read_bytes()) == ("cache", before)
     with pytest.raises(UnavailableError):
         connect(dead, cache_file=path).watch("a", timeout=0.05)
+
+
+def test_every_server_is_asked_before_the_file(connect, client, server, namespace, tmp_path):
+    options = {"namespace": namespace, "cache_file": tmp_path / "cache"}
+    client.put("a", "old")
+    with connect(server.url, **options) as first:
+        first.watch("a")
+    client.put("a", "new")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        servers = [f"http://127.0.0.1:{silent.getsockname()[1]}"] * 4 + [server.url]
+        handle = connect(servers, **options).watch("a")
+        assert (handle.get(), handle.status().from_cache) == ("new", False)

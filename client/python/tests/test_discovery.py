@@ -53,6 +53,19 @@ def test_registration(client, server, namespace):
     ]
 
 
+def test_another_process_ends_a_drain_but_not_that_of_an_operator(client, server, namespace):
+    old, new = (client.register("web", "127.0.0.1", 80, instance="one", ttl=1) for _ in range(2))
+    old.close(drain=600)
+    until(lambda: [each["draining"] for each in server.instances(namespace)] == [False])
+    until(lambda: client.lookup("web").endpoints)
+
+    server.api("DELETE", f"services/web/instances/one?namespace={namespace}&drain=600s")
+    new.close(drain=600)
+    target = {"namespace": namespace, "service": "web", "instance": "one"}
+    assert not server.api("POST", "heartbeat", {"targets": [target]}).get("unknown")
+    assert server.instances(namespace)[0]["draining"]
+
+
 def test_registration_in_the_mesh(client, server, namespace):
     client.register("web", "::1", 80, instance="a", sidecar_port=21000)
     client.register("web", "::1", 81, instance="b", proxyless=True)

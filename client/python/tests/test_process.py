@@ -85,3 +85,26 @@ def test_errors_are_logged_by_default(run_program):
         print(until(lambda: log.buffer)[0].getMessage())
     """)
     assert output[:4] == ["decode:", "cannot", "decode", "a:"]
+
+
+def test_gevent_child_does_not_continue_the_work_of_its_parent(run_program):
+    output = run_program(
+        """
+        client.acquire("job", ttl=2)
+        registration = client.register("web", "127.0.0.1", 80, ttl=1)
+        handle, seen = client.watch("a", default=0), []
+        handle.on_change(seen.append)
+        client.put("a", 1)
+        until(lambda: seen == [1])
+        if os.fork():
+            os._exit(0)
+        beats = []
+        registration._beat = beats.append
+        client.acquire("job", timeout=45)
+        client.put("a", 2)
+        until(lambda: seen == [1, 2])
+        print("done" if len(beats) <= 1 else beats)  # One can be due at the fork.
+        """,
+        first="from gevent import monkey; monkey.patch_all()",
+    )
+    assert output == ["done"]

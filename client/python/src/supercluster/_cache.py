@@ -14,6 +14,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ._background import Timer
 from ._credentials import FilePath
 from ._target import Entry, Selector, Target
 from .errors import CacheError, SuperClusterError
@@ -102,7 +103,7 @@ class CacheFile:
         self._report = report
         self._live: dict[Selector, Target] = {}
         self._released: dict[Selector, Record] = {}
-        self._timer: threading.Timer | None = None
+        self._timer: Timer | None = None
         self._written = time.monotonic() - AFTER_CHANGE
         self._closed = False
         self._io = threading.RLock()
@@ -151,8 +152,7 @@ class CacheFile:
 
     def _schedule(self) -> None:
         if self._timer is None and not self._closed:
-            timer = threading.Timer(self._written + AFTER_CHANGE - time.monotonic(), self._write)
-            timer.name, timer.daemon = "supercluster-cache", True
+            timer = Timer("cache", self._written + AFTER_CHANGE - time.monotonic(), self._write)
             with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
                 timer.start()
                 self._timer = timer

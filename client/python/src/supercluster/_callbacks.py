@@ -13,6 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+from ._background import Inherited
 from ._workers import Workers
 from .errors import CallbackError, SuperClusterError
 
@@ -107,6 +108,8 @@ class _ThreadListener(_FunctionListener):
             try:
                 self._function(taken[0])
                 self._failure = ""
+            except Inherited:
+                raise
             except BaseException as cause:  # Even sys.exit() would only end this thread.
                 self._failed(cause)
 

@@ -9,6 +9,7 @@ import threading
 import time
 from typing import Any, Generic, TypedDict
 
+from ._background import Inherited
 from ._lock_watch import lock_path, temporary
 from ._threads import in_thread, start_thread
 from ._transport import PATIENCE, canceled, check_timeout
@@ -116,6 +117,9 @@ class Claim(Generic[L]):
     def _run(self) -> None:
         try:
             self._result.set_result(self._acquire())
+        except Inherited:
+            self._result.set_exception(LostError("the request belongs to the parent process"))
+            raise
         except BaseException as error:
             self._result.set_exception(error)
 

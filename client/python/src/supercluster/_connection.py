@@ -15,6 +15,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
+from ._background import end_if_inherited
 from ._credentials import TLS
 from .errors import (
     InvalidError,
@@ -98,6 +99,7 @@ class Connection:
 
     def send(self, method: str, path: str, body: bytes | None, token: str, timeout: float) -> None:
         """Send a request and wait for a successful status. Redirects are errors."""
+        end_if_inherited()
         sock = self._socket or self._connect(min(timeout, _CONNECT_TIMEOUT))
         if self.interrupted:
             raise ConnectionAbortedError("the request was canceled")
@@ -163,6 +165,7 @@ class Connection:
 
     def explain(self, cause: Exception) -> SuperClusterError:
         """Convert an exception that the use of this connection raised."""
+        end_if_inherited()
         if isinstance(cause, SuperClusterError):
             return cause
         url = self.server.url

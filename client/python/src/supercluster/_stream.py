@@ -8,6 +8,7 @@ import threading
 import time
 from typing import TYPE_CHECKING
 
+from ._background import Thread, Timer
 from ._connection import Connection
 from ._target import Progress, Target, messages
 from ._transport import Transport, backoff
@@ -44,7 +45,7 @@ class Stream:
         """Whether the targets have changed since the request was built."""
         self._established: Connection | None = None
         self._established_at = self._reopen_at = 0.0
-        self._timer: threading.Timer | None = None
+        self._timer: Timer | None = None
 
     def refresh(self, reachable: bool = False) -> None:
         """Reopen the stream with the current targets. ``reachable`` also ends a backoff."""
@@ -58,7 +59,7 @@ class Stream:
             if self._running:
                 self._schedule_reopen()
             else:
-                threading.Thread(target=self._run, name="supercluster-stream", daemon=True).start()
+                Thread("stream", self._run).start()
                 self._running = True
 
     def close(self) -> None:
@@ -72,8 +73,7 @@ class Stream:
         # the existing ones.
         if self._outdated and self._established and not self._timer:
             delay = self._reopen_at - time.monotonic()
-            timer = threading.Timer(delay, self._established.interrupt)
-            timer.name, timer.daemon = "supercluster-reopen", True
+            timer = Timer("reopen", delay, self._established.interrupt)
             timer.start()
             self._timer = timer
 

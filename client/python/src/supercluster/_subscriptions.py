@@ -29,6 +29,8 @@ from .handle import Handle
 H = TypeVar("H", bound=Handle[Any])
 
 CACHE_AFTER = 2.0
+MIN_PATIENCE = 1.0
+"""The seconds that each server has at least before the cache file is used."""
 CATCH_UP = 2.0
 
 
@@ -86,8 +88,9 @@ class Subscriptions:
         if cached:
             cached.error = self._offline
             if not cached.error:
+                limit = max(CACHE_AFTER, MIN_PATIENCE * len(self._transport.servers))
                 try:
-                    loaded = self.fetch(selector, min(timeout, CACHE_AFTER), cached, one_round=True)
+                    loaded = self.fetch(selector, min(timeout, limit), cached, one_round=True)
                     return self.attach(loaded, build)
                 except SuperClusterError as error:
                     if not error.retryable:

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import TypeVar
 
+from ._background import Inherited, Thread
 from ._transport import canceled
 from ._workers import Workers
 from .errors import SuperClusterError
@@ -36,7 +37,7 @@ if hasattr(os, "register_at_fork"):
 
 def start_thread(name: str, run: Callable[[], object]) -> None:
     """Start a thread for work that can last for any time, and so must not occupy the pool."""
-    threading.Thread(target=run, name=f"supercluster-{name}", daemon=True).start()
+    Thread(name, run).start()
 
 
 async def in_thread(
@@ -56,6 +57,8 @@ async def in_thread(
         if result.set_running_or_notify_cancel():
             try:
                 result.set_result(context.run(call))
+            except Inherited:
+                raise
             except BaseException as error:
                 result.set_exception(error)
 

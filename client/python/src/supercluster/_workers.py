@@ -8,6 +8,8 @@ import threading
 from collections import deque
 from collections.abc import Callable
 
+from ._background import Thread
+
 _IDLE_SECONDS = 2.0
 
 
@@ -32,7 +34,7 @@ class Workers:
         if self._jobs and not self._free and self._threads < self._limit:
             # If no thread can be started, the job waits for the next one that becomes free.
             with contextlib.suppress(RuntimeError):
-                threading.Thread(target=self._work, name="supercluster-worker", daemon=True).start()
+                Thread("worker", self._work).start()
                 self._free += 1
                 self._threads += 1
 

@@ -12,6 +12,7 @@ from openfeature.exception import ErrorCode, GeneralError
 from openfeature.flag_evaluation import FlagResolutionDetails, Reason
 from openfeature.provider import AbstractProvider, Metadata
 
+from ._background import Thread
 from ._transport import backoff
 from .client import Client
 from .errors import ClosedError, SuperClusterError
@@ -49,7 +50,7 @@ class SuperClusterProvider(AbstractProvider):
         self._flags: Flags | None = None
         self._stops: list[Callable[[], None]] = []
         self._stopped = threading.Event()
-        self._retry: threading.Thread | None = None
+        self._retry: Thread | None = None
 
     def get_metadata(self) -> Metadata:
         return Metadata(name="SuperCluster")
@@ -80,9 +81,8 @@ class SuperClusterProvider(AbstractProvider):
             self._flags = flags
 
     def _start_retries(self) -> None:
-        retry = threading.Thread(
-            target=self._keep_loading, args=(self._stopped,), name="supercluster-flags", daemon=True
-        )
+        stopped = self._stopped
+        retry = Thread("flags", lambda: self._keep_loading(stopped))
         retry.start()
         self._retry = retry
 

@@ -13,7 +13,7 @@ from typing import Any, TypedDict
 from urllib.parse import quote, urlencode
 
 from ._connection import Connection
-from ._threads import in_thread
+from ._threads import in_thread, start_thread
 from ._transport import Transport
 from .errors import InvalidError, NotFoundError, SuperClusterError
 
@@ -96,9 +96,7 @@ class Registration:
         """The ID of the instance."""
         active.add(self)
         problem = self._beat("")
-        threading.Thread(
-            target=self._run, args=(problem,), name="supercluster-heartbeat", daemon=True
-        ).start()
+        start_thread("heartbeat", lambda: self._run(problem))
 
     def _register(self, timeout: float | None) -> dict[str, Any]:
         request_id = uuid.uuid4().hex
@@ -147,7 +145,8 @@ class Registration:
         """Stop the heartbeats and deregister the instance. In a forked child, do nothing.
 
         With ``drain``, the instance receives no new requests and is removed after that many
-        seconds. If the call fails, it can be repeated.
+        seconds, unless another registration with the same ID sends a heartbeat. If the call fails,
+        it can be repeated.
         """
         if self._pid != os.getpid():
             return
@@ -158,13 +157,20 @@ class Registration:
             query["drain"] = f"{drain:.3f}s"
         instance = quote(self.instance, safe="")
         path = f"/api/v1/services/{self.service}/instances/{instance}?{urlencode(query)}"
+
+        def delete(path: str) -> None:
+            self._transport.call(
+                "DELETE", path, None, Connection.read, timeout=timeout, request_id=request_id
+            )
+
         with self._registering:
             if self._removed:
                 return
             with contextlib.suppress(NotFoundError):
-                self._transport.call(
-                    "DELETE", path, None, Connection.read, timeout=timeout, request_id=request_id
-                )
+                try:
+                    delete(f"{path}&handover=true" if drain else path)
+                except InvalidError:  # Release 0.3.0 does not know the parameter.
+                    delete(path)
             self._removed = True
             self._active.discard(self)
 

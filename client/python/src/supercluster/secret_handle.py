@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import math
-import threading
 import time
 import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from ._background import Timer
 from ._callbacks import Listener
 from ._transport import backoff
 from ._views import Problems, View
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 _CHECK_EXPIRY = 60.0
 
 
-def _later(delay: float, method: Callable[[], None]) -> threading.Timer | None:
+def _later(delay: float, method: Callable[[], None]) -> Timer | None:
     """Call a method on a new thread, unless its object has been collected by then."""
     reference = weakref.WeakMethod(method)
 
@@ -34,8 +34,7 @@ def _later(delay: float, method: Callable[[], None]) -> threading.Timer | None:
         if alive := reference():
             alive()
 
-    timer = threading.Timer(delay, run)
-    timer.name, timer.daemon = "supercluster-secret", True
+    timer = Timer("secret", delay, run)
     with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
         timer.start()
         return timer
@@ -93,8 +92,8 @@ class SecretHandle(Handle[Secret | None]):
         self._failures = 0
         self._behind_since = math.inf
         """When the first of the reveals that keep failing began."""
-        self._retry: threading.Timer | None = None
-        self._expiry: threading.Timer | None = None
+        self._retry: Timer | None = None
+        self._expiry: Timer | None = None
         super().__init__(owner, target, _SecretView(f"the secret {self._name}"))
 
     def get(self) -> Secret | None:
