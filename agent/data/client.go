@@ -19,6 +19,10 @@ func FromClient(c *client.Client, onStatus func(client.Status)) Source {
 		switch {
 		case key.Kind == Service:
 			return o.service(ctx)
+		case key.Kind == Instances:
+			return o.instances(ctx)
+		case key.Kind == Services:
+			return o.services(ctx)
 		case key.Kind == Flag:
 			return o.flag(ctx)
 		case key.Kind == Secret:
@@ -103,18 +107,49 @@ func (o opener) service(ctx context.Context) (Handle, error) {
 	if err != nil {
 		return Handle{}, err
 	}
-	h.OnChange(func(client.Service) { o.changed() })
-	usable, _ := o.monitor(h, func() error { return h.Status().Err })
-	return Handle{Close: h.Close, Get: func() (any, error) {
+	return follow(o, &h.Handle, func(s client.Service) any {
 		endpoints := []Endpoint{}
-		for _, e := range h.Get().Endpoints {
-			endpoints = append(endpoints, Endpoint{
-				Instance: e.Instance, Address: e.Address, Port: e.Port, Weight: e.Weight, Share: Decimal(e.Share),
-				Priority: e.Priority, Health: e.Health, Region: e.Region, Zone: e.Zone,
-			})
+		for _, e := range s.Endpoints {
+			endpoints = append(endpoints, endpointOf(e, nil))
 		}
-		return Arrange(endpoints), usable()
-	}}, nil
+		return Arrange(endpoints)
+	}), nil
+}
+
+func (o opener) instances(ctx context.Context) (Handle, error) {
+	h, err := o.client.WatchInstances(ctx, o.key.Name, client.ServiceOptions{Port: o.key.Port, Tag: o.key.Tag, Zone: o.key.Zone})
+	if err != nil {
+		return Handle{}, err
+	}
+	return follow(o, h, func(s client.Instances) any {
+		endpoints := []Endpoint{}
+		for _, e := range s.Endpoints {
+			endpoints = append(endpoints, endpointOf(e.Endpoint, &labels{e.Tags, e.Metadata}))
+		}
+		return Arrange(endpoints)
+	}), nil
+}
+
+func (o opener) services(ctx context.Context) (Handle, error) {
+	h, err := o.client.WatchServices(ctx)
+	if err != nil {
+		return Handle{}, err
+	}
+	return follow(o, h, func(all []client.ListedService) any { return all }), nil
+}
+
+// follow adapts a handle of the client, whose values it converts.
+func follow[T any](o opener, h *client.Handle[T], convert func(T) any) Handle {
+	h.OnChange(func(T) { o.changed() })
+	usable, _ := o.monitor(h, func() error { return h.Status().Err })
+	return Handle{Close: h.Close, Get: func() (any, error) { return convert(h.Get()), usable() }}
+}
+
+func endpointOf(e client.Endpoint, l *labels) Endpoint {
+	return Endpoint{
+		Instance: e.Instance, Address: e.Address, Port: e.Port, Weight: e.Weight, Share: Decimal(e.Share),
+		Priority: e.Priority, Health: e.Health, Region: e.Region, Zone: e.Zone, labels: l,
+	}
 }
 
 // flag uses the one subscription of the client to all flags.

@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"net"
 	"regexp"
@@ -23,6 +24,8 @@ type Endpoint struct {
 	Health   string  `json:"health"`
 	Region   string  `json:"region"`
 	Zone     string  `json:"zone"`
+	// labels is nil unless the endpoint was read as Instances.
+	labels *labels
 
 	// The remaining fields are set by Arrange.
 
@@ -34,6 +37,34 @@ type Endpoint struct {
 	ProxyWeight int `json:"proxy_weight"`
 	// Backup is true if other endpoints have a lower Priority.
 	Backup bool `json:"backup"`
+}
+
+type labels struct {
+	tags     []string
+	metadata map[string]string
+}
+
+// ErrNoLabels is the error of Tags and Metadata for an endpoint that was not read as Instances.
+var ErrNoLabels = errors.New("the tags and the metadata have not been loaded")
+
+// Tags returns the tags of the instance.
+func (e Endpoint) Tags() ([]string, error) {
+	if e.labels == nil {
+		return nil, ErrNoLabels
+	}
+	return append([]string{}, e.labels.tags...), nil
+}
+
+// Metadata returns the metadata of the instance as an object.
+func (e Endpoint) Metadata() (map[string]any, error) {
+	if e.labels == nil {
+		return nil, ErrNoLabels
+	}
+	object := make(map[string]any, len(e.labels.metadata))
+	for key, value := range e.labels.metadata {
+		object[key] = value
+	}
+	return object, nil
 }
 
 var unsafeInName = regexp.MustCompile(`[^A-Za-z0-9._-]`)

@@ -46,6 +46,7 @@ func (r *Reading) Accept() {
 func (r *Reading) EmptyServices() (keys []Key) {
 	for key, snapshot := range r.seen {
 		if endpoints, ok := snapshot.Value.([]Endpoint); ok && len(endpoints) == 0 {
+			key.Kind = Service // a render can also read it as Instances
 			keys = append(keys, key)
 		}
 	}

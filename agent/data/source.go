@@ -25,6 +25,10 @@ const (
 	Flag
 	// Secret selects the current version of a secret. The value is a Fields.
 	Secret
+	// Instances is like Service, but the endpoints have tags and metadata.
+	Instances
+	// Services selects the services of the namespace. The value is a []client.ListedService.
+	Services
 )
 
 // MaxNames is the number of entries that one Key can select.

@@ -23,6 +23,8 @@ func (n Integer) Format(f fmt.State, verb rune) {
 		fmt.Fprintf(f, fmt.FormatString(f, verb), float64(n))
 	case verb == 's':
 		fmt.Fprintf(f, fmt.FormatString(f, 'd'), int64(n))
+	case verb == 'q': // not the character with that code
+		fmt.Fprintf(f, fmt.FormatString(f, verb), strconv.FormatInt(int64(n), 10))
 	default:
 		fmt.Fprintf(f, fmt.FormatString(f, verb), int64(n))
 	}

@@ -15,7 +15,7 @@ const quietPeriod = time.Second
 
 // drain closes the listeners and waits until Envoy is unused, or until ctx ends.
 func (c *Config) drain(ctx context.Context, a *admin) {
-	scope := ""
+	start, scope := time.Now(), ""
 	if c.Sidecar {
 		scope = "inboundonly&" // the application needs its outbound ports to finish its requests
 	}
@@ -36,7 +36,7 @@ func (c *Config) drain(ctx context.Context, a *admin) {
 		if err == nil {
 			last, sampled = now, true
 		}
-		if time.Since(quietSince) >= quietPeriod {
+		if time.Since(quietSince) >= quietPeriod && time.Since(start) >= c.MinDrain {
 			return
 		}
 	}

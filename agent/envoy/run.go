@@ -40,6 +40,8 @@ type Config struct {
 	// Sidecar is true if only inbound listeners are drained, and Mesh if the proxy has a service's identity.
 	Sidecar, Mesh bool
 	DrainTimeout  time.Duration
+	// MinDrain is how long Envoy keeps running after a signal even if it is unused, within DrainTimeout.
+	MinDrain time.Duration
 	// Missing describes what the proxy lacks to be ready with these listeners, or returns "".
 	Missing func([]Listener) string
 	// Ready is called once, with the address or socket of the admin interface.

@@ -26,6 +26,7 @@ func (e *execution) funcs() template.FuncMap {
 		"configTree":      func(prefix string) ([]Entry, error) { return e.tree(prefix, false) },
 		"ls":              e.ls,
 		"service":         e.service,
+		"services":        func() (any, error) { return read[any](e, data.Key{Kind: data.Services}) },
 		"flag":            func(name string, pairs ...any) (any, error) { return e.flag(name, pairs) },
 		"flagOrDefault":   func(name string, fallback any, pairs ...any) (any, error) { return e.flag(name, pairs, fallback) },
 		"fail":            e.fail,
@@ -117,6 +118,9 @@ func (e *execution) ls(prefix string) ([]Entry, error) {
 
 func (e *execution) service(name string, options ...string) ([]data.Endpoint, error) {
 	key := data.Key{Kind: data.Service, Name: name}
+	if e.labeled {
+		key.Kind = data.Instances
+	}
 	fields := map[string]*string{"port": &key.Port, "tag": &key.Tag, "zone": &key.Zone}
 	for i, option := range options {
 		field, value, _ := strings.Cut(option, "=")

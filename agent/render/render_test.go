@@ -73,7 +73,9 @@ func TestRender_Functions(t *testing.T) {
 		`{{dict "max" (config "db").max "on" "yes" "f" 1500000.5 | toYAML}}`:                                            "f: 1500000.5\nmax: 1000000\n\"on\": \"yes\"",
 		`{{range service "web" "zone=a" "port=admin" "tag=v2"}}{{.Name}} {{.HostPort}} {{.ProxyWeight}} {{.Backup}};{{end}}`: "dc1.a 192.0.2.1:80 256 false;" +
 			"dc1.b_1 192.0.2.2:80 64 false;dc1.b_1-2 192.0.2.3:80 1 false;dc2.far [2001:db8::1]:80 256 true;",
-		`{{$x := 1}}{{range 3}}{{$x = add 1 $x}}{{break}}{{end}}{{$x}}`: "2",
+		`{{printf "%s %v %q %*d%%!" "%!" (config "db").tags 65 3 7}} {{print 1 2 "a"}} {{urlquery "a b"}}`:                   `%! ["x",2] "65"   7%! 1 2a a+b`,
+		`{{split "," "a,b" | fieldOrDefault "1" "d"}} {{config "db" | fieldOrDefault "no.x" "d"}} {{list 1 2 | contains 2}}`: "b d true",
+		`{{$x := 1}}{{range 3}}{{$x = add 1 $x}}{{break}}{{end}}{{$x}}`:                                                      "2",
 	} {
 		if got, err := execute(t.Context(), in, text); got != want || err != nil {
 			t.Errorf("%s:\n got %q, %v\nwant %q", text, got, err, want)
@@ -102,6 +104,17 @@ func TestRender_Errors(t *testing.T) {
 		{`{{define "x"}}{{if 1}}{{.none}}{{end}}{{end}}{{template "x" config "db"}}`, fault.Invalid, "the value is null"},
 		{`{{service "web" "tag=a" "tag=b"}}`, fault.Invalid, "option 2 must be"},
 		{`{{service "web" "any"}}`, fault.Invalid, "option 1 must be"},
+		{`{{key "db" | fieldOrDefault "max" 99}}`, fault.Invalid, "not an object"},
+		{`{{config "db" | fieldOrDefault "host.name" 99}}`, fault.Invalid, "not an object"},
+		{`{{printf "%v:80" (config "db").none}}`, fault.Invalid, "is null"},
+		{`{{printf "%d" (key "secret")}}`, fault.Invalid, "does not match"},
+		{`{{printf "%s %s" 1}}`, fault.Invalid, "does not match"},
+		{`{{printf "" (key "secret")}}`, fault.Invalid, "does not match"},
+		{`{{(config "db").none | print}}`, fault.Invalid, "is null"},
+		{`{{(config "db").none | println}}`, fault.Invalid, "is null"},
+		{`{{(config "db").none | html}}`, fault.Invalid, "is null"},
+		{`{{(config "db").none | js}}`, fault.Invalid, "is null"},
+		{`{{(config "db").none | urlquery}}`, fault.Invalid, "is null"},
 		{`{{key ""}}`, fault.Invalid, "not empty"},
 		{`{{kye "a"}}`, fault.Invalid, `t.tmpl:1: function "kye" not defined`},
 		{`{{flag "checkout" "plan"}}`, fault.Invalid, "pairs"},

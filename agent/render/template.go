@@ -106,7 +106,13 @@ func (t *Template) Render(ctx context.Context, in Inputs) (output []byte, used m
 		return nil, nil, fault.Wrap(fault.Internal, err, "cannot copy the template")
 	}
 	var out limitedBuffer
-	if err := clone.Option("missingkey=error").Funcs(e.funcs()).Execute(&out, map[string]any{}); err != nil {
+	err = clone.Option("missingkey=error").Funcs(e.funcs()).Execute(&out, map[string]any{})
+	if errors.Is(err, data.ErrNoLabels) { // they need a further permission, so they are loaded only now
+		out.data.Reset()
+		e.labeled = true
+		err = clone.Execute(&out, map[string]any{})
+	}
+	if err != nil {
 		return nil, e.used, e.explain(err)
 	}
 	return out.data.Bytes(), e.used, nil
@@ -120,6 +126,8 @@ type execution struct {
 	used     map[data.Key]bool
 	// values makes repeated reads of a key agree.
 	values map[data.Key]any
+	// labeled is set once the template has asked for the tags or the metadata of an endpoint.
+	labeled bool
 	// text is the source of the template.
 	text string
 	// revealed is set once the template has read a secret, and conceal if the error of the last lookup

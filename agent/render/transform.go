@@ -22,6 +22,13 @@ import (
 var transforms = template.FuncMap{
 	printFunc: data.Text,
 
+	"printf":   printf,
+	"print":    printing(fmt.Sprint),
+	"println":  printing(fmt.Sprintln),
+	"html":     printing(template.HTMLEscaper),
+	"js":       printing(template.JSEscaper),
+	"urlquery": printing(template.URLQueryEscaper),
+
 	"toLower":      onText(strings.ToLower),
 	"toUpper":      onText(strings.ToUpper),
 	"trimSpace":    onText(strings.TrimSpace),
@@ -45,6 +52,7 @@ var transforms = template.FuncMap{
 	"toYAML":       toYAML,
 
 	"list":           func(items ...any) []any { return append([]any{}, items...) },
+	"contains":       contains,
 	"dict":           dict,
 	"index":          index,
 	"fieldOrDefault": fieldOrDefault,
@@ -214,9 +222,37 @@ func item(collection, step any) (any, bool) {
 	return list.Index(int(at.Int())).Interface(), true
 }
 
-func fieldOrDefault(path string, fallback, object any) any {
-	if value, found := data.Field(object, strings.Split(path, ".")...); found && value != nil {
-		return value
+// fieldOrDefault fails if the path leads through a value that cannot have the field, because the
+// default would hide that an entry has the wrong format.
+func fieldOrDefault(path string, fallback, value any) (any, error) {
+	for step := range strings.SplitSeq(path, ".") {
+		position, err := strconv.Atoi(step)
+		switch object, isObject := value.(map[string]any); {
+		case value == nil || value == "":
+			return fallback, nil
+		case isObject:
+			value = object[step]
+		case err == nil && reflect.TypeOf(value).Kind() == reflect.Slice:
+			value, _ = item(value, position)
+		default:
+			return nil, errors.New("the path leads through a value that is not an object; for an entry in the format text, use `parseJSON`")
+		}
 	}
-	return fallback
+	if value == nil {
+		return fallback, nil
+	}
+	return value, nil
+}
+
+func contains(wanted, list any) (bool, error) {
+	v := reflect.ValueOf(list)
+	if v.Kind() != reflect.Slice {
+		return false, errors.New("the value is not a list")
+	}
+	for i := range v.Len() {
+		if same, err := equal(wanted, v.Index(i).Interface()); same || err != nil {
+			return same, err
+		}
+	}
+	return false, nil
 }

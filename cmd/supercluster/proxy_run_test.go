@@ -173,6 +173,8 @@ func TestProxyRun(t *testing.T) {
 	awaitProxies(t, "the end of the orphaned Envoy", refuses(listen))
 
 	t.Run("drains under load", r.drainsUnderLoad)
+	t.Run("keeps outbound calls working", r.outlivesItsApplication)
+	t.Run("does not confirm without a token", r.losesItsToken)
 	t.Run("stops early", r.stopsEarly)
 	for _, flag := range []string{"token-file", "proxy-token-file"} {
 		t.Run("follows --"+flag, func(t *testing.T) { r.followsToken(t, flag) })
@@ -321,4 +323,37 @@ func (r *sidecarRig) followsToken(t *testing.T, flag string) {
 	r.cli(t, "service", "register", "late-"+flag, "--address", "127.0.0.1", "--port", backend.URL[strings.LastIndexByte(backend.URL, ':')+1:])
 	c := newHTTPClient(t, false)
 	awaitProxies(t, "an update with the second token", func() bool { return postVia(t.Context(), c, listen, "late-"+flag, "/") == "late" }, p)
+}
+
+// An application that is idle for a while after the signal can still make its last call.
+func (r *sidecarRig) outlivesItsApplication(t *testing.T) {
+	r.instance(t, "last", "a", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "saved") })
+	listen, c := freeAddress(t), newHTTPClient(t, false)
+	wantExit(t, r.proxy(t, "job", "--service", "job", "--listen", listen, "--min-drain", "1m"), 2, "--min-drain")
+	job := r.proxy(t, "job", "--service", "job", "--listen", listen)
+	awaitOutput(t, " is ready: ", job, r.proxy(t, "last", "--service", "last", "--instance", "a"))
+	sendSignal(t, job, syscall.SIGTERM)
+	time.Sleep(2 * time.Second) // any call would prolong the drain
+	if got := postVia(t.Context(), c, listen, "last", "/"); got != "saved" {
+		t.Errorf("the last call %s", got)
+	}
+	wantExit(t, job, 0, "draining")
+}
+
+// A sidecar whose token is revoked keeps serving with the intentions that it has.
+func (r *sidecarRig) losesItsToken(t *testing.T) {
+	r.instance(t, "api", "a", func(http.ResponseWriter, *http.Request) {})
+	t.Setenv("SUPERCLUSTER_TOKEN", strings.TrimSpace(r.cli(t, "token", "create", "api", "--service", "api")))
+	p := r.proxy(t, "api", "--service", "api", "--instance", "a")
+	t.Setenv("SUPERCLUSTER_TOKEN", "")
+	r.cli(t, "intention", "allow", "web", "api")
+	if out := r.cli(t, "traffic", "status", "intention", "web-api", "--wait", "1m"); !strings.Contains(out, "1 of 1") {
+		t.Errorf("with a connected sidecar: %s", out)
+	}
+	r.cli(t, "token", "revoke", "api")
+	awaitOutput(t, "gRPC config stream to supercluster closed", p)
+	r.cli(t, "intention", "deny", "web", "api")
+	if out := r.cli(t, "traffic", "status", "intention", "web-api"); !strings.Contains(out, "pending") || !strings.Contains(out, "default/api/a") {
+		t.Errorf("after the revocation: %s", out)
+	}
 }

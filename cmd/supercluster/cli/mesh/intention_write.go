@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/registry/intention"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )
@@ -132,14 +133,34 @@ func deleteCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnings := deletionWarnings(ctx, c, name)
 			r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
 				Kind: intentionKind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, ExpectRevision: *expect, Options: options,
 			})
 			if err != nil {
 				return err
 			}
+			if a.Flags.Output == cli.OutputTable {
+				a.Warn(intentionKind, name, warnings)
+			}
 			return a.Print(r, func(t *cli.Table) { t.Note("intention %s deleted, revision %s", name, cli.WrittenAt(r.GetHeader())) })
 		})
 	}
 	return cmd
+}
+
+// deletionWarnings warns before an allow for a TCP service is deleted. A caller that cannot read
+// the intention or the service may still delete it, and gets no warning.
+func deletionWarnings(ctx context.Context, c *cli.Client, name string) []string {
+	stored, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: intentionKind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name})
+	m := stored.GetResource().GetIntention()
+	if err != nil || m.GetAction() != intention.Allow {
+		return nil
+	}
+	r, err := pb.NewRegistryServiceClient(c.Conn).GetService(ctx, &pb.GetServiceRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: m.GetDestination(), PageSize: 1})
+	isTCP := func(p *pb.Port) bool { return p.GetProtocol() == pb.Protocol_PROTOCOL_TCP }
+	if err != nil || r.GetService().GetProtocol() != pb.Protocol_PROTOCOL_TCP && !slices.ContainsFunc(r.GetService().GetPorts(), isTCP) {
+		return nil
+	}
+	return []string{intention.ReconnectText(m.GetDestination())}
 }

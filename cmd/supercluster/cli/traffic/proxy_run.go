@@ -16,6 +16,7 @@ import (
 	"supercluster/agent/launch"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/xds/resources"
 )
@@ -26,7 +27,12 @@ type proxyRun struct {
 	app    *cli.App
 	id     string
 	config envoy.Config
+
+	hasMinDrain bool
 }
+
+// defaultMinDrain gives an application that is stopped together with its sidecar time for its last calls.
+const defaultMinDrain = 5 * time.Second
 
 func proxyRunCommand(a *cli.App) *cobra.Command {
 	r := &proxyRun{app: a}
@@ -39,7 +45,8 @@ the token and the socket of the admin interface are in a directory that only the
 file changes, Envoy receives the new token.
 
 On SIGTERM or SIGINT, Envoy closes its ports and finishes its requests and TCP connections, for at most --drain-timeout.
-A sidecar keeps --listen and --upstream open until it exits. A second signal stops Envoy at once.`,
+A sidecar keeps --listen and --upstream open until it exits, and for at least --min-drain, so that its application can
+make its last calls. A second signal stops Envoy at once.`,
 		Example: `  supercluster proxy run db-1 --service db --instance db-1
   supercluster proxy run web-1 --service web --instance web-1 --listen 127.0.0.1:10000 --upstream db=5432 --token-file web.token
   supercluster proxy run web-1 --service web --listen 127.0.0.1:10000 --uses cart,prices.billing
@@ -56,10 +63,14 @@ A sidecar keeps --listen and --upstream open until it exits. A second signal sto
 	f.Lookup("admin").Usage = "host:port of Envoy's admin interface (default a Unix socket that only the current user can access)"
 	f.StringVar(&r.config.Program, "envoy", "envoy", "path of Envoy, or its name on the PATH")
 	f.DurationVar(&r.config.DrainTimeout, "drain-timeout", 25*time.Second, "how long to wait for requests and connections after a signal; 0 is no wait")
+	f.DurationVar(&r.config.MinDrain, "min-drain", 0, "how long to keep running after a signal even if unused (default 5s for a sidecar with --listen or --upstream)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r.id, r.config.Arguments = args[0], args[1:]
 		if err := r.check(cmd); err != nil {
 			return err
+		}
+		if r.hasMinDrain = f.Changed("min-drain"); r.hasMinDrain && (r.config.MinDrain < 0 || r.config.MinDrain > r.config.DrainTimeout) {
+			return fault.Field("--min-drain", "must be between 0s and --drain-timeout, which is %v", r.config.DrainTimeout)
 		}
 		if err := envoy.CheckArguments(r.config.Arguments); err != nil {
 			return err
@@ -94,6 +105,9 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 		return err
 	}
 	c.Sidecar, c.Mesh = r.envoy.Role == "sidecar", r.envoy.Service != ""
+	if c.Sidecar && !r.hasMinDrain && (r.envoy.Listen != "" || len(r.envoy.Upstreams) > 0) {
+		c.MinDrain = defaultMinDrain
+	}
 	if c.Mesh {
 		if err := r.envoy.checkFree(ctx, r.instance); err != nil {
 			return err

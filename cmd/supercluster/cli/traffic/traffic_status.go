@@ -25,7 +25,7 @@ gRPC clients. The states are:
 
   accepted        the resource affects no connected client
   applied         every affected client has the latest version
-  pending         some clients have not acknowledged it yet
+  pending         some clients have not acknowledged it yet, or a sidecar that must enforce it is not connected
   rejected        some clients rejected it; the reason is shown below the table
   target-missing  the policy's target does not exist
   conflict        another policy for the same target wins: two regions wrote one concurrently
@@ -129,6 +129,9 @@ func waitingFor(r *pb.ListTrafficStatusResponse, named bool) (pending string, er
 			return "", rolledBack(what, x.GetRollout())
 		case pb.TrafficState_TRAFFIC_STATE_PENDING, pb.TrafficState_TRAFFIC_STATE_ROLLING_OUT:
 			pending = fmt.Sprintf("%s is applied to %d of %d clients", what, x.GetApplied(), x.GetClients())
+			if missing := x.GetUnconfirmed(); len(missing) > 0 {
+				pending += "; not confirmed by " + strings.Join(missing, ", ")
+			}
 		}
 	}
 	if silent := r.GetSilentNodes(); pending == "" && len(silent) > 0 {
@@ -154,6 +157,9 @@ func printStatuses(a *cli.App, r *pb.ListTrafficStatusResponse, named bool) erro
 				if w.GetHeldBack() {
 					t.Note("%s", heldBackText(w))
 				}
+			}
+			for _, instance := range x.GetUnconfirmed() {
+				t.Note("%s: instance %s is healthy, but its sidecar or gRPC server is not connected and may enforce earlier rules", what, instance)
 			}
 			if named {
 				for _, w := range x.GetWarnings() {
