@@ -329,7 +329,8 @@ func demandWildcards(d *demandRig) func(t *testing.T) {
 		answer("www", "www.example.org")
 		eventually(t, "the new exact route", func() bool { _, body := d.get("www.example.org", "/"); return body == "www" })
 		answer("any", "*")
-		d.awaitStatus("private.back", "/", http.StatusOK)
+		d.awaitStatus("private.back", "/", http.StatusServiceUnavailable)
+		d.awaitStatus("public.example", "/", http.StatusOK)
 		d.first(t, "unused", "/", "200 unused")
 	}
 }
