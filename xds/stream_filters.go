@@ -48,8 +48,8 @@ type filterState struct {
 
 // survives reports whether the open connections may stay when the listener gets a new form.
 func (l splitListener) survives(form *encoded) bool {
-	return form.intentions == nil || l.marks.Security == form.marks.Security ||
-		l.intentions != nil && !form.intentions.Narrows(*l.intentions)
+	return l.marks.Security == form.marks.Security ||
+		form.intentions != nil && l.intentions != nil && !form.intentions.Narrows(*l.intentions)
 }
 
 // split returns the form of a listener to send, and makes its filters due.

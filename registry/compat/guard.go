@@ -14,6 +14,9 @@ import (
 // No message declares it.
 const hiddenField protowire.Number = 1000
 
+// level7Field replaces hiddenField for settings that release 0.3.0, which reads that field, would ignore.
+const level7Field protowire.Number = 1001
+
 // nobody is a client address that no connection has.
 const nobody = "0.0.0.0/32"
 
@@ -26,22 +29,26 @@ func Guard[M proto.Message](m M) M {
 		if slices.ContainsFunc(plain.GetListeners(), policy.ListenerProtects) {
 			out := proto.CloneOf(plain)
 			out.Listeners = slices.DeleteFunc(out.Listeners, policy.ListenerProtects)
-			return hide(out, &pb.Gateway{Listeners: plain.GetListeners()}).(M)
+			return hide(out, &pb.Gateway{Listeners: plain.GetListeners()}, hiddenField).(M)
 		}
 	case *pb.Access:
 		// Without external.headers, the service could judge another request than the client's.
-		if len(plain.GetDeny())+len(plain.GetExternal().GetHeaders()) > 0 {
+		if all := plain.GetExternal().GetSendAll(); all || len(plain.GetDeny())+len(plain.GetExternal().GetHeaders()) > 0 {
+			field := hiddenField
+			if all {
+				field = level7Field
+			}
 			out := proto.CloneOf(plain)
 			out.Allow = []*pb.AccessRule{{Clients: []string{nobody}}}
-			return hide(out, &pb.Access{Allow: plain.GetAllow()}).(M)
+			return hide(out, &pb.Access{Allow: plain.GetAllow()}, field).(M)
 		}
 	}
 	return m
 }
 
-func hide(in, hidden proto.Message) proto.Message {
+func hide(in, hidden proto.Message, field protowire.Number) proto.Message {
 	value, _ := proto.MarshalOptions{Deterministic: true}.Marshal(hidden) // it was decoded or validated, so it encodes
-	unknown := protowire.AppendTag(in.ProtoReflect().GetUnknown(), hiddenField, protowire.BytesType)
+	unknown := protowire.AppendTag(in.ProtoReflect().GetUnknown(), field, protowire.BytesType)
 	in.ProtoReflect().SetUnknown(protowire.AppendBytes(unknown, value))
 	return in
 }
@@ -62,7 +69,7 @@ func Open(m proto.Message) {
 
 // reveal removes hiddenField from a message, and reports whether it has decoded its value.
 func reveal(in, hidden proto.Message) (found bool) {
-	Unhide(in, func(value []byte) { found = proto.Unmarshal(value, hidden) == nil }, hiddenField)
+	Unhide(in, func(value []byte) { found = proto.Unmarshal(value, hidden) == nil }, hiddenField, level7Field)
 	return found
 }
 

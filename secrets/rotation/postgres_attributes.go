@@ -5,17 +5,15 @@ import "context"
 // copyAttributes gives a login the attributes of the role that PostgreSQL checks when a client
 // connects. The others, such as CREATEDB and BYPASSRLS, apply because the login acts as the role.
 func (db *database) copyAttributes(ctx context.Context, name string) error {
-	rows, err := query(ctx, db.conn, 1, "SELECT rolsuper FROM pg_roles WHERE (rolsuper OR rolreplication) AND rolname = "+literal(db.role))
+	rows, err := query(ctx, db.conn, 1, "SELECT 1 FROM pg_roles WHERE (rolsuper OR rolreplication) AND rolname = "+literal(db.role))
 	if err != nil {
 		return postgresFailure("read the attributes of the role", err)
 	}
 	if len(rows) == 0 {
 		return nil
 	}
-	attribute := "REPLICATION"
-	if rows[0][0] == "t" {
-		attribute = "SUPERUSER"
-	}
+	// Never SUPERUSER, which the login would keep after the role has lost it.
+	const attribute = "REPLICATION"
 	switch err := db.exec(ctx, "ALTER ROLE "+identifier(name)+" "+attribute); {
 	case codeOf(err) == insufficientPrivilege:
 		return failed("PostgreSQL: role %q has the attribute %s, which the admin cannot give to a login", db.role, attribute).

@@ -32,6 +32,7 @@ local function normalize(handle)
   if info:routeName() ~= guess then
     return dots and {[":status"] = "403"} or {[":status"] = "307", location = plain .. query}
   end
+  if dots then return end -- a backend may not resolve them, and serve a path that no policy has checked
   headers:replace("x-envoy-original-path", sent) -- for logs, and for the key of the cache
   info:dynamicMetadata():set(namespace, "sent", sent)
   info:dynamicMetadata():set(namespace, "normalized", plain .. query)

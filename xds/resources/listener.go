@@ -127,7 +127,6 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 // TLS, which some clients send with every request and Envoy would refuse.
 func http1Options() *corev3.Http1ProtocolOptions {
 	return &corev3.Http1ProtocolOptions{
-		AllowCustomMethods:    true, // such as LIST in the API of Vault
 		AcceptHttp_10:         true,
 		EnableTrailers:        true,
 		DefaultHostForHttp_10: hostlessName,

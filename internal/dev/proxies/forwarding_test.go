@@ -37,7 +37,7 @@ func TestNginx_Paths(t *testing.T) {
 	p := start(t, "nginx", scenario{config: nginxPaths, files: map[string]string{"www/files/a/b.gif": "file"}})
 	for backend, paths := range map[string][]string{
 		"B1": {"/a//b%2Fc?d=//", "//", "/a%5Cb", "/a?b=%2F", "/one/a%2Fb", "/n/123456789", "/word/a%20b"},
-		"B2": {"/api/v1/group%2Fproject", "//api///v1%2fx", "/one//a", "/x/..%2Fapi/v1/", "/files//none", "/wiki/a%20b", "/n/caf%C3%A9"},
+		"B2": {"/api/v1/group%2Fproject", "//api///v1%2fx", "/one//a", "/files//none", "/wiki/a%20b", "/n/caf%C3%A9"},
 	} {
 		for _, path := range paths {
 			p.compare(request{path: path, want: reaches(backend, path)})
@@ -56,6 +56,7 @@ func TestNginx_Paths(t *testing.T) {
 		request{path: "/moved/a%2Fb?c", want: movedTo("301", "https://b.test/moved/a%2Fb?c")},
 		request{path: "/cached/a%2Fb", headers: []string{"Echo-Body: one"}, want: observation{"body": "one"}},
 		request{path: "/cached/a/b", headers: []string{"Echo-Body: two"}, want: observation{"body": "two"}},
+		request{path: "/x/..%2Fapi/v1/", want: observation{"backend": "B2"}, differs: []difference{{"uri", "/x/..%2Fapi/v1/", "/api/v1/", "forwarded in its normalized form"}}},
 		request{path: "/word/%zz", want: refused("400")},
 		request{path: "/wrong//", want: observation{"backend": ""}, differs: []difference{{"status", "403", "307", "redirected to its normalized form"}}},
 	)
@@ -90,7 +91,7 @@ func (p *pair) ordinaryTraffic() {
 	p.cases("clients do not share a login",
 		request{headers: []string{"Echo-Login: ann"}, want: observation{"user": "ann"}},
 		request{want: observation{"backend": "B1", "user": ""}})
-	p.cases("an unusual method", request{method: "LIST", want: observation{"method": "LIST"}})
+	p.cases("a method in lower case", request{method: "delete", want: refused("400")})
 	p.cases("204 with a length", request{headers: []string{"Echo-Raw: Content-Length: 2"}, differs: []difference{{"status", "204", "502", "status 204"}}})
 	p.cases("an appended parameter", request{path: "/role?role=admin", want: reaches("B1", "/role?role=admin&role=guest")})
 	p.cases("the original header", request{

@@ -228,7 +228,6 @@ filter_chains:
           '@type': type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
       http_protocol_options:
         accept_http_10: true
-        allow_custom_methods: true
         default_host_for_http_10: host.invalid
         enable_trailers: true
         ignore_http_11_upgrade:

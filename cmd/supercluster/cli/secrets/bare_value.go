@@ -11,7 +11,7 @@ import (
 
 var (
 	// plainName has no punctuation of passwords or URLs. Its second form is a key of .NET settings.
-	plainName = regexp.MustCompile(`^([\pL\pM\pN_./-]+|[A-Z][A-Za-z]*(:[A-Z][A-Za-z]*)+)$`)
+	plainName = regexp.MustCompile(`^([\pL\pM\pN_./-]+|[A-Z]\w*(:[A-Z0-9]\w*)+)$`)
 	// wordsName consists of words, in upper case, lower case or camel case.
 	wordsName = regexp.MustCompile(`^(([A-Z0-9]{0,20}|[a-z0-9]{0,20}|[A-Za-z][a-z]+([A-Z][a-z]{2,}|I[Dd]|UR[IL])*[0-9]?)([_.-]|$))+$`)
 	// padded is Base64 or Base32 with padding.
