@@ -104,10 +104,14 @@ func putCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 		}
+		// Creating an empty secret would report success and withdraw nothing.
+		request.UpdateOnly = request.GetValue() == nil && slices.Equal(request.GetUpdate(), []string{"regions"}) && len(request.GetSettings().GetRegions()) == 0
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			request.Tenant, request.Namespace, request.Options = c.Tenant, c.Namespace, options
 			r, err := pb.NewSecretServiceClient(c.Writes).PutSecret(ctx, request)
-			if e, ok := fault.As(err); ok && isMissing(e) {
+			if e, ok := fault.As(err); ok && e.Kind == fault.NotFound && request.GetUpdateOnly() {
+				return e.WithHint("if this region has lost the secret, destroy its copies in the regions that have them")
+			} else if ok && isMissing(e) {
 				return e.WithHint("to create it, omit --merge and --remove")
 			}
 			if err != nil {
