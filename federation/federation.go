@@ -143,6 +143,7 @@ func (f *Federation) makeParts() (err error) {
 	if f.fence, err = heal.NewFence(here, f.peers.Signed); err != nil {
 		return err
 	}
+	f.admission.Judge = f.fence.Judge
 	if f.uplinks, err = imports.New(imports.Config{
 		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead,
 		NewLink: func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },

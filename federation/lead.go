@@ -64,7 +64,7 @@ func (f *Federation) duties(ctx context.Context) error {
 	for {
 		err := f.duty(ctx)
 		if err == nil {
-			err = errors.Join(f.healer.Heal(ctx), f.adopter.Duty(ctx), f.progress.PublishMilestones(ctx), sums.Update(ctx), deletions.Check(ctx))
+			err = errors.Join(f.healer.Heal(ctx), f.adopt(ctx), f.progress.PublishMilestones(ctx), sums.Update(ctx), deletions.Check(ctx))
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -81,6 +81,16 @@ func (f *Federation) duties(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// adopt follows adoptions, and shows the new home's records without waiting for the next period.
+func (f *Federation) adopt(ctx context.Context) error {
+	before, err := f.here.Positions()
+	err = errors.Join(err, f.adopter.Duty(ctx))
+	if after, failed := f.here.Positions(); failed != nil || after.System == before.System {
+		return errors.Join(err, failed)
+	}
+	return errors.Join(err, f.channels.Backfill(ctx))
 }
 
 // duty does each duty once.

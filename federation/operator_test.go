@@ -3,6 +3,7 @@ package federation
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,6 +11,9 @@ import (
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/operator"
 )
+
+// revealingSeeds always run, because each reaches a state that the first 30 do not.
+var revealingSeeds = []int{39, 60, 118, 161, 172, 209, 223, 233}
 
 // TestOperatorActions runs 30 seeds, or as many as SUPERCLUSTER_OPERATOR_SEEDS says.
 func TestOperatorActions(t *testing.T) {
@@ -37,7 +41,10 @@ func numbersIn(t *testing.T, variable string) (all []int) {
 // runOperatorSeeds shrinks only the first plan that fails, because that takes dozens of runs.
 func runOperatorSeeds(t *testing.T, seeds int) {
 	only := numbersIn(t, "SUPERCLUSTER_OPERATOR_ACTIONS")
-	for seed := 1; seed <= seeds; seed++ {
+	for seed := 1; seed <= max(seeds, slices.Max(revealingSeeds)); seed++ {
+		if seed > seeds && (testing.Short() || !slices.Contains(revealingSeeds, seed)) {
+			continue
+		}
 		shrink := !t.Failed() && only == nil
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			run := func(p operator.Plan) (failure *operator.Failure) {

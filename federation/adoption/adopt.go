@@ -107,6 +107,8 @@ func (a *Adopter) move(ctx context.Context, o Order) (done *pb.AdoptResponse, er
 			home := s.alias(hex.EncodeToString(o.Home[:]))
 			if c := s.find(state.AliasSelf, home, o.Prefix); c != nil {
 				done, err = a.outcome(r, s, c)
+			} else if settled, failed := s.settled(r); !settled || failed != nil {
+				return failed // records that a join or a link has yet to show would be left out
 			} else {
 				op, err = a.begin(r, s, home, &o, time.Since(began))
 			}

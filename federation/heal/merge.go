@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -124,8 +125,14 @@ func (l *loss) mergeMissing(r state.Reader, m *merged, in *localSpace, mine *rec
 	if m.kept, err = l.h.changedHere(r, mine.Key, &l.head); err != nil || m.kept {
 		return err
 	}
+	if l.head.Position.Incarnation == l.h.row.Incarnation && l.head.Revision < mine.ModifyRevision && mine.ModifyRevision <= l.h.StartedData {
+		return nil // the copy is from another history, in which the record was never written
+	}
 	placement := placementKey(space{in.Tenant, in.Namespace}, "")
 	if !m.key.Regional {
+		if slices.ContainsFunc(l.h.postponed, func(prefix string) bool { return strings.HasPrefix(placement.Name+m.key.Name, prefix) }) {
+			return nil // it left the channel because another region adopted it
+		}
 		placement.Name += in.Home(m.key.Name).Prefix
 	}
 	placed, _, err := state.Get(r, placement, 0)

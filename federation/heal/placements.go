@@ -150,7 +150,7 @@ func (s *lostSetup) successorsArrived(r state.Reader, in *localSpace, p *lostPla
 	}
 	arrived, err := state.ImportedThrough(r, alias, p.adoption.GetIncarnation(), p.adoption.GetSequences())
 	if name := s.f.peers.Name(p.home); !arrived {
-		s.incomplete = true
+		s.incomplete, s.postponed = true, append(s.postponed, placementKey(space{in.Tenant, in.Namespace}, p.prefix).Name)
 		s.blocked(name, reviewLoss, "region %s has adopted prefix %q of namespace %s, and its records have not arrived here; see `supercluster federation lag`",
 			name, p.prefix, in.Namespace)
 	}

@@ -28,6 +28,8 @@ type healing struct {
 	// contained has, by channel, the newest revision that a peer offers and that the old data has too.
 	contained map[uint32]uint64
 	channels  []record.Channel
+	// postponed has the names of the placement records of adoptions that cannot be followed yet.
+	postponed []string
 }
 
 func (h *healing) writer() record.Writer { return record.RecoveryWriter(h.f.here.Now().UnixNano()) }

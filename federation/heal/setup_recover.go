@@ -196,7 +196,8 @@ func (s *lostSetup) recoverImport(ctx context.Context, have, want *pb.PeerSetup)
 		return nil // an operator has linked the tenant differently
 	}
 	for remote, uid := range have.GetLinks() {
-		if err == nil && want.GetLinks()[remote] != uid {
+		// A setup without the tenant can come from a region that was started empty by mistake.
+		if err == nil && want.GetLinks()[remote] != uid && s.doc.GetSetup().GetTenants()[uid] != "" {
 			err = link(remote, 0)
 		}
 	}

@@ -33,6 +33,10 @@ const (
 
 // Admission joins regions: it makes and redeems invitations of this region, and accepts those of others.
 type Admission struct {
+	// Judge is called with a head that this region signed, according to a region that has joined. It
+	// may be nil, and must be set before the Admission is used.
+	Judge func(ctx context.Context, head []byte)
+
 	here  *local.Region
 	peers *Registry
 	dial  func(ctx context.Context, region [16]byte, address string) (*link.Conn, error)
@@ -191,7 +195,8 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 	if err != nil {
 		return nil, err
 	}
-	return local.Encode(&pb.JoinResponse{Region: own})
+	a.judge(ctx, m.GetHead())
+	return local.Encode(&pb.JoinResponse{Region: own, Head: a.importedHead(who.Region)})
 }
 
 // fits fails if a region cannot become a peer by its document. nameIsFree judges its name.
@@ -278,7 +283,11 @@ func (a *Admission) accept(ctx context.Context, inv *pb.Invitation, newKeys [16]
 	if err := a.peers.confirmFormerKey(ctx, inv.GetReplacedKey(), newKeys == a.peers.self); err != nil {
 		return nil, err
 	}
-	doc, err := a.knock(ctx, region, inv)
+	response, err := a.knock(ctx, region, inv)
+	if err != nil {
+		return nil, err
+	}
+	doc, err := openDocument(response.GetRegion())
 	if err != nil {
 		return nil, err
 	}
@@ -291,6 +300,7 @@ func (a *Admission) accept(ctx context.Context, inv *pb.Invitation, newKeys [16]
 	if err := a.peers.admitPeer(ctx, region, doc, w); err != nil {
 		return nil, err
 	}
+	a.judge(ctx, response.GetHead())
 	return &pb.Peer{Region: doc, Fingerprints: a.here.Identity.Fingerprints(doc.GetCaCertificates())}, nil
 }
 
@@ -306,13 +316,13 @@ func (a *Admission) mayAccept(region [16]byte, inv *pb.Invitation, newKeys bool)
 	return a.peers.nameIsFree(inv.GetRegionId(), inv.GetRegion())
 }
 
-// knock sends the invitation to the first of its addresses that answers, and returns the document of the inviting region.
-func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitation) (*pb.Region, error) {
+// knock sends the invitation to the first of its addresses that answers, and returns the response of the inviting region.
+func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitation) (*pb.JoinResponse, error) {
 	var last error
 	for _, address := range inv.GetAddresses() {
-		doc, reached, err := a.knockAt(ctx, region, address, inv)
+		response, reached, err := a.knockAt(ctx, region, address, inv)
 		if err == nil {
-			return doc, nil
+			return response, nil
 		}
 		if last = err; reached {
 			return nil, err // it was heard and refused: another server of the region says the same
@@ -323,7 +333,7 @@ func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitati
 }
 
 // knockAt sends the invitation to one address. reached reports that a server of the region got it, so that trying others is useless.
-func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string, inv *pb.Invitation) (doc *pb.Region, reached bool, err error) {
+func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string, inv *pb.Invitation) (_ *pb.JoinResponse, reached bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 	defer cancel()
 	c, err := a.dial(ctx, region, address)
@@ -344,7 +354,7 @@ func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string
 	if err != nil {
 		return nil, false, err
 	}
-	request := &pb.JoinRequest{Secret: inv.GetSecret(), Region: own}
+	request := &pb.JoinRequest{Secret: inv.GetSecret(), Region: own, Head: a.importedHead(region)}
 	if p := a.peers.Find(region); p.hasCA() && !sameCA(p.Doc.GetCaCertificates(), inv.GetCaCertificates()) {
 		request.ReplacedKey = p.Doc.GetFeedKey()
 	}
@@ -363,8 +373,7 @@ func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string
 	if err := proto.Unmarshal(answer.Body, out); err != nil {
 		return nil, true, fault.New(fault.Invalid, "the response to the invitation is malformed")
 	}
-	doc, err = openDocument(out.GetRegion())
-	return doc, true, err
+	return out, true, nil
 }
 
 // RemovePeer ends the exchange with a region. What came from it is no longer shown.

@@ -55,3 +55,23 @@ func (g *Registry) RecoverPeer(ctx context.Context, id [16]byte, want *pb.PeerSe
 	}
 	return err
 }
+
+// importedHead returns the head of a region's first channel, which shows the region whether it has
+// lost its data, or nil.
+func (a *Admission) importedHead(region [16]byte) []byte {
+	var channel record.FeedState
+	_ = a.here.Read(func(r state.Reader) error { // without it, the region learns the same from the first offers
+		alias, _, found, err := state.FindRegion(r, region)
+		if found {
+			channel, _, err = state.FeedStateOf(r, alias, 1)
+		}
+		return err
+	})
+	return channel.Head
+}
+
+func (a *Admission) judge(ctx context.Context, head []byte) {
+	if a.Judge != nil {
+		a.Judge(ctx, head)
+	}
+}

@@ -20,6 +20,11 @@ func (c *sessionCheck) checkHomes(adopted bool) error {
 		if p.Home == state.AliasSelf || p.Home != c.alias && (!adopted || p.From == 0) {
 			continue
 		}
+		if p.From == state.AliasSelf {
+			if err := c.checkLeftovers(p); err != nil {
+				return err
+			}
+		}
 		home := c
 		if p.Home != c.alias {
 			regions, err := state.Regions(c.rows)
@@ -63,4 +68,24 @@ func (c *sessionCheck) checkAdopter(prefix string) error {
 		}
 	}
 	return c.checkShown()
+}
+
+// checkLeftovers fails while this region, as the former home, has yet to set aside a record of the
+// subject. The new home may have deleted it.
+func (c *sessionCheck) checkLeftovers(p record.Placement) error {
+	s := &c.subject
+	names := record.Range{Shard: record.ShardData, Tenant: s.Tenant, Namespace: s.Namespace, Kind: s.Kind, From: s.Name, To: s.Name + "\x00"}
+	if s.List {
+		names.From = max(s.Name, p.Prefix) // one is a prefix of the other
+		names.To = record.PrefixEnd(names.From)
+	}
+	return state.EachHead(c.rows, names, func(rec *record.Record) error {
+		if rec.Origin != (record.Origin{}) || c.space.Home(rec.Key.Name).Prefix != p.Prefix {
+			return nil
+		}
+		if _, listed, err := state.Get(c.rows, record.SupersededKey(rec.Key, rec.ModifyRevision), 0); err != nil || listed && state.Retainable(s.Kind) {
+			return err
+		}
+		return c.hidden(fault.Unavailable, "this region still has its own records from before an adoption")
+	})
 }

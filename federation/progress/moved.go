@@ -5,6 +5,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -72,7 +73,7 @@ func (c *sessionCheck) incarnations() (records, described uint64, err error) {
 // without an adoption.
 func (c *sessionCheck) checkMoved() error {
 	moved := func(p record.Placement) bool {
-		return p.Home != c.alias && p.From != c.alias && !slices.Contains(c.adoptedPrefixes, p.Prefix)
+		return p.Home != c.alias && (c.later || p.From != c.alias && !slices.Contains(c.adoptedPrefixes, p.Prefix))
 	}
 	if c.own() || c.subject.Complete || c.write.System || !slices.ContainsFunc(c.subject.placements(c.space), moved) {
 		return nil
@@ -89,6 +90,9 @@ func (c *sessionCheck) checkMoved() error {
 			k, err := record.DecodeFeedKey(change.Key)
 			if err == nil && k.Tenant == c.tenant && k.Namespace == c.space.Namespace && k.Kind == c.subject.Kind &&
 				c.subject.has(k.Name) && moved(c.space.Home(k.Name)) {
+				if c.later {
+					return c.hidden(fault.Unavailable, "the two regions disagree about the home")
+				}
 				return c.lost("was replaced as the home without an adoption")
 			}
 		}

@@ -47,6 +47,9 @@ type sessionCheck struct {
 	// with an adoption that included the write.
 	adoptedPrefixes []string
 	handovers       [][]*pb.AdoptionStep
+	// later is set if the write came after the last adoption from its region, which may have adopted
+	// the names back since.
+	later bool
 }
 
 type sessionChannel struct {
@@ -81,7 +84,7 @@ func (c *sessionCheck) visible() (bool, error) {
 		if settled, err := c.homesSettled(); err != nil || !settled {
 			return false, err
 		}
-		c.classes = slices.DeleteFunc(slices.Clone(c.classes), func(class record.Class) bool { return class == c.subject.Kind.Row().Class })
+		c.classes = slices.DeleteFunc(slices.Clone(c.classes), func(class record.Class) bool { return class == c.subject.Kind.Row().Class && !c.later })
 	}
 	switch {
 	case len(c.classes) == 0 && (adopted || !c.own()):
@@ -290,6 +293,8 @@ func (c *sessionCheck) checkAdoptions() (adopted bool, err error) {
 				c.handovers = append(c.handovers, steps[i:])
 			} else if !c.writtenAfter(step, p.Home == c.alias) {
 				return false, c.lost("was replaced as the home before the write was known to be replicated")
+			} else if !c.own() && !slices.ContainsFunc(steps[i+1:], func(s *pb.AdoptionStep) bool { return bytes.Equal(s.GetFrom(), step.GetFrom()) }) {
+				c.later = true
 			}
 		}
 	}

@@ -171,7 +171,7 @@ func (m *model) checkReading(region string, v *version, r Reading, converged boo
 		return violated(ShowsWrites, "%s returns %q for %s with the token of action %d, which wrote %q in %s", region, r.Value, v.Name, v.id, v.Value, v.writer)
 	case converged && r.TimedOut:
 		return violated(ShowsWrites, "%s neither shows the write of action %d to %s, nor says that it is lost: %v", region, v.id, v.Name, r.Err)
-	case converged && r.Err != nil && !v.forfeited:
+	case converged && r.Err != nil && !v.forfeited && !v.unproven:
 		return violated(ShowsWrites, "%s rejects the token of action %d, whose write to %s was not lost: %v", region, v.id, v.Name, r.Err)
 	}
 	return nil

@@ -18,6 +18,9 @@ type version struct {
 	// forfeited is set if regions may return to an earlier version: an operator has accepted the loss
 	// or chosen another home, or all copies were destroyed. The last copy must still be listed.
 	forfeited bool
+	// unproven is set for a deletion whose home lacked the record when it accepted a loss. The home
+	// may have lost the deletion together with the record, so reads may reject its token.
+	unproven bool
 	// secretFrom has the peers that the writer had removed before the write.
 	secretFrom map[string]bool
 }
@@ -193,7 +196,10 @@ func (m *model) acceptLoss(region string) {
 	})
 	for _, v := range m.versions {
 		isHome := m.anyRegion(func(_ string, s *State) bool { return s.Homes[prefixOf(v.Name)] == region })
-		v.forfeited = v.forfeited || isHome && m.states[region].Records[v.Name] != v.Value
+		v.unproven = v.unproven || isHome && v.Value == ""
+		// A region that has lost its own adoption has only the former home's copy.
+		lostAdoption := slices.Contains(m.adopters[prefixOf(v.Name)], region) && m.states[region].Homes[prefixOf(v.Name)] != region
+		v.forfeited = v.forfeited || isHome && (lostAdoption || m.states[region].Records[v.Name] != v.Value)
 	}
 	for p := range m.removals {
 		if p.region == region && (m.states[region].hasPeer(p.peer) || len(m.states[region].Homes) == 0) {

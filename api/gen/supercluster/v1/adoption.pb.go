@@ -559,7 +559,8 @@ type AdoptionStep struct {
 	Time      int64  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
 	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	// How far the new home had imported each channel of the former home, by channel ID. Later writes
-	// of the former home were not adopted.
+	// of the former home were not adopted. Keys with bit 31 set are channels of the new home, with the
+	// position at which they had all adopted records.
 	Adopted       map[uint32]*AdoptedPosition `protobuf:"bytes,5,rep,name=adopted,proto3" json:"adopted,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4112,7 +4112,10 @@ type JoinRequest struct {
 	Secret []byte                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
 	Region *SignedRegion          `protobuf:"bytes,3,opt,name=region,proto3" json:"region,omitempty"`
 	// The feed key of the inviting region that the joining region is about to replace, if any.
-	ReplacedKey   []byte `protobuf:"bytes,4,opt,name=replaced_key,json=replacedKey,proto3" json:"replaced_key,omitempty"`
+	ReplacedKey []byte `protobuf:"bytes,4,opt,name=replaced_key,json=replacedKey,proto3" json:"replaced_key,omitempty"`
+	// The signed head of the inviting region's first channel, if the joining region has imported it.
+	// A region that was rebuilt fences itself for it before the join is complete.
+	Head          []byte `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4168,9 +4171,18 @@ func (x *JoinRequest) GetReplacedKey() []byte {
 	return nil
 }
 
+func (x *JoinRequest) GetHead() []byte {
+	if x != nil {
+		return x.Head
+	}
+	return nil
+}
+
 type JoinResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Region        *SignedRegion          `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Region *SignedRegion          `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
+	// The signed head of the joining region's first channel, as in JoinRequest.
+	Head          []byte `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4208,6 +4220,13 @@ func (*JoinResponse) Descriptor() ([]byte, []int) {
 func (x *JoinResponse) GetRegion() *SignedRegion {
 	if x != nil {
 		return x.Region
+	}
+	return nil
+}
+
+func (x *JoinResponse) GetHead() []byte {
+	if x != nil {
+		return x.Head
 	}
 	return nil
 }
@@ -4639,13 +4658,15 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x0eForwardedScope\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\x85\x01\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\x99\x01\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x125\n" +
 	"\x06region\x18\x03 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12!\n" +
-	"\freplaced_key\x18\x04 \x01(\fR\vreplacedKeyJ\x04\b\x02\x10\x03\"K\n" +
+	"\freplaced_key\x18\x04 \x01(\fR\vreplacedKey\x12\x12\n" +
+	"\x04head\x18\x05 \x01(\fR\x04headJ\x04\b\x02\x10\x03\"_\n" +
 	"\fJoinResponse\x125\n" +
-	"\x06region\x18\x02 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06regionJ\x04\b\x01\x10\x02\"y\n" +
+	"\x06region\x18\x02 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12\x12\n" +
+	"\x04head\x18\x03 \x01(\fR\x04headJ\x04\b\x01\x10\x02\"y\n" +
 	"\x0fAddressExchange\x125\n" +
 	"\x06region\x18\x01 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12/\n" +
 	"\x06others\x18\x02 \x03(\v2\x17.supercluster.v1.RegionR\x06others\"H\n" +
