@@ -46,7 +46,7 @@ func readSetup(r state.Reader) (*pb.RegionSetup, error) {
 		return nil, err
 	}
 	setup := &pb.RegionSetup{Tenants: map[string]string{}}
-	for alias := uint32(state.AliasSelf + 1); int(alias) <= len(regions); alias++ {
+	for alias := state.AliasSelf + 1; int(alias) <= len(regions); alias++ {
 		p, err := peering.ReadSetup(r, regions[alias-1])
 		if err != nil {
 			return nil, err

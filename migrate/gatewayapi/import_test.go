@@ -175,7 +175,7 @@ func TestImport_BadInput(t *testing.T) {
 	}
 	for input, want := range map[string]string{
 		"": "there is no Gateway", plain + "a: [\n": "in.yaml:", plain + "---\na: b\n": "in.yaml:7: this is not a Kubernetes object",
-		plain + plain: "already defined", plain + "kind: Gateway\n": "in.yaml:6", bomb: "counting aliases",
+		plain + plain: "already defined", plain + "kind: Gateway\n": "in.yaml:6", bomb: "nested more than 100 levels deep",
 	} {
 		if _, err := importText(t, input); !fault.Is(err, fault.Invalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.100q: got %v, want %q", input, err, want)

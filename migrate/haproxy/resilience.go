@@ -101,8 +101,8 @@ func (r *resilience) retryAfterTimeout(p *proxy) {
 	}
 	t := r.message.GetTimeouts()
 	if t.Try = idleTime(try); t.GetIdle().AsDuration() > 0 {
-		attempts := time.Duration(1 + cmp.Or(r.message.GetRetry().GetAttempts(), 2))
-		t.Idle = idleTime(max(t.GetIdle().AsDuration(), attempts*t.GetTry().AsDuration()+time.Second))
+		attempts := 1 + cmp.Or(r.message.GetRetry().GetAttempts(), 2)
+		t.Idle = idleTime(max(t.GetIdle().AsDuration(), time.Duration(attempts)*t.GetTry().AsDuration()+time.Second))
 	}
 	l.Differs("It also becomes `timeouts.try`, and `timeouts.idle` covers all attempts. Only GET, HEAD and OPTIONS are retried after it.")
 }

@@ -56,7 +56,10 @@ func TestNginx_Paths(t *testing.T) {
 		request{path: "/moved/a%2Fb?c", want: movedTo("301", "https://b.test/moved/a%2Fb?c")},
 		request{path: "/cached/a%2Fb", headers: []string{"Echo-Body: one"}, want: observation{"body": "one"}},
 		request{path: "/cached/a/b", headers: []string{"Echo-Body: two"}, want: observation{"body": "two"}},
-		request{path: "/x/..%2Fapi/v1/", want: observation{"backend": "B2"}, differs: []difference{{"uri", "/x/..%2Fapi/v1/", "/api/v1/", "forwarded in its normalized form"}}},
+		request{path: "/x/..%2Fapi/v1/", want: observation{"backend": "B2"}, differs: []difference{
+			{"uri", "/x/..%2Fapi/v1/", "/api/v1/", "forwarded in its normalized form"},
+			{"request.x-uri", "/x/..%2Fapi/v1/", "/api/v1/", "forwarded in its normalized form"},
+		}},
 		request{path: "/word/%zz", want: refused("400")},
 		request{path: "/wrong//", want: observation{"backend": ""}, differs: []difference{{"status", "403", "307", "redirected to its normalized form"}}},
 	)
