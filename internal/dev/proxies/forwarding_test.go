@@ -94,7 +94,10 @@ func (p *pair) ordinaryTraffic() {
 	p.cases("clients do not share a login",
 		request{headers: []string{"Echo-Login: ann"}, want: observation{"user": "ann"}},
 		request{want: observation{"backend": "B1", "user": ""}})
-	p.cases("a method in lower case", request{method: "delete", want: refused("400")})
+	// It would pass a rule that denies DELETE.
+	if got := p.gateway.observe(p.t.Context(), request{method: "delete"}); got["status"] != "400" {
+		p.t.Errorf("a method in lower case: %v", got)
+	}
 	p.cases("204 with a length", request{headers: []string{"Echo-Raw: Content-Length: 2"}, differs: []difference{{"status", "204", "502", "status 204"}}})
 	p.cases("an appended parameter", request{path: "/role?role=admin", want: reaches("B1", "/role?role=admin&role=guest")})
 	p.cases("the original header", request{

@@ -36,7 +36,8 @@ func (p Previewer) guard(a *cli.App, cmd *cobra.Command) *placementGuard {
 	return g
 }
 
-func (g *placementGuard) run(kind string, prepare, change call) error {
+// run takes the command that is running, which differs from g.cmd in the group of a kind.
+func (g *placementGuard) run(cmd *cobra.Command, kind string, prepare, change call) error {
 	if g.preview != nil {
 		if cli.KindName(kind) == "placement" {
 			return g.preview(&g.request, prepare, change)
@@ -45,7 +46,7 @@ func (g *placementGuard) run(kind string, prepare, change call) error {
 			return err
 		}
 	}
-	return g.a.Call(g.cmd, change)
+	return g.a.Call(cmd, change)
 }
 
 func (g *placementGuard) put(p *pb.Placement, force bool) {

@@ -167,7 +167,7 @@ also contain the kind and name if they match the arguments. Use ` + "`apply`" + 
 			}
 			return nil
 		}
-		return g.run(args[0], parse, func(ctx context.Context, c *cli.Client) error {
+		return g.run(cmd, args[0], parse, func(ctx context.Context, c *cli.Client) error {
 			if in == nil {
 				if err := parse(ctx, c); err != nil {
 					return err
@@ -226,7 +226,7 @@ func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
 	g := previewer.guard(a, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return g.run(args[0], g.deletion(args[1], *force), func(ctx context.Context, c *cli.Client) error {
+		return g.run(cmd, args[0], g.deletion(args[1], *force), func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err

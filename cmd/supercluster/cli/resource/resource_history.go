@@ -146,7 +146,7 @@ func resourceRollbackCommand(a *cli.App, previewer Previewer) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return g.run(args[0], g.rollback(args[1], to, *force), func(ctx context.Context, c *cli.Client) error {
+		return g.run(cmd, args[0], g.rollback(args[1], to, *force), func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
