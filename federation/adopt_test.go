@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
+	"supercluster/region/state"
 )
 
 var defaultSpace = adoption.Space{Tenant: 1, Namespace: 1}
@@ -83,5 +85,73 @@ func TestAdopt_TwoAtOnce(t *testing.T) {
 		if all, _, err := c.fed().Adopter().Superseded(defaultSpace, ""); len(all) != 1 || !c.has(b, config("app0"), "old") {
 			w.t.Errorf("set aside: %+v, %v", all, err)
 		}
+	})
+}
+
+// delays makes a region reject some operations for a time.
+func (s *site) delays(d time.Duration, which func(*record.Op) bool) {
+	end := time.Now().Add(d)
+	s.refusing(func(op *record.Op) error {
+		if time.Now().Before(end) && which(op) {
+			return errors.New("delayed")
+		}
+		return nil
+	})
+}
+
+func isPlacement(op *record.Op) bool { return op.Place != nil }
+
+func TestAdopt_ThirdRegionFollowsLast(t *testing.T) {
+	for _, late := range []string{"own placement", "placements of the home", "snapshot"} {
+		t.Run(late, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				w := newWorld(t, 40*time.Millisecond)
+				defer w.close()
+				w.tuning.KeepRecords = 10
+				a, b, c := w.three()
+				a.put(config("app"), "old")
+				w.converge(time.Minute)
+				before, _, _ := state.Get(c.store.pin(), config("app"), 0)
+				w.isolate(a, true)
+				b.adopts(b, time.Minute, "")
+				w.isolate(a, false)
+				w.until(time.Minute, "all have caught up", func() bool { return a.behind(b) == "" && c.direct(a) })
+				switch late {
+				case "own placement":
+					c.delays(30*time.Second, isPlacement)
+				case "placements of the home":
+					c.delays(2*time.Second, func(op *record.Op) bool {
+						return op.Import != nil && op.Import.Channel == uint32(record.ClassControl)
+					})
+				case "snapshot":
+					w.isolate(c, true)
+					for i := range 100 {
+						a.put(config("other"), fmt.Sprint(i))
+					}
+					time.Sleep(time.Minute) // virtual: the log is trimmed
+					c.delays(40*time.Second, isPlacement)
+				}
+				a.adopts(b, time.Minute, "")
+				w.isolate(c, false)
+				b.put(config("app"), "new")
+				w.until(time.Minute, "the third region follows", func() bool { return c.has(b, config("app"), "new") && c.behind(a) == "" })
+				if after, _, err := state.Get(c.store.pin(), config("app"), 0); err != nil || after.CreateRevision != before.CreateRevision {
+					t.Errorf("the record was missing in between: created at %d, then at %d (%v)", before.CreateRevision, after.CreateRevision, err)
+				}
+			})
+		})
+	}
+}
+
+func TestAdopt_ImportsResumeWithoutFollowing(t *testing.T) {
+	withLostHome(t, 1, func(w *world, a, b, c *site) {
+		b.adopts(b, time.Minute, "")
+		w.isolate(a, false)
+		w.until(time.Minute, "the former home has caught up", func() bool { return a.behind(b) == "" })
+		c.delays(time.Hour, isPlacement)
+		a.adopts(b, time.Minute, "")
+		a.put(instance("web/1"), "up")
+		w.until(20*time.Second, "instances do not wait", func() bool { return c.has(a, instance("web/1"), "up") })
+		w.until(90*time.Second, "the wait ends", func() bool { return c.behind(a) == "" })
 	})
 }

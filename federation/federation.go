@@ -144,8 +144,9 @@ func (f *Federation) makeParts() (err error) {
 		return err
 	}
 	f.admission.Judge = f.fence.Judge
+	f.adopter = adoption.New(adoption.Config{Here: here, Peers: f.peers, Operator: f.operator, Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) }})
 	if f.uplinks, err = imports.New(imports.Config{
-		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead,
+		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead, Handover: f.adopter.Handover,
 		NewLink: func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
 	}); err != nil {
 		return err
@@ -158,7 +159,6 @@ func (f *Federation) makeParts() (err error) {
 	f.healer, f.verifier = heal.New(here, f.peers, f.uplinks, f.fence), heal.NewVerifier(here, f.peers, f.uplinks)
 	f.progress.BackupRevision = f.healer.BackupRevision
 	f.channels, f.placements = channels.New(here, f.peers, f.progress.Ages, f.uplinks), placement.New(here, f.peers)
-	f.adopter = adoption.New(adoption.Config{Here: here, Peers: f.peers, Operator: f.operator, Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) }})
 	if f.gauges, err = newGauges(here.Meter, f); err != nil {
 		return err
 	}

@@ -44,10 +44,13 @@ type Adopter struct {
 	swept map[int64]bool
 	// nextPrune is the earliest time at which Duty looks at the dropped copies again.
 	nextPrune time.Time
+	handovers handovers
 }
 
 // New returns the Adopter of this region.
-func New(cfg Config) *Adopter { return &Adopter{cfg: cfg, swept: map[int64]bool{}} }
+func New(cfg Config) *Adopter {
+	return &Adopter{cfg: cfg, swept: map[int64]bool{}, handovers: handovers{last: map[[16]byte]handover{}}}
+}
 
 // Order asks for the names with a prefix to get a new home.
 type Order struct {

@@ -11,7 +11,7 @@ import (
 
 // apply has the region apply messages in order. Consecutive batches become one log entry where they fit.
 func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []*feed.Message) error {
-	messages = p.answers(messages)
+	messages, received := p.answers(messages), time.Now()
 	for i := 0; i < len(messages); {
 		n := mergeable(messages[i:])
 		m := merge(messages[i : i+n])
@@ -27,6 +27,9 @@ func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []
 			return err
 		}
 		if op != nil {
+			if err := p.awaitHandover(ctx, op, received); err != nil {
+				return err
+			}
 			if err := p.propose(ctx, op, m); err != nil {
 				return err
 			}

@@ -190,6 +190,21 @@ func AppendFeedRecord(dst []byte, r *FeedRecord) []byte {
 	return dst
 }
 
+// Unexports reports whether an encoded feed record is part of a backfill and takes a record out of
+// its channel. It does not decode ordinary writes.
+func Unexports(b []byte) bool {
+	if len(b) < 2 || b[1]&feedBackfill == 0 {
+		return false
+	}
+	r, _ := DecodeFeedRecord(b) // a malformed record has no changes
+	for i := range r.Changes {
+		if r.Changes[i].Op == FeedUnexport {
+			return true
+		}
+	}
+	return false
+}
+
 // DecodeFeedRecord reads a feed record. Keys and entries point into b; they are not decoded.
 func DecodeFeedRecord(b []byte) (r FeedRecord, err error) {
 	c := cursor{b: b}

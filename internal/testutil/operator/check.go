@@ -125,13 +125,8 @@ func (m *model) checkRecords(region string) *Failure {
 }
 
 // mayHide reports whether a region may hide the records of a prefix, because there was a removal
-// between it and their home, or the region that has adopted them from that home, or because that
-// home has followed an adoption before the region has.
+// between it and their home, or the region that has adopted them from that home.
 func (m *model) mayHide(region, prefix string) bool {
-	home := m.states[region].Homes[prefix]
-	if s := m.states[home]; s != nil && s.Homes[prefix] != home && slices.Contains(m.adopters[prefix], s.Homes[prefix]) {
-		return true
-	}
 	return slices.ContainsFunc(append([]string{m.states[region].Homes[prefix]}, m.adopters[prefix]...), func(home string) bool {
 		return m.parted[pair{region, home}] || m.parted[pair{home, region}]
 	})

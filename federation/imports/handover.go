@@ -1,0 +1,94 @@
+package imports
+
+import (
+	"context"
+	"time"
+
+	"supercluster/federation/feed"
+	"supercluster/internal/lifecycle"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// A home that follows an adoption takes the records out of its channels. Its placements and the
+// adopter's records travel in other channels, so they can arrive later. Applying the removal first
+// would leave this region without routes and configuration until it follows the adoption too.
+
+const (
+	// confirmProbes bounds the wait for a home's placements, which a relay of a lost home never confirms.
+	confirmProbes = 5
+	handoverPoll  = 50 * time.Millisecond
+)
+
+// awaitHandover delays an operation that may remove placed records, until it is known whether their
+// home has given them to an adopter, and until this region has followed if so.
+func (p *puller) awaitHandover(ctx context.Context, op *record.Op, received time.Time) error {
+	if !mayUnexport(op) {
+		return nil
+	}
+	if peers, _ := p.all.peers.List(); len(peers) < 2 || p.all.cfg.Handover == nil {
+		return nil
+	}
+	controls, placed, err := p.placementChannels()
+	if err != nil || !placed {
+		return err
+	}
+	for {
+		confirmed := p.confirmedSince(controls, received) // before the placements are read
+		home, pending, err := p.all.cfg.Handover(p.name.Region)
+		if err != nil || !home || confirmed && !pending {
+			return err
+		}
+		p.waits()
+		p.all.routes.moves(p.name)
+		if !lifecycle.Sleep(ctx, handoverPoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (p *puller) confirmedSince(channels []feed.ChannelID, at time.Time) bool {
+	waited := time.Since(at)
+	for _, name := range channels {
+		if p.all.ages.Of(name) > waited {
+			return waited > confirmProbes*p.all.here.Tuning.ProbeEvery
+		}
+	}
+	return true
+}
+
+// placementChannels returns the channels in which the puller's region sends its placements, and
+// whether the puller's own channel may have brought placed records.
+func (p *puller) placementChannels() (controls []feed.ChannelID, placed bool, err error) {
+	home := p.all.peers.Find(p.name.Region)
+	if home == nil {
+		return nil, false, nil
+	}
+	err = p.all.here.Read(func(r state.Reader) error {
+		return state.EachFeedState(r, home.Alias, func(channel uint32, s *record.FeedState) error {
+			doc, err := record.DecodeChannelDocument(s.Document)
+			switch class := doc.Channel.Class; {
+			case err != nil || s.Records == 0: // not imported yet, or withdrawn
+			case class == record.ClassControl:
+				controls = append(controls, feed.ChannelID{Region: p.name.Region, Channel: channel})
+			case channel == p.name.Channel:
+				placed = class == record.ClassConfig || class == record.ClassServices
+			}
+			return nil
+		})
+	})
+	return controls, placed, err
+}
+
+// mayUnexport reports whether an operation starts a snapshot, or removes a record that was not deleted.
+func mayUnexport(op *record.Op) bool {
+	if op.Import == nil {
+		return op.Replace != nil && len(op.Replace.From) == 0
+	}
+	for _, encoded := range op.Import.Records {
+		if record.Unexports(encoded) {
+			return true
+		}
+	}
+	return false
+}
