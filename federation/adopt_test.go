@@ -101,6 +101,35 @@ func (s *site) delays(d time.Duration, which func(*record.Op) bool) {
 
 func isPlacement(op *record.Op) bool { return op.Place != nil }
 
+func importsPlacements(op *record.Op) bool {
+	return op.Import != nil && op.Import.Channel == uint32(record.ClassControl)
+}
+
+func TestAdopt_ThirdRegionMissesAHandBack(t *testing.T) {
+	withLostHome(t, 1, func(w *world, a, b, c *site) {
+		before, _, _ := state.Get(c.store.pin(), config("app0"), 0)
+		w.isolate(c, true)
+		b.adopts(b, time.Minute, "")
+		w.heal(a, b)
+		w.until(time.Minute, "the former home has caught up", func() bool { return a.behind(b) == "" })
+		a.adopts(b, time.Minute, "")
+		w.cut(a, b)
+		a.adopts(a, time.Minute, "")
+		a.put(config("app0"), "new")
+		w.isolate(c, false)
+		w.until(time.Minute, "the third region has caught up", func() bool { return c.has(a, config("app0"), "new") })
+		c.keptThroughout(&before)
+	})
+}
+
+// keptThroughout checks that a record has not been deleted and created again.
+func (s *site) keptThroughout(before *record.Record) {
+	s.w.t.Helper()
+	if now, _, err := state.Get(s.store.pin(), before.Key, 0); err != nil || now.CreateRevision != before.CreateRevision {
+		s.w.t.Errorf("the record was missing in between: created at %d, then at %d (%v)", before.CreateRevision, now.CreateRevision, err)
+	}
+}
+
 func TestAdopt_ThirdRegionFollowsLast(t *testing.T) {
 	for _, late := range []string{"own placement", "placements of the home", "snapshot"} {
 		t.Run(late, func(t *testing.T) {
@@ -120,9 +149,7 @@ func TestAdopt_ThirdRegionFollowsLast(t *testing.T) {
 				case "own placement":
 					c.delays(30*time.Second, isPlacement)
 				case "placements of the home":
-					c.delays(2*time.Second, func(op *record.Op) bool {
-						return op.Import != nil && op.Import.Channel == uint32(record.ClassControl)
-					})
+					c.delays(2*time.Second, importsPlacements)
 				case "snapshot":
 					w.isolate(c, true)
 					for i := range 100 {
@@ -135,9 +162,7 @@ func TestAdopt_ThirdRegionFollowsLast(t *testing.T) {
 				w.isolate(c, false)
 				b.put(config("app"), "new")
 				w.until(time.Minute, "the third region follows", func() bool { return c.has(b, config("app"), "new") && c.behind(a) == "" })
-				if after, _, err := state.Get(c.store.pin(), config("app"), 0); err != nil || after.CreateRevision != before.CreateRevision {
-					t.Errorf("the record was missing in between: created at %d, then at %d (%v)", before.CreateRevision, after.CreateRevision, err)
-				}
+				c.keptThroughout(&before)
 			})
 		})
 	}

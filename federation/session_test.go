@@ -256,3 +256,12 @@ func TestSession_AdopterIsRemoved(t *testing.T) {
 		c.sessionFails(write, fault.Conflict, "no longer a peer")
 	})
 }
+
+func TestSession_RecordsOvertakeTheAdoption(t *testing.T) {
+	withSessions(t, func(w *world, a, b, c *site) {
+		w.isolate(a, true)
+		c.delays(time.Hour, importsPlacements)
+		b.adopts(b, time.Minute, "")
+		c.sessionFails(b.sessionPut(config("app"), "new"), fault.Unavailable, "disagree about the home")
+	})
+}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/federation/local"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -33,48 +34,36 @@ func (h *handovers) expects(home [16]byte, adoption int64) bool {
 	return time.Since(h.last[home].since) < followWithin
 }
 
-// Handover reports whether a peer is the home of any names here, and whether it has given some of
-// them to an adopter that this region is still expected to follow.
-func (a *Adopter) Handover(region [16]byte) (home, pending bool, err error) {
+// Handover tells the importer of a peer's channels whether it is safe to apply removals.
+func (a *Adopter) Handover(region [16]byte) (h local.Handover, err error) {
 	peer := a.cfg.Peers.Find(region)
 	if peer == nil {
-		return false, false, nil
+		return h, nil
 	}
-	var adoptions []int64
+	var pending []int64
 	err = a.cfg.Here.Read(func(r state.Reader) error {
-		var spaces []Space
-		err := state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
-			if slices.ContainsFunc(ns.Placements, func(p record.Placement) bool { return p.Home == peer.Alias }) {
-				spaces = append(spaces, Space{tenant, namespace})
+		return state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
+			if !slices.ContainsFunc(ns.Placements, func(p record.Placement) bool { return p.Home == peer.Alias }) {
+				return nil
 			}
-			return nil
+			h.Home = true
+			s, err := readSpace(r, Space{tenant, namespace})
+			for i := 0; err == nil && i < len(s.claims); i++ {
+				c, waits := &s.claims[i], false
+				switch {
+				case c.by != peer.Alias || s.Home(c.prefix).Home != peer.Alias:
+				case c.home == peer.Alias: // until it is announced, the channels lack records
+					waits, h.Regained = c.stored.GetIncarnation() == 0, h.Regained || !c.arrived
+				case c.home > state.AliasSelf && !s.regions[c.home-1].Removed:
+					_, waits, err = state.LinkedTenant(r, c.home, tenant)
+				}
+				if waits {
+					pending = append(pending, c.stored.GetTime())
+				}
+			}
+			return err
 		})
-		home = len(spaces) > 0
-		for i := 0; err == nil && i < len(spaces); i++ {
-			adoptions, err = appendUnfollowed(adoptions, r, spaces[i], peer.Alias)
-		}
-		return err
 	})
-	return home, len(adoptions) > 0 && a.handovers.expects(region, slices.Max(adoptions)), err
-}
-
-// appendUnfollowed appends the times of the adoptions by linked peers that a home has followed and
-// this region has not.
-func appendUnfollowed(adoptions []int64, r state.Reader, in Space, home uint32) ([]int64, error) {
-	s, err := readSpace(r, in)
-	if err != nil {
-		return nil, err
-	}
-	for _, c := range s.claims {
-		toPeer := c.home > state.AliasSelf && c.home != home && !s.regions[c.home-1].Removed
-		if c.by != home || !toPeer || s.Home(c.prefix).Home != home {
-			continue
-		}
-		if _, linked, err := state.LinkedTenant(r, c.home, in.Tenant); err != nil {
-			return nil, err
-		} else if linked {
-			adoptions = append(adoptions, c.stored.GetTime())
-		}
-	}
-	return adoptions, nil
+	h.Pending = len(pending) > 0 && a.handovers.expects(region, slices.Max(pending))
+	return h, err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
+	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -19,6 +20,9 @@ const (
 	confirmProbes = 5
 	handoverPoll  = 50 * time.Millisecond
 )
+
+// errRegained makes a puller ask for a snapshot, because the log removes records and adds them again.
+var errRegained = fault.New(fault.Conflict, "the home has adopted its records back")
 
 // awaitHandover delays an operation that may remove placed records, until it is known whether their
 // home has given them to an adopter, and until this region has followed if so.
@@ -35,9 +39,14 @@ func (p *puller) awaitHandover(ctx context.Context, op *record.Op, received time
 	}
 	for {
 		confirmed := p.confirmedSince(controls, received) // before the placements are read
-		home, pending, err := p.all.cfg.Handover(p.name.Region)
-		if err != nil || !home || confirmed && !pending {
+		switch h, err := p.all.cfg.Handover(p.name.Region); {
+		case err != nil || !h.Home:
 			return err
+		case !confirmed || h.Pending:
+		case h.Regained && op.Import != nil:
+			return errRegained
+		default:
+			return nil
 		}
 		p.waits()
 		p.all.routes.moves(p.name)

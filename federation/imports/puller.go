@@ -88,7 +88,7 @@ func (p *puller) run(ctx context.Context) error {
 		if errors.Is(err, errFenced) {
 			break // the peer offers the channel again when its fence ends; until then another peer may send it
 		}
-		p.whole = fault.Is(err, fault.Denied) && p.opened && p.u.Peer.ID != p.name.Region
+		p.whole = errors.Is(err, errRegained) || fault.Is(err, fault.Denied) && p.opened && p.u.Peer.ID != p.name.Region
 		p.all.metrics.repulled(err)
 		p.all.here.Log.Debug("pulling a channel again", "region", p.all.peers.Name(p.name.Region), "channel", p.name.Channel,
 			"via", p.all.peers.Name(p.u.Peer.ID), "reason", err)

@@ -24,9 +24,8 @@ type Config struct {
 	NewLink func(cfg link.LinkConfig) (*link.Link, error)
 	// Judge is called with heads that this region signed according to a peer. They may prove that this region lost data.
 	Judge func(ctx context.Context, head []byte)
-	// Handover reports whether a region is the home of any names here, and whether this region has
-	// yet to follow an adoption of them. It may be nil.
-	Handover func(region [16]byte) (home, pending bool, err error)
+	// Handover is asked before records of a region are removed without being deleted. It may be nil.
+	Handover func(region [16]byte) (local.Handover, error)
 }
 
 // Uplinks are this node's links to all peers. Only the leader has them. It imports channels and makes calls over them.

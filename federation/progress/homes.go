@@ -16,6 +16,7 @@ func (c *sessionCheck) checkHomes(adopted bool) error {
 			return c.hidden(fault.Unavailable, "this region is fenced while it recovers its placements and records")
 		}
 	}
+	claims := map[uint32]*record.FederatedNamespace{}
 	for _, p := range c.subject.placements(c.space) {
 		if p.Home == state.AliasSelf || p.Home != c.alias && (!adopted || p.From == 0) {
 			continue
@@ -36,12 +37,15 @@ func (c *sessionCheck) checkHomes(adopted bool) error {
 				return err
 			}
 		}
-		theirs, err := home.claimed()
-		if err != nil {
-			return err
+		if claims[p.Home] == nil {
+			theirs, err := home.claimed()
+			if err != nil {
+				return err
+			}
+			claims[p.Home] = theirs
 		}
 		// A region that has handed the names over no longer exports their records.
-		if at := theirs.Home(max(p.Prefix, c.subject.Name)); at.From != 0 && at.Home != home.alias {
+		if at := claims[p.Home].Home(max(p.Prefix, c.subject.Name)); at.From != 0 && at.Home != home.alias {
 			return home.hidden(fault.Unavailable, "it has followed an adoption that this region has not followed yet")
 		}
 	}

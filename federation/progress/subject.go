@@ -194,11 +194,40 @@ func (c *sessionCheck) disputed() (bool, error) {
 	if !slices.ContainsFunc(ours, func(p record.Placement) bool { return p.Home != c.alias }) {
 		return false, nil
 	}
+	if exported, err := c.exportsAsHome(); exported || err != nil {
+		return exported, err
+	}
 	theirs, err := c.claimed()
 	return slices.ContainsFunc(append(ours, c.subject.placements(theirs)...), func(p record.Placement) bool {
 		name := max(p.Prefix, c.subject.Name) // one is a prefix of the other
 		return theirs.Home(name).Home == c.alias && c.space.Home(name).Home != c.alias
 	}), err
+}
+
+// exportsAsHome reports whether the write's region exports the first record of the subject without
+// being its home here. The records of an adopter can arrive before its placements.
+func (c *sessionCheck) exportsAsHome() (bool, error) {
+	key := record.FeedKey{Tenant: c.tenant, Namespace: c.space.Namespace, Kind: c.subject.Kind, Name: c.subject.Name}
+	for _, ch := range c.channels {
+		if ch.state.Quarantined == 0 {
+			continue
+		}
+		from := record.AppendImportedKey(nil, c.alias, ch.ID, record.AppendFeedKey(nil, &key))
+		at, value, found, err := c.rows.First(from, record.AppendImportedKey(nil, c.alias, ch.ID+1, nil))
+		if err != nil {
+			return false, err
+		} else if !found {
+			continue
+		}
+		k, err := record.DecodeFeedKey(record.ImportedFeedKey(at))
+		if err != nil || k.Tenant != key.Tenant || k.Namespace != key.Namespace || k.Kind != key.Kind || !c.subject.has(k.Name) {
+			continue
+		}
+		if row, err := record.DecodeImported(value); err != nil || row.Quarantine == record.QuarantineNotHome {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // claimed returns the placements of the write's region. Home is set only in those that name that

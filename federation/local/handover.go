@@ -1,0 +1,11 @@
+package local
+
+// Handover describes the adoptions that have changed the channels of a peer.
+type Handover struct {
+	// Home is set if the peer is the home of any names here.
+	Home bool
+	// Pending is set while this region is expected to follow an adoption of such names.
+	Pending bool
+	// Regained is set if the peer has adopted such names back, and its records have yet to arrive.
+	Regained bool
+}
