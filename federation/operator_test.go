@@ -41,6 +41,7 @@ func numbersIn(t *testing.T, variable string) (all []int) {
 // runOperatorSeeds shrinks only the first plan that fails, because that takes dozens of runs.
 func runOperatorSeeds(t *testing.T, seeds int) {
 	only := numbersIn(t, "SUPERCLUSTER_OPERATOR_ACTIONS")
+	tried := map[operator.Verb]*attempts{}
 	for seed := 1; seed <= max(seeds, slices.Max(revealingSeeds)); seed++ {
 		if seed > seeds && (testing.Short() || !slices.Contains(revealingSeeds, seed)) {
 			continue
@@ -52,7 +53,7 @@ func runOperatorSeeds(t *testing.T, seeds int) {
 					d := newWorldDriver(t)
 					defer d.close()
 					d.setUp(p.Regions)
-					failure = operator.Run(p, d)
+					failure = operator.Run(p, countingDriver{d, tried})
 				})
 				return failure
 			}
@@ -75,4 +76,32 @@ func runOperatorSeeds(t *testing.T, seeds int) {
 				failure, seed, strings.Join(ids, " "))
 		})
 	}
+	for _, a := range tried {
+		if a.rejected >= 10 && a.accepted == 0 {
+			t.Errorf("all %d actions like %q were rejected, so they tested nothing", a.rejected, a.example)
+		}
+	}
+}
+
+type attempts struct {
+	example            operator.Action
+	accepted, rejected int
+}
+
+type countingDriver struct {
+	operator.Driver
+	tried map[operator.Verb]*attempts
+}
+
+func (d countingDriver) Do(a operator.Action) (operator.Result, error) {
+	result, err := d.Driver.Do(a)
+	if d.tried[a.Verb] == nil {
+		d.tried[a.Verb] = &attempts{example: a}
+	}
+	if result.Err == nil {
+		d.tried[a.Verb].accepted++
+	} else {
+		d.tried[a.Verb].rejected++
+	}
+	return result, err
 }

@@ -171,7 +171,9 @@ func (r *rig) addRegion() {
 		r.await(peer, "federation links", `^sa +up `)
 	}
 	r.next(heading, "sa")
-	r.next(heading, "sa")
+	if status := r.next(heading, "sa"); regexp.MustCompile(`(?m)^region \S+, `).MatchString(status) {
+		r.t.Errorf("the new region has disagreements:\n%s", status)
+	}
 	r.awaitValue("team/size", "old", "sa")
 	r.serve("sa")
 	r.sh("sa", "supercluster config put team/size new")
@@ -183,6 +185,7 @@ func (r *rig) retireRegion() {
 	r.next(heading, "us")
 	r.next(heading, "us")
 	r.awaitHome("us", "eu", "ap", "sa")
+	r.converge("us")
 	r.want(r.next(heading, "us"), "^0 of 0$")
 	r.next(heading, "us")
 	r.crash("eu")

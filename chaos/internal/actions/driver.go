@@ -148,13 +148,15 @@ func (d *driver) Do(a operator.Action) (operator.Result, error) {
 	return resultOf(d.call(a.Region, append(a.Args(), "-o", "json")...))
 }
 
+var brokenCommand = regexp.MustCompile(`unknown (flag|command)|panic:`)
+
 // resultOf interprets the output and the exit code of the CLI.
 func resultOf(out string, err error) (operator.Result, error) {
 	result := operator.Result{Err: err}
 	if found := sessionToken.FindStringSubmatch(out); found != nil {
 		result.Token = found[1]
 	}
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && !strings.Contains(err.Error(), "unknown flag") {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && !brokenCommand.MatchString(err.Error()) {
 		result.Uncertain = exit.ExitCode() == status.ExitCode(fault.OutcomeUnknown) || exit.ExitCode() == status.ExitCode(fault.Deadline)
 		return result, nil
 	}
