@@ -166,6 +166,7 @@ func validateProbe(c *wire.CheckDefinition) error {
 	periodic := len(c.Args)+len(c.ScriptArgs) > 0 || c.HTTP+c.TCP+c.UDP+c.GRPC+c.H2PING+c.OSService != ""
 	alias := c.AliasNode != "" || c.AliasService != ""
 	return firstBroken(
+		rule{c.SessionName != "", "SessionName is only valid for a check of the type session in /v1/catalog/register"},
 		rule{c.Interval > 0 && c.TTL > 0, "Interval and TTL cannot both be specified"},
 		rule{periodic && c.Interval <= 0, "Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks"},
 		rule{periodic && alias, "Interval cannot be set for Alias checks"},

@@ -122,6 +122,18 @@ func DeregisterAfter(checks []*pb.Check) *durationpb.Duration {
 	return durationpb.New(min(max(shortest, minDeregisterAfter), maxDeregisterAfter))
 }
 
+// SessionName returns the name of the sessions that a check follows, if it has the type session.
+func SessionName(c *pb.Check) (name string, ok bool) {
+	if !strings.Contains(c.GetConsul().GetFields(), `"session"`) || c.GetType() != pb.CheckType_CHECK_TYPE_EXTERNAL {
+		return "", false
+	}
+	f := decode[checkFields](c.GetConsul().GetFields())
+	if f.Definition != nil {
+		name = f.Definition.SessionName
+	}
+	return name, f.Type == "session"
+}
+
 // OutputMaxSize returns the limit that a check sets for its output, or 0.
 func OutputMaxSize(c *pb.Check) int {
 	return decode[checkFields](c.GetConsul().GetFields()).OutputMaxSize

@@ -64,10 +64,23 @@ func (s *Sessions) create(ctx context.Context, r *endpoint.Request) (res endpoin
 	if err != nil {
 		return res, err
 	}
-	_, err = space.CreateSession(ctx, &keyspace.Session{
+	v, instances := s.cfg.Views.View(), s.cfg.Core.Instances
+	checks := session.passChecks(v, r.Namespace, 0)
+	if _, err := instances.EditOp(ctx, r.Caller, v, checks, nil); err != nil { // only to authorize it
+		return res, err
+	}
+	revision, err := space.CreateSession(ctx, &keyspace.Session{
 		ID: session.ID, TTL: 2 * ttl, Release: session.Behavior == behaviorRelease, Value: value,
 		LockDelay: time.Duration(min(max(session.LockDelay, 0), record.MaxLockDelay)),
 	})
+	if err == nil && len(checks.Status) > 0 {
+		_, err = instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) {
+			return session.passChecks(v, r.Namespace, revision), nil
+		})
+		if tenant, namespace, ok := v.NamespaceIDs(r.Namespace.Tenant, r.Namespace.Namespace); ok && err != nil {
+			s.end(context.WithoutCancel(ctx), record.SessionKey(tenant, namespace, session.ID)) // the client never learns its ID
+		}
+	}
 	return endpoint.Response{Value: struct{ ID string }{session.ID}}, err
 }
 
@@ -150,7 +163,7 @@ func (s *Sessions) find(v *registry.View, r *endpoint.Request, session *Session)
 		if in == nil {
 			return requires, invalid("Missing check '%s' registration", id)
 		}
-		if critical(in.Status[i]) {
+		if critical(in.Status[i]) && !session.holds(in, in.Checks[i]) {
 			return requires, invalid("Check '%s' is in critical state", id)
 		}
 		requires.Checks = append(requires.Checks, registry.CheckName(in.Key.Service.Name, in.Key.ID, in.Checks[i].GetId()))

@@ -40,6 +40,9 @@ type monitor struct {
 	// failed has the sessions that must end. They stay there until they have, even if their checks recover.
 	failed keySet
 	swept  time.Time
+	checks *sessionChecks
+	// retryChecks is when to write the status of session checks again after a failure.
+	retryChecks time.Time
 }
 
 // Run ends the sessions whose node or checks are removed or turn critical, until ctx ends. Every server runs it, so
@@ -49,7 +52,12 @@ func (s *Sessions) Run(ctx context.Context) error {
 	for s.cfg.Region != nil {
 		from, err := m.load()
 		if err == nil {
-			err = s.cfg.Region.Follow(ctx, from, sweepEvery, func(commits []record.Commit, _ record.Positions) error { return m.step(ctx, commits) })
+			err = s.cfg.Region.Follow(ctx, from, sweepEvery, func(commits []record.Commit, at record.Positions) error {
+				if err := m.step(ctx, commits); err != nil {
+					return err
+				}
+				return m.failChecks(ctx, at.Data)
+			})
 		}
 		if err != nil && ctx.Err() == nil && !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.Compacted) {
 			s.cfg.Log.Warn("cannot follow the checks of sessions; retrying", "error", err)
@@ -64,7 +72,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 	return nil
 }
 
-// load reads all sessions, and returns the positions of that state.
+// load reads all sessions and session checks, and returns the positions of that state.
 func (m *monitor) load() (record.Positions, error) {
 	rows, release, err := m.cfg.Region.Pin()
 	if err != nil {
@@ -72,6 +80,10 @@ func (m *monitor) load() (record.Positions, error) {
 	}
 	defer release()
 	m.required, m.dependents, m.servers = map[record.Key]requirements{}, map[record.Key]keySet{}, map[string]time.Time{}
+	m.checks = newSessionChecks()
+	if err := state.Load(rows, []record.Kind{record.KindCheck}, func(r record.Record) error { m.checks.observe(&r, false); return nil }); err != nil {
+		return record.Positions{}, err
+	}
 	if err := state.Load(rows, []record.Kind{record.KindSession}, func(r record.Record) error { return m.add(rows, &r) }); err != nil {
 		return record.Positions{}, err
 	}
@@ -104,6 +116,7 @@ func (m *monitor) add(rows state.Reader, rec *record.Record) error {
 		return err
 	}
 	m.required[rec.Key] = s.Requires
+	m.checks.addSession(rec.Key, &s.Session)
 	for _, k := range s.Requires.keys(rec.Key) {
 		if m.dependents[k] == nil {
 			m.dependents[k] = keySet{}
@@ -116,7 +129,7 @@ func (m *monitor) add(rows state.Reader, rec *record.Record) error {
 		if err != nil {
 			return err
 		}
-		if !found || failing(&required) {
+		if !found || failing(&required) && !m.checks.predates(&required, rec.Key, rec.CreateRevision) {
 			m.failed[rec.Key] = struct{}{}
 		}
 	}
@@ -153,7 +166,7 @@ func (m *monitor) step(ctx context.Context, commits []record.Commit) error {
 	before := len(m.failed)
 	for i := range commits {
 		for j := range commits[i].Events {
-			if err := m.apply(&commits[i].Events[j]); err != nil {
+			if err := m.apply(&commits[i].Events[j], commits[i].Position.Revision); err != nil {
 				return err
 			}
 		}
@@ -168,10 +181,12 @@ func (m *monitor) step(ctx context.Context, commits []record.Commit) error {
 	return nil
 }
 
-func (m *monitor) apply(e *record.Event) error {
+func (m *monitor) apply(e *record.Event, revision uint64) error {
+	m.checks.observe(&e.Record, e.Type == record.EventDelete)
 	switch k := e.Record.Key; {
 	case k.Kind == record.KindSession && e.Type == record.EventDelete:
 		m.remove(k)
+		m.checks.removeSession(k, revision)
 	case k.Kind == record.KindSession:
 		rows, release, err := m.cfg.Region.Pin()
 		if err != nil {
@@ -180,7 +195,11 @@ func (m *monitor) apply(e *record.Event) error {
 		defer release()
 		return m.add(rows, &e.Record)
 	case k.Kind != record.KindKV && len(m.dependents[k]) > 0 && (e.Type == record.EventDelete || failing(&e.Record)):
-		m.fail(k)
+		for session := range m.dependents[k] {
+			if e.Type == record.EventDelete || !m.checks.predates(&e.Record, session, 0) {
+				m.failed[session] = struct{}{}
+			}
+		}
 	}
 	return nil
 }
