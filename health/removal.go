@@ -96,7 +96,7 @@ func (l *loop) removeDue(now time.Duration) {
 	leaving := map[registry.ServiceKey]int{}
 	for k, c := range r.since {
 		in, ok := l.services[k.Service].Instance(k.ID)
-		if !ok {
+		if !ok || hostsInstances(l.view, in) {
 			continue
 		}
 		left := c.at + in.Instance.GetDeregisterAfter().AsDuration() - now
@@ -130,6 +130,17 @@ func (l *loop) removeDue(now time.Duration) {
 			l.removeCritical(l.ctx, in)
 		}
 	})
+}
+
+// hostsInstances reports whether in is a catalog node with instances, which its removal would make
+// healthy. They are not removed with it, because setting deregister_after requires no right to them.
+func hostsInstances(v *registry.View, in *registry.InstanceView) bool {
+	if in.IsNode() {
+		for range v.NodeInstances(in.Key.Service.In(), in.Key.Scope, in.Key.ID) {
+			return true
+		}
+	}
+	return false
 }
 
 // hostPort is the IP address or host name of an instance, and its port.

@@ -149,3 +149,22 @@ func TestRemovals_WaitForTheEndOfMaintenance(t *testing.T) {
 		}
 	})
 }
+
+func TestRemovals_CatalogNodeStaysWhileItHasInstances(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, _, _ := singleNode(t)
+		node := catalogNode("host")
+		node.DeregisterAfter = seconds(60)
+		r.registerAs(node, critical)
+		r.register(&pb.Instance{Service: "db", Id: "a", Node: "host", Address: "127.0.0.5", Port: 80})
+		time.Sleep(2 * time.Minute)
+		if got := r.health("db", "a"); got != critical {
+			t.Errorf("the instance on the dead node is %v", got)
+		}
+		r.edit(registry.Edit{Deregister: []registry.InstanceKey{key("db", "a")}})
+		time.Sleep(10 * time.Second)
+		if got := r.health(node.GetService(), "host"); got != pb.Health_HEALTH_UNSPECIFIED {
+			t.Errorf("the empty node is still registered as %v", got)
+		}
+	})
+}

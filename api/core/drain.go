@@ -159,16 +159,14 @@ func (d *drains) remove(ctx context.Context, mu *sync.Mutex, draining map[regist
 func (d *drains) removeOne(ctx context.Context, in *registry.InstanceView) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	op, err := registry.RemoveDrainedOp(in, registry.Write{Writer: record.Writer{
-		Time: time.Now().UnixNano(), Actor: "node " + d.cfg.Node, Message: "drained",
-	}})
-	if err != nil {
-		return err
+	with := registry.Write{Writer: record.Writer{Time: time.Now().UnixNano(), Actor: "node " + d.cfg.Node, Message: "drained"}}
+	write := d.writes.Write // it waits for the view, or the next pass would find the instance again
+	if in.IsNode() {
+		write = nodeRemoval{writes: d.writes, node: in.Key, with: with}.run
 	}
-	res, err := d.writes.Propose(ctx, op)
-	if err == nil {
-		// Wait for the view, or the next pass would find the instance again.
-		d.writes.Settle(ctx, op, res)
+	_, err := write(ctx, func(*registry.View) (record.Op, error) { return registry.RemoveDrainedOp(in, with) })
+	if in.IsNode() && fault.Is(err, fault.Conflict) {
+		return err // the node is still due if it was one of its instances that changed
 	}
 	if err == nil || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Conflict) {
 		d.mu.Lock()

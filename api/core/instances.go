@@ -11,6 +11,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/consulname"
 )
 
 // maxDrain is the longest time that an instance may drain.
@@ -56,7 +57,7 @@ func (i *Instances) Register(ctx context.Context, c *Caller, in *pb.Instance, o 
 }
 
 // Deregister removes an instance. If drain is positive, it marks the instance as draining instead,
-// and RunDrains removes it after that time.
+// and RunDrains removes it after that time. A catalog node is removed with its instances.
 func (i *Instances) Deregister(ctx context.Context, c *Caller, key registry.InstanceKey, drain time.Duration, o *pb.WriteOptions) (record.Result, error) {
 	return i.deregister(ctx, c, key, drain, false, o)
 }
@@ -75,9 +76,16 @@ func (i *Instances) deregister(ctx context.Context, c *Caller, key registry.Inst
 		return record.Result{}, fault.Field("drain", "%s is not between 0 and %s", drain, maxDrain)
 	}
 	w, until := i.writes.Of(ctx, c, o), time.Now().Add(drain)
-	res, err := i.writes.Rewrite(ctx, func(v *registry.View) (record.Op, error) {
+	write, node := i.writes.Rewrite, nodeRemoval{writes: i.writes, node: key, with: w, caller: c}
+	if drain == 0 && service.Name == consulname.NodeService {
+		write = node.run
+	}
+	res, err := write(ctx, func(v *registry.View) (record.Op, error) {
 		if drain == 0 {
 			return registry.DeregisterOp(v, key, w)
+		}
+		if err := node.authorize(node.hosted(v)); err != nil {
+			return record.Op{}, err
 		}
 		if handover && i.cfg.Region.Status().FeatureLevel >= record.LevelRecovery {
 			return registry.HandoverOp(v, key, until, w)

@@ -34,6 +34,9 @@ func Normalize(d *wire.ServiceDefinition) error {
 		return invalid("Invalid Service Meta: %v", err)
 	}
 	if d.Proxy != nil {
+		if err := d.Proxy.Normalize(); err != nil {
+			return invalid("Request decode failed: %v", err)
+		}
 		for i := range d.Proxy.Upstreams {
 			d.Proxy.Upstreams[i].DestinationType = cmp.Or(d.Proxy.Upstreams[i].DestinationType, "service")
 		}

@@ -55,7 +55,11 @@ func decodeService(stored string) serviceFields {
 			return serviceFields{IPTags: true, Server: server}
 		}
 	}
-	return decode[serviceFields](stored)
+	f := decode[serviceFields](stored)
+	if f.Proxy != nil {
+		_ = f.Proxy.Normalize() // release 0.3.0 stored parts that clients cannot decode
+	}
+	return f
 }
 
 // AddressOfNode returns the address of an instance's node, if the instance itself tells it.

@@ -62,6 +62,9 @@ func validateNode(n *wire.Node) error {
 
 // normalizeService validates a service of the catalog and fills in its defaults.
 func normalizeService(node string, s *wire.Service) error {
+	if err := s.Proxy.Normalize(); err != nil {
+		return malformedOp{endpoint.Errorf(http.StatusBadRequest, "Request decode failed: %v", err)}
+	}
 	if err := agentapi.ValidateService(s); err != nil {
 		return rejected("%v", err)
 	}
@@ -199,18 +202,7 @@ func (g *Registrar) deregister(ctx context.Context, r *endpoint.Request) (endpoi
 		return endpoint.Response{}, err
 	}
 	agentapi.UseNamespace(r, req.Partition, req.Namespace)
-	// A server's node always exists, so settle does not delete the services that one transaction leaves on it.
-	for more := true; more; {
-		err := g.edit(ctx, r, func(d *draft) error {
-			err := d.deregister(req)
-			more = d.overflow && d.server(req.Node) != nil
-			return err
-		})
-		if err != nil {
-			return endpoint.Response{}, err
-		}
-	}
-	return accepted, nil
+	return accepted, g.edit(ctx, r, func(d *draft) error { return d.deregister(req) })
 }
 
 // deregister deletes a service, a check or a node. As in Consul, one that does not exist is an error only for

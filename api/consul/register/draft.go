@@ -30,6 +30,8 @@ type draft struct {
 	unsettled []string
 	// overflow is set if some services of these nodes did not fit into the transaction.
 	overflow bool
+	// deleting names a node that stays until the rest of its services are deleted.
+	deleting string
 }
 
 // entry is a node or a service in a draft.

@@ -156,8 +156,13 @@ func (d *draft) deleteNode(name string) error {
 	if err := d.allow(access.VerbDelete, e.key); err != nil {
 		return err
 	}
-	e.remove()
-	return d.eachService(name, access.VerbDelete, maxDeleted, func(*pb.Instance) bool { return true }, (*entry).remove)
+	err := d.eachService(name, access.VerbDelete, maxDeleted, func(*pb.Instance) bool { return true }, (*entry).remove)
+	if d.overflow { // without the node's checks, the remaining services would become healthier
+		d.deleting = name
+	} else {
+		e.remove()
+	}
+	return err
 }
 
 // followNode deletes the services of a node that does not exist. Otherwise it gives the node's address to the

@@ -86,6 +86,17 @@ func (g *Registrar) edit(ctx context.Context, r *endpoint.Request, change func(*
 // settle makes the services follow each node that a written draft has deleted or moved. Services remain if
 // they did not fit into the transaction, or if they were registered after its view was taken.
 func (g *Registrar) settle(ctx context.Context, r *endpoint.Request, written *draft) error {
+	for node, more := written.deleting, written.deleting != ""; more; {
+		_, err := g.cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) {
+			d := g.draft(v, r)
+			err := d.deleteNode(node)
+			more = d.overflow
+			return d.edit(), err
+		})
+		if err != nil {
+			return err
+		}
+	}
 	for _, node := range written.unsettled {
 		for more := true; more; {
 			_, err := g.cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) {

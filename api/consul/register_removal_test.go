@@ -1,0 +1,103 @@
+package consul_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry/consulname"
+)
+
+const deadNodeID = "5f3c1a52-0000-4000-8000-00000000dead"
+
+// deadNode registers the critical node "dead" with instances of the service db.
+func (c *client) deadNode(instances int) {
+	c.put(catalogRegister, `{"Node": "dead", "ID": "`+deadNodeID+`", "Address": "127.0.0.5", "Check": {"CheckID": "serfHealth", "Status": "critical"}}`)
+	var ops []string
+	for i := range instances {
+		ops = append(ops, fmt.Sprintf(`{"Service": {"Verb": "set", "Node": "dead", "Service": {"ID": "db%d", "Service": "db", "Port": 9}}}`, i))
+		if len(ops) == 60 || i == instances-1 {
+			c.put("/v1/txn", "["+strings.Join(ops, ",")+"]")
+			ops = nil
+		}
+	}
+}
+
+func (c *client) removeDeadNode(drain time.Duration) error {
+	ctx := c.t.Context()
+	if c.token != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+c.token)
+	}
+	_, err := pb.NewRegistryServiceClient(c.conn).DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
+		Namespace: c.namespace, Service: consulname.NodeService, Id: "dead", Drain: durationpb.New(drain),
+		Options: &pb.WriteOptions{RequestId: "remove-" + c.namespace},
+	})
+	return err
+}
+
+func TestNodeRemoval_NoInstanceOutlivesItsNode(t *testing.T) {
+	t.Parallel()
+	for name, remove := range map[string]func(*client){
+		"native":  func(c *client) { c.must(c.removeDeadNode(0)); c.must(c.removeDeadNode(0)) }, // with a retry
+		"drain":   func(c *client) { c.must(c.removeDeadNode(time.Millisecond)) },
+		"catalog": func(c *client) { c.put("/v1/catalog/deregister", `{"Node": "dead"}`) },
+		"rename": func(c *client) {
+			c.put(catalogRegister, `{"Node": "new", "ID": "`+deadNodeID+`", "Address": "127.0.0.5"}`)
+		},
+	} {
+		for _, instances := range []int{1, 310} {
+			t.Run(fmt.Sprint(name, instances), func(t *testing.T) {
+				c := newClient(t)
+				c.deadNode(instances)
+				before := c.views.View()
+				tenant, namespace, _ := before.NamespaceIDs(c.tenant, c.namespace)
+				remove(c)
+				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				defer cancel()
+				left, gone := instances+1, false
+				c.must(c.region.Follow(ctx, before.At(), 0, func(commits []record.Commit, _ record.Positions) error {
+					for i := 0; i < len(commits) && !gone; i++ {
+						for _, e := range commits[i].Events {
+							if k := e.Record.Key; e.Type == record.EventDelete && k.Kind == record.KindInstance && k.Tenant == tenant && k.Namespace == namespace {
+								left, gone = left-1, gone || k.Name == consulname.NodeService+"/dead"
+							}
+						}
+					}
+					if gone {
+						cancel()
+					}
+					return nil
+				}))
+				if left != 0 {
+					t.Errorf("%d instances remain; the node is removed: %v", left, gone)
+				}
+			})
+		}
+	}
+}
+
+func TestNodeRemoval_RequiresDeleteOnItsInstances(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	c.deadNode(1)
+	c.putResource(&pb.Resource{Value: &pb.Resource_Role{Role: &pb.Role{Tenant: c.tenant, Name: c.namespace, Rules: []*pb.RoleRule{
+		{Verbs: []string{"delete"}, Kinds: []string{"instance"}, Names: []string{consulname.NodeService + "/*"}},
+	}}}})
+	limited := c.as(c.namespace)
+	for _, drain := range []time.Duration{0, time.Second} {
+		if err := limited.removeDeadNode(drain); status.Code(err) != codes.PermissionDenied {
+			t.Fatalf("with a drain of %v: %v", drain, err)
+		}
+	}
+	c.put("/v1/catalog/deregister", `{"Node": "dead", "ServiceID": "db0"}`)
+	c.must(limited.removeDeadNode(0))
+}
