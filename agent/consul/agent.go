@@ -79,6 +79,7 @@ type Agent struct {
 	// membership is the last response to a heartbeat, or what is known without one.
 	membership    atomic.Pointer[agents.Membership]
 	id, advertise string
+	recursors     []string
 	// process and stopped are those of the heartbeats.
 	process agents.Process
 	stopped string
@@ -138,6 +139,9 @@ func (a *Agent) open(ctx context.Context) error {
 		return err
 	}
 	a.logWarnings(s)
+	if a.recursors, err = s.resolveRecursors(ctx); err != nil {
+		return err
+	}
 	if a.advertise == "" {
 		if a.advertise, err = routeTo(slices.Concat(s.HTTPServers, a.options.Routes)); err != nil {
 			return err
@@ -163,7 +167,7 @@ func (a *Agent) open(ctx context.Context) error {
 	if err := a.listeners.open(ctx, s); err != nil {
 		return err
 	}
-	a.state, err = local.New(local.Config{Node: s.Node, Directory: a.directory, Runner: a.runner, Log: log}, defined.services, defined.checks)
+	a.state, err = local.New(local.Config{Node: s.Node, NodeTTL: s.NodeTTL, Directory: a.directory, Runner: a.runner, Log: log}, defined.services, defined.checks)
 	return err
 }
 
@@ -214,6 +218,7 @@ func (a *Agent) Run(ctx context.Context, reread <-chan os.Signal, ready func()) 
 	}
 	a.release()
 	if leave || *a.settings.Load().LeaveOnTerminate {
+		a.state.Leave()
 		a.leaveCatalog(ctx)
 	}
 	return nil

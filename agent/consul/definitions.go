@@ -52,9 +52,6 @@ func (a *Agent) define(from *settings, registered []*wire.Service) (*definitions
 		if d.fails(c.Source, agentapi.NormalizeCheck(c.Definition)) {
 			continue
 		}
-		if id := c.Definition.ServiceID; id != "" && d.sources["service "+id] == "" && len(d.problems) == 0 {
-			d.fails(c.Source, fmt.Errorf("no file defines a service with the ID %q", id))
-		}
 		d.addCheck(c.Source, c.Definition, "")
 	}
 	if len(d.problems) > 0 {

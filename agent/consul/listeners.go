@@ -82,7 +82,7 @@ func (a *Agent) serve(ctx context.Context, group *errgroup.Group, handler http.H
 		return
 	}
 	r := resolver.New(resolver.Config{
-		Servers: a.servers, Cache: a.cache, Recursors: a.initial.Recursors, Domains: a.initial.domains,
+		Servers: a.servers, Cache: a.cache, Recursors: a.recursors, Domains: a.initial.domains,
 		Request: func() upstream.Request { return a.request(a.settings.Load().dnsAuthority) },
 		Count:   a.options.Metrics.countDNS, Log: a.options.Log,
 	})

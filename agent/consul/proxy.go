@@ -24,7 +24,8 @@ const (
 
 	// holdPause is how often a blocking query looks for a server during an outage.
 	holdPause = 500 * time.Millisecond
-	// consistentHold is how long a consistent query does so, unless a quarter of the node's TTL is less.
+	// consistentHold is how long a query that allows no stale data does so, unless a quarter
+	// of the node's TTL is less.
 	consistentHold = 7 * time.Second
 	// cachedTimeout is how long a read waits for each server if the cache has an answer.
 	cachedTimeout = 3 * time.Second
@@ -83,8 +84,8 @@ func respond(status int, from http.Header, body []byte) endpoint.Response {
 }
 
 // read is proxy for a GET. During an outage, a blocking query waits for a server until its time ends, unless
-// the cache has something newer than the client. A consistent one fails early: that is how the holder of a lock
-// learns that it is cut off, before its session ends.
+// the cache has something newer than the client. One that allows no stale data fails early: that is how
+// the holder of a lock learns that it is cut off, before its session ends.
 func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Request) (endpoint.Response, error) {
 	key, cacheable := a.cacheKey(out), slices.ContainsFunc(cachedPaths, func(p string) bool { return strings.HasPrefix(out.Path, p) })
 	deadline := time.Now()
@@ -92,9 +93,10 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		deadline = deadline.Add(r.Wait)
 	}
 	var failed time.Time
+	maxStale := a.maxStale(r)
 	for first := true; ; first = false {
 		last, usable := a.cache.Get(key)
-		usable = usable && accepts(r, time.Since(last.Received)) && last.Index >= r.Index
+		usable = usable && time.Since(last.Received) < maxStale && accepts(r, time.Since(last.Received)) && last.Index >= r.Index
 		left := max(time.Until(deadline), 0)
 		var res *upstream.Response
 		var err error = fault.New(fault.Unavailable, "no server is reachable")
@@ -119,7 +121,7 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		if first {
 			failed = time.Now()
 		}
-		if left <= 0 || r.Query.Has("consistent") && time.Since(failed) >= min(consistentHold, a.initial.NodeTTL/4) {
+		if left <= 0 || maxStale == 0 && time.Since(failed) >= min(consistentHold, a.initial.NodeTTL/4) {
 			return a.relay(res, err)
 		}
 		if !lifecycle.Sleep(ctx, min(left, retry.Jitter(holdPause))) {
@@ -136,11 +138,25 @@ func (a *Agent) cacheKey(r upstream.Request) cache.Key {
 	return cache.KeyOf(c.Token, strconv.FormatBool(c.Own), r.Header.Get(partitionHeader), r.Header.Get(namespaceHeader), r.Path, query.Encode())
 }
 
-// accepts reports whether a request allows a response from the cache that has an age.
-func accepts(r *endpoint.Request, age time.Duration) bool {
-	if limit, err := time.ParseDuration(r.Query.Get("max_stale")); r.Query.Has("consistent") || err == nil && limit > 0 && age > limit {
-		return false
+// maxStale returns the age up to which a read may get a response from the cache. As in Consul, a read
+// requires current data unless it says otherwise.
+func (a *Agent) maxStale(r *endpoint.Request) time.Duration {
+	limit, _ := time.ParseDuration(r.Query.Get("max_stale")) // the handler has validated it
+	switch path := r.HTTP.URL.Path; {
+	case r.Query.Has("consistent"):
+	case limit > 0:
+		return limit
+	case r.Query.Has("stale"), r.Query.Has("cached"), path == "/v1/agent/members": // Consul lists members without a server
+		return cache.MaxAge
+	case r.Query.Has("leader"), r.Query.Has("max_stale"):
+	case strings.HasPrefix(path, "/v1/catalog/"), strings.HasPrefix(path, "/v1/health/"):
+		return time.Duration(a.settings.Load().files.DiscoveryMaxStale)
 	}
+	return 0
+}
+
+// accepts reports whether the Cache-Control header of a request allows a response that has an age.
+func accepts(r *endpoint.Request, age time.Duration) bool {
 	limits := map[string]time.Duration{}
 	for directive := range strings.SplitSeq(strings.ToLower(r.HTTP.Header.Get("Cache-Control")), ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(directive), "=")

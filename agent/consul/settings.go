@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -72,10 +71,9 @@ func loadSettings(load func() (agent.Consul, error)) (*settings, error) {
 		Recursors: f.Recursors, LeaveOnTerminate: cmp.Or(f.LeaveOnTerminate, new(true)), ShareCredentials: new(false), CacheMiB: defaultCacheMiB,
 		LocalScriptChecks: new(f.ScriptsEnabled()),
 	})
-	s.Recursors = slices.Clone(s.Recursors)
-	for i, address := range s.Recursors {
-		if ip, err := netip.ParseAddr(address); err == nil {
-			s.Recursors[i] = netip.AddrPortFrom(ip, 53).String()
+	if given.Advertise == "" {
+		if s.Advertise, err = f.Address(s.Advertise); err != nil {
+			return nil, err
 		}
 	}
 	if err := s.validate(); err != nil {
@@ -110,8 +108,8 @@ func (s *settings) validate() error {
 		}
 	}
 	for _, address := range s.Recursors {
-		if _, err := netip.ParseAddrPort(address); err != nil || address == s.DNS {
-			return fault.Field("--recursor", "%q is not the IP address of another DNS server, with an optional port", address)
+		if _, _, err := splitRecursor(address); err != nil {
+			return err
 		}
 	}
 	switch ip, err := netip.ParseAddr(s.Advertise); {

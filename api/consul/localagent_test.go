@@ -146,11 +146,11 @@ func TestLocalAgent_Outage(t *testing.T) {
 	if h := a.get("/v1/kv/key?raw&stale").want(http.StatusOK, "value").header; h.Get("X-Cache") != "HIT" || h.Get("Age") == "" || h.Get("X-Consul-KnownLeader") != "false" {
 		t.Errorf("the headers are %v", h)
 	}
-	a.get("/v1/health/service/web").want(http.StatusOK, "127.0.0.7")
-	for _, target := range []string{"/v1/kv/key?raw&consistent", "/v1/kv/key?raw&max_stale=1ns", "/v1/kv/other", fmt.Sprint("/v1/kv/key?raw&wait=1ms&index=", index+1)} {
+	a.get("/v1/health/service/web?stale").want(http.StatusOK, "127.0.0.7")
+	for _, target := range []string{"/v1/kv/key?raw&consistent", "/v1/kv/key?raw&max_stale=1ns", "/v1/kv/other?stale", fmt.Sprint("/v1/kv/key?raw&stale&wait=1ms&index=", index+1)} {
 		a.do(http.MethodGet, target, nil).want(http.StatusInternalServerError, "No known Consul servers")
 	}
-	reader.do(http.MethodGet, "/v1/kv/key?raw", nil).want(http.StatusInternalServerError, "")
+	reader.do(http.MethodGet, "/v1/kv/key?raw&stale", nil).want(http.StatusInternalServerError, "")
 	reader.do(http.MethodPut, "/v1/agent/service/deregister/web", nil).want(http.StatusForbidden, "")
 	if reply := a.resolve("udp", "WEB.service.consul.", dns.TypeA); len(reply.Answer) != 1 || reply.Answer[0].Header().Name != "WEB.service.consul." {
 		t.Errorf("from the cache: %v", reply)
@@ -159,10 +159,10 @@ func TestLocalAgent_Outage(t *testing.T) {
 		t.Errorf("not in the cache: %v", reply)
 	}
 	started := time.Now()
-	if a.get(fmt.Sprint("/v1/kv/key?raw&wait=100ms&index=", index)).index() != index || time.Since(started) < 100*time.Millisecond {
+	if a.get(fmt.Sprint("/v1/kv/key?raw&stale&wait=100ms&index=", index)).index() != index || time.Since(started) < 100*time.Millisecond {
 		t.Errorf("a blocking query returned after %v", time.Since(started))
 	}
-	watch := a.start(fmt.Sprint("/v1/kv/key?raw&index=", index))
+	watch := a.start(fmt.Sprint("/v1/kv/key?raw&stale&index=", index))
 	a.put("/v1/agent/service/register", `{"Name": "late"}`)
 	a.put("/v1/agent/service/deregister/gone", nil)
 	server.put("/v1/kv/key", "newer")

@@ -71,6 +71,9 @@ func (s *Syncer) compareAll(ctx context.Context) error {
 	if err := s.cfg.Servers.Call(ctx, r, nil, &node); err != nil {
 		return err
 	}
+	if s.tookOver.Swap(false) {
+		s.cfg.State.TakeOver(checks)
+	}
 	before, snapshot := s.synced, s.cfg.State.Snapshot()
 	s.synced = map[key]record{}
 	found := func(k key, r record) {

@@ -119,12 +119,15 @@ func (s *Syncer) register(ctx context.Context, w *write, attempted map[key]bool)
 }
 
 // reportFailures writes with the agent's credential that checks in the catalog are critical. A service whose token
-// has expired would otherwise stay healthy forever.
+// has expired would otherwise stay healthy forever. It also adds the failed checks of files.
 func (s *Syncer) reportFailures(ctx context.Context, w *write) error {
 	node := s.cfg.Node()
 	for _, c := range w.checks {
 		k := key{true, c.CheckID}
 		stored, exists := s.synced[k]
+		if !exists && w.service == nil && s.cfg.State.Snapshot().Checks[c.CheckID].File {
+			stored, exists = record{serviceID: c.ServiceID, credential: own}, true
+		}
 		if !exists || stored.serviceID != c.ServiceID || c.Status != wire.Critical || stored.content == checkContent(c) {
 			continue
 		}

@@ -4,7 +4,8 @@
 //
 //	I1 the agent writes only after a heartbeat has confirmed that the node name is its own
 //	I2 a service appears in the catalog together with its checks
-//	I3 only a definition's own credential can register it or make it healthy; a rejected one does not delay others
+//	I3 only a definition's own credential can make it healthy, or register it unless it is a failed check
+//	   of a file; a rejected one does not delay others
 //	I4 a catalog that equals the local state causes no write
 //	I5 maintenance mode follows the catalog, except for a local change that the catalog has not had yet
 //
@@ -17,6 +18,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"supercluster/agent/consul/local"
@@ -69,6 +71,8 @@ type Syncer struct {
 	beat chan struct{}
 	// attempted is closed after the first heartbeat.
 	attempted chan struct{}
+	// tookOver is set from the takeover of an imported node until the next comparison.
+	tookOver atomic.Bool
 
 	mu sync.Mutex
 	// member is set while heartbeats succeed. compare requests a full comparison.
@@ -223,6 +227,7 @@ func (s *Syncer) heartbeat(ctx context.Context) error {
 	err := s.cfg.Servers.Call(ctx, r, agents.Heartbeat{Node: s.cfg.Node(), TTL: wire.Duration(s.cfg.TTL), Process: s.cfg.Process, Stopped: s.cfg.Stopped}, &m)
 	if err == nil {
 		s.cfg.Joined(m)
+		s.tookOver.CompareAndSwap(false, m.TookOver)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

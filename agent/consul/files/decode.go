@@ -64,14 +64,8 @@ func (r *reader) assign(n *yaml.Node, name string, to reflect.Value) {
 		if *p == nil { // unlike in the API, each has a default
 			*p = &wire.Weights{Passing: 1, Warning: 1}
 		}
-	case *json.RawMessage:
-		*p, _ = json.Marshal(r.untyped(n, camel)) // untyped returns only JSON values
-		return
-	case *wire.Object:
-		*p, _ = json.Marshal(r.untyped(n, camel)) // untyped returns only JSON values
-		return
 	case *any:
-		*p = r.untyped(n, func(key string) string { return key })
+		*p = r.untyped(n)
 		return
 	}
 	switch to.Kind() {
@@ -81,7 +75,7 @@ func (r *reader) assign(n *yaml.Node, name string, to reflect.Value) {
 		}
 		r.assign(n, name, to.Elem())
 	case reflect.Struct:
-		r.pairs(n, name, func(key, value *yaml.Node) { r.field(key, value, name, to) })
+		r.fields(n, name, to)
 	case reflect.Slice:
 		for _, item := range items(n) {
 			to.Set(reflect.Append(to, reflect.Zero(to.Type().Elem())))
@@ -101,7 +95,39 @@ func (r *reader) assign(n *yaml.Node, name string, to reflect.Value) {
 	}
 }
 
+// fields reads an object. It reads check last, because Consul numbers it after the checks of a service.
+func (r *reader) fields(n *yaml.Node, name string, object reflect.Value) {
+	var last [][2]*yaml.Node
+	r.pairs(n, name, func(key, value *yaml.Node) {
+		if fold(key.Value) == "check" {
+			last = append(last, [2]*yaml.Node{key, value})
+		} else {
+			r.field(key, value, name, object)
+		}
+	})
+	for _, pair := range last {
+		r.field(pair[0], pair[1], name, object)
+	}
+}
+
+// proxyPart reads a field of a proxy that is kept as JSON. It returns false for any other key.
+func (r *reader) proxyPart(key, value *yaml.Node, proxy *wire.Proxy) bool {
+	for _, part := range proxy.Parts() {
+		if fold(part.Name) == fold(key.Value) {
+			typed := reflect.New(part.Type).Interface()
+			_ = json.Unmarshal(*part.JSON, typed) // it is empty unless the block is repeated
+			r.decode(value, key.Value, typed)
+			*part.JSON, _ = json.Marshal(typed) // it has only JSON values
+			return true
+		}
+	}
+	return false
+}
+
 func (r *reader) field(key, value *yaml.Node, parent string, object reflect.Value) {
+	if proxy, ok := object.Addr().Interface().(*wire.Proxy); ok && r.proxyPart(key, value, proxy) {
+		return
+	}
 	name := fold(key.Value)
 	if _, isService := object.Addr().Interface().(*wire.ServiceDefinition); isService && name == "check" {
 		name = "checks" // so that the block can be repeated
@@ -147,12 +173,12 @@ func (r *reader) scalar(n *yaml.Node, name string, to reflect.Value) {
 }
 
 // untyped returns a value that has no schema. A repeated block becomes a list.
-func (r *reader) untyped(n *yaml.Node, rename func(string) string) any {
+func (r *reader) untyped(n *yaml.Node) any {
 	switch n.Kind {
 	case yaml.MappingNode:
 		object := map[string]any{}
 		r.pairs(n, "", func(key, value *yaml.Node) {
-			name, v := rename(key.Value), r.untyped(value, rename)
+			name, v := key.Value, r.untyped(value)
 			switch earlier := object[name].(type) {
 			case nil:
 				object[name] = v
@@ -166,7 +192,7 @@ func (r *reader) untyped(n *yaml.Node, rename func(string) string) any {
 	case yaml.SequenceNode:
 		list := []any{}
 		for _, item := range n.Content {
-			list = append(list, r.untyped(item, rename))
+			list = append(list, r.untyped(item))
 		}
 		return list
 	}
@@ -175,15 +201,4 @@ func (r *reader) untyped(n *yaml.Node, rename func(string) string) any {
 		return n.Value
 	}
 	return value
-}
-
-// camel converts a key such as local_path_port to the spelling of the API.
-func camel(key string) string {
-	words := strings.Split(key, "_")
-	for i, word := range words {
-		if word != "" {
-			words[i] = strings.ToUpper(word[:1]) + word[1:]
-		}
-	}
-	return strings.Join(words, "")
 }

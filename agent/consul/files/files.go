@@ -39,6 +39,8 @@ type Config struct {
 	Tokens   []Token
 	// Warnings describe the files and settings that have no effect.
 	Warnings []string
+	// templates has the file, line and key of each address template.
+	templates map[string]string
 }
 
 // Service is a service definition. Source is its file and line.

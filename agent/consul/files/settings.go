@@ -1,12 +1,12 @@
 package files
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
+	"supercluster/api/consul/wire"
 	"supercluster/internal/config"
 )
 
@@ -14,7 +14,8 @@ import (
 type Settings struct {
 	NodeName, NodeID, Datacenter, DataDir string
 	NodeMeta, TaggedAddresses             map[string]string
-	// Advertise is advertise_addr. Bind is bind_addr, if that is a specific address.
+	// Advertise is advertise_addr. Bind is bind_addr, if that is a specific address. Both can be
+	// templates; see Config.Address.
 	Advertise, Bind string
 	// Client is the default of HTTPAddress and DNSAddress. All are loopback addresses.
 	Client, HTTPAddress, DNSAddress string
@@ -26,6 +27,8 @@ type Settings struct {
 	DefaultToken, DNSToken, RegistrationToken string
 	LeaveOnTerminate                          *bool
 	Scripts, LocalScripts                     *bool
+	// DiscoveryMaxStale is the default of max_stale for reads of the catalog and of health.
+	DiscoveryMaxStale wire.Duration
 }
 
 // ScriptsEnabled reports whether the files turn script checks on.
@@ -40,7 +43,7 @@ var unused = strings.Fields(`acl_agent_master_token acl_agent_token acl_datacent
 	auto_encrypt auto_reload_config autopilot bootstrap bootstrap_expect ca_file ca_path cache cert_file
 	check_output_max_size check_update_interval cloud config_entries connect default_intention_policy default_query_time
 	disable_anonymous_signature disable_coordinates disable_host_node_id disable_http_unprintable_char_filter
-	disable_keyring_file disable_remote_exec disable_update_check discard_check_output discovery_max_stale dns_config
+	disable_keyring_file disable_remote_exec disable_update_check discard_check_output dns_config
 	enable_acl_replication enable_agent_tls_for_checks enable_central_service_config enable_debug enable_syslog encrypt
 	encrypt_verify_incoming encrypt_verify_outgoing experiments gossip_lan gossip_wan http_config key_file license_path
 	limits locality log_file log_json log_level log_rotate_bytes log_rotate_duration log_rotate_max_files max_query_time
@@ -52,7 +55,7 @@ var unused = strings.Fields(`acl_agent_master_token acl_agent_token acl_datacent
 	start_join start_join_wan syslog_facility telemetry tls tls_cipher_suites tls_min_version
 	tls_prefer_server_cipher_suites translate_wan_addrs ui ui_config ui_content_path ui_dir unix_sockets
 	use_streaming_backend verify_incoming verify_incoming_https verify_incoming_rpc verify_outgoing verify_server_hostname
-	watches xds`)
+	watches xds disable_kv_key_validation raft_prevote_disabled`)
 
 // replacements name what to use instead of a setting.
 var replacements = map[string]string{
@@ -81,6 +84,8 @@ func (r *reader) setting(key, value *yaml.Node) {
 		r.loopback(value, name, &s.DNSAddress)
 	case "advertise_addr", "advertise_addr_wan", "bind_addr":
 		r.advertise(value, name)
+	case "recursors":
+		r.recursors(value)
 	case "enable_script_checks":
 		if r.decode(value, name, &s.Scripts); *s.Scripts {
 			r.warn(key, "enable_script_checks allows scripts only in files, never through the API")
@@ -100,9 +105,10 @@ func (s *Settings) plain(name string) any {
 	return map[string]any{
 		"node_name": &s.NodeName, "node_id": &s.NodeID, "node_meta": &s.NodeMeta, "tagged_addresses": &s.TaggedAddresses,
 		"datacenter": &s.Datacenter, "data_dir": &s.DataDir, "ports.http": &s.HTTPPort, "ports.dns": &s.DNSPort,
-		"domain": &s.Domain, "alt_domain": &s.AltDomain, "recursors": &s.Recursors, "leave_on_terminate": &s.LeaveOnTerminate,
+		"domain": &s.Domain, "alt_domain": &s.AltDomain, "leave_on_terminate": &s.LeaveOnTerminate,
 		"acl_token": &s.DefaultToken, "acl.tokens.default": &s.DefaultToken, "acl.tokens.dns": &s.DNSToken,
 		"acl.tokens.config_file_service_registration": &s.RegistrationToken, "enable_local_script_checks": &s.LocalScripts,
+		"discovery_max_stale": &s.DiscoveryMaxStale,
 	}[name]
 }
 
@@ -119,33 +125,5 @@ func (r *reader) report(key *yaml.Node, name string) {
 			hint = "; did you mean " + near + "?"
 		}
 		r.unknown(key, hint)
-	}
-}
-
-func (r *reader) loopback(n *yaml.Node, name string, to *string) {
-	var text string
-	r.decode(n, name, &text)
-	if address, err := netip.ParseAddr(text); err == nil && address.IsLoopback() {
-		*to = text
-	} else {
-		r.warn(n, "%s has no effect, because the agent listens on one loopback address only", name)
-	}
-}
-
-func (r *reader) advertise(n *yaml.Node, name string) {
-	var text string
-	r.decode(n, name, &text)
-	switch s := &r.config.Settings; {
-	case strings.Contains(text, "{{"):
-		r.warn(n, "%s has no effect, because address templates are not supported; use --advertise", name)
-	case name == "advertise_addr":
-		s.Advertise = text
-	case name == "advertise_addr_wan":
-		if s.TaggedAddresses == nil {
-			s.TaggedAddresses = map[string]string{}
-		}
-		s.TaggedAddresses["wan"] = text
-	case !slices.Contains([]string{"0.0.0.0", "::", "[::]"}, text):
-		s.Bind = text
 	}
 }

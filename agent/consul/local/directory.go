@@ -130,6 +130,11 @@ func (s *State) restore() error {
 		return fault.New(fault.Invalid, "%s is damaged", s.cfg.Directory.Path(definitionsFile)).
 			WithHint("delete it, and register the services again")
 	}
+	for id, v := range s.defined.Services {
+		if err := v.Service.Proxy.Normalize(); err != nil { // release 0.3.0 accepted it
+			s.cfg.Log.Warn("removed an invalid part of a saved service", "service", id, "error", err)
+		}
+	}
 	var results map[string]result
 	if content, err = s.cfg.Directory.Read(resultsFile); err != nil || content != nil && json.Unmarshal(content, &results) != nil {
 		s.cfg.Log.Warn("cannot read the last results of the checks; they start with their initial status")
@@ -156,13 +161,21 @@ func (d definitions) valid() bool {
 	return d.Services != nil && d.Checks != nil && d.Ended != nil && d.Unconfirmed != nil
 }
 
+// Leave discards the saved results of all but TTL checks. Run must have returned.
+func (s *State) Leave() { s.saveResults(true, 0) }
+
 // saveResults saves the results of the checks, so that a restart does not make services critical.
-func (s *State) saveResults(always bool) {
-	results := map[string]result{}
+// Those of checks without a TTL are valid for at most grace: a host that was away must check again.
+func (s *State) saveResults(always bool, grace time.Duration) {
+	results, limit := map[string]result{}, time.Now().Add(grace)
 	s.mu.Lock()
 	if always || s.unsaved {
 		for id, r := range s.runs {
-			results[id] = r.result
+			if r.check.Definition.TTL > 0 || grace > 0 && r.Expires.Before(limit) {
+				results[id] = r.result
+			} else if grace > 0 {
+				results[id] = result{r.Status, r.Output, limit}
+			}
 		}
 	}
 	s.unsaved = false

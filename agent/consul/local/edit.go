@@ -36,8 +36,17 @@ func (s *State) ReplaceFiles(services []Service, checks []Check) error {
 			}
 			next.Services[v.Service.ID] = v
 		}
+		clear(next.attached)
 		for _, c := range checks {
-			next.Checks[c.Definition.ID] = c
+			d := c.Definition
+			next.Checks[d.ID] = c
+			delete(next.attached, d.ID) // a later definition replaces an earlier one
+			if d.ServiceID == "" || next.Services[d.ServiceID].File {
+				continue
+			}
+			if next.attached[d.ID] = c; next.Services[d.ServiceID].Service == nil {
+				s.cfg.Log.Warn("a check has no effect until its service is registered", "check", d.ID, "service_id", d.ServiceID)
+			}
 		}
 		return nil
 	})
@@ -72,6 +81,11 @@ func (s *State) Register(v Service, checks []Check, replaceChecks bool) (undo fu
 		next.Services[id] = v
 		for _, c := range checks {
 			next.Checks[c.Definition.ID] = c
+		}
+		for checkID, c := range next.attached {
+			if c.Definition.ServiceID == id {
+				next.Checks[checkID] = c
+			}
 		}
 		return nil
 	})

@@ -36,6 +36,8 @@ type run struct {
 	check Check
 	result
 	criticalSince time.Time
+	// initial is set while the status is that of the definition.
+	initial bool
 	// start is the runner until Run starts it. stop ends it.
 	start checks.Runner
 	stop  context.CancelFunc
@@ -55,17 +57,45 @@ func (s *State) adopt(runners map[string]checks.Runner) {
 		if !changed && !c.Maintenance {
 			continue
 		}
-		r := &run{check: c, start: runner, criticalSince: now}
+		r := &run{check: c, start: runner, criticalSince: now, initial: true}
 		r.result = result{Status: cmp.Or(c.Definition.Status, wire.Critical), Expires: now.Add(lifetime(c.Definition))}
 		if old := s.runs[id]; old != nil {
-			r.Status, r.Output = old.Status, old.Output
+			r.Status, r.Output, r.initial = old.Status, old.Output, old.initial
 			if old.check.Definition == nil && c.Definition.TTL > 0 && old.Expires.Before(r.Expires) { // restored
 				r.Expires = old.Expires
 			}
 		}
 		s.runs[id] = r
+		s.inherit(r)
 	}
 	s.followAliases()
+}
+
+// TakeOver gives TTL checks without a result the status that they have in the catalog, for one TTL.
+// Their heartbeats may still go to the agent that this one replaces.
+func (s *State) TakeOver(catalog []*wire.Check) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inherited, s.tookOver = map[string]*wire.Check{}, time.Now()
+	for _, c := range catalog {
+		s.inherited[c.CheckID] = c
+	}
+	for _, r := range s.runs {
+		s.inherit(r)
+	}
+	s.followAliases()
+	s.publish()
+}
+
+// inherit applies TakeOver to one check. The caller holds mu.
+func (s *State) inherit(r *run) {
+	d := r.check.Definition
+	c, expires := s.inherited[d.ID], s.tookOver.Add(time.Duration(d.TTL))
+	delete(s.inherited, d.ID)
+	if c != nil && r.initial && c.ServiceID == d.ServiceID && time.Now().Before(expires) {
+		s.set(r, c.Status, c.Output)
+		r.Expires = expires
+	}
 }
 
 // lifetime returns how long a result of a check is valid.
@@ -107,7 +137,7 @@ func (s *State) set(r *run, status, output string) (changed bool) {
 		r.criticalSince, s.unsaved = now, true
 	}
 	changed = status != r.Status || output != r.Output
-	r.result = result{status, strings.Clone(output), now.Add(lifetime(d))}
+	r.result, r.initial = result{status, strings.Clone(output), now.Add(lifetime(d))}, false
 	return changed
 }
 
@@ -141,7 +171,7 @@ func (s *State) followAliases() {
 // Run runs the checks, expires TTL checks, and removes services that stay critical, until ctx ends.
 func (s *State) Run(ctx context.Context) {
 	var running sync.WaitGroup
-	defer s.saveResults(true)
+	defer s.saveResults(true, s.cfg.NodeTTL)
 	defer running.Wait()
 	timer, save := time.NewTimer(0), time.NewTicker(savePeriod)
 	defer timer.Stop()
@@ -151,7 +181,7 @@ func (s *State) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-save.C:
-			s.saveResults(false)
+			s.saveResults(false, s.cfg.NodeTTL)
 			continue
 		case <-s.wake:
 		case <-timer.C:

@@ -16,6 +16,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"supercluster/agent/consul/checks"
 	"supercluster/agent/consul/upstream"
@@ -28,6 +29,9 @@ import (
 const (
 	MaxServices = 2048
 	MaxChecks   = 4096
+	// maxServiceChecks is the limit of the catalog. On the node, serfHealth counts against it.
+	maxServiceChecks = 16
+	maxNodeChecks    = maxServiceChecks - 1
 	// maxSaved limits the encoded size of what the API has registered.
 	maxSaved = 32 << 20
 )
@@ -65,10 +69,36 @@ type definitions struct {
 	Ended map[string]upstream.Credential
 	// Unconfirmed has the registrations that were accepted without the servers, by a unique ID.
 	Unconfirmed map[string]Registration
+	// attached has the checks that files define for services of the API, which need not exist yet.
+	attached map[string]Check
 }
 
 func (d definitions) clone() definitions {
-	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended), maps.Clone(d.Unconfirmed)}
+	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended), maps.Clone(d.Unconfirmed), maps.Clone(d.attached)}
+}
+
+// checkLimits rejects more than an agent or the catalog can hold. The failure of a check that is
+// missing from the catalog would go unnoticed.
+func (d definitions) checkLimits() error {
+	if len(d.Services) > MaxServices || len(d.Checks) > MaxChecks {
+		return fault.New(fault.Exhausted, "an agent can have at most %d services and %d checks", MaxServices, MaxChecks)
+	}
+	counts := map[string]int{}
+	for _, c := range d.Checks {
+		if !c.Maintenance {
+			counts[c.Definition.ServiceID]++
+		}
+	}
+	const hint = "combine several checks in one script"
+	if n := counts[""]; n > maxNodeChecks {
+		return fault.New(fault.Invalid, "the node has %d checks, the limit is %d", n, maxNodeChecks).WithHint(hint + ", or move some to a service")
+	}
+	for id, n := range counts {
+		if n > maxServiceChecks {
+			return fault.New(fault.Invalid, "service %q has %d checks, the limit is %d", id, n, maxServiceChecks).WithHint(hint)
+		}
+	}
+	return nil
 }
 
 // Result is a check with its status.
@@ -92,6 +122,8 @@ type Snapshot struct {
 // Config holds the dependencies of a State.
 type Config struct {
 	Node string
+	// NodeTTL is for how long the saved results of checks without a TTL are valid.
+	NodeTTL time.Duration
 	// Directory is nil if nothing is saved.
 	Directory *Directory
 	// Runner validates a check, and returns its runner. That is nil for a TTL check and for an alias of
@@ -122,12 +154,15 @@ type State struct {
 	changed  chan struct{}
 	// unsaved is set if a status has changed since it was saved.
 	unsaved bool
+	// inherited has the checks that the catalog had at tookOver, until a local check takes their status.
+	inherited map[string]*wire.Check
+	tookOver  time.Time
 }
 
 // New returns the saved state together with the definitions of files. It starts nothing.
 func New(cfg Config, services []Service, defined []Check) (*State, error) {
 	s := &State{cfg: cfg, wake: make(chan struct{}, 1), changed: make(chan struct{}), runs: map[string]*run{}}
-	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}, map[string]Registration{}}
+	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}, map[string]Registration{}, map[string]Check{}}
 	s.undos = map[Registration][]func() error{}
 	if err := s.restore(); err != nil {
 		return nil, err
@@ -184,8 +219,8 @@ func (s *State) update(change func(next definitions) error) error {
 	maps.DeleteFunc(next.Checks, func(_ string, c Check) bool {
 		return c.Definition.ServiceID != "" && next.Services[c.Definition.ServiceID].Service == nil
 	})
-	if len(next.Services) > MaxServices || len(next.Checks) > MaxChecks {
-		return fault.New(fault.Exhausted, "an agent can have at most %d services and %d checks", MaxServices, MaxChecks)
+	if err := next.checkLimits(); err != nil {
+		return err
 	}
 	runners := map[string]checks.Runner{}
 	for _, id := range slices.Sorted(maps.Keys(next.Checks)) {

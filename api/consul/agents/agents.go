@@ -64,6 +64,8 @@ type Membership struct {
 	// Moved is set while a service has an earlier address of the node. The agent must register it again, because
 	// that takes the credential of the service.
 	Moved bool
+	// TookOver is set if the node existed without a serfHealth check, as after the import of a live node.
+	TookOver bool `json:",omitempty"`
 }
 
 // Config holds the dependencies of the endpoints.
@@ -110,7 +112,12 @@ func (cfg Config) heartbeat(ctx context.Context, r *endpoint.Request) (endpoint.
 	}
 	node, _ := cfg.Views.View().Instance(key)
 	if m.Registered = !h.describes(node) || !isAlive(node); m.Registered {
-		if _, err := cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) { return h.claim(v, r.Namespace, key) }); err != nil {
+		_, err := cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) {
+			was, exists := v.Instance(key)
+			m.TookOver = exists && !slices.ContainsFunc(was.Checks, func(c *pb.Check) bool { return c.GetId() == serfCheck })
+			return h.claim(v, r.Namespace, key)
+		})
+		if err != nil {
 			return endpoint.Response{}, err
 		}
 	}
