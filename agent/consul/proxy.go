@@ -138,21 +138,24 @@ func (a *Agent) cacheKey(r upstream.Request) cache.Key {
 	return cache.KeyOf(c.Token, strconv.FormatBool(c.Own), r.Header.Get(partitionHeader), r.Header.Get(namespaceHeader), r.Path, query.Encode())
 }
 
-// maxStale returns the age up to which a read may get a response from the cache. As in Consul, a read
-// requires current data unless it says otherwise.
+// maxStale returns the age up to which a read may get a response from the cache. A read of keys must
+// ask for that, because it could name a former holder of a lock. Discovery keeps working by default.
 func (a *Agent) maxStale(r *endpoint.Request) time.Duration {
 	limit, _ := time.ParseDuration(r.Query.Get("max_stale")) // the handler has validated it
 	switch path := r.HTTP.URL.Path; {
 	case r.Query.Has("consistent"):
+		return 0
 	case limit > 0:
 		return limit
-	case r.Query.Has("stale"), r.Query.Has("cached"), path == "/v1/agent/members": // Consul lists members without a server
-		return cache.MaxAge
-	case r.Query.Has("leader"), r.Query.Has("max_stale"):
+	case r.Query.Has("stale"), r.Query.Has("cached"):
+	case r.Query.Has("leader"), strings.HasPrefix(path, "/v1/kv/"):
+		return 0
 	case strings.HasPrefix(path, "/v1/catalog/"), strings.HasPrefix(path, "/v1/health/"):
-		return time.Duration(a.settings.Load().files.DiscoveryMaxStale)
+		if limit := a.settings.Load().files.DiscoveryMaxStale; limit != nil {
+			return time.Duration(*limit)
+		}
 	}
-	return 0
+	return cache.MaxAge
 }
 
 // accepts reports whether the Cache-Control header of a request allows a response that has an age.

@@ -172,7 +172,7 @@ func TestAgentFiles_RecursorWithAHostName(t *testing.T) {
 	use(conn.LocalAddr().String()).started().eventually("the recursor answers", func() bool { return len(a.resolve("udp", "a.test.", dns.TypeTXT).Answer) == 1 })
 }
 
-func TestLocalAgent_OnlyStaleReadsUseTheCache(t *testing.T) {
+func TestLocalAgent_KeysFromTheCacheMustBeAskedFor(t *testing.T) {
 	t.Parallel()
 	a := newLocalAgent(t, newClient(t))
 	a.settings.NodeTTL = 3 * time.Second
@@ -187,7 +187,11 @@ func TestLocalAgent_OnlyStaleReadsUseTheCache(t *testing.T) {
 	}
 	a.disconnect()
 	for _, path := range paths {
-		fails(path)
+		if fails(path + "&leader"); strings.HasPrefix(path, "/v1/kv/") {
+			fails(path)
+		} else {
+			a.get(path)
+		}
 		for _, mode := range []string{"&stale", "&max_stale=1h", "&cached"} {
 			a.get(path + mode)
 		}
@@ -196,10 +200,10 @@ func TestLocalAgent_OnlyStaleReadsUseTheCache(t *testing.T) {
 
 	a.must(a.stop())
 	a.cut.Store(false)
-	a.file("a.hcl", `discovery_max_stale = "1h"`).started().get(passingWeb)
+	a.file("a.hcl", `discovery_max_stale = "0s"`).started().get(passingWeb)
 	a.get(paths[0])
 	a.disconnect()
-	a.get(passingWeb)
-	fails(passingWeb + "&leader")
+	a.get(passingWeb + "&stale")
+	fails(passingWeb)
 	fails(paths[0])
 }

@@ -146,7 +146,7 @@ func TestLocalAgent_Outage(t *testing.T) {
 	if h := a.get("/v1/kv/key?raw&stale").want(http.StatusOK, "value").header; h.Get("X-Cache") != "HIT" || h.Get("Age") == "" || h.Get("X-Consul-KnownLeader") != "false" {
 		t.Errorf("the headers are %v", h)
 	}
-	a.get("/v1/health/service/web?stale").want(http.StatusOK, "127.0.0.7")
+	a.get("/v1/health/service/web").want(http.StatusOK, "127.0.0.7")
 	for _, target := range []string{"/v1/kv/key?raw&consistent", "/v1/kv/key?raw&max_stale=1ns", "/v1/kv/other?stale", fmt.Sprint("/v1/kv/key?raw&stale&wait=1ms&index=", index+1)} {
 		a.do(http.MethodGet, target, nil).want(http.StatusInternalServerError, "No known Consul servers")
 	}

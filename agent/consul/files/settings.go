@@ -28,7 +28,7 @@ type Settings struct {
 	LeaveOnTerminate                          *bool
 	Scripts, LocalScripts                     *bool
 	// DiscoveryMaxStale is the default of max_stale for reads of the catalog and of health.
-	DiscoveryMaxStale wire.Duration
+	DiscoveryMaxStale *wire.Duration
 }
 
 // ScriptsEnabled reports whether the files turn script checks on.
