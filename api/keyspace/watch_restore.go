@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"context"
+	"hash/crc32"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -19,10 +20,16 @@ import (
 // first attempt raises the revision of the region past them, so that clients can list the keys again
 // and watch from there. The restore itself does not raise it, because the restored state must equal the
 // backup.
+//
+// The history that is lost may have raised its revision too, for example after an earlier restore of
+// the same backup. Each history therefore raises it by a different amount, so that the revisions just
+// ahead of the region are unlikely to have been issued before, and a watch can wait for them.
 
 const (
 	// restoreGap is the number of revisions that a restore is assumed to have lost at most.
 	restoreGap = 1_000_000_000
+	// restoreLookahead is how far ahead of a restored region a watch can start.
+	restoreLookahead = 10_000
 	// restoreActor is the author of the change that raises the revision.
 	restoreActor = "restore"
 	// restorePause delays an error on which clients retry at once.
@@ -32,6 +39,7 @@ const (
 // restorable is a Region that can have been restored from a backup.
 type restorable interface {
 	RestoredRevision() (revision uint64, restored bool, err error)
+	HistoryID() string
 }
 
 // Resume is Add for a start revision that a client has chosen. If a restore may have lost writes before
@@ -58,18 +66,27 @@ func (k *Keys) mayBeLost(ctx context.Context, start uint64) (bool, error) {
 	if err != nil || !restored || start <= backup+1 {
 		return false, err
 	}
+	history := region.HistoryID()
+	if history == "" {
+		return false, fault.New(fault.Unavailable, "this node is starting")
+	}
 	safe := min(backup+restoreGap, record.MaxRevision)
-	if k.Revision() < safe {
-		if err := k.skipTo(ctx, safe); err != nil {
+	target := min(safe+uint64(crc32.ChecksumIEEE([]byte(history)))%restoreGap, record.MaxRevision)
+	now := k.Revision()
+	if now < safe || start > now+1 { // this node may be behind
+		latest, err := k.cfg.Region.Linearize(ctx)
+		if err != nil {
 			return false, err
 		}
+		now = latest.Data
 	}
-	if start <= k.Revision()+1 {
-		return start < safe, nil
+	if now < safe {
+		return true, k.skipTo(ctx, target)
 	}
-	// Either this node is behind, or the revision was also raised in the history that is lost.
-	latest, err := k.cfg.Region.Linearize(ctx)
-	return start < safe || start > latest.Data+1, err
+	if now >= target { // otherwise an operator has raised the revision above those that are lost
+		safe = target
+	}
+	return start < safe || start > now+restoreLookahead, nil
 }
 
 // skipTo raises the revision of the region.

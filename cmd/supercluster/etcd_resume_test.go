@@ -79,6 +79,23 @@ func TestEtcdWatch_AfterARestore(t *testing.T) {
 		listed := importOK(c.Get(ctx, "x")).Header.GetRevision()
 		put("after the list")
 		wantValue(listed+1, "after the list")
+
+		future := c.Watch(ctx, "x", clientv3.WithRev(listed+10))
+		for range 10 {
+			put("later")
+		}
+		if r := <-future; len(r.Events) == 0 || r.Events[0].Kv.GetModRevision() < listed+10 {
+			t.Errorf("from a future revision: got %v, %v", r.Events, r.Err())
+		}
+		// The revisions of the first restore stay lost, and so do those that an operator may have added.
+		wantCompacted(c.Watch(ctx, "x", clientv3.WithRev(raised+1)))
+		wantCompacted(c.Watch(ctx, "x", clientv3.WithRev(listed+1_000_000_000)))
+	})
+	restore()
+	n.whileServing(t, func() {
+		command("kv", "advance-revision", "--by", "1000000000")
+		wantValue(put("after the operator"), "after the operator")
+		wantCompacted(c.Watch(ctx, "x", clientv3.WithRev(lost+1)))
 	})
 }
 
