@@ -173,9 +173,10 @@ func (d *vaultDev) testQuota(t *testing.T) {
 
 // testAgent starts Vault Agent with a token that does not expire, and then replaces the token.
 func (d *vaultDev) testAgent(t *testing.T) {
-	program, dir := os.Getenv("SUPERCLUSTER_VAULT_AGENT"), t.TempDir()
-	if program == "" { // the open-source version that the other tests use has neither templates nor token_file
-		t.Skip("SKIP: set SUPERCLUSTER_VAULT_AGENT to the path of a recent vault program, such as 1.21")
+	// The open-source version that the other tests use has neither templates nor token_file.
+	program, dir := importOK(filepath.Abs("../../.tools/bin/vault-agent")), t.TempDir()
+	if _, err := os.Stat(program); err != nil && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "" {
+		t.Skip("SKIP: Vault Agent is not installed: run `tools/install.sh --all`")
 	}
 	write := func(name, text string) { importOK(0, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)) }
 	first, second := d.readerOf(t, "default", "agent1", ""), d.readerOf(t, "default", "agent2", "--ttl 90d")
