@@ -112,6 +112,7 @@ func TestDemo_RestartKeepsChanges(t *testing.T) {
 	d.expect(d.cli(1, "config history shop/checkout"), `(?s)Offer free shipping.*Accept invoices.*Open the shop`)
 	d.expect(d.cli(1, "flag eval new-checkout --context email=ann@example.com"), `true +on +TARGETING_MATCH +staff`)
 	d.cli(1, "config put shop/web/banner mine")
+	d.expect(d.cli(1, "service maintenance cart cart-1 --enable --reason repair"), `maintenance`)
 	if err := d.end(syscall.SIGINT); err != nil {
 		t.Fatalf("%v\n%s", err, d.out.String())
 	}
@@ -124,6 +125,7 @@ func TestDemo_RestartKeepsChanges(t *testing.T) {
 	d = startDemo(t, failing, "--data-dir", dir)
 	d.expect(d.out.String(), `There is no traffic: envoy exited \(exit status 1\)`)
 	d.expect(d.cli(1, "config get shop/web/banner"), `^mine`)
+	d.expect(d.cli(1, "service get cart -o json"), `repair`)
 	d.expect(d.cli(1, "get gateway shop -o json"), fmt.Sprintf(`"port": %d\b`, 8508+d.offset))
 	backend := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(d.cli(1, "lookup reviews"))
 	d.expect(fetchOnce(t, backend, "/"), `"instance":"reviews-1"`)

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/fault"
+	"supercluster/registry/consulname"
 )
 
 const pollInterval = 25 * time.Millisecond
@@ -47,12 +48,14 @@ func poll(ctx context.Context, r Region, what string, holds func() bool) error {
 	return nil
 }
 
-// probed reports whether the backend is registered with its current port and has a check result.
+// probed reports whether the backend is registered with its current port, and has the expected check
+// result or is in maintenance.
 func probed(ctx context.Context, registry pb.RegistryServiceClient, b *backend) bool {
 	list, _ := registry.ListInstances(ctx, &pb.ListInstancesRequest{Service: b.Service, Region: b.in.Name})
 	return slices.ContainsFunc(list.GetInstances(), func(i *pb.Instance) bool {
-		status := i.GetCheckStatus()
-		return i.GetId() == b.ID && int(i.GetPort()) == b.port && len(status) > 0 && status[0].GetOutput() != "" &&
-			i.GetHealth().String() == "HEALTH_"+strings.ToUpper(b.Health)
+		return i.GetId() == b.ID && int(i.GetPort()) == b.port && slices.ContainsFunc(i.GetCheckStatus(), func(s *pb.CheckStatus) bool {
+			return s.GetCheckId() == consulname.MaintenanceCheck ||
+				s.GetOutput() != "" && s.GetHealth().String() == "HEALTH_"+strings.ToUpper(b.Health)
+		})
 	})
 }
