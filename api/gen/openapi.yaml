@@ -7151,6 +7151,11 @@ components:
                     items:
                         type: string
                     description: What else affects the call, such as instances that have no sidecar to enforce the decision.
+                unreachable:
+                    type: boolean
+                    description: |-
+                        True if the destination allows the call, but the proxy of the caller cannot send it, because the
+                         caller belongs to another tenant. Only a direct connection with its certificate succeeds.
         CheckResourcesRequest:
             type: object
             properties:

@@ -207,6 +207,7 @@ func (c *intentionCheck) explain(p intention.Policy, caller string, d intention.
 		r.Reason += "; it is logged, because the default action is audit"
 	}
 	if d.Allowed && caller != "" && !p.Members.Has(caller) {
+		r.Unreachable = true
 		r.Reason += ", but only on a direct connection: the caller's proxy cannot reach another tenant"
 		c.warn("%s", intention.OtherTenantText(c.service))
 	}

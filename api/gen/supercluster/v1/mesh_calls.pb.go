@@ -9,15 +9,16 @@
 package superclusterv1
 
 import (
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
+
 	_ "buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
 )
 
 const (
@@ -155,7 +156,10 @@ type CheckIntentionResponse struct {
 	// The mode of the destination.
 	Mtls MutualTLS `protobuf:"varint,7,opt,name=mtls,proto3,enum=supercluster.v1.MutualTLS" json:"mtls,omitempty"`
 	// What else affects the call, such as instances that have no sidecar to enforce the decision.
-	Warnings      []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// True if the destination allows the call, but the proxy of the caller cannot send it, because the
+	// caller belongs to another tenant. Only a direct connection with its certificate succeeds.
+	Unreachable   bool `protobuf:"varint,9,opt,name=unreachable,proto3" json:"unreachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +248,13 @@ func (x *CheckIntentionResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *CheckIntentionResponse) GetUnreachable() bool {
+	if x != nil {
+		return x.Unreachable
+	}
+	return false
 }
 
 type GetServiceGraphRequest struct {
@@ -711,7 +722,7 @@ const file_supercluster_v1_mesh_calls_proto_rawDesc = "" +
 	"\x04read\x18\t \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb7\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd9\x02\n" +
 	"\x16CheckIntentionResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12\x18\n" +
 	"\aallowed\x18\x02 \x01(\bR\aallowed\x128\n" +
@@ -720,7 +731,8 @@ const file_supercluster_v1_mesh_calls_proto_rawDesc = "" +
 	"\x06policy\x18\x05 \x01(\tR\x06policy\x12\x18\n" +
 	"\aaudited\x18\x06 \x01(\bR\aaudited\x12.\n" +
 	"\x04mtls\x18\a \x01(\x0e2\x1a.supercluster.v1.MutualTLSR\x04mtls\x12\x1a\n" +
-	"\bwarnings\x18\b \x03(\tR\bwarnings\"\xdd\x01\n" +
+	"\bwarnings\x18\b \x03(\tR\bwarnings\x12 \n" +
+	"\vunreachable\x18\t \x01(\bR\vunreachable\"\xdd\x01\n" +
 	"\x16GetServiceGraphRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12!\n" +
@@ -779,24 +791,27 @@ func file_supercluster_v1_mesh_calls_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_mesh_calls_proto_rawDescData
 }
 
-var file_supercluster_v1_mesh_calls_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
-var file_supercluster_v1_mesh_calls_proto_goTypes = []any{
-	(*CheckIntentionRequest)(nil),     // 0: supercluster.v1.CheckIntentionRequest
-	(*CheckIntentionResponse)(nil),    // 1: supercluster.v1.CheckIntentionResponse
-	(*GetServiceGraphRequest)(nil),    // 2: supercluster.v1.GetServiceGraphRequest
-	(*GetServiceGraphResponse)(nil),   // 3: supercluster.v1.GetServiceGraphResponse
-	(*GraphEdge)(nil),                 // 4: supercluster.v1.GraphEdge
-	(*SuggestIntentionsRequest)(nil),  // 5: supercluster.v1.SuggestIntentionsRequest
-	(*SuggestIntentionsResponse)(nil), // 6: supercluster.v1.SuggestIntentionsResponse
-	nil,                               // 7: supercluster.v1.CheckIntentionRequest.HeadersEntry
-	(*ReadOptions)(nil),               // 8: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                // 9: supercluster.v1.ReadHeader
-	(*Intention)(nil),                 // 10: supercluster.v1.Intention
-	(MutualTLS)(0),                    // 11: supercluster.v1.MutualTLS
-	(*durationpb.Duration)(nil),       // 12: google.protobuf.Duration
-	(Protocol)(0),                     // 13: supercluster.v1.Protocol
-	(*timestamppb.Timestamp)(nil),     // 14: google.protobuf.Timestamp
-}
+var (
+	file_supercluster_v1_mesh_calls_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+	file_supercluster_v1_mesh_calls_proto_goTypes  = []any{
+		(*CheckIntentionRequest)(nil),     // 0: supercluster.v1.CheckIntentionRequest
+		(*CheckIntentionResponse)(nil),    // 1: supercluster.v1.CheckIntentionResponse
+		(*GetServiceGraphRequest)(nil),    // 2: supercluster.v1.GetServiceGraphRequest
+		(*GetServiceGraphResponse)(nil),   // 3: supercluster.v1.GetServiceGraphResponse
+		(*GraphEdge)(nil),                 // 4: supercluster.v1.GraphEdge
+		(*SuggestIntentionsRequest)(nil),  // 5: supercluster.v1.SuggestIntentionsRequest
+		(*SuggestIntentionsResponse)(nil), // 6: supercluster.v1.SuggestIntentionsResponse
+		nil,                               // 7: supercluster.v1.CheckIntentionRequest.HeadersEntry
+		(*ReadOptions)(nil),               // 8: supercluster.v1.ReadOptions
+		(*ReadHeader)(nil),                // 9: supercluster.v1.ReadHeader
+		(*Intention)(nil),                 // 10: supercluster.v1.Intention
+		MutualTLS(0),                      // 11: supercluster.v1.MutualTLS
+		(*durationpb.Duration)(nil),       // 12: google.protobuf.Duration
+		Protocol(0),                       // 13: supercluster.v1.Protocol
+		(*timestamppb.Timestamp)(nil),     // 14: google.protobuf.Timestamp
+	}
+)
+
 var file_supercluster_v1_mesh_calls_proto_depIdxs = []int32{
 	7,  // 0: supercluster.v1.CheckIntentionRequest.headers:type_name -> supercluster.v1.CheckIntentionRequest.HeadersEntry
 	8,  // 1: supercluster.v1.CheckIntentionRequest.read:type_name -> supercluster.v1.ReadOptions

@@ -15,6 +15,9 @@ import (
 const checkHelp = `Check whether the sidecars of DESTINATION would accept a call from SOURCE. The command names the intention or the
 default that decides, and exits with code 0 if the call is allowed or 3 if it is denied. It sends no request.
 
+A proxy cannot reach another tenant, so an allowed call from there is "unreachable", with exit code 4. The destination
+still accepts a direct connection with the caller's certificate, which --direct checks.
+
 SOURCE is [[TENANT/]NAMESPACE/]NAME[@REGION], where NAME is a service or gateway:GATEWAY. It defaults to the namespace
 of -n and to this region. DESTINATION is a service in the namespace of -n.`
 
@@ -32,6 +35,7 @@ func checkCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&req.Port, "port", "", "named port of the destination, instead of its default port")
 	headers := f.StringArray("header", nil, "header of the request, as NAME=VALUE; can be repeated")
 	anonymous := f.Bool("no-certificate", false, "check a caller without a certificate, instead of SOURCE")
+	direct := f.Bool("direct", false, "check a caller that connects to the destination's sidecar port itself, without a proxy")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		switch {
 		case *anonymous && len(args) == 2:
@@ -49,9 +53,12 @@ func checkCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			r.Unreachable = r.GetUnreachable() && !*direct
 			verdict := "allowed"
 			if !r.GetAllowed() {
 				verdict, err = "denied", cli.Exit(fault.Denied)
+			} else if r.GetUnreachable() {
+				verdict, err = "unreachable", cli.Exit(fault.NotFound)
 			}
 			if a.Flags.Output == cli.OutputTable {
 				for _, text := range r.GetWarnings() {

@@ -41,9 +41,11 @@
       <button class="primary">Check</button>
     </form>
     {#if answer.data}
-      {@const { allowed, audited, reason, warnings } = answer.data}
-      <div class="note" class:good={allowed} class:warning={!allowed} role="status" aria-label="Decision">
-        <p><strong>{allowed ? (audited ? "Allowed and audited" : "Allowed") : "Denied"}</strong></p>
+      {@const { allowed, audited, unreachable, reason, warnings } = answer.data}
+      {@const good = allowed && !unreachable}
+      {@const verdict = allowed ? (audited ? "Allowed and audited" : "Allowed") : "Denied"}
+      <div class="note" class:good class:warning={!good} role="status" aria-label="Decision">
+        <p><strong>{unreachable ? "Unreachable" : verdict}</strong></p>
         {#each [reason, ...warnings] as text, index (index)}<p><Message {text} /></p>{/each}
       </div>
     {:else if answer.error}
