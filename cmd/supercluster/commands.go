@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
@@ -27,7 +29,7 @@ import (
 func rootCommand(a *cli.App) *cobra.Command {
 	backup := operate.BackupCommand(a)
 	backup.AddCommand(restoreCommand())
-	return cli.New(a, cli.Commands{
+	all := cli.Commands{
 		Run: []*cobra.Command{devCommand(a), serverCommand(), joinCommand(), federation.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
 			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a), discovery.Command(a),
@@ -53,5 +55,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 			operate.DoctorCommand(a), operate.SupportBundleCommand(a), federation.FederationCommand(a),
 			auditing.Command(a), importing.Command(a),
 		},
-	})
+	}
+	all.Kinds = resource.CompleteNouns(a, slices.Concat(all.Run, all.Registry, all.Config, all.Keys, all.Access, all.Operate))
+	return cli.New(a, all)
 }

@@ -143,7 +143,7 @@ func TestKindReference_Examples(t *testing.T) {
 		t.Skip("SKIP: it starts the program about 100 times: run it without -short and -race")
 	}
 	cmds := commands()
-	cmds["examples"], cmds["spellings"] = cmdExamples, cmdSpellings
+	cmds["examples"], cmds["spellings"], cmds["verbs"] = cmdExamples, cmdSpellings, cmdVerbs
 	testscript.Run(t, testscript.Params{Dir: "testdata/kinds", Setup: setup, Cmds: cmds, RequireExplicitExec: true})
 }
 

@@ -21,6 +21,7 @@ import (
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/syntax"
 	"supercluster/internal/workdir"
 )
 
@@ -62,7 +63,7 @@ const exitInterrupted = 130
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
 	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version, Commit: commit, Local: localNode}
 	root := rootCommand(app)
-	root.SetArgs(args)
+	root.SetArgs(joinBooleans(root, args))
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		err = app.OutputError() // of --help, which runs no hooks
@@ -93,8 +94,32 @@ func keyFlags(cmd *cobra.Command, persistent bool, keys ...string) {
 			flags.StringArray(f.Flag, nil, usage)
 			continue
 		}
+		if f.Bool() {
+			flags.Bool(f.Flag, false, usage+defaultText(f)) // only flags that are given are read
+			continue
+		}
 		flags.String(f.Flag, "", usage+defaultText(f))
 	}
+}
+
+// joinBooleans rewrites `--ui-enabled false` as `--ui-enabled=false`, so that the flags of boolean
+// configuration keys work both alone and with a separate value.
+func joinBooleans(root *cobra.Command, args []string) []string {
+	joined, name := slices.Clone(args), ""
+	for i := 0; i+1 < len(joined) && joined[i] != "--"; i++ {
+		isFlag := func(f config.Field) bool { return f.Bool() && joined[i] == "--"+f.Flag }
+		if _, ok := syntax.Bool(joined[i+1]); ok && slices.ContainsFunc(config.Fields(), isFlag) {
+			name = strings.TrimPrefix(joined[i], "--")
+			joined = slices.Replace(joined, i, i+2, joined[i]+"="+joined[i+1])
+		}
+	}
+	if name == "" {
+		return args
+	}
+	if cmd, _, err := root.Find(joined); err != nil || cmd.Flag(name) == nil {
+		return args
+	}
+	return joined
 }
 
 func defaultText(f config.Field) string {

@@ -200,3 +200,14 @@ func TestMeshCA_TrafficOutlastsTheServers(t *testing.T) {
 	stop() // the established connection has worked throughout
 	dc1.run("mesh ca status", authority+"  active")
 }
+
+func TestMeshCA_IntermediateFlags(t *testing.T) {
+	t.Parallel()
+	s := startCASites(t, 1, "1h")[0]
+	root := s.userCA(nil, "root")
+	s.installCA(s.userCA(&root, "first"), "--force")
+	s.installCAWith(s.userCA(&root, "second"), "--force --cert %s --key %s")
+	s.run("!mesh ca rotate --key k.pem", "requires --cert")
+	s.run("!mesh ca rotate --intermediate-key k.pem", "requires --intermediate")
+	s.run("!mesh ca rotate --self-signed --intermediate c.pem", "cannot be combined with --self-signed")
+}

@@ -34,7 +34,7 @@ func openPseudoTerminal(t *testing.T) (outer, inner *os.File) {
 	return outer, inner
 }
 
-// onTerminal runs a secret command on a terminal, types one answer at each prompt, and returns what
+// onTerminal runs a command on a terminal, types one answer at each prompt, and returns what
 // the terminal showed. The answer "signal" cancels the command instead.
 func (s secretCLI) onTerminal(t *testing.T, line string, answers ...string) (shown string, code int) {
 	t.Helper()
@@ -48,10 +48,12 @@ func (s secretCLI) onTerminal(t *testing.T, line string, answers ...string) (sho
 		close(drained)
 	}()
 	go func() {
-		exited <- run(ctx, append([]string{"--server", s.server, "secret"}, strings.Fields(line)...), inner, inner, inner)
+		exited <- run(ctx, append([]string{"--server", s.server}, strings.Fields(line)...), inner, inner, inner)
 	}()
 	for i, answer := range answers {
-		if err := procs.WaitUntil(ctx, "a prompt", func(context.Context) bool { return strings.Count(screen.String(), "(hidden") > i }); err != nil {
+		if err := procs.WaitUntil(ctx, "a prompt", func(context.Context) bool {
+			return strings.Count(screen.String(), "(hidden")+strings.Count(screen.String(), "[y/N]") > i
+		}); err != nil {
 			t.Errorf("%s: %v: %q", line, err, screen.String())
 		} else if answer == "signal" {
 			cancel()
@@ -85,7 +87,7 @@ func (s secretCLI) testTerminal(t *testing.T) {
 		{"put untyped a", []string{"CANARY\x1b[D\r"}, 2, nil},
 		{"put untyped a", []string{"CANARY\rCANARY\r"}, 2, nil},
 	} {
-		if shown, code := s.onTerminal(t, c.line, c.answers...); code != c.code || strings.Contains(shown, "CANARY") {
+		if shown, code := s.onTerminal(t, "secret "+c.line, c.answers...); code != c.code || strings.Contains(shown, "CANARY") {
 			t.Errorf("%s with %.30q: exit %d, %.200q", c.line, c.answers, code, shown)
 		}
 		for name, value := range c.want {
@@ -94,9 +96,21 @@ func (s secretCLI) testTerminal(t *testing.T) {
 	}
 	s.wantExit(t, 4, "secret", "get", "untyped")
 
+	for _, c := range []struct {
+		flags     string
+		answers   []string
+		code, get int
+	}{{"", []string{"\n"}, 2, 0}, {"--dry-run", nil, 2, 0}, {"", []string{"y\n"}, 0, 4}, {"--yes", nil, 0, 4}} {
+		s.must(t, "", "secret", "put", "doomed", "a=1")
+		if shown, code := s.onTerminal(t, "delete secrets doomed "+c.flags, c.answers...); code != c.code {
+			t.Errorf("delete %s with %q: exit %d, %q", c.flags, c.answers, code, shown)
+		}
+		s.wantExit(t, c.get, "secret", "get", "doomed")
+	}
+
 	s.must(t, "start\x1b]0;title\a\r\u009b\u202eend", "secret", "put", "control", "a=-")
 	for _, flags := range []string{"--field a", "--reveal", "--reveal -o json", "--reveal -o yaml"} {
-		shown, code := s.onTerminal(t, "get control "+flags)
+		shown, code := s.onTerminal(t, "secret get control "+flags)
 		if code != 0 || !strings.Contains(shown, "start") || !strings.HasSuffix(shown, "\n") ||
 			strings.ContainsAny(strings.ReplaceAll(shown, "\r\n", ""), "\x1b\a\r\u009b\u202e") {
 			t.Errorf("%s: exit %d, %q", flags, code, shown)

@@ -35,6 +35,9 @@ const (
 	kindMap // written as a mapping in a file, as name=value elsewhere
 )
 
+// Bool reports whether the key is true or false.
+func (f Field) Bool() bool { return f.kind == kindBool }
+
 // List reports whether the key takes several values.
 func (f Field) List() bool { return f.kind == kindList || f.kind == kindMap }
 

@@ -59,6 +59,8 @@ type Flags struct {
 // Commands are the top-level commands, by their section in the help of the root command.
 type Commands struct {
 	Run, Registry, Resources, Config, Keys, Access, Operate []*cobra.Command
+	// Kinds are the commands of the kinds that have only the common verbs.
+	Kinds []*cobra.Command
 }
 
 // New returns the root command with the given commands, the commands of this package and the global
@@ -77,9 +79,7 @@ The server address is taken from --server, then SUPERCLUSTER_SERVER, then the cu
 127.0.0.1:8502. Multiple comma-separated servers are tried in order.
 
 The token is taken from --token or --token-file, then SUPERCLUSTER_TOKEN, then SUPERCLUSTER_TOKEN_FILE, then a saved
-login, then the current context.
-
-` + exitCodes(),
+login, then the current context.`,
 		Example: `  supercluster dev
   supercluster service register web --address 127.0.0.1 --port 9001 --check http:/healthz
   supercluster lookup web`,
@@ -89,6 +89,7 @@ login, then the current context.
 	}
 	root.PersistentPreRunE = a.checkFlags
 	root.PersistentPostRunE = a.finish
+	root.SetHelpTemplate(root.HelpTemplate() + "{{if not .HasParent}}\n" + exitCodes() + "\n{{end}}")
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
@@ -99,7 +100,7 @@ login, then the current context.
 		&cobra.Group{ID: groupRecords, Title: "Resources of any kind:"},
 		&cobra.Group{ID: groupConfig, Title: "Configuration:"}, &cobra.Group{ID: groupKeys, Title: "Keys, leases and locks:"},
 		&cobra.Group{ID: groupAccess, Title: "Access control:"},
-		&cobra.Group{ID: groupOperate, Title: "Operate:"},
+		&cobra.Group{ID: groupOperate, Title: "Operate:"}, &cobra.Group{ID: groupKinds, Title: "Other kinds (write them with apply or put):"},
 	)
 	add(root, groupRun, commands.Run...)
 	add(root, groupRegistry, commands.Registry...)
@@ -109,19 +110,10 @@ login, then the current context.
 	add(root, groupAccess, commands.Access...)
 	add(root, groupOperate, commands.Operate...)
 	add(root, groupOperate, a.contextCommand(), a.versionCommand(), manualCommand())
+	add(root, groupKinds, commands.Kinds...)
 	addBuiltins(root)
-	addListAliases(root)
+	addVerbAliases(root)
 	return root
-}
-
-// addListAliases makes `ls` and `list` aliases of each other in a command and all its subcommands.
-func addListAliases(cmd *cobra.Command) {
-	if alias := map[string]string{"ls": "list", "list": "ls"}[cmd.Name()]; alias != "" && !cmd.HasAlias(alias) {
-		cmd.Aliases = append(cmd.Aliases, alias)
-	}
-	for _, child := range cmd.Commands() {
-		addListAliases(child)
-	}
 }
 
 // addBuiltins adds the commands that cobra brings.
@@ -150,6 +142,7 @@ const (
 	groupKeys     = "keys"
 	groupAccess   = "access"
 	groupOperate  = "operate"
+	groupKinds    = "kinds"
 )
 
 func add(root *cobra.Command, group string, commands ...*cobra.Command) {
@@ -198,7 +191,7 @@ func Group(use, short, example string, children ...*cobra.Command) *cobra.Comman
 }
 
 // UnknownCommand is the argument check of a command with subcommands. It rejects any argument, and
-// suggests the closest subcommand.
+// suggests a form that works or the closest subcommand.
 func UnknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -208,6 +201,9 @@ func UnknownCommand(cmd *cobra.Command, args []string) error {
 		known = append(known, c.Name())
 	}
 	e := fault.New(fault.Invalid, "unknown command %q for %q", args[0], cmd.CommandPath())
+	if form := workingForm(cmd, args); form != "" {
+		return e.WithHint("use `%s`", form)
+	}
 	if near := config.Nearest(args[0], known); near != "" {
 		return e.WithHint("did you mean %q?", near)
 	}

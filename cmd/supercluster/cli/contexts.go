@@ -186,7 +186,7 @@ func writePrivate(path, what string, content any) error {
 
 func (a *App) contextCommand() *cobra.Command {
 	return Group("context", "Manage named server connection settings", `  supercluster context add prod --server n1:8502,n2:8502 --ca ca.pem --cert me.pem --key me.key
-  supercluster context use prod`, a.contextAddCommand(), a.contextListCommand(), a.contextUseCommand())
+  supercluster context use prod`, a.contextAddCommand(), a.contextListCommand(), a.contextGetCommand(), a.contextDeleteCommand(), a.contextUseCommand())
 }
 
 func (a *App) contextAddCommand() *cobra.Command {
@@ -269,32 +269,81 @@ func absolutePath(given string) (string, error) {
 func (a *App) contextListCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "ls", Short: "List contexts", Example: "  supercluster context ls", Args: Args(0, 0),
-		RunE: func(*cobra.Command, []string) error {
-			file, err := a.readContexts()
-			if err != nil {
-				return err
-			}
-			saved, err := a.readCredentials()
-			if err != nil {
-				return err
-			}
-			t := Table{Header: []string{"", "NAME", "SERVER", "TENANT", "NAMESPACE", "TLS"}}
-			if len(saved.Credentials) > 0 {
-				t.Header = append(t.Header, "CREDENTIAL")
-			}
-			for _, name := range slices.Sorted(maps.Keys(file.Contexts)) {
-				p, mark, secure := file.Contexts[name], "", "no"
-				if name == file.Current {
-					mark = "*"
-				}
-				if p.CA != "" || p.Cert != "" {
-					secure = "yes"
-				}
-				t.Add(mark, name, p.Server, cmp.Or(p.Tenant, "default"), cmp.Or(p.Namespace, "default"), secure, saved.ofContext(name).kind())
-			}
-			return a.PrintPlain(file, &t)
-		},
+		RunE: a.showContexts,
 	}
+}
+
+func (a *App) contextGetCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "get NAME", Short: "Show a context", Example: "  supercluster context get prod -o yaml", Args: Args(1, 1),
+		RunE: a.showContexts,
+	}
+}
+
+// showContexts prints the context that the argument names, or all contexts.
+func (a *App) showContexts(_ *cobra.Command, args []string) error {
+	file, err := a.readContexts()
+	if err != nil {
+		return err
+	}
+	var printed any = file
+	names := slices.Sorted(maps.Keys(file.Contexts))
+	if len(args) > 0 {
+		if !slices.Contains(names, args[0]) {
+			return noContext(file, args[0])
+		}
+		names, printed = args, file.Contexts[args[0]]
+	}
+	saved, err := a.readCredentials()
+	if err != nil {
+		return err
+	}
+	t := Table{Header: []string{"", "NAME", "SERVER", "TENANT", "NAMESPACE", "TLS"}}
+	if len(saved.Credentials) > 0 {
+		t.Header = append(t.Header, "CREDENTIAL")
+	}
+	for _, name := range names {
+		p, mark, secure := file.Contexts[name], "", "no"
+		if name == file.Current {
+			mark = "*"
+		}
+		if p.CA != "" || p.Cert != "" {
+			secure = "yes"
+		}
+		t.Add(mark, name, p.Server, cmp.Or(p.Tenant, "default"), cmp.Or(p.Namespace, "default"), secure, saved.ofContext(name).kind())
+	}
+	return a.PrintPlain(printed, &t)
+}
+
+func (a *App) contextDeleteCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "delete NAME", Short: "Delete a context with its saved token and login, without revoking them",
+		Example: "  supercluster context delete staging", Args: Args(1, 1),
+		RunE: func(_ *cobra.Command, args []string) error { return a.deleteContext(args[0]) },
+	}
+}
+
+func (a *App) deleteContext(name string) error {
+	file, err := a.readContexts()
+	if err != nil {
+		return err
+	}
+	if _, ok := file.Contexts[name]; !ok {
+		return noContext(file, name)
+	}
+	if err := a.updateCredentials(func(saved *credentials) { saved.remove(name) }); err != nil {
+		return err
+	}
+	delete(file.Contexts, name)
+	if file.Current == name {
+		file.Current = ""
+		a.Remark("warning: no context is current now, so the server defaults to %s; select one with `supercluster context use`", DefaultServer)
+	}
+	if err := a.writeContexts(file); err != nil {
+		return err
+	}
+	a.Say("context %s deleted", name)
+	return nil
 }
 
 func (a *App) contextUseCommand() *cobra.Command {

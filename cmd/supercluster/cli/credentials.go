@@ -61,8 +61,13 @@ func (file *credentials) ofContext(name string) credential {
 
 // replace stores the credential of a context in place of the previous one.
 func (file *credentials) replace(c credential) {
-	file.Credentials = slices.DeleteFunc(file.Credentials, func(old credential) bool { return old.Context == c.Context })
+	file.remove(c.Context)
 	file.Credentials = append(file.Credentials, c)
+}
+
+// remove removes the credential of a context.
+func (file *credentials) remove(context string) {
+	file.Credentials = slices.DeleteFunc(file.Credentials, func(c credential) bool { return c.Context == context })
 }
 
 // kind describes a credential without revealing it.

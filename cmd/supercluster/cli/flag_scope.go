@@ -17,12 +17,12 @@ var (
 	readCommands = []string{
 		"get", "history", "diff", "apply", "lookup", "explain", "schema check", "backup create",
 		"config get", "config ls", "config history", "config diff", "service get", "service ls", "route ls", "tenant ls", "namespace ls",
-		"token list", "rbac roles", "flag list", "flag eval", "flag get", "flag history",
+		"token list", "token get", "rbac roles", "flag list", "flag eval", "flag get", "flag history",
 		"secret get", "secret list", "secret history", "intention check", "intention list", "intention get", "kv get", "kv list",
 	}
 	// localCommands ask no server.
 	localCommands = []string{
-		"tls", "region init", "manual", "version", "context ls", "context use", "backup ls", "backup verify", "rbac init", "rbac reset",
+		"tls", "region init", "manual", "version", "context ls", "context use", "context get", "context delete", "backup ls", "backup verify", "rbac init", "rbac reset",
 		"import verify",
 	}
 	// regionCommands are about the region as a whole.
@@ -52,8 +52,9 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 		}
 	}
 	var unused []string
-	kind := ""
-	if len(args) > 0 && inGroup(cmd, "get", "put", "delete", "history", "diff", "rollback") {
+	kind := cmd.Annotations[KindAnnotation]
+	reads := inGroup(cmd, readCommands...) || kind != "" && cmd.Name() != "delete" && cmd.Name() != "rollback"
+	if len(args) > 0 && inGroup(cmd, kindVerbs...) {
 		kind = KindName(args[0])
 	}
 	if hint := document.CommandFor(kind); hint != "" {
@@ -73,7 +74,7 @@ func (a *App) checkScope(cmd *cobra.Command, args []string) error {
 	case inGroup(cmd, tenantCommands...), kind == "namespace", kind == "role", kind == "binding":
 		unused = []string{"namespace"}
 	}
-	if !inGroup(cmd, readCommands...) {
+	if !reads {
 		unused = append(unused, "level", "max-age", "session")
 	}
 	for _, name := range unused {

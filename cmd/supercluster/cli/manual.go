@@ -55,6 +55,9 @@ func writeManual(c *cobra.Command, dir string) error {
 	if c.Example != "" {
 		page = fmt.Appendf(page, ".SH EXAMPLES\n.nf\n%s\n.fi\n", roff(c.Example))
 	}
+	if !c.HasParent() {
+		page = fmt.Appendf(page, ".SH EXIT STATUS\n.nf\n%s\n.fi\n", roff(exitCodes()))
+	}
 	page = append(page, ".SH SEE ALSO\n"...)
 	if c.HasParent() {
 		page = append(page, ".TP\n.BR supercluster (1)\nGlobal options and exit codes\n"...)

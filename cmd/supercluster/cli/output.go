@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -61,6 +62,16 @@ func (a *App) Print(m proto.Message, show func(*Table)) error {
 // PrintList prints messages as one list in the format of --output. For a table, show fills in the
 // rows.
 func PrintList[M proto.Message](a *App, items []M, show func(*Table)) error {
+	return PrintEntries(a, items, true, show)
+}
+
+// emptyValue matches the field of an entry whose value was not read. It is never the first field, and
+// a string cannot match, because its quotes are escaped.
+var emptyValue = regexp.MustCompile(`,\s*"value":\s*""`)
+
+// PrintEntries is PrintList for config entries and keys. If their values were not read, it omits them
+// instead of printing empty ones.
+func PrintEntries[M proto.Message](a *App, items []M, withValues bool, show func(*Table)) error {
 	if a.Flags.Output == OutputTable {
 		return a.Print(nil, show)
 	}
@@ -69,6 +80,9 @@ func PrintList[M proto.Message](a *App, items []M, show func(*Table)) error {
 		data, err := APIJSON(m)
 		if err != nil {
 			return err
+		}
+		if !withValues {
+			data = emptyValue.ReplaceAll(data, nil)
 		}
 		if i > 0 {
 			all = append(all, ',')

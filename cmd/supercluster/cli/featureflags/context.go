@@ -31,38 +31,38 @@ func (f *contextFlag) Set(text string) error {
 	return nil
 }
 
-func (f *contextFlag) attributes() (*structpb.Struct, error) {
-	all := &structpb.Struct{Fields: map[string]*structpb.Value{}}
-	for _, text := range f.values {
-		fields, err := parseAttributes(text)
+// addAttributes adds the attributes in the values of a flag.
+func addAttributes(to *structpb.Struct, flag string, values []string) error {
+	for _, text := range values {
+		fields, err := parseAttributes(flag, text)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for name, v := range fields {
-			if err := addAttribute(all, name, v); err != nil {
-				return nil, err
+			if err := addAttribute(to, flag, name, v); err != nil {
+				return err
 			}
 		}
 	}
-	return all, nil
+	return nil
 }
 
-func parseAttributes(text string) (map[string]*structpb.Value, error) {
+func parseAttributes(flag, text string) (map[string]*structpb.Value, error) {
 	if strings.HasPrefix(text, "{") {
-		v, err := parseValue("--context", text)
+		v, err := parseValue(flag, text)
 		return v.GetStructValue().GetFields(), err
 	}
-	name, value, _ := strings.Cut(text, "=")
-	if name == "" || startsLikeJSON(name) {
-		return nil, fault.Field("--context", "%.80q is neither KEY=VALUE nor a JSON object", text)
+	name, value, found := strings.Cut(text, "=")
+	if !found || name == "" || startsLikeJSON(name) {
+		return nil, fault.Field(flag, "%.80q is neither KEY=VALUE nor a JSON object", text)
 	}
-	v, err := parseValue("--context", value)
+	v, err := parseValue(flag, value)
 	return map[string]*structpb.Value{name: v}, err
 }
 
-func addAttribute(to *structpb.Struct, name string, v *structpb.Value) error {
+func addAttribute(to *structpb.Struct, flag, name string, v *structpb.Value) error {
 	if _, twice := to.GetFields()[name]; twice {
-		return fault.Field("--context", "the attribute %q is specified twice", name).WithHint(`write several values as a list: 'groups=["a","b"]'`)
+		return fault.Field(flag, "the attribute %q is specified twice", name).WithHint(`write several values as a list: 'groups=["a","b"]'`)
 	}
 	to.Fields[name] = v
 	return nil
@@ -75,7 +75,7 @@ func contextWarnings(def *pb.Flag, attributes *structpb.Struct, result *pb.FlagE
 		for _, c := range r.GetWhen() {
 			v := attributes.GetFields()[c.GetAttribute()]
 			if t := flags.TypeOf(v); (t == flags.Number || t == flags.Boolean) && expectsString(c, valueText(v)) {
-				all = append(all, fmt.Sprintf(`%s is a %s, but a rule expects a string: use --context '%[1]s="%[3]s"'`, c.GetAttribute(), t, valueText(v)))
+				all = append(all, fmt.Sprintf(`%s is a %s, but a rule expects a string: use --attribute '%[1]s="%[3]s"'`, c.GetAttribute(), t, valueText(v)))
 			}
 		}
 		byDefaultKey := len(r.GetSplit()) > 0 && (r.GetSplitBy() == "" || r.GetSplitBy() == flags.TargetingKey)

@@ -1,6 +1,7 @@
 package featureflags
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spf13/cobra"
@@ -15,24 +16,25 @@ import (
 
 const evalHelp = `Ask the server which variant a context receives, and why. Without NAME, evaluate every flag of the namespace.
 
-In --context KEY=VALUE, true, 42, 2.5 and ["a"] are JSON values, and other text is a string. Rules never convert between
-types, so write 'id="42"' for a string that looks like a number. --context also takes a whole JSON object. As in other
-commands, a plain name selects the connection of that name.`
+In --attribute KEY=VALUE, true, 42, 2.5 and ["a"] are JSON values, and other text is a string. Rules never convert between
+types, so write 'id="42"' for a string that looks like a number. --attribute also takes a whole JSON object.`
 
 func evalCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "eval [NAME]", Short: "Evaluate a flag, or all flags, for a context", Long: evalHelp,
-		Example: "  supercluster flag eval checkout\n  supercluster flag eval checkout --targeting-key user-42 --context plan=pro --context age=31\n" +
-			`  supercluster flag eval --context '{"targetingKey": "user-42", "groups": ["beta"]}' -o json`,
+		Example: "  supercluster flag eval checkout\n  supercluster flag eval checkout --targeting-key user-42 --attribute plan=pro --attribute age=31\n" +
+			`  supercluster flag eval --attribute '{"targetingKey": "user-42", "groups": ["beta"]}' -o json`,
 		Args: cli.Args(0, 1),
 	}
 	given := &contextFlag{cmd: cmd}
-	cmd.Flags().Var(given, "context", "attribute of the evaluation context as KEY=VALUE, a JSON object of attributes, or the name of a connection (repeatable)")
+	cmd.Flags().Var(given, "context", "context to use instead of the current context; KEY=VALUE or a JSON object is read as --attribute")
+	listed := cmd.Flags().StringArray("attribute", nil, "attribute of the evaluation context as KEY=VALUE, or a JSON object of attributes (repeatable)")
 	key := cmd.Flags().String("targeting-key", "", "ID of the user or other subject, which splits use")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		attributes, err := given.attributes()
+		attributes := &structpb.Struct{Fields: map[string]*structpb.Value{}}
+		err := cmp.Or(addAttributes(attributes, "--context", given.values), addAttributes(attributes, "--attribute", *listed))
 		if err == nil && cmd.Flags().Changed("targeting-key") {
-			err = addAttribute(attributes, flags.TargetingKey, structpb.NewStringValue(*key))
+			err = addAttribute(attributes, "--targeting-key", flags.TargetingKey, structpb.NewStringValue(*key))
 		}
 		if err != nil {
 			return err

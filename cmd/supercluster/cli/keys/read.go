@@ -74,7 +74,7 @@ func listCommand(a *cli.App) *cobra.Command {
 			if all.GetNextPageToken() != "" {
 				a.Remark("there are more keys than --limit %d", *limit)
 			}
-			return cli.PrintList(a, all.GetKvs(), func(t *cli.Table) { keyTable(t, all.GetKvs(), r.notation, *values) })
+			return cli.PrintEntries(a, all.GetKvs(), *values, func(t *cli.Table) { keyTable(t, all.GetKvs(), r.notation, *values) })
 		})
 	}
 	return cmd

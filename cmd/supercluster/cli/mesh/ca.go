@@ -45,7 +45,7 @@ func showCA(t *cli.Table, s *pb.GetMeshCAResponse) {
 		if d.GetExternal() {
 			issuer = d.GetIssuer()
 		} else if d.GetState() == pb.AuthorityState_AUTHORITY_STATE_PREPARED {
-			issuer = "waiting for --cert, for " + d.GetTrustDomain()
+			issuer = "waiting for --intermediate, for " + d.GetTrustDomain()
 		}
 		t.Add(d.GetId(), strings.ToLower(strings.TrimPrefix(d.GetState().String(), "AUTHORITY_STATE_")), cli.TimeText(d.GetSince()), cli.TimeText(until), issuer)
 	}

@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,9 @@ import (
 )
 
 const (
+	chainFlag = "intermediate"
+	keyFlag   = "intermediate-key"
+
 	rotationPoll = 250 * time.Millisecond
 	// rotationPatience is how long the wait continues while the region does not respond, and how long it
 	// lasts before the command explains the delay.
@@ -32,32 +36,43 @@ has acknowledged its root, or after a day. The previous CA is trusted until its 
 The region continues the rotation if this command is interrupted; run it again to resume waiting. --timeout applies to
 each request.
 
-To use an intermediate of your own root, sign the output of --csr and install the result with --cert. If you generated
-the key yourself, add --key. See docs/operations/mesh-ca.md.`,
+To use an intermediate of your own root, sign the output of --csr and install the result with --intermediate. If you
+generated the key yourself, add --intermediate-key. See docs/operations/mesh-ca.md.
+
+If no other flag says which CA to use, --cert and --key name the intermediate. To use them as your client certificate
+in a rotation to a self-signed CA, add --self-signed.`,
 		Example: `  supercluster mesh ca rotate
   supercluster mesh ca rotate --csr > mesh.csr
-  supercluster mesh ca rotate --cert mesh-chain.pem
+  supercluster mesh ca rotate --intermediate mesh-chain.pem
   supercluster mesh ca rotate --force --distrust -m "the key has leaked"`,
 		Args: cli.Args(0, 0),
 	}
 	req, f := &pb.RotateMeshCARequest{}, cmd.Flags()
 	f.BoolVar(&req.Csr, "csr", false, "prepare a key, and print a signing request for an intermediate certificate")
-	cert := f.String("cert", "", "PEM file with an intermediate certificate and its chain, including the root; - for standard input")
-	key := f.String("key", "", "PEM file with the private key of --cert, unless --csr prepared it; - for standard input")
+	f.Bool("self-signed", false, "publish a self-signed CA, which is the default without --cert")
+	f.String(chainFlag, "", "PEM file with an intermediate certificate and its chain, including the root; - for standard input")
+	f.String(keyFlag, "", "PEM file with the private key of --intermediate, unless --csr prepared it; - for standard input")
 	f.BoolVar(&req.Force, "force", false, "activate the new CA at once; calls fail wherever its root is still missing")
 	f.BoolVar(&req.Distrust, "distrust", false, "stop trusting retired CAs at once; starts a rotation only with --force")
 	f.BoolVar(&req.Cancel, "cancel", false, "discard the published CA or, if there is none, the prepared key")
 	noWait := f.Bool("no-wait", false, "return as soon as the new CA is published")
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		if err := checkRotateFlags(cmd, req); err != nil {
+		chain, key := intermediateFlags(cmd, req)
+		if err := checkRotateFlags(cmd, req, chain, key); err != nil {
 			return err
 		}
-		if req.Certificate, err = readPEMFlag(a, cmd, "cert", *cert); err != nil {
+		if req.Certificate, err = readPEMFlag(a, cmd, chain); err != nil {
 			return err
 		}
-		if req.Key, err = readPEMFlag(a, cmd, "key", *key); err != nil {
+		if req.Key, err = readPEMFlag(a, cmd, key); err != nil {
 			return err
+		}
+		if chain != chainFlag {
+			a.Remark("warning: --cert names the intermediate here, not a client certificate; use --intermediate and --intermediate-key")
+			if err := errors.Join(cmd.Flag(chain).Value.Set(""), cmd.Flag(key).Value.Set("")); err != nil {
+				return err
+			}
 		}
 		req.Options = &pb.WriteOptions{Message: *message}
 		return a.Connect(func(c *cli.Client) error {
@@ -68,16 +83,30 @@ the key yourself, add --key. See docs/operations/mesh-ca.md.`,
 	return cmd
 }
 
-func checkRotateFlags(cmd *cobra.Command, req *pb.RotateMeshCARequest) error {
+// intermediateFlags returns the names of the flags that hold the intermediate and its key. These are
+// the global --cert and --key in the command lines where release 0.3.0 accepted them as such.
+func intermediateFlags(cmd *cobra.Command, req *pb.RotateMeshCARequest) (chain, key string) {
+	given := cmd.Flags().Changed
+	explicit := given(chainFlag) || given(keyFlag) || cli.FlagIsSet(cmd, "self-signed") ||
+		req.GetCsr() || req.GetCancel() || req.GetDistrust() && !req.GetForce()
+	if !explicit && (given("cert") || given("key")) {
+		return "cert", "key"
+	}
+	return chainFlag, keyFlag
+}
+
+func checkRotateFlags(cmd *cobra.Command, req *pb.RotateMeshCARequest, chain, key string) error {
 	switch {
 	case req.GetCancel():
-		return cli.RejectFlags(cmd, "cannot be combined with --cancel", "csr", "cert", "key", "force", "distrust", "no-wait")
+		return cli.RejectFlags(cmd, "cannot be combined with --cancel", "csr", chain, key, "self-signed", "force", "distrust", "no-wait")
 	case req.GetCsr():
-		return cli.RejectFlags(cmd, "cannot be combined with --csr", "cert", "key", "force", "distrust", "no-wait")
+		return cli.RejectFlags(cmd, "cannot be combined with --csr", chain, key, "self-signed", "force", "distrust", "no-wait")
 	case req.GetDistrust() && !req.GetForce():
-		return cli.RejectFlags(cmd, "cannot be combined with --distrust, unless --force is given", "cert", "key", "no-wait")
-	case !cli.FlagIsSet(cmd, "cert"):
-		return cli.RejectFlags(cmd, "requires --cert", "key")
+		return cli.RejectFlags(cmd, "cannot be combined with --distrust, unless --force is given", chain, key, "self-signed", "no-wait")
+	case cli.FlagIsSet(cmd, "self-signed"):
+		return cli.RejectFlags(cmd, "cannot be combined with --self-signed", chain, key)
+	case !cli.FlagIsSet(cmd, chain):
+		return cli.RejectFlags(cmd, "requires --"+chain, key)
 	default:
 		return nil
 	}
@@ -85,10 +114,11 @@ func checkRotateFlags(cmd *cobra.Command, req *pb.RotateMeshCARequest) error {
 
 // readPEMFlag returns the content of the file that a flag names. An empty file is an error, because an
 // empty field requests a self-signed CA.
-func readPEMFlag(a *cli.App, cmd *cobra.Command, flag, path string) (string, error) {
+func readPEMFlag(a *cli.App, cmd *cobra.Command, flag string) (string, error) {
 	if !cmd.Flags().Changed(flag) {
 		return "", nil
 	}
+	path := cmd.Flag(flag).Value.String()
 	data, err := a.ReadFile(path)
 	if err != nil {
 		return "", err

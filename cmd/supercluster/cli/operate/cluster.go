@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
 	"supercluster/region/roster"
 )
 
@@ -116,22 +117,40 @@ func backupStatusText(b *pb.BackupStatus) string {
 // MembersCommand returns the `members` command.
 func MembersCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "members", Short: "List, add, replace and remove the nodes of the region", Example: "  supercluster members", Args: cli.UnknownCommand}
-	cmd.AddCommand(memberAddCommand(a), memberReplaceCommand(a), memberPromoteCommand(a), memberRemoveCommand(a))
-	return a.PollCommand(cmd, func(ctx context.Context, c *cli.Client) error {
-		r, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
-		if err != nil {
-			return err
+	list := &cobra.Command{Use: "list", Short: "List the nodes of the region", Example: "  supercluster members list", Args: cli.Args(0, 0)}
+	get := &cobra.Command{Use: "get NODE", Short: "Show one node of the region", Example: "  supercluster members get n1 -o json", Args: cli.Args(1, 1)}
+	cmd.AddCommand(list, get, memberAddCommand(a), memberReplaceCommand(a), memberPromoteCommand(a), memberRemoveCommand(a))
+	for _, show := range []*cobra.Command{cmd, list, get} {
+		a.PollCommand(show, func(ctx context.Context, c *cli.Client) error { return showMembers(ctx, a, c, show.Flags().Args()) })
+	}
+	return cmd
+}
+
+// showMembers prints the node that the argument names, or all nodes.
+func showMembers(ctx context.Context, a *cli.App, c *cli.Client, args []string) error {
+	r, err := c.Cluster.ListMembers(ctx, &pb.ListMembersRequest{})
+	if err != nil {
+		return err
+	}
+	if len(args) == 0 {
+		return cli.PrintList(a, r.GetMembers(), func(t *cli.Table) { memberTable(t, r.GetMembers()...) })
+	}
+	for _, m := range r.GetMembers() {
+		if m.GetNode().GetName() == args[0] {
+			return a.Print(m, func(t *cli.Table) { memberTable(t, m) })
 		}
-		return cli.PrintList(a, r.GetMembers(), func(t *cli.Table) {
-			t.Header = []string{"NODE", "STATE", "ROLE", "HEARD", "GRPC", "HTTP", "RAFT", "PROXIES", "LEVEL", "CERTIFICATE"}
-			for _, m := range r.GetMembers() {
-				t.Add(memberRow(m)...)
-				if m.GetProgress() != "" {
-					t.Note("%s %s", m.GetNode().GetName(), m.GetProgress())
-				}
-			}
-		})
-	})
+	}
+	return fault.New(fault.NotFound, "there is no node %q", args[0]).WithHint("`supercluster members list` shows the nodes")
+}
+
+func memberTable(t *cli.Table, members ...*pb.Member) {
+	t.Header = []string{"NODE", "STATE", "ROLE", "HEARD", "GRPC", "HTTP", "RAFT", "PROXIES", "LEVEL", "CERTIFICATE"}
+	for _, m := range members {
+		t.Add(memberRow(m)...)
+		if m.GetProgress() != "" {
+			t.Note("%s %s", m.GetNode().GetName(), m.GetProgress())
+		}
+	}
 }
 
 func memberRow(m *pb.Member) []string {

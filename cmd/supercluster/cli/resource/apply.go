@@ -41,14 +41,14 @@ func (x *applied) problem(text string) string {
 // ApplyCommand returns the `apply` command.
 func ApplyCommand(a *cli.App) *cobra.Command {
 	kinds := registry.DocumentKinds(record.Kind.Name)
-	plurals := registry.DocumentKinds(func(k record.Kind) string { return k.Row().Plural })
 	cmd := &cobra.Command{
-		Use: "apply -f FILE|DIR", Short: "Create or update resources from files: " + strings.Join(plurals, ", "),
+		Use: "apply -f FILE|DIR", Short: "Create or update resources of any kind from files",
 		Long: `Create or update resources from files. A file contains one or more documents in YAML (separated by ---) or JSON.
-Each document has a "kind:" (` + strings.Join(kinds[:len(kinds)-1], ", ") + " or " + kinds[len(kinds)-1] + `)
-and the fields of the API, with enum values in short form and config values as strings. The output of -o json and
--o yaml is accepted unchanged. A directory stands for the .yaml, .yml and .json files in it, without hidden files and
-subdirectories.
+Each document has a "kind:" and the fields of the API, with enum values in short form and config values as strings.
+The output of -o json and -o yaml is accepted unchanged. A directory stands for the .yaml, .yml and .json files in it,
+without hidden files and subdirectories.
+
+The kinds are ` + kindLines(kinds) + `.
 
 Every document is validated against the other documents and against the server before anything is written, also with
 --dry-run. Tenants, namespaces, placements and backup schedules are written first. The remaining documents are written

@@ -75,12 +75,15 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 func putConfig(ctx context.Context, a *cli.App, c *cli.Client, request *pb.PutConfigRequest, explicit bool) (*pb.PutConfigResponse, error) {
 	entry, was := request.GetConfig(), pb.Format_FORMAT_UNSPECIFIED
 	if !explicit {
-		was = storedFormat(ctx, c, entry.GetName())
+		was = storedEntry(ctx, c, entry.GetName(), pb.Consistency_CONSISTENCY_LOCAL).GetFormat()
 	}
 	kept := entry.GetFormat() == pb.Format_FORMAT_UNSPECIFIED && cli.FormatText(was) != "text"
 	entry.Format = cmp.Or(entry.GetFormat(), was)
 	r, err := c.Configs.PutConfig(ctx, request)
 	if e, ok := fault.As(err); ok && kept && e.Kind == fault.Invalid && e.Field == "config.value" && e.Hint == "" {
+		if err := failedCondition(ctx, c, request); err != nil {
+			return nil, err
+		}
 		return nil, e.WithHint("the entry's format is %s; use --format to change it", cli.FormatText(was))
 	} else if err != nil {
 		return nil, err
@@ -95,23 +98,41 @@ func putConfig(ctx context.Context, a *cli.App, c *cli.Client, request *pb.PutCo
 	return r, nil
 }
 
-// storedFormat returns the format of an entry; unspecified if there is none or it cannot be read.
-// If a put then drops a format, the server warns of it.
-func storedFormat(ctx context.Context, c *cli.Client, name string) pb.Format {
-	read := &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}
+// failedCondition returns the error for a condition of a put that does not hold. The server validates
+// the value first, but the format of an entry that the user did not mean to replace is irrelevant.
+func failedCondition(ctx context.Context, c *cli.Client, request *pb.PutConfigRequest) error {
+	name, expected := request.GetConfig().GetName(), request.GetExpectRevision()
+	if !request.GetCreateOnly() && expected == 0 {
+		return nil
+	}
+	stored := storedEntry(ctx, c, name, pb.Consistency_CONSISTENCY_HOME)
+	switch revision := cli.HomeRevision(stored); {
+	case stored == nil || revision == expected:
+		return nil
+	case request.GetCreateOnly():
+		return fault.New(fault.Exists, "config entry %q already exists", name)
+	default:
+		return fault.New(fault.Conflict, "config entry %q is at revision %d, expected %d", name, revision, expected).WithHint("read it again, then retry")
+	}
+}
+
+// storedEntry returns an entry, possibly without its value, or nil if there is none or it cannot be
+// read. If a put then drops a format, the server warns of it.
+func storedEntry(ctx context.Context, c *cli.Client, name string, level pb.Consistency) *pb.Config {
+	read := &pb.ReadOptions{Consistency: level}
 	switch {
 	case c.May(ctx, access.VerbList, "config", c.Tenant, c.Namespace, name): // a list does not transfer the value
 		r, _ := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
 			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: name, KeysOnly: true, PageSize: 1, Read: read,
 		})
 		if all := r.GetConfigs(); len(all) > 0 && all[0].GetName() == name {
-			return all[0].GetFormat()
+			return all[0]
 		}
 	case c.May(ctx, access.VerbGet, "config", c.Tenant, c.Namespace, name):
 		r, _ := c.Configs.GetConfig(ctx, &pb.GetConfigRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: read})
-		return r.GetConfig().GetFormat()
+		return r.GetConfig()
 	}
-	return pb.Format_FORMAT_UNSPECIFIED
+	return nil
 }
 
 // readValue reads a value from the argument, a file or the standard input, and checks its size: an
@@ -206,7 +227,7 @@ func configListCommand(a *cli.App) *cobra.Command {
 			if len(all) == 0 && prefix != "" {
 				a.Remark("warning: no config entry starts with %q", prefix)
 			}
-			return at, cli.PrintList(a, all, func(t *cli.Table) {
+			return at, cli.PrintEntries(a, all, *values, func(t *cli.Table) {
 				t.Header = []string{"NAME", "FORMAT", "REVISION", "VERSION", "TIME", "AUTHOR", "MESSAGE"}
 				if *values {
 					t.Header = append(t.Header, "VALUE")

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -42,7 +43,10 @@ func (g *placementGuard) run(cmd *cobra.Command, kind string, prepare, change ca
 		if cli.KindName(kind) == "placement" {
 			return g.preview(&g.request, prepare, change)
 		}
-		if err := cli.RejectFlags(g.cmd, "applies only to placements", "dry-run", "yes"); err != nil {
+		if err := cmp.Or(
+			cli.RejectFlags(g.cmd, "applies only to placements", "dry-run"),
+			cli.RejectFlags(g.cmd, "applies only to placements and to `delete secret`", "yes"),
+		); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,16 @@ func KindCommandsWith(a *cli.App, p Previewer) []*cobra.Command {
 }
 
 func kindHelp() string {
-	return "\n\nKIND is one of " + strings.Join(registry.ResourceKinds(), ", ") + "."
+	return "\n\nKIND is one of " + kindLines(registry.ResourceKinds()) + "."
+}
+
+// kindLines lists kinds in lines that fit the width of the help.
+func kindLines(kinds []string) string {
+	var lines []string
+	for line := range slices.Chunk(kinds, 9) {
+		lines = append(lines, strings.Join(line, ", "))
+	}
+	return strings.Join(lines, ",\n")
 }
 
 // Unwrap returns the kind, message, name and home revision of a resource.
@@ -220,13 +229,17 @@ func Describe(kind string, m proto.Message) ([]byte, error) { return document.De
 
 func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "delete KIND NAME", Short: "Delete a resource and keep its history", Long: "Delete a resource. Its history is kept, so `rollback` can restore it. Deleting a secret destroys the values of all its\nversions, which cannot be undone." + kindHelp(),
+		Use: "delete KIND NAME", Short: "Delete a resource and keep its history, or destroy a secret with all its versions",
+		Long:    "Delete a resource. Its history is kept, so `rollback` can restore it. Deleting a secret destroys the values of all its\nversions, which cannot be undone, so the command asks first on a terminal. `secret delete` can be undone." + kindHelp(),
 		Example: "  supercluster delete route shop -m 'moved to edge'", Args: cli.Args(2, 2),
 	}
 	expect, message, force := cli.RevisionFlag(cmd), cli.MessageFlag(cmd), cli.ForceFlag(cmd)
 	g := previewer.guard(a, cmd)
+	if yes := cmd.Flag("yes"); yes != nil {
+		yes.Usage = "do not ask for confirmation (placements and secrets only)"
+	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return g.run(cmd, args[0], g.deletion(args[1], *force), func(ctx context.Context, c *cli.Client) error {
+		change := func(ctx context.Context, c *cli.Client) error {
 			options, err := c.WriteOptions(ctx, *message)
 			if err != nil {
 				return err
@@ -245,7 +258,25 @@ func resourceDeleteCommand(a *cli.App, previewer Previewer) *cobra.Command {
 				}
 				t.Note("%s %s %s, revision %s", cli.KindName(args[0]), args[1], outcome, cli.WrittenAt(r.GetHeader()))
 			})
-		})
+		}
+		if cli.KindName(args[0]) == "secret" {
+			return destroySecret(a, cmd, args[1], change)
+		}
+		return g.run(cmd, args[0], g.deletion(args[1], *force), change)
 	}
 	return cmd
+}
+
+// destroySecret calls change, on a terminal only if the user confirms it.
+func destroySecret(a *cli.App, cmd *cobra.Command, name string, change call) error {
+	if err := cli.RejectFlags(cmd, "applies only to placements", "dry-run"); err != nil {
+		return err
+	}
+	if !cli.FlagIsSet(cmd, "yes") {
+		question := fmt.Sprintf("Unlike `secret delete`, this cannot be undone. Destroy all versions of secret %q?", name)
+		if err := a.Confirm(cmd.Context(), question); err != nil {
+			return err
+		}
+	}
+	return a.Call(cmd, change)
 }

@@ -23,10 +23,13 @@ input by default) is JSON or YAML:
   then:    [{put: {name: shop/limits, value: '{"limit": 20}', format: json}}]
   else:    [{get: {name: shop/limits}}]
 
-The targets are modify_revision, create_revision (0 if the entry does not exist), version and value. The operators are
+The targets are modify_revision, create_revision, version and value. The operators are
 =, !=, > and <. The target value is compared with the "value" field, and the other targets with "number".
 The target lock is true if "number" is the fencing token of a current holder of the lock "name"; see docs/guides/locks.md.
-If a comparison is false, the transaction runs "else"; this is not an error.`,
+If a comparison is false, the transaction runs "else"; this is not an error.
+
+A missing or deleted entry has modify_revision, create_revision and version 0. Every comparison of its value is false,
+even with !=. For a lock that nobody holds, = is false and != is true.`,
 		Example: `  supercluster txn swap.json
   echo '{"compare": [{"name": "lock", "target": "version", "number": 0}], "then": [{"put": {"name": "lock", "value": "me"}}]}' | supercluster txn`,
 		Args: cli.Args(0, 1),

@@ -21,7 +21,8 @@ import (
 func TokenCommand(a *cli.App) *cobra.Command {
 	return cli.Group("token", "Create, list and revoke API tokens",
 		"  supercluster token create ci -t shop --ttl 30d > ci.token\n  supercluster token revoke ci -t shop",
-		cli.RegionWideFlag(tokenCreateCommand(a)), cli.RegionWideFlag(tokenListCommand(a)), cli.RegionWideFlag(tokenRevokeCommand(a)))
+		cli.RegionWideFlag(tokenCreateCommand(a)), cli.RegionWideFlag(tokenListCommand(a)), cli.RegionWideFlag(tokenGetCommand(a)),
+		cli.RegionWideFlag(tokenRevokeCommand(a)))
 }
 
 func tokenCreateCommand(a *cli.App) *cobra.Command {
@@ -112,16 +113,41 @@ func tokenListCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"NAME", "ACCESSOR", "ROLES", "EXPIRES", "CREATED", "CREATOR", "DESCRIPTION"}
-				for _, token := range all {
-					t.Add(token.GetName(), token.GetAccessor(), cli.OrDash(roleNames(token.GetRoles())), expiryText(token.GetExpires()),
-						cli.TimeText(token.GetCreated()), cli.OrDash(token.GetCreator()), token.GetDescription())
-				}
-			})
+			return cli.PrintList(a, all, func(t *cli.Table) { tokenTable(t, all...) })
 		})
 	}
 	return cmd
+}
+
+func tokenGetCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "get NAME", Short: "Show the token with a name or accessor, without its secret",
+		Example: "  supercluster token get ci -t shop", Args: cli.Args(1, 1),
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
+			request := &pb.ListTokensRequest{Tenant: c.Tenant, PageSize: cli.PageSize, Read: c.Read}
+			all, _, err := cli.ListAll(ctx, c.RBAC.ListTokens, request, (*pb.ListTokensResponse).GetTokens)
+			if err != nil {
+				return err
+			}
+			for _, token := range all {
+				if token.GetName() == args[0] || token.GetAccessor() == args[0] {
+					return a.Print(token, func(t *cli.Table) { tokenTable(t, token) })
+				}
+			}
+			return fault.New(fault.NotFound, "there is no token %q", args[0]).WithHint("`supercluster token list` shows the tokens of a tenant")
+		})
+	}
+	return cmd
+}
+
+func tokenTable(t *cli.Table, tokens ...*pb.Token) {
+	t.Header = []string{"NAME", "ACCESSOR", "ROLES", "EXPIRES", "CREATED", "CREATOR", "DESCRIPTION"}
+	for _, token := range tokens {
+		t.Add(token.GetName(), token.GetAccessor(), cli.OrDash(roleNames(token.GetRoles())), expiryText(token.GetExpires()),
+			cli.TimeText(token.GetCreated()), cli.OrDash(token.GetCreator()), token.GetDescription())
+	}
 }
 
 func tokenRevokeCommand(a *cli.App) *cobra.Command {
