@@ -43,6 +43,9 @@ func TestImportConsul(t *testing.T) {
 		t.Run("server name", c.in(t, "clash").testServerName)
 		t.Run("taken ID", c.in(t, "taken").testTakenID)
 		t.Run("prefix", c.in(t, "prefix").testPrefix)
+		t.Run("own API", c.in(t, "own").testOwnAPI)
+		t.Run("skipped later", c.in(t, "later").testSkippedLater)
+		t.Run("dry run", c.in(t, "dry").testDryRun)
 		t.Run("access", c.in(t, "access").testAccess)
 	})
 }

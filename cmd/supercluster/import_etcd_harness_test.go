@@ -23,10 +23,10 @@ import (
 
 // importRegion is a region that is imported into. Its helpers use one namespace.
 type importRegion struct {
-	t                       *testing.T
-	server, etcd, namespace string
-	conn                    *sdk.Client
-	env                     map[string]string
+	t                              *testing.T
+	server, etcd, vault, namespace string
+	conn                           *sdk.Client
+	env                            map[string]string
 }
 
 // importOK returns the result of a step that cannot fail in a working test.
@@ -58,7 +58,7 @@ func startImportRegion(t *testing.T) importRegion {
 	case <-ended:
 		t.Fatalf("dev has ended: %s", output.String())
 	}
-	r := importRegion{t: t, server: byName["grpc"], etcd: byName["etcd"], namespace: "default", env: map[string]string{"HOME": t.TempDir()}}
+	r := importRegion{t: t, server: byName["grpc"], etcd: byName["etcd"], vault: byName["vault"], namespace: "default", env: map[string]string{"HOME": t.TempDir()}}
 	r.conn = importOK(sdk.New(sdk.Config{Servers: []string{r.server}}))
 	t.Cleanup(func() { _ = r.conn.Close() })
 	return r

@@ -42,6 +42,7 @@ func TestImportVault(t *testing.T) {
 		t.Run("collisions", v.testCollisions)
 		t.Run("limited tokens", v.testLimitedTokens)
 		t.Run("removed", v.testRemoved)
+		t.Run("dry run", v.testDryRun)
 		t.Run("outage", v.testOutage)
 	})
 }

@@ -42,6 +42,8 @@ type API struct {
 	Hints map[fault.Kind]string
 
 	current atomic.Uint32
+	// onlyConsul rejects responses of SuperCluster, which can take over the address at any time.
+	onlyConsul atomic.Bool
 }
 
 // statusError is a response with a status other than 200.
@@ -146,6 +148,9 @@ func (a *API) send(ctx context.Context, method, target string, body []byte, into
 	}
 	defer func() { _ = res.Body.Close() }()
 	data, err := io.ReadAll(io.LimitReader(res.Body, maxResponse+1))
+	if err == nil && a.onlyConsul.Load() && res.Header.Get(suspectHeader) != "" && !strings.HasSuffix(req.URL.EscapedPath(), "/v1/"+probePath) {
+		err = a.rejectSuperCluster(ctx)
+	}
 	switch {
 	case err != nil:
 		return false, err
@@ -183,10 +188,12 @@ type operation struct {
 
 type txnResult struct {
 	Results []struct{ KV *keyEntry }
-	Errors  []struct {
-		OpIndex int
-		What    string
-	}
+	Errors  []txnError
+}
+
+type txnError struct {
+	OpIndex int
+	What    string
 }
 
 // txn runs a transaction. If its operations fail, the result has errors with valid indexes.

@@ -193,7 +193,9 @@ func (c *catalogCopy) copyServices(ctx context.Context, name string, there, here
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		s := subject{KindService, name, id}
-		if result, reason := c.unfit(there.Services[id]); result != "" {
+		if result, reason := c.unfit(there.Services[id]); result == Skipped && slices.Contains(c.copied[name], id) {
+			delete(there.Services, id) // it has replaced the service that was copied
+		} else if result != "" {
 			c.note(s, result, reason)
 			continue
 		}
@@ -230,7 +232,7 @@ func (c *catalogCopy) copyItem(ctx context.Context, s subject, there, here *node
 	want, have := there.version(s.Part), here.version(s.Part)
 	result := c.decide(state{subject: s, inConsul: want != "", version: have, equal: want == have})
 	if isWrite(result) {
-		if failure, err := c.write(ctx, here.operations(there, s.Name, s.Part)); err != nil {
+		if failure, err := c.write(ctx, s, there, here); err != nil {
 			return "", err
 		} else if failure != "" {
 			c.note(s, Failed, failure)
@@ -249,11 +251,17 @@ func (c *catalogCopy) copyItem(ctx context.Context, s subject, there, here *node
 	return result, nil
 }
 
-func (c *catalogCopy) write(ctx context.Context, ops []operation) (failure string, err error) {
-	if !c.writes() {
+func (c *catalogCopy) write(ctx context.Context, s subject, there, here *node) (failure string, err error) {
+	ops := here.operations(there, s.Name, s.Part)
+	// A dry run has not made the writes that precede this one.
+	switch {
+	case c.writes():
+	case s.Kind == KindService && here.Node == nil:
+		ops = slices.Insert(ops, 0, here.operations(there, s.Name, "")[0])
+	case s.Kind == KindNode && there.Node == nil && len(here.Services) > 0:
 		return "", nil
 	}
-	result, err := c.target.txn(ctx, ops)
+	result, err := c.submit(ctx, ops)
 	if reason := rejection(err); reason != "" {
 		return reason, nil
 	}

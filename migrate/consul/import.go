@@ -36,6 +36,8 @@ type Options struct {
 	Force      bool
 	DryRun     bool
 	VerifyOnly bool
+	// FromSuperCluster accepts a source that is SuperCluster. Such an import has its own ledger.
+	FromSuperCluster bool
 	// Progress is called after each item, never concurrently. It may be nil.
 	Progress func(kind string, done int)
 }
@@ -47,6 +49,8 @@ type importer struct {
 	native         *Target
 	// mayBeFiltered is set if Consul's ACLs could hide results without saying so.
 	mayBeFiltered bool
+	// validates is set if a dry run has the server validate its writes.
+	validates bool
 
 	mu     sync.Mutex
 	report *Report
@@ -56,7 +60,7 @@ type importer struct {
 }
 
 func newImporter(source *API, to *Target, o Options) *importer {
-	return &importer{Options: o, source: source, target: to.API, native: to, lockers: map[string]bool{}, report: &Report{
+	return &importer{Options: o, source: source, target: to.API, native: to, validates: o.DryRun, lockers: map[string]bool{}, report: &Report{
 		DryRun: o.DryRun, VerifyOnly: o.VerifyOnly, Counts: map[string]map[string]int{},
 		Items: []Item{}, Filtered: []string{}, NotCopied: []NotCopied{}, Warnings: []string{},
 	}}
@@ -70,7 +74,11 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 	if err != nil {
 		return nil, err
 	}
-	if m.ledger, err = loadLedger(ctx, to.API, m.report.Datacenter); err != nil {
+	name := m.report.Datacenter
+	if o.FromSuperCluster {
+		name += "@supercluster"
+	}
+	if m.ledger, err = loadLedger(ctx, to.API, name); err != nil {
 		return nil, err
 	}
 	if o.Prune && !o.Force {
@@ -89,6 +97,8 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 	}
 	if m.writes() {
 		err = cmp.Or(err, m.ledger.save(context.WithoutCancel(ctx), to.API))
+	} else if err == nil {
+		err = m.validateLedger(ctx)
 	}
 	if err == nil {
 		err = m.listRest(ctx)
@@ -105,6 +115,11 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 
 // identify finds the datacenter, and whether the token sees everything.
 func (m *importer) identify(ctx context.Context) error {
+	if m.source.onlyConsul.Store(!m.FromSuperCluster); !m.FromSuperCluster {
+		if err := m.source.rejectSuperCluster(ctx); err != nil {
+			return err
+		}
+	}
 	var nodes []struct{ Datacenter string }
 	if _, err := m.source.get(ctx, "catalog/nodes", &nodes); err != nil {
 		return err

@@ -162,13 +162,11 @@ func (c *intentionCopy) replace(ctx context.Context, s subject, want policies) (
 	if !isWrite(result) {
 		return result, nil
 	}
-	if c.writes() {
-		if failure, err := c.native.replace(ctx, have, want); err != nil {
-			return "", err
-		} else if failure != "" {
-			c.note(s, Failed, failure)
-			return Failed, nil
-		}
+	if failure, err := c.submitPolicies(ctx, have, want); err != nil {
+		return "", err
+	} else if failure != "" {
+		c.note(s, Failed, failure)
+		return Failed, nil
 	}
 	c.done(s, result, want.version())
 	return result, nil

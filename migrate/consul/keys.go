@@ -45,6 +45,14 @@ func (e *keyEntry) version() string {
 	return strconv.FormatUint(e.ModifyIndex, 10)
 }
 
+// size is 0 if the key does not exist.
+func (e *keyEntry) size() int {
+	if e == nil || e.ModifyIndex == 0 {
+		return 0
+	}
+	return len(e.Key) + len(e.Value)
+}
+
 // listKeys returns the names of the selected keys in Consul.
 func (m *importer) listKeys(ctx context.Context) ([]string, error) {
 	var names []string
@@ -92,15 +100,15 @@ type keyResult struct {
 
 // eachKey runs operations on different keys in as few transactions as possible, so that one that fails does not
 // stop the others. It adds their results by key.
-func (a *API) eachKey(ctx context.Context, ops []operation, results map[string]keyResult) error {
+func eachKey(ctx context.Context, txn func(context.Context, []operation) (txnResult, error), ops []operation, results map[string]keyResult) error {
 	for len(ops) > 0 {
-		result, err := a.txn(ctx, ops)
+		result, err := txn(ctx, ops)
 		switch reason := rejection(err); {
 		case reason != "" && len(ops) == 1:
 			results[ops[0].KV.Key] = keyResult{failure: reason}
 			return nil
 		case reason != "":
-			if err := a.eachKey(ctx, ops[:len(ops)/2], results); err != nil {
+			if err := eachKey(ctx, txn, ops[:len(ops)/2], results); err != nil {
 				return err
 			}
 			ops = ops[len(ops)/2:]
@@ -131,7 +139,7 @@ func (a *API) readKeys(ctx context.Context, verb string, names []string) (map[st
 	for i, name := range names {
 		ops[i].KV = &keyOperation{Verb: verb, Key: name}
 	}
-	return results, a.eachKey(ctx, ops, results)
+	return results, eachKey(ctx, a.txn, ops, results)
 }
 
 func (m *importer) copyBatch(ctx context.Context, names []string) error {
@@ -150,6 +158,9 @@ func (m *importer) copyBatch(ctx context.Context, names []string) error {
 		if op == nil {
 			continue
 		}
+		m.mu.Lock()
+		m.report.AddedBytes += there[name].entry.size() - here[name].entry.size()
+		m.mu.Unlock()
 		if size += len(op.Key) + len(op.Value); size > batchBytes {
 			if err := m.writeKeys(ctx, ops); err != nil {
 				return err
@@ -164,6 +175,12 @@ func (m *importer) copyBatch(ctx context.Context, names []string) error {
 // planKey returns the write that a key needs, or reports why there is none.
 func (m *importer) planKey(name string, there, here keyResult) *keyOperation {
 	s, from, to := subject{Kind: KindKey, Name: name}, there.entry, here.entry
+	locked := from != nil && from.Session != ""
+	if locked {
+		m.mu.Lock()
+		m.lockers[from.Session] = true
+		m.mu.Unlock()
+	}
 	switch absent := strings.HasSuffix(there.failure, "doesn't exist"); {
 	case absent && strings.ContainsRune(name, utf8.RuneError):
 		m.note(s, Failed, "its name is not valid UTF-8")
@@ -172,10 +189,7 @@ func (m *importer) planKey(name string, there, here keyResult) *keyOperation {
 		m.note(s, Failed, "the Consul token may not read it")
 	case from == nil && !absent:
 		m.note(s, Failed, "Consul: "+there.failure)
-	case from != nil && from.Session != "":
-		m.mu.Lock()
-		m.lockers[from.Session] = true
-		m.mu.Unlock()
+	case locked && (to.version() == "" || to.Session != ""): // an earlier copy must follow the value
 		m.note(s, Skipped, "a session holds it in Consul; its client must acquire it here")
 	case from != nil && len(from.Value) > maxValue:
 		m.note(s, Failed, fmt.Sprintf("its value has %d bytes, and the limit is %s", len(from.Value), fault.Size(maxValue)))
@@ -196,11 +210,9 @@ func (m *importer) planKey(name string, there, here keyResult) *keyOperation {
 	return nil
 }
 
-func (m *importer) writeKeys(ctx context.Context, ops []operation) (err error) {
+func (m *importer) writeKeys(ctx context.Context, ops []operation) error {
 	results := map[string]keyResult{}
-	if m.writes() {
-		err = m.target.eachKey(ctx, ops, results)
-	}
+	err := eachKey(ctx, m.submit, ops, results)
 	for _, op := range ops {
 		s := subject{Kind: KindKey, Name: op.KV.Key}
 		switch r, sent := results[s.Name]; {

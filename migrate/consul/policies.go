@@ -113,6 +113,11 @@ func (t *Target) replace(ctx context.Context, have, want policies) (failure stri
 			return err
 		})
 	}
+	return splitRejection(err)
+}
+
+// splitRejection returns the reason if an error concerns one intention, and otherwise the error.
+func splitRejection(err error) (failure string, _ error) {
 	if e, ok := fault.As(err); ok && slices.Contains([]fault.Kind{fault.Invalid, fault.Exists, fault.Conflict, fault.TooLarge, fault.Denied}, e.Kind) {
 		return cmp.Or(e.Text(), e.Kind.String()), nil
 	}
@@ -136,12 +141,15 @@ func put(ctx context.Context, client pb.ResourceServiceClient, options *pb.Write
 		_, err := client.PutResource(ctx, &pb.PutResourceRequest{Resource: want[0], ExpectRevision: revision, CreateOnly: have.named(name) == nil, Options: options})
 		return err
 	}
-	request := &pb.ApplyResourcesRequest{Options: options}
-	for _, r := range want {
-		request.Documents = append(request.Documents, &pb.Document{Value: &pb.Document_Resource{Resource: r}})
-	}
-	_, err := client.ApplyResources(ctx, request)
+	_, err := client.ApplyResources(ctx, &pb.ApplyResourcesRequest{Documents: want.documents(), Options: options})
 	return err
+}
+
+func (p policies) documents() (all []*pb.Document) {
+	for _, r := range p {
+		all = append(all, &pb.Document{Value: &pb.Document_Resource{Resource: r}})
+	}
+	return all
 }
 
 func (t *Target) write(ctx context.Context, call func(context.Context, pb.ResourceServiceClient, *pb.WriteOptions) error) error {

@@ -55,6 +55,8 @@ type Report struct {
 	Filtered  []string    `json:"filtered"`
 	NotCopied []NotCopied `json:"not_copied"`
 	Warnings  []string    `json:"warnings"`
+	// AddedBytes is what the planned writes of keys add to the usage of the tenant.
+	AddedBytes int `json:"-"`
 }
 
 // Item is a key, a node, a service as NODE/ID, or an intention as SOURCE => DESTINATION.

@@ -38,6 +38,9 @@ func (im *importer) prepare(ctx context.Context) (err error) {
 		Source: about.name, Prefix: im.Prefix, DryRun: im.DryRun, VerifyOnly: im.VerifyOnly, Revision: revision,
 		Mismatches: []Mismatch{}, NotCopied: notCopied(about), Warnings: append([]string{}, about.warnings...),
 	}
+	if im.sameRegion = im.sourceIsHere(ctx); im.sameRegion {
+		im.report.warn("the source is a namespace of SuperCluster, not etcd")
+	}
 	if im.VerifyOnly {
 		return nil
 	}
@@ -122,6 +125,5 @@ func (im *importer) mark(ctx context.Context) error {
 	if ttl == 0 {
 		return err
 	}
-	return cmp.Or[error](im.keeper.revoke(ctx, im.marker),
-		fault.New(fault.Invalid, "the source is the namespace that the import would write to").WithHint("--etcd-endpoints must name the etcd to copy from"))
+	return cmp.Or(im.keeper.revoke(ctx, im.marker), errOwnNamespace())
 }

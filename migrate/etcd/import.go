@@ -75,6 +75,8 @@ type importer struct {
 	// ahead is a revision that the region has reached, and shared is set if the source is in that region.
 	ahead  int64
 	shared bool
+	// sameRegion is set if the source has the members of the region.
+	sameRegion bool
 }
 
 // Import copies keys and leases, and verifies the result. The report is nil if the import ended before

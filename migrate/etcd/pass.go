@@ -107,6 +107,9 @@ func (p *pass) compare(ctx context.Context, kv *mvccpb.KeyValue) error {
 	if err != nil {
 		return err
 	}
+	if p.sameRegion && here.GetModifyRevision() == uint64(kv.GetModRevision()) {
+		return errOwnNamespace() // a revision changes the keys of only one namespace
+	}
 	size := int64(len(kv.GetKey()) + len(kv.GetValue()))
 	p.Keys, p.Bytes, p.addedEntries, p.addedBytes = p.Keys+1, p.Bytes+size, p.addedEntries+1, p.addedBytes+size
 	p.sourceSum.add(kv.GetKey(), kv.GetValue(), kv.GetLease())

@@ -48,6 +48,10 @@ func (c *copier) copy(ctx context.Context) (err error) {
 	if home := c.local.GetStatus().GetHome(); home != "" {
 		return fault.New(fault.NotHome, "a read-only copy from region %q has this name", home)
 	}
+	if c.item.itself = c.readsItself(); c.item.itself {
+		c.item.Result = Unchanged
+		return nil
+	}
 	missing, err := c.plan(ctx)
 	if err != nil || c.item.Result != "" {
 		return err
@@ -103,6 +107,9 @@ func (c *copier) write(ctx context.Context, missing []version) error {
 		c.item.note("the newest copied version is marked as deleted")
 	}
 	changed := differences(c.local, c.settings)
+	if c.DryRun && len(missing)+len(changed) > 0 && !c.target.mayPut(ctx, c.item.Name) {
+		return fault.New(fault.Denied, "writing it requires the verb put")
+	}
 	if c.item.Result = Copied; len(missing) == 0 && len(changed) == 0 && !withdraw {
 		c.item.Result = Unchanged
 	}

@@ -55,7 +55,8 @@ func Import(ctx context.Context, source *Source, target Target, options Options)
 	stopped := im.copyAll(ctx, entries, items)
 	report.Items = append(report.Items, items...)
 	slices.SortStableFunc(report.Items, func(a, b Item) int { return cmp.Compare(a.Source, b.Source) })
-	return report, cmp.Or(stopped, report.count())
+	failure := report.count()
+	return report, cmp.Or(stopped, report.checkSource(), failure)
 }
 
 // name returns the name that a secret gets.

@@ -45,6 +45,8 @@ type Item struct {
 	Reason string `json:"reason"`
 
 	err error
+	// itself is set if the source has the same version, not the original of a copy.
+	itself bool
 }
 
 // OtherMount is a secrets engine that cannot be imported.

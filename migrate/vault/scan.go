@@ -106,6 +106,9 @@ func (s *scan) addMount(ctx context.Context, m *mount) (*mount, error) {
 		return known, nil
 	}
 	s.mounts[m.Path] = m
+	if m.Accessor == ownAccessor {
+		s.warn("%s is SuperCluster, not Vault", s.source.address)
+	}
 	if !m.versioned() {
 		return m, nil
 	}

@@ -24,6 +24,8 @@ type Target struct {
 	MayReveal func(ctx context.Context, name string) bool
 	// MayDelete reports whether the caller can delete versions of a secret.
 	MayDelete func(ctx context.Context, name string) bool
+	// MayPut tells a dry run whether the caller can write a secret. It may be nil.
+	MayPut func(ctx context.Context, name string) bool
 }
 
 // get returns the metadata of a secret, or nil if it does not exist.
@@ -81,6 +83,12 @@ func (t Target) put(ctx context.Context, request *pb.PutSecretRequest, message s
 	}
 	r, err := pb.NewSecretServiceClient(t.Conn).PutSecret(ctx, request)
 	return r.GetSecret(), err
+}
+
+func (t Target) mayPut(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	return t.MayPut == nil || t.MayPut(ctx, name)
 }
 
 func (t Target) mayDelete(ctx context.Context, name string) bool {

@@ -28,7 +28,8 @@ const consulHelp = `Copy the keys, the nodes with their services and checks, and
 and report what was left out. Consul is not changed.
 
 Nothing runs the imported checks. They keep their status until the next import, or until ` + "`supercluster agent`" + ` takes over
-their node. Sessions, locked keys, ACLs, config entries, prepared queries and Connect proxies are not copied.
+their node. Sessions, locked keys, ACLs, config entries, prepared queries and Connect proxies are not copied. A key
+that is locked after its import keeps following its value. A source that is SuperCluster is rejected.
 
 Repeating the command copies what has changed in Consul. It keeps what clients have changed or deleted here, unless
 --overwrite is specified. To tell the two apart, it keeps a record in the keys under ` + consul.LedgerPrefix + `.
@@ -74,7 +75,8 @@ func consulCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&c.options.Overwrite, "overwrite", false, "also replace what was written or deleted here, except for locked keys and the nodes of agents")
 	f.BoolVar(&c.options.Prune, "prune", false, "delete what an earlier import has copied and Consul no longer has")
 	f.BoolVar(&c.options.Force, "force", false, "with --prune, delete even a default deny, or all imported items of a kind")
-	f.BoolVar(&c.options.DryRun, "dry-run", false, "read and compare everything, but write nothing")
+	f.BoolVar(&c.options.DryRun, "dry-run", false, "read, compare and validate everything, but write nothing")
+	f.BoolVar(&c.options.FromSuperCluster, "from-supercluster", false, "accept a source that is another region or namespace of SuperCluster")
 	f.BoolVar(&c.options.VerifyOnly, "verify", false, "only compare both sides, and fail if they differ")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := cmp.Or(c.check(cmd, parts), c.readEnvironment(a)); err != nil {
@@ -190,6 +192,14 @@ func (c *consulFlags) run(ctx context.Context, a *cli.App, client *cli.Client, s
 	}, c.options)
 	if line.Clear(); report == nil {
 		return err
+	}
+	if report.DryRun && report.Complete {
+		added := func(kind string) int {
+			return report.Counts[kind][consul.Created] - report.Counts[kind][consul.Deleted]
+		}
+		err = cmp.Or(checkQuota(ctx, a, client, growth{
+			entries: added(consul.KindKey) + added(consul.KindIntention), instances: added(consul.KindNode) + added(consul.KindService), bytes: report.AddedBytes,
+		}), err)
 	}
 	for _, w := range report.Warnings {
 		a.Remark("warning: %s", w)

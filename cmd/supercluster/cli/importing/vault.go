@@ -123,6 +123,9 @@ func importVault(ctx context.Context, a *cli.App, settings vault.Settings, optio
 			MayReveal: func(ctx context.Context, name string) bool {
 				return c.May(ctx, access.VerbReveal, "secret", c.Tenant, c.Namespace, name)
 			},
+			MayPut: func(ctx context.Context, name string) bool {
+				return c.May(ctx, access.VerbPut, "secret", c.Tenant, c.Namespace, name)
+			},
 			MayDelete: func(ctx context.Context, name string) bool {
 				return c.May(ctx, access.VerbDelete, "secret", c.Tenant, c.Namespace, name)
 			},
@@ -130,11 +133,23 @@ func importVault(ctx context.Context, a *cli.App, settings vault.Settings, optio
 		if report == nil {
 			return err
 		}
+		if report.DryRun && err == nil {
+			err = checkQuota(ctx, a, c, vaultGrowth(report))
+		}
 		for _, w := range report.Warnings {
 			a.Remark("warning: %s", w)
 		}
 		return cmp.Or(a.PrintPlain(report, vaultTable(report)), err)
 	})
+}
+
+func vaultGrowth(r *vault.Report) (g growth) {
+	for _, item := range r.Items {
+		if item.New {
+			g.entries++
+		}
+	}
+	return g
 }
 
 func vaultTable(r *vault.Report) *cli.Table {
