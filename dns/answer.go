@@ -17,6 +17,7 @@ type responder struct {
 	view    func() *registry.View
 	reach   func() *plan.Reach
 	tenant  string
+	tenants tenantSet
 	zones   []zone // ordered by the number of labels, most first
 	servers []netip.Addr
 	build   builder
@@ -44,6 +45,8 @@ type scratch struct {
 	order  order
 	// included has the indexes of the records in the response, in their order.
 	included []int
+	// shuffled counts the records that addShuffled has added to the response.
+	shuffled int
 	// marked has the SRV targets, or the nodes, whose records are in the additional section already.
 	marked []bool
 	// followed is the question for the target of an alias, and followedPacket its encoding.
@@ -86,9 +89,9 @@ func (r *responder) answer(s *scratch, packet []byte, via transport) []byte {
 	}
 	limit := maxTCP
 	if via == viaUDP {
-		limit = min(q.payload, maxUDP)
+		limit = min(q.payload, maxDatagram)
 		if s.remote {
-			limit = min(limit, maxAmplification*len(packet))
+			limit = min(limit, maxUDP, maxAmplification*len(packet))
 		}
 	}
 	s.reply.begin(q, limit)
@@ -155,6 +158,15 @@ func (r *responder) home(s *scratch) registry.NamespaceKey {
 	return registry.NamespaceOf(cmp.Or(s.client.Namespace.Tenant, r.tenant), s.client.Namespace.Namespace)
 }
 
+// namespaceOf returns the namespace of a name. A name with a tenant means the same to all clients.
+func (r *responder) namespaceOf(s *scratch, sub subject) registry.NamespaceKey {
+	if sub.tenant != "" {
+		return registry.NamespaceOf(sub.tenant, sub.namespace)
+	}
+	home := r.home(s)
+	return registry.NamespaceOf(home.Tenant, cmp.Or(sub.namespace, home.Namespace))
+}
+
 // keyOf returns the cache key of a question. It is valid until the next call.
 func (r *responder) keyOf(s *scratch, q *query) []byte {
 	s.key = append(append(s.key[:0], q.name[:q.size]...), byte(q.kind>>8), byte(q.kind))
@@ -187,12 +199,11 @@ func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*
 	if set, ok := r.cache.get(v, s.reach, key); ok && s.client.sees(set.key) {
 		return set, subject{}
 	}
-	sub := parseName(q, q.depth-z.depth)
+	sub := r.tenants.parse(v, q, q.depth-z.depth)
 	if sub.kind != subjectService {
 		return nil, sub
 	}
-	home := r.home(s)
-	sv, ok := v.Service(registry.ServiceOf(home.Tenant, cmp.Or(sub.namespace, home.Namespace), sub.service))
+	sv, ok := v.Service(r.namespaceOf(s, sub).Service(sub.service))
 	if !ok || sv.HoldsNodes() || !s.client.sees(sv.Key) {
 		return nil, subject{}
 	}
@@ -215,7 +226,8 @@ func (r *responder) resolveOther(s *scratch, v *registry.View, z zone, sub subje
 		return r.negative(s, v, z, rcodeName)
 	case subjectEmpty:
 		if sub.namespace != "" {
-			if _, ok := v.Namespace(r.home(s).Tenant, sub.namespace); !ok {
+			ns := r.namespaceOf(s, sub)
+			if _, ok := v.Namespace(ns.Tenant, ns.Namespace); !ok || !s.client.seesNamespace(ns) {
 				return r.negative(s, v, z, rcodeName)
 			}
 		}

@@ -35,10 +35,31 @@ type Client struct {
 	Node string
 	// Principal limits the response to what it may discover. nil sees the whole tenant.
 	Principal *access.Principal
+	// CrossTenant takes the place of Principal in the other tenants of Config.Tenants. nil sees
+	// nothing of them.
+	CrossTenant *access.Principal
+}
+
+// outside reports whether the client belongs to another tenant. Those of the listener have none.
+func (c *Client) outside(tenant string) bool {
+	return c.Namespace.Tenant != "" && c.Namespace.Tenant != tenant
+}
+
+// seesNamespace reports whether the client may learn that a namespace exists.
+func (c *Client) seesNamespace(ns registry.NamespaceKey) bool {
+	return !c.outside(ns.Tenant) || c.CrossTenant != nil && c.CrossTenant.Allows(access.Request{
+		Verb: access.VerbDiscover, Kind: access.KindService, Tenant: ns.Tenant, Namespace: ns.Namespace, Match: access.MatchAny,
+	})
 }
 
 func (c *Client) sees(k registry.ServiceKey) bool {
-	return c.Principal == nil || c.Principal.Allows(access.Request{
+	p := c.Principal
+	if c.outside(k.Tenant) {
+		if p = c.CrossTenant; p == nil {
+			return false
+		}
+	}
+	return p == nil || p.Allows(access.Request{
 		Verb: access.VerbDiscover, Kind: access.KindService, Tenant: k.Tenant, Namespace: k.Namespace, Name: k.Name,
 	})
 }

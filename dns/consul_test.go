@@ -203,7 +203,7 @@ func TestConsul_RandomQueries(t *testing.T) {
 		m := question(pick(name, name, name, "1.0.0.10.in-addr.arpa."), [...]uint16{1, 2, 5, 6, 12, 16, 28, 33, 33, 255}[random.IntN(10)])
 		limit, via := minUDP, transport(random.IntN(2))
 		if random.IntN(2) == 0 {
-			limit = maxUDP
+			limit = 4096
 			m.SetEdns0(4096, false)
 		}
 		packet, err := m.Pack()
@@ -213,7 +213,7 @@ func TestConsul_RandomQueries(t *testing.T) {
 		if work.remote = random.IntN(3) == 0; via == viaTCP {
 			limit = maxTCP
 		} else if work.remote {
-			limit = min(limit, maxAmplification*len(packet))
+			limit = min(limit, maxUDP, maxAmplification*len(packet))
 		}
 		out, got := r.answer(work, packet, via), new(mdns.Msg)
 		if err := got.Unpack(out); err != nil || len(out) > limit || got.Rcode == mdns.RcodeServerFailure {

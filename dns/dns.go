@@ -46,6 +46,8 @@ type Config struct {
 	ConsulDomain string
 	// Tenant is the tenant whose services are served; default `default`.
 	Tenant string
+	// Tenants are served too, under names that contain `<tenant>.tenant`.
+	Tenants []string
 	// Addr is the UDP and TCP address to listen on, host:port. Port 0 selects a free port.
 	Addr string
 	// NameServers are the addresses of ns.<domain>; default the address in Addr, unless that is unspecified.
@@ -57,7 +59,7 @@ type Config struct {
 	// network. 0 means 5,000; a negative value means no limit.
 	RatePerSource int
 	// Trusted lists the networks of resolvers. Their queries are exempt from the limits per source,
-	// and their UDP responses from the amplification limit. nil means loopback.
+	// and their UDP responses can be as large as they ask for. nil means loopback.
 	Trusted []netip.Prefix
 	// Ages returns a function for the age of a region's imported data: the data is at most that old; false means that the
 	// age is unknown. Ages is called for each response, before View, from several goroutines. If Ages is nil, no data
@@ -106,7 +108,7 @@ type Server struct {
 	trusted networks
 	catalog atomic.Pointer[Catalog]
 
-	rateLog, connectionLog *limitLog
+	rateLog, sizeLog, connectionLog *limitLog
 
 	mu       sync.Mutex
 	respond  *responder // nil before Listen
@@ -122,6 +124,7 @@ func New(cfg Config) *Server {
 		cfg: cfg, log: cfg.Log, metrics: newMetrics(cfg.Meter),
 		limiter: newLimiter(cfg.RatePerSource), epoch: time.Now(), trusted: cfg.Trusted,
 		rateLog:       &limitLog{log: cfg.Log, message: "DNS queries exceed dns.rate and are dropped or truncated"},
+		sizeLog:       &limitLog{log: cfg.Log, message: "UDP responses for Consul's names omit instances, because the source is not trusted"},
 		connectionLog: &limitLog{log: cfg.Log, message: "DNS connections exceed a limit and are closed"},
 	}
 }
@@ -151,7 +154,7 @@ func (s *Server) Listen() error {
 		build: builder{
 			client: plan.Client{Region: s.cfg.Region, Zone: s.cfg.Zone}, ttl: uint32(s.cfg.TTL / time.Second),
 		},
-		cache: newCache(), metrics: s.metrics, ages: s.cfg.Ages,
+		cache: newCache(), metrics: s.metrics, ages: s.cfg.Ages, tenants: newTenantSet(s.cfg.Tenants),
 	}
 	if s.exchange = s.respond.withConsul(consul, &s.catalog); s.cfg.Consul {
 		s.respond = s.exchange

@@ -2,7 +2,7 @@
 //
 // It owns the names, the wire format and the limits of the DNS listener. Package registry/plan decides which endpoints a
 // response contains, from the registry view at that time. The server is authoritative only: it queries no other server and
-// does not read the machine's resolver settings. The listener serves one tenant.
+// does not read the machine's resolver settings.
 //
 // These names exist below the domain (sc.internal) and below each alias. Case does not matter:
 //
@@ -13,7 +13,8 @@
 //	<8 or 32 hex digits>.addr                                    A or AAAA: the address in hexadecimal
 //	ns                                                           A, AAAA: this server, as named by NS and SOA
 //
-// `_udp` works like `_tcp`. In the first form a tag may contain dots.
+// `_udp` works like `_tcp`. In the first form a tag may contain dots. The names of services are in
+// Config.Tenant, unless `.<tenant>.tenant` before the region selects one of Config.Tenants.
 //
 // A name without a region returns the endpoints of the plan: A and AAAA its first tier, SRV all tiers with their
 // priorities. A name with a region (its name, an alias or its id) returns only the endpoints in that region. The region
@@ -52,7 +53,8 @@
 //
 // Invariants:
 //
-//	I1 a truncated response has TC set and contains some of the records; it is empty only if not even one fits
+//	I1 a truncated response contains some of the records, unless not even one fits; it has TC set,
+//	   unless it is a list of addresses below Consul's domain
 //	I2 no packet can make this package panic, recurse, or use memory beyond its limits
 //	I3 queries for other domains, for zone transfers, and of type ANY for native names are refused; nothing is forwarded
 //	I4 the response is SERVFAIL before the first view, and for Consul's names before SetCatalog, and only then

@@ -45,7 +45,7 @@ func FuzzAnswer(f *testing.F) {
 			if out == nil {
 				continue
 			}
-			if len(out) > maxTCP || via == viaUDP && len(out) > maxUDP {
+			if len(out) > maxTCP || via == viaUDP && len(out) > min(work.query.payload, maxDatagram) {
 				t.Fatalf("%d bytes", len(out))
 			}
 			if !bytes.Equal(out[:2], packet[:2]) || out[2]&0x80 == 0 {

@@ -54,7 +54,8 @@ const (
 	optSize     = 11
 	edeSize     = 6 // the EDE option that marks a stale response
 	minUDP      = 512
-	maxUDP      = 1232 // fits into an unfragmented packet on every path
+	maxUDP      = 1232  // fits into an unfragmented packet on every path
+	maxDatagram = 65507 // the largest UDP payload over IPv4
 	maxTCP      = 65535
 	maxNameSize = 255
 	maxLabels   = 127
@@ -232,6 +233,8 @@ type reply struct {
 	do    bool
 	stale bool // the response is marked as stale; only with edns
 	full  bool // a record did not fit
+	// shortened is true if answers below Consul's domain did not fit.
+	shortened bool
 	// subnet is the Client Subnet option of the response, if it has one.
 	subnet []byte
 }
@@ -250,7 +253,7 @@ func (r *reply) begin(q *query, limit int) {
 		limit -= optSize
 	}
 	r.limit, r.edns, r.do, r.stale, r.full = limit, q.edns, q.do, false, false
-	r.subnet = nil
+	r.subnet, r.shortened = nil, false
 	r.buf = append(r.buf[:0], make([]byte, headerSize)...)
 	r.buf = append(r.buf, q.question...)
 	binary.BigEndian.PutUint16(r.buf, q.id)

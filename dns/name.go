@@ -73,6 +73,7 @@ const (
 type subject struct {
 	kind      subjectKind
 	addr      netip.Addr
+	tenant    string // empty: the tenant of the client
 	namespace string // empty: the default namespace
 	service   string
 	tag       string

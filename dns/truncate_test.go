@@ -54,7 +54,7 @@ func TestTruncation(t *testing.T) {
 		if rapid.Bool().Draw(t, "EDNS") {
 			limit = rapid.IntRange(0, 4096).Draw(t, "buffer")
 			m.SetEdns0(uint16(limit), false)
-			limit = min(max(limit, minUDP), maxUDP)
+			limit = max(limit, minUDP)
 		}
 		got := ask(t2b(t), r, m, viaUDP)
 		have := lines(got.Answer)

@@ -41,6 +41,6 @@ func (l *limitLog) note(source netip.Addr, now time.Duration) {
 	l.count.Add(1)
 	if next := l.next.Load(); int64(now) >= next && l.next.CompareAndSwap(next, int64(now+limitLogEvery)) {
 		l.log.Warn(l.message, "source", source.Unmap().String(), "count", l.count.Swap(0),
-			"hint", "if this source is your resolver, add its network to dns.trusted")
+			"hint", "if this source is your resolver or load balancer, add its network to dns.trusted")
 	}
 }

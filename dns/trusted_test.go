@@ -69,6 +69,39 @@ func TestTrusted_OthersAreLimitedCountedAndLogged(t *testing.T) {
 	}
 }
 
+func TestTrusted_SizeOfConsulResponses(t *testing.T) {
+	reg := newStore(t)
+	for _, trusted := range []bool{true, false} {
+		log := &lockedLog{}
+		cfg := Config{View: func() *registry.View { return reg.view }, Consul: true, Log: slog.New(slog.NewTextHandler(log, nil))}
+		if !trusted {
+			cfg.Trusted = []netip.Prefix{}
+		}
+		s := serve(t, cfg)
+		s.SetCatalog(catalogFunc(func(*Lookup) Result { return instances(5000) }))
+		for _, kind := range []uint16{mdns.TypeA, mdns.TypeSRV} {
+			for _, size := range []int{512, 8192, 65535} {
+				m := question("web.service.consul.", kind).SetEdns0(uint16(size), false)
+				limit := min(size, maxDatagram)
+				if !trusted {
+					limit = 3 * m.Len()
+				}
+				got, _, err := (&mdns.Client{Timeout: 10 * time.Second}).Exchange(m, s.Addr())
+				if err != nil {
+					t.Fatal(err)
+				}
+				got.Compress = true
+				if n := got.Len(); n > limit || n < limit-64 || len(got.Answer) == 0 || got.Truncated != (kind == mdns.TypeSRV) {
+					t.Errorf("trusted %v, type %d, size %d: %d bytes, %d answers, TC %v", trusted, kind, size, n, len(got.Answer), got.Truncated)
+				}
+			}
+		}
+		if n := log.lines("dns.trusted"); n > 1 || trusted != (n == 0) {
+			t.Errorf("trusted %v: %d warnings", trusted, n)
+		}
+	}
+}
+
 func TestNetworks_MatchMappedAndZonedAddresses(t *testing.T) {
 	n := networks{netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("fe80::/10")}
 	for source, want := range map[string]bool{"::ffff:192.0.2.1": true, "fe80::1%eth0": true, "192.0.3.1": false, "::1": false} {

@@ -40,6 +40,9 @@ func (s *Server) serveUDP(ctx context.Context, conn *net.UDPConn) error {
 		work.remote = !s.trusted.contain(from.Addr())
 		if !work.remote || s.limiter.allow(from.Addr(), int64(time.Since(s.epoch))) {
 			out = s.respond.answer(work, in[:n], viaUDP)
+			if work.remote && out != nil && work.reply.shortened {
+				s.sizeLog.note(from.Addr(), time.Since(s.epoch))
+			}
 		} else {
 			s.rateLog.note(from.Addr(), time.Since(s.epoch))
 			s.metrics.limited.Add(1)

@@ -24,7 +24,12 @@ func (r *responder) writeSet(s *scratch, v *registry.View, z zone, set *rrset) r
 		return r.negative(s, v, z, rcodeOK)
 	}
 	if !r.addAnswers(s, v, set) {
-		s.reply.set(flagTruncated)
+		// Some clients of Consul, such as HAProxy, discard truncated addresses and do not use TCP.
+		s.reply.shortened = z.names != nativeNames
+		hasAddresses := s.shuffled > 0 && (s.query.kind == typeA || s.query.kind == typeAAAA)
+		if !s.reply.shortened || !hasAddresses {
+			s.reply.set(flagTruncated)
+		}
 	}
 	if set.hosts > 0 && r.addGlue(s, v, set) && set.nodes > 0 {
 		s.addNodeTexts(set)
@@ -37,7 +42,7 @@ func (r *responder) writeSet(s *scratch, v *registry.View, z zone, set *rrset) r
 
 // addAnswers fills the answer section. It returns false if a record does not fit.
 func (r *responder) addAnswers(s *scratch, v *registry.View, set *rrset) bool {
-	s.included = s.included[:0]
+	s.included, s.shuffled = s.included[:0], 0
 	if !set.aliases {
 		return s.addShuffled(sectionAnswer, pointer(headerSize), set, &s.included)
 	}
@@ -58,6 +63,7 @@ func (s *scratch) addShuffled(section int, owner []byte, set *rrset, included *[
 			if !s.reply.add(section, owner, set.records[i].data) {
 				return false
 			}
+			s.shuffled++
 			if included != nil {
 				*included = append(*included, i)
 			}

@@ -83,8 +83,9 @@ func (a *Agent) serve(ctx context.Context, group *errgroup.Group, handler http.H
 	}
 	r := resolver.New(resolver.Config{
 		Servers: a.servers, Cache: a.cache, Recursors: a.recursors, Domains: a.initial.domains,
-		Request: func() upstream.Request { return a.request(a.settings.Load().dnsAuthority) },
-		Count:   a.options.Metrics.countDNS, Log: a.options.Log,
+		Request:        func() upstream.Request { return a.request(a.settings.Load().dnsAuthority) },
+		EnableTruncate: func() *bool { return a.settings.Load().files.EnableTruncate },
+		Count:          a.options.Metrics.countDNS, Log: a.options.Log,
 	})
 	group.Go(func() error { return r.Serve(ctx, l.dnsUDP, nil) })
 	group.Go(func() error { return r.Serve(ctx, nil, netutil.LimitListener(l.dnsTCP, maxDNSConnections)) })

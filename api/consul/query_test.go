@@ -255,6 +255,7 @@ func TestQuery_FailoverToReplicas(t *testing.T) {
 	c.addToCatalog("a", "10.1.0.1", "critical", `"Service":"db"`)
 	for name, failover := range map[string]string{
 		"none": "", "nearest": `"NearestN":2`, "one": `"NearestN":1`, "listed": `"Datacenters":["unknown","dc1","dc4","DC2","dc3"]`, "targets": `"Targets":[{"Datacenter":"dc3"}]`,
+		"last": `"Datacenters":["dc2","dc4"]`, "both": `"Targets":[{"Datacenter":"dc2"},{"Datacenter":"dc3"}]`,
 	} {
 		c.createQuery(fmt.Sprintf(`{"Name":%q,"Service":{"Service":"db","Failover":{%s}}}`, name, failover))
 	}
@@ -267,7 +268,7 @@ func TestQuery_FailoverToReplicas(t *testing.T) {
 	c.must(err)
 	queries := query.New(query.Config{Catalog: cat})
 	local, _ := v.RegionNamed(regionName)
-	for name, want := range map[string]string{"none": "0 0 dc1", "nearest": "1 2 dc3", "one": "0 1 dc4", "listed": "1 2 dc2", "targets": "1 1 dc3"} {
+	for name, want := range map[string]string{"none": "0 0 dc1", "nearest": "1 2 dc3", "one": "0 1 dc4", "listed": "1 3 dc3", "last": "1 2 dc2", "both": "1 2 dc3", "targets": "1 1 dc3"} {
 		d, _ := queries.Resolve(v, home, name)
 		res := queries.Execute(v, d, &query.Execution{Namespace: home, Region: local, Reach: reach})
 		if got := fmt.Sprint(len(res.Entries), res.Failovers, " "+res.Region.Name); got != want {
@@ -282,11 +283,13 @@ func TestQuery_FailoverToReplicas(t *testing.T) {
 	go func() { stopped <- server.Run(t.Context()) }()
 	t.Cleanup(func() { c.must(<-stopped) })
 	for question, want := range map[string]string{
-		"db.service.consul A":     nxdomain,
-		"db.service.dc4.consul A": nxdomain,
-		"db.service.dc2.consul A": "NOERROR | db.service.dc2.consul. A 10.2.0.1 |",
-		"none.query.dc3.consul A": "NOERROR | none.query.dc3.consul. A 10.3.0.1 |",
-		"listed.query.consul SRV": "NOERROR | listed.query.consul. SRV 1 1 5432 0a020001.addr.dc2.consul. | 0a020001.addr.dc2.consul. A 10.2.0.1",
+		"db.service.consul A":        nxdomain,
+		"db.service.dc4.consul A":    nxdomain,
+		"db.service.dc2.consul A":    "NOERROR | db.service.dc2.consul. A 10.2.0.1 |",
+		"none.query.dc3.consul A":    "NOERROR | none.query.dc3.consul. A 10.3.0.1 |",
+		"listed.query.consul SRV":    "NOERROR | listed.query.consul. SRV 1 1 5432 0a030001.addr.dc3.consul. | 0a030001.addr.dc3.consul. A 10.3.0.1",
+		"none.query.dc2.consul A":    "NOERROR | none.query.dc2.consul. A 10.2.0.1 |",
+		"targets.query.dc2.consul A": "NOERROR | targets.query.dc2.consul. A 10.3.0.1 |",
 	} {
 		packet, err := dnsQuestion(t, question).Pack()
 		c.must(err)

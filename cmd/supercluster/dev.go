@@ -24,7 +24,7 @@ import (
 // devKeys are the keys that dev has flags for; the rest has one sensible value on a desk.
 var devKeys = []string{
 	"data-dir", "listen.http", "listen.grpc", "listen.dns", "listen.raft", "listen.federation", "listen.probe", "listen.admin", "listen.vault", "listen.etcd",
-	"dns.domain", "dns.aliases", "dns.rate", "dns.trusted", "dns.consul", "dns.consul-domain", "http.hosts", "ofrep.origins", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
+	"dns.domain", "dns.aliases", "dns.tenants", "dns.rate", "dns.trusted", "dns.consul", "dns.consul-domain", "http.hosts", "ofrep.origins", "log.level", "log.format", "otlp.endpoint", "otlp.sample", "health.allow-link-local",
 	"audit.enabled", "audit.reads", "audit.export-file", "audit.export-otlp", "ui.enabled", "ui.dir", "mesh.leaf-ttl", "xds.max-streams", "xds.new-stream-rate",
 }
 

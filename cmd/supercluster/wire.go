@@ -268,7 +268,7 @@ func (p *process) makeParts() error {
 	trusted, _ := c.DNS.TrustedNetworks() // Check has rejected an invalid list
 	p.dns = dns.New(dns.Config{
 		View: p.live.View, Reach: p.reaches().Reach, Region: c.Region, Domain: c.DNS.Domain, Aliases: c.DNS.Aliases, Addr: c.Listen.DNS,
-		Consul: c.DNS.Consul, ConsulDomain: c.DNS.ConsulDomain,
+		Consul: c.DNS.Consul, ConsulDomain: c.DNS.ConsulDomain, Tenants: c.DNS.Tenants,
 		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Trusted: trusted, Ages: p.ages, Log: t.Log().With("part", "dns"), Meter: t.Meter("dns"),
 	})
 	if err := p.dns.Listen(); fault.Is(err, fault.Invalid) {

@@ -33,6 +33,7 @@ config:
   operators: [ops]
   readers: [prometheus]
   proxies: [edge=default]
+  # dns: {tenants: [shop]} # also serves web.service.shop.tenant.sc.internal, to every DNS client
   log: {format: json}
 
 # Keep GOMEMLIMIT at 90% of the memory limit.

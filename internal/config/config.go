@@ -99,6 +99,8 @@ type DNS struct {
 	Aliases []string
 	TTL     time.Duration
 	Rate    int
+	// Tenants are served in addition to the default tenant.
+	Tenants []string
 	// Trusted lists the addresses and networks of resolvers.
 	Trusted []string
 	// Consul enables Consul's names under ConsulDomain.

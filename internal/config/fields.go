@@ -133,9 +133,10 @@ func serviceFields() []Field {
 	return []Field{
 		text("dns.domain", "dns-domain", "Domain that the DNS server is authoritative for.", func(s *Server) *string { return &s.DNS.Domain }),
 		list("dns.aliases", "dns-alias", "Additional domains that serve the same names.", func(s *Server) *[]string { return &s.DNS.Aliases }),
+		list("dns.tenants", "dns-tenant", "Additional tenants whose services every DNS client can resolve, as SERVICE.service.TENANT.tenant under dns.domain.", func(s *Server) *[]string { return &s.DNS.Tenants }),
 		duration("dns.ttl", "dns-ttl", "TTL of DNS responses, at most 1h; 0s disables client caching.", func(s *Server) *time.Duration { return &s.DNS.TTL }),
 		number("dns.rate", "dns-rate", "Maximum UDP responses per second to one source; -1 disables the limit, and 0 selects the default.", func(s *Server) *int { return &s.DNS.Rate }),
-		list("dns.trusted", "dns-trusted", "Addresses and networks of resolvers that are exempt from dns.rate and from the truncation of large UDP responses.", func(s *Server) *[]string { return &s.DNS.Trusted }),
+		list("dns.trusted", "dns-trusted", "Addresses and networks of resolvers and load balancers that are exempt from dns.rate, and get UDP responses as large as they ask for.", func(s *Server) *[]string { return &s.DNS.Trusted }),
 		boolean("dns.consul", "dns-consul", "Serve Consul's DNS names under dns.consul-domain, and PTR records; supercluster dev enables this by default.", func(s *Server) *bool { return &s.DNS.Consul }),
 		text("dns.consul-domain", "dns-consul-domain", "Domain of Consul's DNS names. It can also be dns.domain or an alias, whose names then keep their answers.", func(s *Server) *string { return &s.DNS.ConsulDomain }),
 		boolean("health.allow-link-local", "health-allow-link-local", "Allow health checks, webhooks, discovery providers and secret rotation to connect to link-local and metadata addresses.", func(s *Server) *bool { return &s.Health.AllowLinkLocal }),

@@ -33,6 +33,11 @@ func (c *checker) dnsDomains() {
 	if d.Domain == "" {
 		c.problem("dns.domain", "is required")
 	}
+	for _, tenant := range d.Tenants {
+		if !nodeName.MatchString(tenant) {
+			c.problem("dns.tenants", "%q is not a valid tenant name (a-z, 0-9, -, at most 63 bytes)", tenant)
+		}
+	}
 	switch {
 	case d.Consul && d.ConsulDomain == "":
 		c.problem("dns.consul-domain", "is required with dns.consul")

@@ -23,6 +23,7 @@ type Settings struct {
 	HTTPPort, DNSPort int
 	Domain, AltDomain string
 	Recursors         []string
+	EnableTruncate    *bool
 	// DefaultToken is for requests without a token, and RegistrationToken for definitions without one.
 	DefaultToken, DNSToken, RegistrationToken string
 	LeaveOnTerminate                          *bool
@@ -74,7 +75,7 @@ func (r *reader) setting(key, value *yaml.Node) {
 		return
 	}
 	switch name {
-	case "ports", "addresses", "acl", "acl.tokens":
+	case "ports", "addresses", "acl", "acl.tokens", "dns_config":
 		r.pairs(value, name, func(k, v *yaml.Node) { r.setting(&yaml.Node{Line: k.Line, Value: name + "." + k.Value}, v) })
 	case "client_addr":
 		r.loopback(value, name, &s.Client)
@@ -108,7 +109,8 @@ func (s *Settings) plain(name string) any {
 		"domain": &s.Domain, "alt_domain": &s.AltDomain, "leave_on_terminate": &s.LeaveOnTerminate,
 		"acl_token": &s.DefaultToken, "acl.tokens.default": &s.DefaultToken, "acl.tokens.dns": &s.DNSToken,
 		"acl.tokens.config_file_service_registration": &s.RegistrationToken, "enable_local_script_checks": &s.LocalScripts,
-		"discovery_max_stale": &s.DiscoveryMaxStale,
+		"discovery_max_stale":        &s.DiscoveryMaxStale,
+		"dns_config.enable_truncate": &s.EnableTruncate,
 	}[name]
 }
 
@@ -117,7 +119,7 @@ func (r *reader) report(key *yaml.Node, name string) {
 	switch instead := replacements[name]; {
 	case instead != "":
 		r.warn(key, "%s has no effect; use %s", name, instead)
-	case slices.Contains(unused, name), section != name && slices.Contains([]string{"ports", "addresses", "acl"}, section):
+	case slices.Contains(unused, name), section != name && slices.Contains([]string{"ports", "addresses", "acl", "dns_config"}, section):
 		r.warn(key, "%s has no effect", name)
 	default:
 		hint := ""

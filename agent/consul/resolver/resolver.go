@@ -29,8 +29,11 @@ const (
 	// timeout leaves time to answer from the cache before a client gives up.
 	timeout     = 2 * time.Second
 	maxInFlight = 1024
-	// maxUDP is the largest response over UDP. The clients are on loopback, so it is not fragmented.
+	// maxUDP is the largest query over UDP.
 	maxUDP = 4096
+	// maxDatagram is the largest response over UDP. The clients are on loopback, so they get the
+	// size that they ask for.
+	maxDatagram = 65507
 )
 
 // The sources of an answer.
@@ -49,6 +52,9 @@ type Config struct {
 	Request func() upstream.Request
 	// Recursors answer for names outside of Domains. Without recursors, the servers get every query.
 	Recursors, Domains []string
+	// EnableTruncate returns whether a partial answer in Domains has the TC flag. If it is nil or
+	// returns nil, only lists of addresses lack the flag.
+	EnableTruncate func() *bool
 	// Count is called with the source of each answer.
 	Count func(source string)
 	Log   *slog.Logger
@@ -110,7 +116,7 @@ func (r *Resolver) Answer(ctx context.Context, query *dns.Msg, overUDP bool) *dn
 	size, own := dns.MinMsgSize, reply.IsEdns0()
 	reply.Extra = slices.DeleteFunc(reply.Extra, func(rr dns.RR) bool { return rr.Header().Rrtype == dns.TypeOPT })
 	if edns := query.IsEdns0(); edns != nil {
-		size = min(int(edns.UDPSize()), maxUDP)
+		size = min(int(edns.UDPSize()), maxDatagram)
 		opt := reply.SetEdns0(maxUDP, edns.Do()).IsEdns0()
 		if source == FromCache {
 			opt.Option = []dns.EDNS0{&dns.EDNS0_EDE{InfoCode: dns.ExtendedErrorCodeStaleAnswer}}
@@ -123,9 +129,26 @@ func (r *Resolver) Answer(ctx context.Context, query *dns.Msg, overUDP bool) *dn
 	}
 	truncated, records := reply.Truncated, len(reply.Answer)+len(reply.Ns)
 	reply.Truncate(size)
-	reply.Truncated = truncated || len(reply.Answer)+len(reply.Ns) < records // additional records are optional
+	partial := truncated || len(reply.Answer)+len(reply.Ns) < records // additional records are optional
+	reply.Truncated = partial && !r.partSuffices(reply)
 	reply.Compress = true
 	return reply
+}
+
+// partSuffices reports whether a partial answer is sent without the TC flag. Some clients of Consul,
+// such as HAProxy, discard truncated addresses and do not use TCP.
+func (r *Resolver) partSuffices(reply *dns.Msg) bool {
+	q := reply.Question[0]
+	usable := slices.ContainsFunc(reply.Answer, func(rr dns.RR) bool { return rr.Header().Rrtype == q.Qtype || q.Qtype == dns.TypeANY })
+	if !usable || !r.inDomain(q.Name) {
+		return false
+	}
+	if r.cfg.EnableTruncate != nil {
+		if enabled := r.cfg.EnableTruncate(); enabled != nil {
+			return !*enabled
+		}
+	}
+	return q.Qtype == dns.TypeA || q.Qtype == dns.TypeAAAA
 }
 
 // resolve returns nil if nobody has an answer.

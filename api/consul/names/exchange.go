@@ -44,9 +44,9 @@ func Exchange(server *dns.Server, node string) endpoint.Endpoint {
 
 // clientOf has no principal if the caller may discover the whole tenant, so that it shares cached records with others.
 func clientOf(r *endpoint.Request, node string) dns.Client {
-	c := dns.Client{Namespace: r.Namespace, Node: r.Node(node), Addr: query.Source(r.HTTP)}
+	c := dns.Client{Namespace: r.Namespace, Node: r.Node(node), Addr: query.Source(r.HTTP), CrossTenant: r.Caller.Current()}
 	everything := access.Request{Verb: access.VerbDiscover, Kind: access.KindService, Tenant: r.Namespace.Tenant, Match: access.MatchPrefix}
-	if p := r.Caller.Current(); !p.Allows(everything) {
+	if p := c.CrossTenant; !p.Allows(everything) {
 		c.Principal = p
 	}
 	return c

@@ -51,18 +51,30 @@ func (q *Queries) Resolve(v *registry.View, ns registry.NamespaceKey, idOrName s
 	return d, err == nil
 }
 
-// Execute selects the instances of the first place that has any. It does no I/O.
+// Execute selects the instances of the first place that has any. The replica of a region that is
+// away shows its last known health, so it is used only if no other place has any. It does no I/O.
 func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result {
 	first := place{x.Region, cmp.Or(d.Service.Namespace, x.Namespace.Namespace)}
 	var res Result
-	q.try(v, &d.Service, x, first, &res)
-	if len(res.Entries) == 0 {
+	var away []place
+	found := func(p place) bool {
+		if p.isAway(x.Reach) {
+			away = append(away, p)
+			return false
+		}
+		q.try(v, &d.Service, x, p, &res)
+		return len(res.Entries) > 0
+	}
+	if !found(first) {
 		for _, next := range d.Service.Failover.places(v, x.Reach, first) {
 			res.Failovers++
-			if q.try(v, &d.Service, x, next, &res); len(res.Entries) > 0 {
+			if found(next) {
 				break
 			}
 		}
+	}
+	for i := 0; i < len(away) && len(res.Entries) == 0; i++ {
+		q.try(v, &d.Service, x, away[i], &res)
 	}
 	if res.Region.Alias == x.Region.Alias {
 		q.moveNearest(cmp.Or(x.Near, d.Service.Near), x, &res)
@@ -74,6 +86,11 @@ func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result 
 type place struct {
 	region    *registry.RegionView
 	namespace string
+}
+
+// isAway follows the rule of the plan: a region that reaches no other treats none as away.
+func (p place) isAway(reach *plan.Reach) bool {
+	return reach.Of(p.region.ID).State == plan.StateAway && !reach.Island
 }
 
 // places returns where to look after first. Like Consul, it skips regions that are not known.

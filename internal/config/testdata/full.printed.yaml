@@ -79,6 +79,7 @@ consul:
 dns:
   domain: sc.internal
   aliases: [consul]
+  tenants: []
   ttl: 1m30s
   rate: -1
   trusted: [127.0.0.0/8, '::1']

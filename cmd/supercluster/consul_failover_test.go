@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	mdns "github.com/miekg/dns"
+)
+
+func TestRegions_PreparedQueryFailover(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	d, _ := startRegions(t, 3, map[string][]string{"dns-tenant": {"default"}})
+	dc1, ctx := d.all[0], within(t, 2*time.Minute)
+	side := func(r *devRegion) consulSide { return consulSide{url: "http://" + r.config.Listen.HTTP} }
+	until := func(want string, get func() string) {
+		t.Helper()
+		for got := get(); !strings.Contains(got, want); got = get() {
+			if time.Sleep(50 * time.Millisecond); ctx.Err() != nil {
+				t.Fatalf("want %s in %s", want, got)
+			}
+		}
+	}
+	resolves := func(name string, region int) {
+		t.Helper()
+		until(fmt.Sprint("127.0.9.", region), func() string {
+			return fmt.Sprint(mdns.ExchangeContext(ctx, new(mdns.Msg).SetQuestion(name, mdns.TypeA), dc1.config.Listen.DNS))
+		})
+	}
+	selects := func(query string, region int) {
+		t.Helper()
+		until(fmt.Sprintf(`"Datacenter":"dc%d","Failovers"`, region), func() string { return askCatalog(ctx, dc1, "/v1/query/"+query+"/execute", "").body })
+		resolves(query+".query.consul.", region)
+	}
+	create := func(name, failover string) {
+		side(dc1).do(t, http.MethodPost, "query", fmt.Sprintf(`{"Name":%q,"Service":{"Service":"db","Failover":{%s}}}`, name, failover))
+	}
+	for _, n := range []int{2, 3} {
+		side(d.all[n-1]).put(t, "catalog/register", fmt.Sprintf(`{"Node":"host","Address":"127.0.9.%d","Service":{"Service":"db","Port":1}}`, n))
+		resolves(fmt.Sprintf("db.service.default.tenant.dc%d.sc.internal.", n), n)
+	}
+	create("nearest", `"NearestN":1`)
+	near, far := 2, 3
+	if jsonField(t, askCatalog(ctx, dc1, "/v1/query/nearest/execute", "").body, "Datacenter") == "dc3" {
+		near, far = far, near
+	}
+	create("listed", fmt.Sprintf(`"Datacenters":["dc%d","dc%d"]`, near, far))
+	selects("listed", near)
+
+	d.all[near-1].end()
+	selects("listed", far)
+	selects("nearest", far)
+	until(`"Failovers":2`, func() string { return askCatalog(ctx, dc1, "/v1/query/listed/execute?consistent", "").body })
+}
