@@ -20,6 +20,8 @@ use crate::{Error, ErrorKind, Result, Status, stream};
 
 /// How long a new handle waits for a server if the cache file has its target.
 const CACHE_WAIT: Duration = Duration::from_secs(2);
+/// The servers share that time, but each has at least this much.
+const MIN_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The part of a client that its threads share.
 pub(crate) struct Core {
@@ -79,7 +81,8 @@ impl Core {
     /// unless it is older than the position in the cache file.
     fn fetch(&self, selector: &Selector, saved: Option<&Position>) -> Result<Message> {
         let call = self.subscribe_call(vec![RequestTarget { selector, position: None }], true)?;
-        let limits = Limits { total: self.transport.timeout, probe: saved.map(|_| CACHE_WAIT) };
+        let wait = CACHE_WAIT.max(MIN_PATIENCE * self.transport.servers.len() as u32);
+        let limits = Limits { total: self.transport.timeout, probe: saved.map(|_| wait) };
         let stale = RefCell::new(None::<Message>);
         let read = |response: &mut Response| {
             let mut message = wire::read_message(&mut response.body, 1)?;

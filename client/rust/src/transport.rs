@@ -204,7 +204,8 @@ impl Transport {
         let left = || limits.total.saturating_sub(start.elapsed());
         // A server that hangs must leave time for the others.
         let window = limits.probe.unwrap_or(limits.total);
-        let stall = window / count.min(3) as u32;
+        let sharing = if limits.probe.is_some() { count } else { count.min(3) };
+        let stall = window.min(limits.total) / sharing as u32;
         let (mut server, mut attempts, mut last) = (self.current(), 0, None);
         let mut recovering = false;
         loop {

@@ -141,3 +141,11 @@ fn a_file_of_another_tenant_is_not_replaced() {
     client.close().unwrap();
     assert_eq!(fs::read(&path).unwrap(), before);
 }
+
+#[test]
+fn every_server_is_asked_before_the_file() {
+    let (silent, (healthy, _streams)) = (serve(|e: Exchange| e.wait_closed()), region());
+    let servers = [silent.clone(), silent.clone(), silent, healthy];
+    let client = Client::builder(servers).cache_file(filled("asked")).build().unwrap();
+    assert!(!client.watch::<u64>("a").unwrap().status().from_cache);
+}
