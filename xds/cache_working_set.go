@@ -246,7 +246,7 @@ func (w *workingSet) resolveAsked(p *publication, load func(e *entry)) {
 }
 
 // namesPort reports whether a host is SERVICE.NAMESPACE.PORT for a service that the sidecar has
-// declared or called. Wildcard hosts cannot tell such a name from a public one; see ir.Host.Reserved.
+// declared or called. Wildcard hosts take some such names for public ones; see ir.PublicEndings.
 func (w *workingSet) namesPort(host string) bool {
 	_, known := w.services[host[:max(0, strings.LastIndexByte(host, '.'))]]
 	return known

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,10 +34,10 @@ func TestSidecar_WildcardsDoNotAnswerForMissingServices(t *testing.T) {
 		web.awaitStatus("db.back", "/", http.StatusOK)
 		m.r.deregister(t, "pay", pay)
 		m.r.addNamespace(t, 1, "back", 9)
-		for _, host := range []string{"pay", "PAY:80", "pay.default", "other.default.rpc", "pay.service.sc.internal", "db.back", "cart"} {
+		for _, host := range []string{"pay", "PAY:80", "pay.default", "other.default.rpc", "pay.service.sc.internal", "db.back", "db.back.rpc", "DB.back.db:80", "cart"} {
 			web.awaitStatus(host, "/", http.StatusServiceUnavailable)
 		}
-		for _, host := range []string{"shop.example", "www.back.example", "localhost:80", "127.0.0.1", "cart"} {
+		for _, host := range []string{"shop.example", "www.back.example", "www.back.de:80", "db.elsewhere.rpc", "localhost:80", "127.0.0.1", "cart"} {
 			web.awaitStatus(host, "/part", http.StatusOK)
 		}
 		m.r.register(t, "pay", pay)
@@ -175,4 +176,127 @@ func TestSidecar_AllowedConnectionsSurviveChanges(t *testing.T) {
 	if eventually(t, "an allowed caller connects", web.greeted); other.greeted() {
 		t.Error("the denied caller connected again")
 	}
+}
+
+func TestSidecar_HTTPPeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: outlasts a timeout of 20 s")
+	}
+	t.Parallel()
+	m, resume := newMeshRig(t), make(chan struct{})
+	m.serve("db", handler(t, func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			<-resume
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+	}))
+	web := m.caller("web")
+	web.awaitStatus("db", "/", http.StatusOK)
+	c, body := m.callerAs(t, web.listen, workload.Name{}), make([]byte, 128<<20)
+	c.dial()
+	_ = c.conn.SetDeadline(time.Now().Add(27 * time.Second))
+	_, _ = fmt.Fprintf(c.conn, "POST / HTTP/1.1\r\nHost: db\r\nContent-Length: %d\r\n\r\n", len(body))
+	sent, err := c.conn.Write(body)
+	if close(resume); err == nil {
+		t.Fatal("the proxy took all data")
+	}
+	_ = c.conn.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := c.conn.Write(body[sent:]); err != nil || !c.exchange("", "HTTP/1.1 200 OK\r\n") {
+		t.Errorf("the upload failed after %d bytes: %v", sent, err)
+	}
+}
+
+func TestSidecar_Methods(t *testing.T) {
+	m := newMeshRig(t)
+	m.intend("keep", "*", "db", intention.Deny, &pb.HTTPRule{Methods: []string{"DELETE"}})
+	db, web := m.serve("db", rigApp(t)), m.caller("web")
+	m.r.register(t, "plain", rigApp(t))
+	web.awaitStatus("db", "/", http.StatusOK)
+	web.awaitStatus("plain", "/", http.StatusOK)
+	for _, http2 := range []bool{false, true} {
+		transport := &http.Transport{Protocols: new(http.Protocols), DisableKeepAlives: true}
+		transport.Protocols.SetHTTP1(!http2)
+		transport.Protocols.SetUnencryptedHTTP2(http2)
+		for _, to := range [][2]string{{db.listen, "db"}, {web.listen, "db"}, {web.listen, "plain"}} {
+			for method, want := range map[string]int{"LIST": 200, "X_Y-Z": 200, "delete": 400, "Delete": 400, "DELETE1": 400} {
+				req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+to[0], nil)
+				req.Host = to[1]
+				res, err := transport.RoundTrip(req)
+				if err != nil {
+					t.Errorf("%s to %v, HTTP/2 %t: %v", method, to, http2, err)
+					continue
+				}
+				body, _ := io.ReadAll(res.Body)
+				if _ = res.Body.Close(); res.StatusCode != want || want == 400 && string(body) != "invalid method\n" {
+					t.Errorf("%s %s to %v: %d %q, want %d", res.Proto, method, to, res.StatusCode, body, want)
+				}
+			}
+		}
+	}
+}
+
+func TestSidecar_PrivateConnections(t *testing.T) {
+	m := newMeshRig(t)
+	m.r.define(t, &pb.Service{Name: "db", PrivateConnections: true})
+	m.serve("db", handler(t, sayClient))
+	web := m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Listen: localAddress(freePort(t)), Services: resources.ServicesOnDemand})
+	web.awaitStatus("other", "/", http.StatusNotFound)
+	users := map[string]int{} // by the connection that the application sees
+	for user := range 3 {
+		c := m.callerAs(t, web.listen, workload.Name{})
+		for range 3 {
+			_, conn := c.send("GET /") //nolint:bodyclose // send has closed it
+			if first, used := users[conn]; used && first != user || !strings.HasPrefix(conn, "127.") {
+				t.Fatalf("client %d got connection %q; so far: %v", user, conn, users)
+			}
+			users[conn] = user
+		}
+	}
+	if len(users) == 9 {
+		t.Error("no client kept its connection")
+	}
+}
+
+func TestEnvoy_AllowedClientsKeepTheirConnections(t *testing.T) {
+	m, port := newMeshRig(t), freePort(t)
+	m.r.register(t, "db", handler(t, saying("db")))
+	m.r.telemetry(t, fromText(t, &pb.Telemetry{}, fmt.Sprintf(`name: "log" target {kind: TARGET_KIND_GATEWAY name: "edge"} access_log {to: %q}`, t.TempDir()+"/log")))
+	listen := func(clients string) {
+		m.r.gateway(t, fromText(t, &pb.GatewayListener{},
+			fmt.Sprintf(`name: "db" address: "127.0.0.1" port: %d protocol: LISTENER_PROTOCOL_TCP forward {service: "db"} %s`, port, clients)))
+	}
+	connect := func(from string) (open func() bool) {
+		visitor{from: from}.awaits(t, "db", localAddress(port), "db/")
+		conn, err := visitor{from: from}.dial(localAddress(port))
+		if err != nil || requestOn(conn, "db/") != "db" {
+			t.Fatalf("%s cannot connect: %v", from, err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		return func() bool { _ = conn.SetDeadline(time.Now().Add(time.Minute)); return requestOn(conn, "db/") == "db" }
+	}
+	listen(`allow_clients: ["127.0.0.2", "127.0.0.4", "127.0.1.0/24"]`)
+	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{m.address}, Region: "dc1", Gateway: "edge"}, "--drain-time-s", "0")
+	stays, removed, denied := connect("127.0.0.2"), connect("127.0.0.4"), connect("127.0.1.1")
+
+	m.r.resource(t, `resilience {name: "db" target {kind: SERVICE name: "db"} retry {attempts: %d}}`, 1)
+	m.awaitPublished(t)
+	if eventually(t, "the policy is applied", m.isApplied(t, "resilience db")); !stays() {
+		t.Fatal("a change of retry.attempts closed a connection")
+	}
+	listen(`allow_clients: ["127.0.0.2", "127.0.0.6", "127.0.1.0/24"] deny_clients: "127.0.1.1"`)
+	eventually(t, "the connections that are no longer allowed end", func() bool { return !removed() && !denied() })
+	if connect("127.0.0.6"); !stays() {
+		t.Error("a change of other clients closed a connection")
+	}
+	visitor{from: "127.0.1.1"}.gets(t, hungUp, localAddress(port), "db/")
+	visitor{from: "127.0.1.2"}.gets(t, "db", localAddress(port), "db/")
+	requireNoNacks(t, m.running)
+
+	// A log that cannot be opened does not keep a restriction from the proxy.
+	m.r.telemetry(t, fromText(t, &pb.Telemetry{}, fmt.Sprintf(`name: "log" target {kind: TARGET_KIND_GATEWAY name: "edge"} access_log {to: %q}`, t.TempDir()+"/none/log")))
+	eventually(t, "the rejection", m.isRejected(t, "telemetry log", ""))
+	connect("127.0.0.2")
+	listen(`allow_clients: "127.0.0.8"`)
+	connect("127.0.0.8")
+	visitor{from: "127.0.0.2"}.gets(t, hungUp, localAddress(port), "db/")
 }

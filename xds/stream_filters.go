@@ -47,9 +47,10 @@ type filterState struct {
 }
 
 // survives reports whether the open connections may stay when the listener gets a new form.
+// Restrictions other than intentions are part of the chains, which change with them.
 func (l splitListener) survives(form *encoded) bool {
-	return l.marks.Security == form.marks.Security ||
-		form.intentions != nil && l.intentions != nil && !form.intentions.Narrows(*l.intentions)
+	return form.intentions == nil || l.marks.Security == form.marks.Security ||
+		l.intentions != nil && !form.intentions.Narrows(*l.intentions)
 }
 
 // split returns the form of a listener to send, and makes its filters due.

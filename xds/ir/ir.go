@@ -94,6 +94,8 @@ type Host struct {
 	Unmatched *pb.Transform
 	// Reserved are regular expressions for the names of services, to which Routes do not apply.
 	Reserved []string
+	// ReservedPorts are like Reserved, except for the names with one of PublicEndings.
+	ReservedPorts []string
 }
 
 // Compare says how a route compares paths.

@@ -16,7 +16,21 @@ const (
 	anyLabel = `[a-z0-9-]+`
 	// Localhost is the only name without a dot that is not reserved.
 	Localhost = "localhost"
+	// PublicEndings matches the country codes, and common public and private top-level domains. Outside
+	// the default namespace they are not taken for ports: www.shop.com need not be in namespace shop.
+	PublicEndings = `[a-ce-tv-z][a-z]|d[ejkmoz]|u[agksyz]|com|net|org|edu|gov|info|app|dev|cloud|local|internal|test|example`
 )
+
+var publicEnding = regexp.MustCompile(`^(` + PublicEndings + `)$`)
+
+// reservedPorts returns regular expressions for NAME.NAMESPACE.PORT outside the default namespace.
+func (m *Mesh) reservedPorts() (all []string) {
+	others := slices.DeleteFunc(slices.Clone(m.namespaceNames), func(name string) bool { return name == registry.DefaultNamespace })
+	for some := range slices.Chunk(others, min(1+len(others)/16, 32)) {
+		all = append(all, anyLabel+`\.(`+strings.Join(some, "|")+`)\.`+anyLabel)
+	}
+	return all
+}
 
 // reservedIn returns regular expressions for the reserved names that a wildcard host would match.
 // They are separate because a handwritten bootstrap allows only small ones.
@@ -24,7 +38,6 @@ func (m *Mesh) reservedIn(namespace, wildcard string) (all []string) {
 	suffix := strings.TrimPrefix(wildcard, "*")
 	switch suffix {
 	case "":
-		// With another namespace, the name of a port could be a public one, such as www.shop.com.
 		all = append(all, anyLabel+`(\.`+registry.DefaultNamespace+`\.`+anyLabel+`)?`)
 		for some := range slices.Chunk(m.namespaceNames, min(1+len(m.namespaceNames)/16, 32)) {
 			all = append(all, anyLabel+`\.(`+strings.Join(some, "|")+`)`)
@@ -45,6 +58,9 @@ func (m *Mesh) inheritInSidecar(namespace string, h *Host) {
 	ns := m.namespaces[namespace]
 	if strings.HasPrefix(h.Name, "*") {
 		h.Reserved = m.reservedIn(namespace, h.Name)
+		if h.Name == "*" {
+			h.ReservedPorts = m.reservedPorts()
+		}
 		h.inheritAll(ns)
 		return
 	}
@@ -61,7 +77,8 @@ func (m *Mesh) isReserved(host string) bool {
 		return host != Localhost && !strings.HasPrefix(host, "[")
 	case len(labels) == 2:
 		return slices.Contains(m.namespaceNames, labels[1])
-	case len(labels) == 3 && labels[1] == registry.DefaultNamespace:
+	case len(labels) == 3 && labels[1] == registry.DefaultNamespace,
+		len(labels) == 3 && slices.Contains(m.namespaceNames, labels[1]) && !publicEnding.MatchString(labels[2]):
 		return true
 	}
 	return slices.ContainsFunc(m.domains, func(domain string) bool {
@@ -87,10 +104,16 @@ func (s *step) reserveNames(c registry.Changes) {
 	for _, name := range names {
 		if ns := m.namespaces[name]; ns != nil {
 			for _, host := range slices.Sorted(maps.Keys(ns.hosts)) {
-				if host == "*" || strings.Count(host, ".") == 1 {
+				if _, rest, _ := strings.Cut(host, "."); host == "*" || strings.Count(host, ".") == 1 || mayNamePort(rest) {
 					s.changeOf(name).hosts[host] = true
 				}
 			}
 		}
 	}
+}
+
+// mayNamePort reports whether a text has the form NAMESPACE.PORT.
+func mayNamePort(text string) bool {
+	_, port, ok := strings.Cut(text, ".")
+	return ok && !strings.Contains(port, ".") && !publicEnding.MatchString(port)
 }

@@ -77,7 +77,9 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	failOver(m, c)
 	if c.Protocol != pb.Protocol_PROTOCOL_TCP {
 		m.ConnectionPoolPerDownstreamConnection = c.Private
-		m.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{unacknowledged()}}
+		if !c.Sidecars || c.Protocol == pb.Protocol_PROTOCOL_GRPC || c.Protocol == pb.Protocol_PROTOCOL_HTTP2 {
+			m.UpstreamBindConfig = &corev3.BindConfig{SocketOptions: []*corev3.SocketOption{unacknowledged()}}
+		}
 		http := httpOptions(c.Protocol)
 		if err := admit(http, c.Policies.Resilience); err != nil {
 			return nil, err
@@ -163,6 +165,8 @@ func endpointKeepalive() *corev3.TcpKeepalive { return keepalive(8, 3, 4) }
 //
 // The option also closes a connection whose peer is alive but does not read. TCP services do not get
 // it: a database stops reading while it waits for a lock, and its connections cannot be retried.
+// Neither do HTTP/1 services with sidecars, which stop reading when their application does. With
+// HTTP/2, a sidecar pauses the stream and keeps reading the connection.
 func unacknowledged() *corev3.SocketOption {
 	const levelTCP, userTimeout = 6, 18
 	return &corev3.SocketOption{

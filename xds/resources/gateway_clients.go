@@ -2,6 +2,7 @@ package resources
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -59,6 +60,23 @@ func Refusing(f ir.Forwarding, serverNames []string) []*listenerv3.FilterChain {
 		return nil
 	}
 	return []*listenerv3.FilterChain{{FilterChainMatch: &listenerv3.FilterChainMatch{ServerNames: serverNames, SourcePrefixRanges: cidrRanges(f.Denied)}}}
+}
+
+// ChainPerGroup returns a copy of a TCP chain for each group of its clients, so that a change to one
+// group leaves the connections of the others open. The name of a copy depends on the group's
+// exceptions, because a newly denied client must lose its connections.
+func ChainPerGroup(chain *listenerv3.FilterChain, groups []ir.Forwarding) (all []*listenerv3.FilterChain) {
+	for _, g := range groups {
+		own := proto.CloneOf(chain)
+		if len(g.Clients) > 0 {
+			own.FilterChainMatch.SourcePrefixRanges = clientRanges(g)
+		}
+		if len(g.Denied) > 0 {
+			own.Name = "except-" + VersionText(digest([]string{fmt.Sprint(g.Denied)}))
+		}
+		all = append(all, own)
+	}
+	return all
 }
 
 // httpChains returns the chains of a listener for requests: one for trusted proxies, and one for other clients.

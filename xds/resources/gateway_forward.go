@@ -44,7 +44,7 @@ func (w gatewayListener) forwards() ([]*listenerv3.FilterChain, error) {
 		if err != nil {
 			return nil, err
 		}
-		chains = append(append(chains, chain), Refusing(policies, f.GetHosts())...)
+		chains = append(append(chains, ChainPerGroup(chain, policies.Groups(w.listener))...), Refusing(policies, f.GetHosts())...)
 	}
 	return chains, nil
 }

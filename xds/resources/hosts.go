@@ -115,13 +115,19 @@ const reservedBody = "no service has this name\n"
 // reservedNames returns the entries that keep calls of missing services from wildcard routes.
 func reservedNames(host ir.Host) (all []*routev3.Route) {
 	const port = `(:\d*)?`
-	for _, names := range host.Reserved {
+	reserve := func(names, except string) {
 		m := prefix("/")
 		m.Headers = []*routev3.HeaderMatcher{
 			envoyconf.Header(":authority", envoyconf.Pattern("(?i)"+names+port)),
-			unless(":authority", envoyconf.Pattern("(?i)"+ir.Localhost+port)),
+			unless(":authority", envoyconf.Pattern("(?i)"+except+port)),
 		}
 		all = append(all, &routev3.Route{Match: m, Action: answering(envoyconf.StatusUnavailable, reservedBody)})
+	}
+	for _, names := range host.Reserved {
+		reserve(names, ir.Localhost)
+	}
+	for _, names := range host.ReservedPorts {
+		reserve(names, `[!-~]+\.(?:`+ir.PublicEndings+`)`)
 	}
 	return all
 }

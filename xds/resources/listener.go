@@ -110,6 +110,9 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 	m.ServerName = envoyconf.ServerName
 	m.AddProxyProtocolConnectionState = wrapperspb.Bool(false) // costs each request 1 %, for endpoints that want the PROXY protocol
 	m.UpgradeConfigs = []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}}
+	if err := checkMethods(m); err != nil {
+		return nil, err
+	}
 	if role == ir.RoleSidecar {
 		m.ServerHeaderTransformation = hcmv3.HttpConnectionManager_PASS_THROUGH
 		return m, nil

@@ -7,14 +7,17 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"supercluster/xds/envoyconf"
 )
 
 // SplitFilters moves the filters of an encoded listener's TCP chains into resources of their own,
 // which Envoy can replace without closing connections. Their names, and so the chains, change with
 // the generation and with the destination. It returns no filters if there are none to move.
 //
-// A proxy filter with access logs stays in the listener, so that a proxy which cannot open a log
-// rejects the listener and gets Resource.Plain.
+// Access logs also stay in the listener, so that a proxy which cannot open a log rejects the listener
+// and gets Resource.Plain.
 func SplitFilters(message []byte, generation uint64) (listener []byte, filters map[string]*Resource, err error) {
 	if !bytes.Contains(message, []byte(proto.MessageName(&tcpv3.TcpProxy{}))) {
 		return message, nil, nil
@@ -30,15 +33,25 @@ func SplitFilters(message []byte, generation uint64) (listener []byte, filters m
 		if len(moved) == 0 || moved[len(moved)-1].GetTypedConfig().UnmarshalTo(&proxy) != nil {
 			continue
 		}
-		if len(proxy.GetAccessLog()) > 0 {
+		// Without a default, Envoy closes new connections while it lacks a filter.
+		var byDefault *anypb.Any
+		identity := []string{l.GetName(), VersionText(generation), proxy.GetCluster()}
+		switch {
+		case len(proxy.GetAccessLog()) == 0:
+		case len(moved) > 1: // no policy changes the proxy filter of a sidecar port
 			moved = moved[:len(moved)-1]
+		default:
+			byDefault, err = envoyconf.Pack(&tcpv3.TcpProxy{StatPrefix: proxy.GetStatPrefix(), ClusterSpecifier: proxy.GetClusterSpecifier(), AccessLog: proxy.GetAccessLog()})
+			if err != nil {
+				return nil, nil, err
+			}
+			identity = append(identity, string(byDefault.GetValue()))
 		}
 		for _, f := range moved {
 			config := f.GetTypedConfig()
-			f.Name = "filter-" + VersionText(digest([]string{l.GetName(), VersionText(generation), proxy.GetCluster(), f.GetName()}))
-			// There is no default: without the filter, Envoy closes new connections.
+			f.Name = "filter-" + VersionText(digest(append(identity, f.GetName())))
 			f.ConfigType = &listenerv3.Filter_ConfigDiscovery{ConfigDiscovery: &corev3.ExtensionConfigSource{
-				ConfigSource: configSource(), TypeUrls: []string{config.GetTypeUrl()},
+				ConfigSource: configSource(), TypeUrls: []string{config.GetTypeUrl()}, DefaultConfig: byDefault,
 			}}
 			if filters[f.GetName()], err = encode(Filter, f.GetName(), &corev3.TypedExtensionConfig{Name: f.GetName(), TypedConfig: config}); err != nil {
 				return nil, nil, err

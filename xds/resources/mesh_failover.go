@@ -1,20 +1,26 @@
 package resources
 
 import (
+	"errors"
 	"slices"
 
+	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	matchingv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/matching/v3"
+	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 )
 
@@ -45,17 +51,28 @@ func markFailures() *hcmv3.LocalReplyConfig {
 
 // LeaveOnFailure adds the filter with which a sidecar ends a caller's connection when it cannot reach
 // its application. A client that connects through a TCP proxy would otherwise stay on this instance.
+//
+// Envoy removes a Connection header from its own responses, so this takes a script. The script's
+// filter is created only for a failure.
 func LeaveOnFailure(m *hcmv3.HttpConnectionManager) error {
-	const script = `function envoy_on_response(handle)
-  if handle:headers():get("` + FailureHeader + `") == "` + failedToConnect + `" then
-    handle:streamInfo():drainConnectionUponCompletion()
-  end
-end`
-	config, err := envoyconf.Pack(&luav3.Lua{
-		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: script}},
+	const source = `function envoy_on_response(handle) handle:streamInfo():drainConnectionUponCompletion() end`
+	script, scriptErr := envoyconf.Pack(&luav3.Lua{
+		DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: source}},
+	})
+	run, runErr := httpfilters.Execute(httpfilters.Only(script))
+	header, headerErr := httpfilters.Extension("header", &matcherv3.HttpResponseHeaderMatchInput{HeaderName: FailureHeader})
+	composite, compositeErr := envoyconf.Pack(&compositev3.Composite{})
+	config, err := envoyconf.Pack(&matchingv3.ExtensionWithMatcher{
+		ExtensionConfig: &corev3.TypedExtensionConfig{Name: "composite", TypedConfig: composite},
+		XdsMatcher: &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherTree_{MatcherTree: &xdsmatcherv3.Matcher_MatcherTree{
+			Input: header,
+			TreeType: &xdsmatcherv3.Matcher_MatcherTree_ExactMatchMap{ExactMatchMap: &xdsmatcherv3.Matcher_MatcherTree_MatchMap{
+				Map: map[string]*xdsmatcherv3.Matcher_OnMatch{failedToConnect: run},
+			}},
+		}}},
 	})
 	m.HttpFilters = append(m.HttpFilters, &hcmv3.HttpFilter{Name: "leave-on-failure", ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: config}})
-	return err
+	return errors.Join(scriptErr, runErr, headerErr, compositeErr, err)
 }
 
 func anyFailure() *routev3.HeaderMatcher {

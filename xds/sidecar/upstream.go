@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -30,7 +29,7 @@ func UpstreamListener(namespace string, u resources.Upstream, policies ir.Forwar
 		return nil, err
 	}
 	l := resources.TCPListener(UpstreamName(namespace, u), u.Listen, corev3.TrafficDirection_OUTBOUND)
-	l.FilterChains = append([]*listenerv3.FilterChain{chain}, resources.Refusing(policies, nil)...)
+	l.FilterChains = append(resources.ChainPerGroup(chain, policies.Groups(nil)), resources.Refusing(policies, nil)...)
 	var protection []string
 	if policies.Restricted {
 		protection = []string{fmt.Sprint(policies.Clients)}

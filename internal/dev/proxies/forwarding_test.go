@@ -94,6 +94,7 @@ func (p *pair) ordinaryTraffic() {
 	p.cases("clients do not share a login",
 		request{headers: []string{"Echo-Login: ann"}, want: observation{"user": "ann"}},
 		request{want: observation{"backend": "B1", "user": ""}})
+	p.cases("a custom method", request{method: "LIST", want: observation{"backend": "B1", "method": "LIST"}})
 	// It would pass a rule that denies DELETE.
 	if got := p.gateway.observe(p.t.Context(), request{method: "delete"}); got["status"] != "400" {
 		p.t.Errorf("a method in lower case: %v", got)
