@@ -53,6 +53,7 @@ func (c *converter) convertFrontend(p *proxy) {
 	if w.follow(start); w.http {
 		w.trustScheme()
 		c.result.Default("Rules and services see the normalized path: `\\` becomes `/`, and `..` and `%%2e` are resolved, so a rule that looks for them never matches.")
+		c.result.Default("A method with other characters than upper-case letters, `_` and `-` receives status 400.")
 		c.result.Default("`OPTIONS *` receives 404, and the host in an absolute request target replaces the Host header.")
 		c.result.Default("The gateway removes X-Forwarded-Client-Cert from requests, and adds x-envoy-* headers.")
 		c.addRoutes(w)

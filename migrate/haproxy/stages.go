@@ -297,6 +297,11 @@ func (w *walk) statisticsRules(p *proxy) []*rule {
 		}
 	}
 	if uri == nil || strings.Contains(uri.word(2), "?") || !strings.HasPrefix(uri.word(2), "/") {
+		for _, l := range p.inherited("stats") {
+			if l == uri || l.word(1) == "enable" {
+				l.Differs("Requests for the page are routed like others. " + noteStatistics)
+			}
+		}
 		return nil
 	}
 	t := &test{sample: parseSample("path"), method: "beg", values: []string{uri.word(2)}}

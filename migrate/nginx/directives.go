@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"regexp"
 	"strings"
 
 	"supercluster/migrate/conversion"
@@ -152,6 +153,11 @@ var fixedVerdicts = byName(map[fixedVerdict]string{
 type effect struct{ harmless, note string }
 
 var effects = byName(map[effect]string{
+	{"", "The gateway accepts 60 KiB of headers, whatever this size."}:                                      "client_header_buffer_size proxy_buffer_size grpc_buffer_size",
+	{"off", "The gateway sends ordinary redirects to all browsers."}:                                        "msie_refresh",
+	{"on", "The gateway sends `vary` with every response that it could compress."}:                          "gzip_vary",
+	{"1.0", "The gateway also compresses responses to HTTP/1.0 requests."}:                                  "gzip_http_version",
+	{"", "The gateway adds the charset to the default types of NGINX, not to these."}:                       "charset_types",
 	{"off", "The gateway streams responses, so a slow client keeps the service busy."}:                      "proxy_buffering",
 	{"off", "The gateway cancels a request when its client disconnects."}:                                   "proxy_ignore_client_abort",
 	{"off", "The gateway leaves Range requests to the service."}:                                            "proxy_force_ranges",
@@ -175,10 +181,13 @@ var effects = byName(map[effect]string{
 	{"", "The gateway decides itself which validators a file gets."}:                                        "etag if_modified_since",
 })
 
+// obsoleteBrowsers matches the usual ways to name Internet Explorer up to version 6.
+var obsoleteBrowsers = regexp.MustCompile(`^msie(6| \[[1-5]-6\][^ |]*)$`)
+
 // effectOf returns the difference that a directive with a fixed verdict makes in its place, or "".
 func effectOf(n *node) string {
 	switch argument := strings.ToLower(strings.Join(n.args, " ")); {
-	case n.name == "gzip_disable" && !strings.Contains(argument, "msie"):
+	case n.name == "gzip_disable" && !obsoleteBrowsers.MatchString(argument):
 		return "The gateway compresses responses for these clients too."
 	case n.name == "ssl_trusted_certificate" && (n.parent.holder("ssl_verify_client") != nil || n.parent.contains(func(o *node) bool { return o.name == "ssl_verify_client" })):
 		return "NGINX also accepts the client certificates of these CAs. Add them to `clients.ca` of the listener if clients use them."

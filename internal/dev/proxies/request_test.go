@@ -23,6 +23,7 @@ type request struct {
 	method, path string // default GET and /
 	host         string // default a.test
 	port         string // default @P1@
+	version      string // default 1.1
 	headers      []string
 	body         string
 	tls          bool
@@ -88,7 +89,7 @@ func (s *side) observe(ctx context.Context, r request) observation {
 	}
 	defer func() { _ = conn.Close() }()
 	method := cmp.Or(r.method, "GET")
-	lines := append([]string{method + " " + cmp.Or(r.path, "/") + " HTTP/1.1", "Host: " + cmp.Or(r.host, "a.test")}, r.headers...)
+	lines := append([]string{method + " " + cmp.Or(r.path, "/") + " HTTP/" + cmp.Or(r.version, "1.1"), "Host: " + cmp.Or(r.host, "a.test")}, r.headers...)
 	if r.body != "" && !slices.Contains(r.headers, "Transfer-Encoding: chunked") {
 		lines = append(lines, "Content-Length: "+strconv.Itoa(len(r.body)))
 	}
