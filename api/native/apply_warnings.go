@@ -51,6 +51,7 @@ func (api *API) warnOfItems(ctx context.Context, v *registry.View, items []accep
 			x.result.Warnings = api.warningsOf(ctx, v, x.Resource())
 		}
 		x.result.Warnings = append(x.result.Warnings, ofVersions(x.Resource())...)
+		x.result.Warnings = append(x.result.Warnings, ir.ReconnectWarnings(api.cfg.Views.View(), v, x.Ref)...)
 		if x.rollsOut && v.WrittenAt(x.Ref) == 0 {
 			x.result.Warnings = append(x.result.Warnings, firstRolloutWarning)
 		}

@@ -11,6 +11,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/xds/ir"
 )
 
 // resourceService has one way to every kind that the table of kinds lets users write. The calls of single kinds are thin forms of it.
@@ -34,6 +35,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 	dropped := r.api.droppedFormat(ctx, ref, req.GetResource().GetConfig().GetFormat())
 	dropped = append(dropped, r.api.droppedSettings(ref, req.GetResource().GetSecret())...)
 	dropped = append(dropped, r.api.placementWarnings(ctx, ref, req.GetResource())...)
+	before := r.api.cfg.Views.View()
 	header, answer, err := r.put(ctx, ref, req.GetResource(), cond, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
@@ -42,6 +44,7 @@ func (r resourceService) PutResource(ctx context.Context, req *pb.PutResourceReq
 	resp := &pb.PutResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, r.api.warningsOf(ctx, v, answer)...)}
 	resp.Warnings = append(resp.Warnings, r.api.scheduleWarnings(ctx, answer.GetBackupSchedule())...)
 	resp.Warnings = append(resp.Warnings, r.api.versionWarner(ctx, v)(answer)...)
+	resp.Warnings = append(resp.Warnings, ir.ReconnectWarnings(before, v, ref)...)
 	resp.RollingOut = !cond.AtOnce && registry.WantsRollout(answer) && registry.ResourceRecord(answer).GetMeta() == nil // it is not stored yet
 	if resp.GetRollingOut() && v.WrittenAt(ref) == 0 {
 		resp.Warnings = append(resp.Warnings, firstRolloutWarning)
@@ -127,11 +130,12 @@ func (r resourceService) DeleteResource(ctx context.Context, req *pb.DeleteResou
 	if err != nil {
 		return nil, err
 	}
-	warnings := r.api.placementWarnings(ctx, ref, nil)
+	warnings, before := r.api.placementWarnings(ctx, ref, nil), r.api.cfg.Views.View()
 	header, err := r.delete(ctx, ref, req.GetExpectRevision(), req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
 	}
+	warnings = append(warnings, ir.ReconnectWarnings(before, r.api.cfg.Views.View(), ref)...)
 	return &pb.DeleteResourceResponse{Header: header, Warnings: append(warnings, r.api.leftBehind(ref)...)}, nil
 }
 
@@ -188,10 +192,12 @@ func (r resourceService) RollbackResource(ctx context.Context, req *pb.RollbackR
 		return nil, err
 	}
 	dropped := append(r.api.droppedSettings(ref, in.GetSecret()), r.api.placementWarnings(ctx, ref, in)...)
+	before := r.api.cfg.Views.View()
 	header, answer, err := r.put(ctx, ref, in, registry.Condition{ExpectRevision: req.GetExpectRevision(), AtOnce: true}, req.GetOptions(), req.GetForce())
 	if err != nil {
 		return nil, err
 	}
+	dropped = append(dropped, ir.ReconnectWarnings(before, r.api.cfg.Views.View(), ref)...)
 	return &pb.RollbackResourceResponse{Header: header, Resource: answer, Warnings: append(dropped, r.api.warningsOf(ctx, r.api.cfg.Views.View(), answer)...)}, nil
 }
 

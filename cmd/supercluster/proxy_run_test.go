@@ -357,3 +357,50 @@ func (r *sidecarRig) losesItsToken(t *testing.T) {
 		t.Errorf("after the revocation: %s", out)
 	}
 }
+
+// A sidecar whose server is frozen keeps its stream, and serves with the intentions that it has.
+func TestProxyRun_FrozenServer(t *testing.T) {
+	if ok, _ := condition("envoy"); !ok || testing.Short() {
+		t.Skip("SKIP: requires Envoy (`make tools`), and takes several seconds")
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	binary, err := exec.LookPath("supercluster")
+	must(err)
+	group, err := procs.NewGroup()
+	must(err)
+	t.Cleanup(group.Close)
+	t.Setenv("TMPDIR", group.Dir)
+	key := group.Dir + "/key"
+	must(os.WriteFile(key, []byte("q0Zk3mV8xT1bN6rJ4wYc9LhD2sPaG7uEoKfXi5RzBvA="), 0o600))
+	region, err := group.StartRegionAt(within(t, 2*time.Minute), binary, 3, procs.Place{Settings: map[string]any{"secrets": map[string]string{"key": key}}})
+	must(err)
+	follower := slices.IndexFunc(region.GRPC, func(address string) bool { return address != region.Leader })
+	r := &sidecarRig{group: group, binary: binary, envoy: envoyBinary(), server: region.GRPC[follower]}
+	sidecar := r.instance(t, "api", "a", func(http.ResponseWriter, *http.Request) {})
+	bootstrap := r.cli(t, "proxy", "bootstrap", "api", "--service", "api", "--instance", "a")
+	for _, address := range region.GRPC { // the sidecar must not move to another server
+		bootstrap = strings.ReplaceAll(bootstrap, fmt.Sprint(portOf(address)), fmt.Sprint(portOf(r.server)))
+	}
+	envoy, err := group.Start("envoy", r.envoy, "--config-yaml", bootstrap, "--disable-hot-restart", "--concurrency", "1", "-l", "warn")
+	must(err)
+	call := func() string { return postVia(t.Context(), newHTTPClient(t, false), sidecar, "api", "/") }
+	awaitProxies(t, "an allowed call", func() bool { return call() == "" }, envoy)
+
+	must(region.Servers[follower].Pause())
+	t.Cleanup(func() { _ = region.Servers[follower].Resume() })
+	r.server = region.Leader
+	r.cli(t, "intention", "deny", "*", "api", "--name", "all")
+	var out bytes.Buffer
+	code := run(t.Context(), []string{"traffic", "status", "intention", "all", "--wait", "5s", "--timeout", "1m", "--server", r.server}, strings.NewReader(""), &out, &out)
+	if got := call(); got != "" || code == 0 || !strings.Contains(out.String(), "not confirmed by default/api/a") {
+		t.Errorf("the call returned %q, and the wait exit code %d: %s", got, code, &out)
+	}
+	must(region.Servers[follower].Resume())
+	r.cli(t, "traffic", "status", "intention", "all", "--wait", "1m")
+	awaitProxies(t, "a denied call", func() bool { return strings.Contains(call(), "403") }, envoy)
+}
