@@ -42,6 +42,8 @@ func TestForwardingSettings_RequireLevel7(t *testing.T) {
 	all := &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}
 	for _, r := range []*pb.Resource{
 		ResourceOf(record.KindAccess, &pb.Access{Name: "a", Target: all, External: &pb.ExternalAuthorization{Service: "a", Path: "/", SendAll: true}}),
+		ResourceOf(record.KindAccess, &pb.Access{Name: "a", Target: all, External: &pb.ExternalAuthorization{Service: "a", Path: "/", Headers: map[string]string{"Host": "a"}}}),
+		ResourceOf(record.KindAccess, &pb.Access{Name: "a", Target: all, External: &pb.ExternalAuthorization{Service: "a", Path: "/", Headers: map[string]string{":method": "GET"}}}),
 		ResourceOf(record.KindTransform, &pb.Transform{Name: "a", Target: all, ForwardBody: pb.BodyForwarding_BODY_FORWARDING_BUFFER}),
 		ResourceOf(record.KindResilience, &pb.Resilience{Name: "a", Target: all, Outliers: &pb.Outliers{IgnoreResponses: new(true)}}),
 		ResourceOf(record.KindGateway, &pb.Gateway{Name: "a", Listeners: []*pb.GatewayListener{{Name: "a", Port: 80, NormalizeSlashes: true, KeepSlashes: true}}}),

@@ -237,7 +237,9 @@ func (c *converter) consumerOf(u *user) string {
 			out.PasswordHash = string(hash)
 		}
 	}
-	if l.Converted(); out.GetPasswordHash() == "" || conversion.Check(out) != nil {
+	if l.Converted(); conversion.IsLocked(out.GetPasswordHash()) {
+		out.PasswordHash = "" // the document removes the password of an earlier import
+	} else if out.GetPasswordHash() == "" || conversion.Check(out) != nil {
 		out.PasswordHash = ""
 		l.Manual("The password cannot be converted to bcrypt. Set it with `supercluster consumer password %s`; until then the user is refused.", out.GetName())
 	}
@@ -254,8 +256,8 @@ type consumer struct {
 	name string
 }
 
-// addGuards gives a route the policies for its guards. It reports false if no request can pass them.
-func (w *walk) addGuards(r *route, guards []enforced) bool {
+// addGuards gives a route the policies for its guards.
+func (w *walk) addGuards(r *route, guards []enforced) {
 	var access *pb.Access
 	var allowed []string
 	limit := &pb.Limit{}
@@ -295,5 +297,8 @@ func (w *walk) addGuards(r *route, guards []enforced) bool {
 	for names := range slices.Chunk(allowed, 64) {
 		access.Allow = append(access.Allow, &pb.AccessRule{Consumers: names})
 	}
-	return access == nil || len(allowed) > 0
+	// The route keeps its name, so that it replaces that of an earlier import, which had users.
+	if access != nil && len(allowed) == 0 {
+		access.Allow = []*pb.AccessRule{{Clients: []string{"0.0.0.0/32"}}} // no client has this address
+	}
 }

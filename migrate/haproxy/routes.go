@@ -63,9 +63,7 @@ func (w *walk) emit(s *state) {
 	if change, from := headerChanges(s.withCookieAttributes()); change != nil {
 		r.set(responsePart, &pb.Transform{Response: change}, from)
 	}
-	if !w.addGuards(r, s.guards) {
-		r = closedRoute(s.match, s.from)
-	}
+	w.addGuards(r, s.guards)
 	w.add(r)
 }
 

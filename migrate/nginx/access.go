@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/migrate/conversion"
+	"supercluster/registry/policy"
 )
 
 // guard runs the limits and the access phase. It returns false if the request is refused.
@@ -132,20 +133,28 @@ func (r *request) checkClientAddress(rule *node) {
 func (r *request) external(n *node) *pb.ExternalAuthorization {
 	r.guardedBy = with(r.guardedBy, n)
 	sub := r.follow(n, n.arg(0), forSubrequest)
+	if lost := sub.unconvertedInCheck(); lost != nil {
+		r.close(lost)
+	}
 	rewrite := sub.route.GetRewrite()
 	path := cmp.Or(rewrite.GetPath(), rewrite.GetSubstitution())
-	if sub.route.GetService() == "" || path == "" || strings.Contains(path, `\`) || sub.closedBy != nil {
+	if sub.route.GetService() == "" || path == "" || strings.Contains(path, `\`) || strings.ContainsAny(n.arg(0), "?$") || sub.closedBy != nil {
 		n.Manual("The subrequest does not go to a fixed path of an HTTP service. Add `external` to an access policy.")
 		r.close(n)
 		return nil
 	}
-	n.Differs("The check has the method and Host of the original request. It has no body, and none of the headers that auth_request_set reads.")
+	n.Differs("The check has X-Forwarded headers that describe the request, and none of the headers that auth_request_set reads.")
+	n.Differs("The client receives all cookies that the service sets, with or without add_header.")
 	n.Differs("If the service does not approve a request, the client receives its response. If it fails, the status is 503, not 500.")
-	out := &pb.ExternalAuthorization{Service: sub.route.GetService(), Path: path, Accept_2Xx: true, Timeout: durationpb.New(time.Minute)}
+	out := &pb.ExternalAuthorization{Service: sub.route.GetService(), Path: path, Accept_2Xx: true, Timeout: sub.checkTimeout()}
 	headers := sub.transform.GetRequest().GetHeaders()
 	out.Headers = maps.Clone(headers.GetSetTemplate())
 	for name, s := range headers.GetSet() {
 		put(&out.Headers, name, strings.ReplaceAll(s, "$", "$$"))
+	}
+	put(&out.Headers, policy.ExternalMethod, "GET")
+	if host := cmp.Or(rewrite.GetHostTemplate(), strings.ReplaceAll(rewrite.GetHost(), "$", "$$")); host != "" {
+		out.Headers[policy.ExternalHost] = host
 	}
 	for _, passed := range sub.block.inherited("proxy_set_header") {
 		if name := strings.ToLower(passed.arg(0)); strings.ToLower(passed.arg(1)) == "$http_"+strings.ReplaceAll(name, "-", "_") &&
@@ -154,11 +163,12 @@ func (r *request) external(n *node) *pb.ExternalAuthorization {
 		}
 	}
 	sub.block.setting("proxy_pass_request_body")
+	omitted := headers.GetRemove()
 	if out.SendAll = !sub.block.disabled("proxy_pass_request_headers"); !out.GetSendAll() {
-		sub.block.setting("proxy_pass_request_headers").Differs("The check still has the headers Authorization, Cookie and Accept.")
+		omitted = with(omitted, "authorization", "cookie", "accept")
 	}
-	for _, name := range headers.GetRemove() {
-		if out.GetHeaders()[name] == "" {
+	for _, name := range omitted {
+		if out.GetHeaders()[name] == "" && !slices.Contains(out.GetSend(), name) {
 			put(&out.Headers, name, "") // the client must not supply it
 		}
 	}
@@ -170,6 +180,66 @@ func (r *request) external(n *node) *pb.ExternalAuthorization {
 		}
 	}
 	return out
+}
+
+// unconvertedInCheck judges the directives that apply to the subrequest of auth_request. It returns
+// one without which the service could decide differently, or nil.
+func (r *request) unconvertedInCheck() *node {
+	for _, n := range r.block.inherited("proxy_set_header") {
+		if !strings.EqualFold(n.arg(0), "host") || r.route.GetService() == "" {
+			continue
+		}
+		if host, _, _ := headerValue(n, r.expand(n, n.arg(1))); host == "" {
+			n.Manual("An authorization check must have a host. Set `host` in `external.headers` of the access policy.")
+		}
+	}
+	if page := r.block.own("error_page"); page != nil && r.block.enabled("proxy_intercept_errors") {
+		page.Manual("The gateway cannot replace the response to an authorization check. Use `on_error` or `login_url` in the access policy.")
+		return page
+	}
+	for _, name := range []string{"proxy_cache", "proxy_next_upstream", "proxy_next_upstream_tries"} {
+		if n := active(r.block.own(name)); n != nil {
+			n.Differs("Authorization checks are neither cached nor retried.")
+		}
+	}
+	var applied []*node
+	for _, n := range r.from {
+		if n.name == "location" || n.name == "if" {
+			applied = append(applied, n.children...)
+		}
+	}
+	for _, name := range inheritedByChecks {
+		applied = append(applied, r.block.inherited(name)...)
+	}
+	r.spend(len(applied))
+	for _, n := range applied {
+		if n.Verdict == conversion.Manual && !manualOnlyForClients[n.name] {
+			return n
+		}
+	}
+	return nil
+}
+
+var (
+	// inheritedByChecks are the directives of enclosing blocks that change a check or its recipient.
+	inheritedByChecks = strings.Fields(`proxy_set_header grpc_set_header proxy_method proxy_set_body proxy_bind more_set_input_headers
+		more_clear_input_headers proxy_ssl_name proxy_ssl_trusted_certificate proxy_ssl_certificate proxy_ssl_certificate_key`)
+	// manualOnlyForClients are the directives whose manual steps do not concern a check.
+	manualOnlyForClients = byName(map[bool]string{true: `location limit_except allow deny satisfy auth_basic auth_basic_user_file auth_request
+		limit_req limit_conn limit_rate add_header expires error_page sub_filter proxy_redirect proxy_cookie_path proxy_cookie_domain
+		proxy_cookie_flags proxy_pass_request_headers`})
+)
+
+// checkTimeout converts proxy_read_timeout for the subrequest of auth_request.
+func (r *request) checkTimeout() *durationpb.Duration {
+	n := r.block.setting("proxy_read_timeout")
+	if timeout, ok := parseTime(n.arg(0)); ok && timeout >= time.Millisecond && timeout <= time.Minute {
+		return durationpb.New(timeout)
+	}
+	if n != nil {
+		n.Differs("The gateway waits 1 minute for an authorization check.")
+	}
+	return durationpb.New(time.Minute)
 }
 
 // takeHeaders converts auth_request_set.

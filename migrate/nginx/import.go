@@ -29,7 +29,8 @@ type converter struct {
 	work int
 	at   conversion.Position // of the server that is being converted
 
-	// defined holds the names of the variables that the configuration defines, and assigned those of `set`.
+	// defined holds the names of the variables that the configuration defines, and assigned those of
+	// `set` and auth_request_set, which are empty until the directive runs.
 	defined, assigned map[string]bool
 	// passwordFiles holds the arguments of auth_basic_user_file.
 	passwordFiles map[string]bool
@@ -161,7 +162,7 @@ func (c *converter) define(root *node) {
 			c.defined[strings.ToLower(key.name)] = true
 		case "set", "auth_request_set":
 			name := strings.ToLower(strings.TrimPrefix(n.arg(0), "$"))
-			c.defined[name], c.assigned[name] = true, c.assigned[name] || n.name == "set"
+			c.defined[name], c.assigned[name] = true, true
 		case "auth_basic_user_file":
 			c.passwordFiles[n.arg(0)] = true
 		case "upstream":

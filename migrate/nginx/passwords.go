@@ -11,7 +11,12 @@ import (
 )
 
 // A user is a consumer that was made from a line of a password file.
-type user struct{ name, hash string }
+type user struct {
+	consumer *pb.Consumer
+	// admitted is set once a file has the user without a lock, and hash is the hash in that file.
+	admitted bool
+	hash     string
+}
 
 // A userFile is the result of reading a password file.
 type userFile struct {
@@ -68,40 +73,30 @@ func (c *converter) usersOf(n *node) *userFile {
 	}
 	f := &userFile{}
 	c.users[name] = f
-	lines, _ := c.data(name)
-	var without []string
+	lines, readable := c.data(name)
 	if strings.Count(lines, "\n") > maxUsers {
-		lines = ""
+		lines, readable = "", false
 	}
+	var without []string
+	seen := map[string]bool{} // NGINX reads only the first line of a user
 	for line := range strings.Lines(lines) {
-		username, rest, ok := strings.Cut(strings.TrimSpace(line), ":")
-		if !ok || strings.HasPrefix(username, "#") {
+		username, rest, ok := strings.Cut(strings.TrimRight(line, " \t\r\n"), ":")
+		if !ok || strings.IndexAny(username, "# \t") == 0 || seen[username] {
 			continue
 		}
+		seen[username] = true
 		hash, _, _ := strings.Cut(rest, ":")
-		if apr1.IsHash(hash) {
-			c.result.Default("Some passwords have apr1 (MD5) hashes, which work but are weak. Replace them with `supercluster consumer password NAME`.")
-		}
-		u := c.consumers[username]
-		if u == nil {
-			u = &user{name: c.result.Name("consumer", username), hash: hash}
-			c.consumers[username] = u
-			consumer := &pb.Consumer{Name: u.name, Username: username, PasswordHash: hash}
-			if hash == "" || conversion.Check(consumer) != nil {
-				u.hash = ""
-			} else {
-				c.addBackend(consumer, n)
+		if consumer := c.consumerOf(n, username, hash); consumer != nil {
+			if f.consumers = append(f.consumers, consumer.GetName()); consumer.GetPasswordHash() == "" {
+				without = append(without, consumer.GetName())
 			}
-		} else if u.hash != "" && u.hash != hash {
-			without = append(without, c.result.Name("consumer", username)) // the same name with another password
-			f.consumers = append(f.consumers, without[len(without)-1])
-			continue
-		}
-		if f.consumers = append(f.consumers, u.name); u.hash == "" {
-			without = append(without, u.name)
 		}
 	}
 	switch {
+	case len(f.consumers) == 0 && readable:
+		// Without a rule, the policy would admit the consumers of an earlier import.
+		f.plan = c.result.Name("plan", path.Base(name))
+		n.Differs("The file has no user who can log in. To admit a consumer, run `supercluster consumer set NAME --plan %s`.", f.plan)
 	case len(f.consumers) == 0:
 		f.todo = "No users could be read from the file. Import them with `supercluster consumer import`. Every consumer of the namespace with a password has access."
 		if len(c.passwordFiles) > 1 {
@@ -112,4 +107,35 @@ func (c *converter) usersOf(n *node) *userFile {
 		f.todo = "Only bcrypt and apr1 hashes can be imported, one for each user name. Run `supercluster consumer password NAME` for: " + strings.Join(without[:min(len(without), 20)], ", ") + "."
 	}
 	return f
+}
+
+// consumerOf returns the consumer for a line of a password file, or nil if the user is locked. A user
+// without a usable hash also gets a document, which removes the password of an earlier import.
+func (c *converter) consumerOf(n *node, username, hash string) *pb.Consumer {
+	add := func(login string) *pb.Consumer {
+		consumer := &pb.Consumer{Name: c.result.Name("consumer", username), Username: login}
+		c.addBackend(consumer, n)
+		return consumer
+	}
+	u := c.consumers[username]
+	if u == nil {
+		u = &user{consumer: add(username)}
+		c.consumers[username] = u
+	}
+	switch {
+	case conversion.IsLocked(hash):
+		return nil
+	case u.admitted && u.consumer.GetPasswordHash() == "":
+		return u.consumer
+	case u.admitted && u.hash != hash:
+		return add("") // the same name with another password
+	}
+	if apr1.IsHash(hash) {
+		c.result.Default("Some passwords have apr1 (MD5) hashes, which work but are weak. Replace them with `supercluster consumer password NAME`.")
+	}
+	u.admitted, u.hash = true, hash
+	if u.consumer.PasswordHash = hash; conversion.Check(u.consumer) != nil {
+		u.consumer.PasswordHash = ""
+	}
+	return u.consumer
 }

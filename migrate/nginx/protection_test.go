@@ -80,7 +80,7 @@ func TestImport_KeepsTheUsersOfPasswordFilesApart(t *testing.T) {
 	if want := []string{"Staff only ann 10.0.0.0/8", "Staff only bob", "Staff only absent"}; !slices.Equal(got, want) {
 		t.Errorf("the policies allow %q, want %q", got, want)
 	}
-	if all := documents[*pb.Consumer](r); len(all) != 1 || all[0].GetUsername() != "Ann" || all[0].GetPasswordHash() != bcryptHash {
+	if all := documents[*pb.Consumer](r); len(all) != 2 || all[1].GetPasswordHash() != "" || all[0].GetUsername() != "Ann" || all[0].GetPasswordHash() != bcryptHash {
 		t.Errorf("the consumers are %v", all)
 	}
 }
@@ -130,6 +130,35 @@ func TestImport_ClosesADirectoryWhoseIndexIsGuarded(t *testing.T) {
 func TestImport_DoesNotAuthorizeTheAuthorizationRequest(t *testing.T) {
 	r := convert(t, "auth_request /check; root /srv; location / { if (!-e $request_filename) { proxy_pass http://app; } }")
 	if got := documents[*pb.Access](r)[0].GetExternal(); got.GetService() != "app" || got.GetPath() != "/check" {
+		t.Errorf("the check is %v", got)
+	}
+}
+
+func TestImport_ClosesARouteWhoseCheckIsIncomplete(t *testing.T) {
+	for _, c := range []struct{ outer, inner string }{
+		{inner: "proxy_method POST;"},
+		{outer: "proxy_method POST;"},
+		{inner: "proxy_set_body role=admin;"},
+		{inner: `proxy_set_header Host "";`},
+		{inner: "proxy_set_header Host $pid;"},
+		{outer: "proxy_set_header X-Country $geoip_country_code;"},
+		{inner: "proxy_bind 10.0.0.1;"},
+		{inner: "if ($http_a != $http_b) { set $args role=admin; }"},
+		{inner: "proxy_intercept_errors on; error_page 401 = /other;"},
+	} {
+		t.Run(c.outer+c.inner, func(t *testing.T) {
+			r := convert(t, c.outer+"location / { auth_request /a; proxy_pass http://app; } location = /a { internal; "+c.inner+" proxy_pass http://auth; }")
+			r.wantRoutes("/a 404", "403", "app")
+		})
+	}
+}
+
+func TestImport_DescribesTheCheck(t *testing.T) {
+	r := convert(t, `location /r/ { auth_request /a; auth_request_set $c $upstream_http_set_cookie; add_header Set-Cookie $c; proxy_pass http://app; }
+		location = /a { internal; proxy_read_timeout 3s; proxy_pass http://auth/check?role=admin; }`)
+	r.wantManual()
+	r.wantNote("auth_request /a", conversion.Different, "receives all cookies")
+	if got := documents[*pb.Access](r)[0].GetExternal(); got.GetPath() != "/check?role=admin" || got.GetTimeout().GetSeconds() != 3 {
 		t.Errorf("the check is %v", got)
 	}
 }

@@ -119,7 +119,7 @@ func (r *request) noteProxyDefaults() {
 // forwardedURI returns the change from the original URI to the one that the service receives.
 func (r *request) forwardedURI(n *node, d destination) (*pb.Rewrite, error) {
 	path, query := r.path, r.query
-	if _, isConstant := r.path.constant(); r.role != fromClient && isConstant && len(d.uri) == 0 {
+	if _, isConstant := r.path.constant(); r.role == forErrorPage && isConstant && len(d.uri) == 0 {
 		query = nil
 	}
 	location := n.within("location")
@@ -143,7 +143,9 @@ func (r *request) forwardedURI(n *node, d destination) (*pb.Rewrite, error) {
 			return nil, errors.New("the prefix of the location cannot be removed from the rewritten path")
 		}
 		var own value
-		if path, own, ok = join(d.uri, rest).cutQuery(); ok {
+		if path, own, ok = join(d.uri, rest).cutQuery(); ok && len(query) == 0 {
+			query = own
+		} else if ok {
 			n.Differs("The query string of the request is appended with `&`, not with a second `?`.")
 			query = join(own, text("&"), query)
 		}

@@ -18,7 +18,7 @@ func HasLevel7Forwarding(m proto.Message) bool {
 	case *pb.Route:
 		return m.GetRewrite().GetAppendQuery() || m.GetRedirect().GetAppendQuery()
 	case *pb.Access:
-		return m.GetExternal().GetSendAll()
+		return policy.IsSubrequest(m.GetExternal())
 	case *pb.Consumer:
 		return apr1.IsHash(m.GetPasswordHash())
 	case *pb.Resilience:

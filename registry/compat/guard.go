@@ -33,7 +33,7 @@ func Guard[M proto.Message](m M) M {
 		}
 	case *pb.Access:
 		// Without external.headers, the service could judge another request than the client's.
-		if all := plain.GetExternal().GetSendAll(); all || len(plain.GetDeny())+len(plain.GetExternal().GetHeaders()) > 0 {
+		if all := policy.IsSubrequest(plain.GetExternal()); all || len(plain.GetDeny())+len(plain.GetExternal().GetHeaders()) > 0 {
 			field := hiddenField
 			if all {
 				field = level7Field

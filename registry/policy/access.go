@@ -176,7 +176,7 @@ func normalHTTPCheck(field string, x *pb.ExternalAuthorization) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(x.GetHeaders())) {
 		at, text := field+".headers."+name, x.GetHeaders()[name]
-		if err := cmp.Or(accessHeader(field+".headers", &name), template.CheckRequest(at, text, maxHeaderValue)); err != nil {
+		if err := cmp.Or(checkRequestHeader(field+".headers", &name, text), template.CheckRequest(at, text, maxHeaderValue)); err != nil {
 			return err
 		}
 		if _, twice := headers[name]; twice {
@@ -189,6 +189,36 @@ func normalHTTPCheck(field string, x *pb.ExternalAuthorization) error {
 		return nil
 	}
 	return template.CheckRequest(field+".login_url", x.GetLoginUrl(), maxHeaderValue)
+}
+
+// These keys of `external.headers` replace the host and the method of the request to the service.
+const (
+	ExternalHost   = "host"
+	ExternalMethod = ":method"
+)
+
+// checkRequestHeader validates an entry of `external.headers`, and converts its name to lower case.
+func checkRequestHeader(field string, name *string, value string) error {
+	switch *name = strings.ToLower(*name); {
+	case *name == ExternalHost && value == "":
+		return fault.Field(field+"."+*name, "must not be empty").WithHint("omit it to send the host of the original request")
+	case *name == ExternalMethod && !IsExternalMethod(value):
+		return fault.Field(field+"."+*name, "must be GET, HEAD, POST, PUT, PATCH, DELETE or OPTIONS").WithHint("omit it to send the method of the original request")
+	case *name == ExternalHost, *name == ExternalMethod:
+		return nil
+	}
+	return accessHeader(field, name)
+}
+
+// IsExternalMethod reports whether a method can be the value of [ExternalMethod].
+func IsExternalMethod(method string) bool {
+	return slices.Contains([]string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"}, method)
+}
+
+// IsSubrequest reports whether a check sends all headers, or has a host or a method of its own. These
+// settings require feature level 7.
+func IsSubrequest(x *pb.ExternalAuthorization) bool {
+	return x.GetSendAll() || x.GetHeaders()[ExternalHost] != "" || x.GetHeaders()[ExternalMethod] != ""
 }
 
 func hasHTTPCheckSettings(x *pb.ExternalAuthorization) bool {

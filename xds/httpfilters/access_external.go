@@ -22,7 +22,7 @@ var externalScript string
 
 // externalFilters returns the filters that ask the external service of the policy at position n.
 func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto.Message {
-	if !x.GetAccept_2Xx() && !x.GetSendAll() && x.GetLoginUrl() == "" {
+	if !x.GetAccept_2Xx() && !policy.IsSubrequest(x) && x.GetLoginUrl() == "" {
 		return []proto.Message{authorizing(x, cluster)}
 	}
 	// A script cannot evaluate templates, so it receives their values in request headers.
@@ -37,10 +37,10 @@ func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto
 	})
 	// Header names, paths and cluster names are printable ASCII, which Go and Lua quote alike.
 	settings := fmt.Sprintf("local settings = {cluster = %q, path = %q, timeout = %d, accept_2xx = %t, fail_open = %t, redirects = %t, login = %q, "+
-		"max_body = %d, metadata = %q, send = %s, take = %s, headers = {%s}, send_all = %t}\n",
+		"max_body = %d, metadata = %q, send = %s, take = %s, headers = {%s}, send_all = %t, omit_empty = %t}\n",
 		envoyconf.EnvoyName(cluster), x.GetPath(), x.GetTimeout().AsDuration().Milliseconds(), x.GetAccept_2Xx(), x.GetOnError() == pb.OnError_ON_ERROR_ALLOW,
 		x.GetLoginUrl() != "", login, maxRefusal, "supercluster.external-"+strconv.Itoa(n),
-		luaList(append(sentHeaders(x), "authorization")), luaList(x.GetTake()), strings.Join(extra, ", "), x.GetSendAll())
+		luaList(append(sentHeaders(x), "authorization")), luaList(x.GetTake()), strings.Join(extra, ", "), x.GetSendAll(), policy.IsSubrequest(x))
 	script := scriptFilter(settings + externalScript)
 	script.SharedVmId = "external" // or each entry of each route would have an interpreter for each thread
 	return []proto.Message{&headersv3.HeaderMutation{Mutations: evaluate}, script}

@@ -33,8 +33,11 @@ local function check_headers(headers)
   check["x-forwarded-method"], check["x-forwarded-host"], check["x-forwarded-uri"] = check[":method"], check[":authority"], headers:get(":path")
   for name, scratch in pairs(settings.headers) do
     check[name] = headers:get(scratch)
-    if settings.send_all and check[name] == "" then check[name] = nil end
+    if settings.omit_empty and check[name] == "" then check[name] = nil end
     headers:remove(scratch)
+  end
+  if settings.headers.host then
+    check[":authority"], check.host = assert(check.host, "the host is empty"), nil
   end
   return check
 end
