@@ -2,13 +2,18 @@ package main
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"supercluster/internal/testutil/testreceiver"
 	"supercluster/region/record"
 )
 
@@ -147,4 +152,40 @@ func TestSecretRegions_BothRestored(t *testing.T) {
 		dc1.run("secret destroy " + name)
 	}
 	dc2.until("[0]", func() string { return fmt.Sprintf("[%d]", len(dc2.records(record.KindSecretReplica))) })
+}
+
+func TestSecretRegions_RotationAfterRestore(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSecretSites(t)
+	var calls atomic.Int32
+	endpoint := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { calls.Add(1) }))
+	defer endpoint.Close()
+	file, backup := filepath.Join(t.TempDir(), "secret.yaml"), t.TempDir()
+	dc1.must(os.WriteFile(file, fmt.Appendf(nil, "kind: secret\nname: db\nregions: [dc2]\nrotation: {webhook: {url: %q, ca: %q, signing_secret: 'key#password'}}",
+		endpoint.URL, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: endpoint.Certificate().Raw})), 0o600))
+	dc1.put("key", testreceiver.Secret)
+	dc1.run("apply -f " + file)
+	rotate := func() {
+		t.Helper()
+		dc1.run("secret rotate db --overlap 0s")
+		password, err := dc1.try("secret get db --field password")
+		dc1.must(err)
+		dc2.reads("db", 0, strings.TrimSpace(password))
+	}
+	rotate()
+	dc1.run("backup create --out " + backup)
+	rotate()
+	rotate()
+
+	before := calls.Load()
+	dc3.restart(func() { // it keeps the home fenced
+		dc1.restoreFrom(backup)
+		dc1.run("!secret rotate db --overlap 0s", "the region is fenced")
+	})
+	dc1.until("secret put db --regions 'dc2'", func() string { out, _ := dc1.try("secret rotate db --overlap 0s"); return out })
+	if n := calls.Load() - before; n != 0 {
+		t.Fatalf("the endpoint was called %d times while dc2 could receive no version", n)
+	}
+	dc1.run("secret put db --regions dc2")
+	rotate()
 }

@@ -14,7 +14,7 @@ import (
 func (p *process) makeRotation() (err error) {
 	c, t := p.config, p.telemetry
 	p.secret.Rotation, err = rotation.New(rotation.Config{
-		Region: p.region, View: p.live.View, Store: p.secret.Store, Audit: p.auditRotation,
+		Region: p.region, View: p.live.View, Store: p.secret.Store, Copies: p.secret.Replicas, Audit: p.auditRotation,
 		Sealed:  func(ctx context.Context) *fault.Error { return p.secret.Ring.Status(ctx).Sealed },
 		Version: p.version, Paused: c.Webhooks.Paused, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.health.IsServer,
 		Log: t.Log().With("part", "rotation"), Meter: t.Meter("rotation"),

@@ -15,6 +15,8 @@ import (
 const noKey = "the region has not published its key yet: it must be reachable, support secrets, be unsealed, " +
 	"link this tenant and federate this namespace"
 
+const cannotSend = "the secret cannot be sent: "
+
 const notFederated = "is not federated: run `supercluster namespace federate` in both regions"
 
 // destination is one of the regions of a secret.

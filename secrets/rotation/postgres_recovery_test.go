@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
 )
@@ -100,4 +102,35 @@ func TestLoginName_FitsForAnyID(t *testing.T) {
 			t.Errorf("an ID of %d bytes gives %q", size, name)
 		}
 	}
+}
+
+// newerCopies are ahead of a secret until it has a version after the restored one.
+type newerCopies struct {
+	restored uint64
+	obstacle error
+}
+
+func (c newerCopies) CheckDelivery(registry.Ref) error { return c.obstacle }
+
+func (c newerCopies) MayBeAhead(m *pb.Secret) (bool, error) {
+	return m.GetStatus().GetVersion() == c.restored, nil
+}
+
+// loginsOfCopies keeps a login that only other regions know, until a new version replaces it.
+func loginsOfCopies(n *pgNode) {
+	n.rotate("db", 0)
+	backup := proto.CloneOf(n.secret("db").GetStatus())
+	served := n.rotate("db", time.Hour)
+	n.stop()
+	backup.Rotation.Cleanup = timestamppb.Now()
+	n.edit("db", func(d *store.Draft) { d.Secret.Status = proto.CloneOf(backup); d.Secret.Rotation.Overlap.Reset() })
+	n.start(func(c *Config) { c.Copies = newerCopies{obstacle: failed("not sent")} })
+	n.eventually("the failure", func() bool { return strings.Contains(n.status("db").GetError(), "not sent") })
+	n.wantError(n.attempt("db"), "not sent")
+	n.start(func(c *Config) { c.Copies = newerCopies{restored: backup.GetVersion()} })
+	if n.settle("db"); n.login(served) != nil || n.expires(served) {
+		n.Fatal("the login of the copies was retired")
+	}
+	n.rotate("db", 0)
+	n.wantDead(served)
 }

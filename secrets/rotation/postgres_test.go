@@ -38,7 +38,7 @@ func TestPostgres(t *testing.T) {
 	for name, test := range map[string]func(*pgNode){
 		"load": underLoad, "life": lifeOfALogin, "store": storeFaults, "network": networkFaults, "rollback": rollbacks,
 		"writes": concurrentWrites, "foreign": foreignRoles, "errors": connectionErrors, "pruned": prunedVersions,
-		"adopted": adoptedLogins, "restored": restoredLogins, "leak": leakDuringAnOutage,
+		"adopted": adoptedLogins, "restored": restoredLogins, "leak": leakDuringAnOutage, "copies": loginsOfCopies,
 		"username": usernameFields, "destroyed": destroyedInOverlap, "unknown": unknownCredentials, "standby": replicationRoles,
 	} {
 		t.Run(name, func(t *testing.T) {

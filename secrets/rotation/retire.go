@@ -163,6 +163,9 @@ func (j *job) retire() (err error) {
 	ctx, cancel := context.WithTimeout(j.ctx, stepTimeout)
 	defer cancel()
 	defer func() { j.count(stepRetire, err) }()
+	if err := j.cfg.Copies.CheckDelivery(j.ref); err != nil {
+		return err
+	}
 	revoke := j.retireAtEndpoint
 	if j.began.GetRotation().GetPostgres() != nil {
 		revoke = j.retireLogins

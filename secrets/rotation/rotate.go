@@ -75,7 +75,7 @@ func (j *job) rotate(req *Request) (revision uint64, err error) {
 		a.serve(req)
 		return j.commit(ctx, a)
 	}
-	if err := j.checkBacklog(); err != nil {
+	if err := cmp.Or(j.cfg.Copies.CheckDelivery(j.ref), j.checkBacklog()); err != nil {
 		return 0, err
 	}
 	// The attempt is stored first, so that it is retried even if the other system cannot be reached.

@@ -54,6 +54,8 @@ type Config struct {
 	Region Region
 	View   func() *registry.View
 	Store  Store
+	// Copies is nil if secrets are not replicated.
+	Copies Copies
 	// Audit returns when an event is on disk.
 	Audit func(context.Context, Event) error
 	// Sealed returns the reason why this node is sealed, or nil.
@@ -80,6 +82,9 @@ type Runner struct {
 
 // New returns a Runner without starting it.
 func New(cfg Config) (*Runner, error) {
+	if cfg.Copies == nil {
+		cfg.Copies = noCopies{}
+	}
 	r := &Runner{cfg: cfg}
 	return r, r.registerMetrics()
 }

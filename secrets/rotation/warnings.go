@@ -31,6 +31,11 @@ func (j *job) warnings() (all []string) {
 		all = append(all, fmt.Sprintf("field %q has a connection string with a password, which rotation does not update; "+
 			"clients must read the fields user and password", name))
 	}
+	if !external(j.latest) { // the other methods do not rotate in this case
+		if err := j.cfg.Copies.CheckDelivery(j.ref); err != nil {
+			all = append(all, describe(err))
+		}
+	}
 	var left []string
 	for _, v := range j.latest.GetStatus().GetVersions() {
 		if secretspec.LeftValid(j.latest, v) {
