@@ -189,3 +189,14 @@ func TestRender_QuotingRoundTrips(t *testing.T) {
 		t.Errorf("the shell printed %q, %v", out, err)
 	}
 }
+
+func TestFieldOrDefault_KeysWithDots(t *testing.T) {
+	type object = map[string]any
+	for _, value := range []object{
+		{"a.b.c": "1"}, {"a": "text", "a.b.c": "1"}, {"a": object{"b.c": "1"}}, {"a": object{"b": object{"c": "1"}}, "a.b.c": "2"},
+	} {
+		if got, err := fieldOrDefault("a.b.c", "default", value); got != "1" || err != nil {
+			t.Errorf("%v: %v, %v", value, got, err)
+		}
+	}
+}

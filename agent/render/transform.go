@@ -223,9 +223,16 @@ func item(collection, step any) (any, bool) {
 }
 
 // fieldOrDefault fails if the path leads through a value that cannot have the field, because the
-// default would hide that an entry has the wrong format.
+// default would hide that an entry has the wrong format. If the path finds nothing, its end is tried as
+// one key that contains dots.
 func fieldOrDefault(path string, fallback, value any) (any, error) {
-	for step := range strings.SplitSeq(path, ".") {
+	var dotted any
+	for more := true; more; {
+		if object, ok := value.(map[string]any); ok && object[path] != nil {
+			dotted, fallback = object[path], object[path]
+		}
+		var step string
+		step, path, more = strings.Cut(path, ".")
 		position, err := strconv.Atoi(step)
 		switch object, isObject := value.(map[string]any); {
 		case value == nil || value == "":
@@ -234,6 +241,8 @@ func fieldOrDefault(path string, fallback, value any) (any, error) {
 			value = object[step]
 		case err == nil && reflect.TypeOf(value).Kind() == reflect.Slice:
 			value, _ = item(value, position)
+		case dotted != nil:
+			return dotted, nil
 		default:
 			return nil, errors.New("the path leads through a value that is not an object; for an entry in the format text, use `parseJSON`")
 		}

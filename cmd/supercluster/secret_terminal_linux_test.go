@@ -95,6 +95,13 @@ func (s secretCLI) testTerminal(t *testing.T) {
 		}
 	}
 	s.wantExit(t, 4, "secret", "get", "untyped")
+	if shown, _ := s.onTerminal(t, "secret put typed a", "b\r"); !strings.Contains(shown, "the field name is not encrypted") {
+		t.Errorf("the prompt is %q", shown)
+	}
+	shown, code := s.onTerminal(t, "secret put typed Xk9mQ2vLp8=zR4 S3AccessKey=a OAuth2ClientID=b K8S_E2E_KEY=c")
+	if code != 0 || strings.Count(shown, "warning") != 1 || !strings.Contains(shown, "name of field 1") || strings.Contains(shown, "Xk9") {
+		t.Errorf("a name that looks random: exit %d, %q", code, shown)
+	}
 
 	for _, c := range []struct {
 		flags     string

@@ -26,6 +26,9 @@ func (r *applyRun) warnOfEarlierImports(ctx context.Context) {
 			continue
 		}
 		in := x.item().NamespaceKey
+		if !r.hasTraffic(in) {
+			continue
+		}
 		request := &pb.GetResourceRequest{Kind: x.kind.Name(), Tenant: in.Tenant, Namespace: in.Namespace, Name: x.name}
 		if _, err := r.c.Resources.GetResource(ctx, request); err != nil {
 			continue
@@ -38,9 +41,20 @@ func (r *applyRun) warnOfEarlierImports(ctx context.Context) {
 			names = append(names[:maxLeftovers], fmt.Sprintf("and %d more", len(names)-maxLeftovers))
 		}
 		warning := "it replaces an earlier import, and these records stay in effect although the files do not contain them: " +
-			strings.Join(names, ", ") + "; delete those that are obsolete, and use a separate namespace for each configuration"
+			strings.Join(names, ", ") + "; delete those that are obsolete, but not those in other files of this import, and use a separate namespace for each configuration"
 		x.warnings, x.ownWarnings = append(slices.Clip(x.warnings), warning), append(slices.Clip(x.ownWarnings), warning)
 	}
+}
+
+// hasTraffic reports whether the documents have a route or a service for a namespace. Without either,
+// they are only a part of an import.
+func (r *applyRun) hasTraffic(in registry.NamespaceKey) bool {
+	for _, x := range r.all {
+		if (x.kind == record.KindRoute || x.kind == record.KindService) && x.item().NamespaceKey == in {
+			return true
+		}
+	}
+	return false
 }
 
 // leftovers names the routes, policies and consumers of a namespace that the documents do not replace, and

@@ -18,6 +18,8 @@ var (
 	padded = regexp.MustCompile(`^[A-Za-z0-9+/_-]{6,}=+$`)
 	// scatteredDigits finds three separate numbers among letters, as in a generated token.
 	scatteredDigits = regexp.MustCompile(`([0-9]+[A-Za-z]+){2}[0-9]`)
+	// scatteredCapitals finds capitals after two runs of other characters that are too short for words.
+	scatteredCapitals = regexp.MustCompile(`([A-Z]+([a-z]|[a-z]?[0-9]+[a-z]?)){2}[A-Z]`)
 )
 
 // isEncoded reports whether the = of a NAME=VALUE pair is probably the padding of an encoded value.
@@ -42,6 +44,12 @@ func (f field) looksLikeValue(only bool) bool {
 		return true
 	}
 	return only && (!plainName.MatchString(f.name) || len(f.name) >= 12 && scatteredDigits.MatchString(f.name))
+}
+
+// hasRandomName reports whether the name of a field may be the start of a generated password. That is
+// too uncertain to reject the argument.
+func (f field) hasRandomName() bool {
+	return (f.origin == fromArgument || f.origin == fromPrompt) && scatteredCapitals.MatchString(f.name) && !wordsName.MatchString(f.name)
 }
 
 // hasInvisible reports whether a name has a character such as a zero-width or no-break space, with

@@ -110,6 +110,10 @@ func readFields(ctx context.Context, a *cli.App, fields []field) (*pb.SecretValu
 	}
 	var typed []field
 	for _, f := range fields {
+		if f.hasRandomName() {
+			a.Remark("warning: the name of field %d looks like part of a value, and field names are not encrypted; "+
+				"if it is one, replace the credential and write it as value=VALUE", f.position)
+		}
 		if f.origin == fromPrompt || f.origin == fromInput && inputIsTerminal(a) {
 			typed = append(typed, f)
 			continue

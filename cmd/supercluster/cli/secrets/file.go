@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -148,9 +149,45 @@ func (f *fieldFile) parseDocument(text []byte) error {
 				return err
 			}
 		}
+		f.warnOfSyntax(root, text)
 	}
 	return nil
 }
+
+// emptyTag matches a line whose value starts with the tag "!", which leaves no trace in its node.
+var emptyTag = regexp.MustCompile(`^[^:#]*:\s+!\s`)
+
+// warnOfSyntax warns of the unquoted values of which YAML has probably taken a part for syntax.
+func (f *fieldFile) warnOfSyntax(root *yaml.Node, text []byte) {
+	uses := map[*yaml.Node]int{} // aliases have been replaced with the nodes that they refer to
+	var count func(*yaml.Node)
+	count = func(n *yaml.Node) {
+		if uses[n]++; uses[n] == 1 {
+			for _, c := range n.Content {
+				count(c)
+			}
+		}
+	}
+	count(root)
+	lines := strings.Split(string(text), "\n")
+	for i := 1; i < len(root.Content); i += 2 {
+		n := root.Content[i]
+		isFlow := n.Style&yaml.FlowStyle != 0 && root.Style&yaml.FlowStyle == 0
+		switch {
+		case isOmitted(n): // addNode has warned
+		case n.Kind == yaml.ScalarNode && n.Anchor != "" && uses[n] == 1:
+			f.warn(n.Line, "the first word is a YAML anchor, and is not stored; quote a value that starts with &")
+		case root.Style&yaml.FlowStyle == 0 && n.Line > 0 && n.Line <= len(lines) && emptyTag.MatchString(lines[n.Line-1]):
+			f.warn(n.Line, "the first character is a YAML tag, and is not stored; quote a value that starts with !")
+		case isFlow && (slices.ContainsFunc(n.Content, isOmitted) || len(n.Content) == 1 && isUnquoted(n.Content[0])):
+			f.warn(n.Line, "the value is a YAML map or list, and is stored as JSON; quote a text that starts with { or [")
+		case isUnquoted(n) && len(n.LineComment) > 1 && n.LineComment[1] != ' ':
+			f.warn(n.Line, "the end of the line is a comment, and is not stored; quote a value that contains #")
+		}
+	}
+}
+
+func isUnquoted(n *yaml.Node) bool { return n.Style == 0 && n.ShortTag() == "!!str" }
 
 func isOmitted(n *yaml.Node) bool { return n.Value == "" && n.ShortTag() == "!!null" }
 

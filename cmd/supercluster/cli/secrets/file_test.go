@@ -87,3 +87,16 @@ func TestParseFieldFile_ErrorsQuoteNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestParseFieldFile_WarnsOfYAMLSyntax(t *testing.T) {
+	for want, texts := range [][]string{
+		{"a: &x z\nb: *x", "a: '! x'", "a: {b: c}", "a: [b, c]", `{"a": ["b"]}`, "a: b # note", "a: !!str 1"},
+		{"a: &Xy12 z", "a: ! Xy12", "a: {Xy12}", "a: [Xy12]", "a: b #Xy12", "a: &Xy12"},
+	} {
+		for _, text := range texts {
+			if f, err := parseFieldFile("a.yaml", []byte(text)); err != nil || len(f.warnings) != want || strings.Contains(strings.Join(f.warnings, ""), "Xy12") {
+				t.Errorf("%q: %v, %v", text, f, err)
+			}
+		}
+	}
+}

@@ -54,7 +54,7 @@ func prompt(ctx context.Context, a *cli.App, fields []field) ([][]byte, error) {
 		if f.origin == fromInput {
 			how = "hidden; end with Ctrl-D"
 		}
-		fmt.Fprintf(a.Err, "Value of %s (%s): ", fault.Visible(f.name), how)
+		fmt.Fprintf(a.Err, "Value of %s (%s; the field name is not encrypted): ", fault.Visible(f.name), how)
 		answer, err := readAnswer(in, f)
 		fmt.Fprint(a.Err, "\r\n")
 		if err != nil {
