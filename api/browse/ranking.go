@@ -34,6 +34,8 @@ type hit struct {
 	name
 	rank  rank
 	order int
+	// consulName is the name in the Consul API that matched, if any.
+	consulName string
 }
 
 func (h hit) compare(other hit) int {
@@ -45,7 +47,7 @@ func newRanking(query string, limit int) *ranking {
 }
 
 // match returns the best rank of some texts.
-func (r *ranking) match(texts []string) (rank, bool) {
+func (r *ranking) match(texts []string) rank {
 	best := noMatch
 	for _, text := range texts {
 		switch text = strings.ToLower(text); {
@@ -57,21 +59,21 @@ func (r *ranking) match(texts []string) (rank, bool) {
 			best = min(best, substring)
 		}
 	}
-	return best, best != noMatch
+	return best
 }
 
-func (r *ranking) add(n name, rank rank) {
-	hits := r.byKind[n.kind]
-	if slices.ContainsFunc(hits, func(h hit) bool { return h.name == n }) { // two regions can use one instance ID
+func (r *ranking) add(h hit) {
+	hits := r.byKind[h.kind]
+	if slices.ContainsFunc(hits, func(other hit) bool { return other.name == h.name }) { // two regions can use one instance ID
 		return
 	}
 	r.added++
-	h := hit{n, rank, r.added}
+	h.order = r.added
 	at, _ := slices.BinarySearchFunc(hits, h, hit.compare)
 	if hits = slices.Insert(hits, at, h); len(hits) > r.limit {
 		hits, r.more = hits[:r.limit], true
 	}
-	r.byKind[n.kind] = hits
+	r.byKind[h.kind] = hits
 }
 
 func (r *ranking) results() (all []*pb.SearchResult) {
@@ -81,7 +83,7 @@ func (r *ranking) results() (all []*pb.SearchResult) {
 	}
 	slices.SortFunc(hits, hit.compare)
 	for _, h := range hits {
-		all = append(all, &pb.SearchResult{Kind: h.kind, Tenant: h.tenant, Namespace: h.namespace, Name: h.name.name})
+		all = append(all, &pb.SearchResult{Kind: h.kind, Tenant: h.tenant, Namespace: h.namespace, Name: h.name.name, ConsulName: h.consulName})
 	}
 	return all
 }

@@ -131,8 +131,20 @@ func withFirst[T interface{ GetName() string }](first string, all iter.Seq[T], k
 
 // offer adds a record to the results if one of the texts matches and the caller may see it.
 func (q *search) offer(ref registry.Ref, texts ...string) {
-	if rank, ok := q.found.match(texts); ok && (may(q.who, access.VerbList, ref.Kind, ref.NamespaceKey, ref.Name) || belongsTo(q.who, ref)) {
-		q.found.add(nameOf(ref), rank)
+	q.offerAs(ref, nil, texts...)
+}
+
+// offerAs is offer for a record that can have other names in the Consul API.
+func (q *search) offerAs(ref registry.Ref, consulNames []string, texts ...string) {
+	h := hit{rank: q.found.match(texts)}
+	for i, name := range consulNames {
+		if rank := q.found.match(consulNames[i : i+1]); rank < h.rank {
+			h.rank, h.consulName = rank, name
+		}
+	}
+	if h.rank != noMatch && (may(q.who, access.VerbList, ref.Kind, ref.NamespaceKey, ref.Name) || belongsTo(q.who, ref)) {
+		h.name = nameOf(ref)
+		q.found.add(h)
 	}
 }
 
@@ -159,14 +171,15 @@ func (q *search) inServices(in registry.NamespaceKey) {
 		if !q.spend(1) {
 			return
 		}
-		q.offer(registry.Ref{NamespaceKey: in, Kind: record.KindService, Name: sv.Key.Name}, sv.Key.Name)
+		q.offerAs(registry.Ref{NamespaceKey: in, Kind: record.KindService, Name: sv.Key.Name}, ConsulNames(sv), sv.Key.Name)
 		for i := 0; instances && i < len(sv.Instances) && q.spend(1); i++ {
 			one := sv.Instances[i]
 			ref := registry.Ref{NamespaceKey: in, Kind: record.KindInstance, Name: registry.InstanceName(sv.Key.Name, one.Key.ID)}
+			consul := []string{one.Instance.GetConsul().GetId(), one.Instance.GetConsulNode().GetName()}
 			if qualified {
-				q.offer(ref, ref.Name)
+				q.offerAs(ref, consul, ref.Name)
 			} else {
-				q.offer(ref, one.Key.ID, one.Instance.GetAddress())
+				q.offerAs(ref, consul, one.Key.ID, one.Instance.GetAddress())
 			}
 		}
 	}

@@ -38,9 +38,17 @@ func NewServiceFilter(c *core.Caller, v *registry.View, req *pb.ListServicesRequ
 		return nil, fault.Field("health", "must not contain SERVICE_HEALTH_UNSPECIFIED").WithHint("omit the field to list all services")
 	}
 	if allowed := f.namespaces(v); len(allowed) > 0 {
-		return f, c.Decide(listIn(allowed[0]))
+		return f, c.Decide(f.required(allowed[0]))
 	}
-	return f, c.Decide(listIn(f.In))
+	return f, c.Decide(f.required(f.In))
+}
+
+// required returns the permission without which a namespace is not listed at all.
+func (f *ServiceFilter) required(in registry.NamespaceKey) access.Request {
+	if f.req.GetAllowedOnly() {
+		return listIn(in).ForAnyName()
+	}
+	return listIn(in)
 }
 
 func listIn(in registry.NamespaceKey) access.Request {
@@ -74,13 +82,47 @@ func (f *ServiceFilter) Position(sv *registry.ServiceView) string {
 func (f *ServiceFilter) Counted(v *registry.View) iter.Seq[*registry.ServiceView] {
 	return func(yield func(*registry.ServiceView) bool) {
 		for _, in := range f.namespaces(v) {
+			whole := !f.req.GetAllowedOnly() || f.who.Allows(listIn(in))
 			for sv := range f.candidates(v, in) {
-				if strings.Contains(sv.Key.Name, f.contains) && !yield(sv) {
+				if (whole || f.who.Allows(listIn(in).ForName(sv.Key.Name))) && f.named(sv) && !yield(sv) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// named reports whether the name of a service, or one of its Consul names, matches the filter.
+func (f *ServiceFilter) named(sv *registry.ServiceView) bool {
+	return strings.Contains(sv.Key.Name, f.contains) ||
+		slices.ContainsFunc(ConsulNames(sv), func(name string) bool { return strings.Contains(strings.ToLower(name), f.contains) })
+}
+
+// maxConsulNames limits the spellings of one service that are reported and searched.
+const maxConsulNames = 16
+
+// ConsulNames returns the other names under which Consul clients have registered a service.
+func ConsulNames(sv *registry.ServiceView) (names []string) {
+	for _, in := range sv.Instances {
+		name := in.Instance.GetConsul().GetName()
+		if name != "" && name != sv.Key.Name && len(names) < maxConsulNames && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Copies returns the other regions that have instances of some services, with their ages.
+func Copies(v *core.Reading, services iter.Seq[*registry.ServiceView]) (copies []*pb.Source) {
+	var seen []uint32
+	for sv := range services {
+		for _, in := range sv.Instances[sv.LocalCounts.Instances:] {
+			if !slices.Contains(seen, in.Key.Scope) {
+				seen, copies = append(seen, in.Key.Scope), append(copies, v.Source(in.Key.Scope, in.Instance.GetRegion(), 0, 0))
+			}
+		}
+	}
+	return copies
 }
 
 // HasHealth reports whether a service matches the health filter.
@@ -93,7 +135,7 @@ func (f *ServiceFilter) namespaces(v *registry.View) (all []registry.NamespaceKe
 		return []registry.NamespaceKey{f.In}
 	}
 	for ns := range v.Namespaces(f.In.Tenant) {
-		if in := registry.NamespaceOf(f.In.Tenant, ns.GetName()); f.who.Allows(listIn(in)) {
+		if in := registry.NamespaceOf(f.In.Tenant, ns.GetName()); f.who.Allows(f.required(in)) {
 			all = append(all, in)
 		}
 	}

@@ -5,6 +5,7 @@ package discovery
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -48,6 +49,8 @@ func (s *Service) ListDiscoveryStatus(ctx context.Context, req *pb.ListDiscovery
 	need := core.About(access.VerbList, ref)
 	if ref.Name != "" {
 		need = core.ListOne(ref)
+	} else if req.GetAllowedOnly() {
+		need = need.ForAnyName()
 	}
 	found, err := s.find(ctx, need, ref)
 	if err != nil {
@@ -59,7 +62,13 @@ func (s *Service) ListDiscoveryStatus(ctx context.Context, req *pb.ListDiscovery
 	if s.Runner == nil {
 		return nil, errNoRunner()
 	}
-	return s.Runner.Status(ctx, req)
+	resp, err := s.Runner.Status(ctx, req)
+	if err == nil && req.GetAllowedOnly() {
+		resp.Providers = slices.DeleteFunc(resp.Providers, func(status *pb.DiscoveryStatus) bool {
+			return !core.CallFrom(ctx).Principal.Allows(need.ForName(status.GetName()))
+		})
+	}
+	return resp, err
 }
 
 // ConfirmDiscoveryRemovals removes the instances that the guard of a provider holds.

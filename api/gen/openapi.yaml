@@ -674,6 +674,11 @@ paths:
                   description: Selects one provider. If it is empty, all providers in the namespace are listed.
                   schema:
                     type: string
+                - name: allowed_only
+                  in: query
+                  description: If the caller's roles cover only some names, returns those providers instead of a denial.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -3673,6 +3678,11 @@ paths:
                   description: The `next_page_token` of the previous response.
                   schema:
                     type: string
+                - name: allowed_only
+                  in: query
+                  description: If the caller's roles cover only some names, returns those rollouts instead of a denial.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -4299,6 +4309,11 @@ paths:
                   description: |-
                     Lists the services of all namespaces of the tenant in which the caller may list services, by
                      namespace and name. Cannot be combined with `namespace`.
+                  schema:
+                    type: boolean
+                - name: allowed_only
+                  in: query
+                  description: If the caller's roles cover only some names, returns those services instead of a denial.
                   schema:
                     type: boolean
             responses:
@@ -5141,6 +5156,11 @@ paths:
                      SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
+                - name: allowed_only
+                  in: query
+                  description: If the caller's roles cover only some names, returns those tokens instead of a denial.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -5624,6 +5644,11 @@ paths:
                   description: Selects one webhook. If it is empty, all webhooks in the namespace are listed.
                   schema:
                     type: string
+                - name: allowed_only
+                  in: query
+                  description: If the caller's roles cover only some names, returns those webhooks instead of a denial.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -6556,6 +6581,11 @@ components:
                     items:
                         type: boolean
                     description: One decision for each of `checks`, in the same order.
+                partial:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/PartialAccess'
+                    description: The checks without a name that are not allowed for all names, but for some.
         Binding:
             type: object
             properties:
@@ -7680,6 +7710,12 @@ components:
                 value:
                     type: string
                     format: bytes
+                session:
+                    allOf:
+                        - $ref: '#/components/schemas/LeaseSession'
+                    description: |-
+                        Set if the lock is a key that a Consul session has acquired. Such a lock has no fencing token
+                         and no waiters. Only the ID is set unless the caller may read the session.
             description: Contender is a lease that holds a lock or waits for it.
         ControlRolloutRequest:
             type: object
@@ -9746,6 +9782,12 @@ components:
                     $ref: '#/components/schemas/ReadHeader'
                 lock:
                     $ref: '#/components/schemas/Lock'
+                session_lock:
+                    allOf:
+                        - $ref: '#/components/schemas/Lock'
+                    description: |-
+                        Set if a Consul session has acquired the key with this name, and the caller may get that key.
+                         The two locks do not exclude each other.
         GetMeshCAResponse:
             type: object
             properties:
@@ -11087,6 +11129,9 @@ components:
                 lease:
                     type: string
                     description: The ID of the lease that the key is attached to, or 0.
+                flags:
+                    type: string
+                    description: The flags that a Consul client has set, or the limit of a semaphore. Absent if they are 0.
             description: KeyValue is one version of a key.
         KindInfo:
             type: object
@@ -11212,7 +11257,24 @@ components:
                 keep_keys:
                     type: boolean
                     description: True if the keys are detached instead of deleted when the lease ends.
+                session:
+                    allOf:
+                        - $ref: '#/components/schemas/LeaseSession'
+                    description: Set if the lease belongs to a Consul session that the caller may read.
             description: Lease describes a lease.
+        LeaseSession:
+            type: object
+            properties:
+                id:
+                    type: string
+                name:
+                    type: string
+                node:
+                    type: string
+                no_ttl:
+                    type: boolean
+                    description: True if the session has no TTL. It ends when it is destroyed, or its node or a check fails.
+            description: LeaseSession describes the Consul session that a lease belongs to.
         Limit:
             type: object
             properties:
@@ -11706,6 +11768,13 @@ components:
                     description: |-
                         The services on all pages that match every filter except `health`. Absent from the response of
                          a server that ignores `name_contains`, `names`, `health` and `all_namespaces`.
+                copies:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Source'
+                    description: |-
+                        The other regions that have instances of the services in `counts`, each with the age of the
+                         local copy and without a revision.
         ListSupersededResponse:
             type: object
             properties:
@@ -12433,6 +12502,27 @@ components:
                          CheckResources.
                          Limit: the first 10,000 fields of the text.
             description: ParsedDocument is a valid document and its position in the text.
+        PartialAccess:
+            type: object
+            properties:
+                check:
+                    type: integer
+                    description: The position of the check in the request.
+                    format: uint32
+                prefixes:
+                    type: array
+                    items:
+                        type: string
+                    description: Sorted. None is a prefix of another.
+                names:
+                    type: array
+                    items:
+                        type: string
+                    description: The exact names that have none of the prefixes, sorted.
+                more:
+                    type: boolean
+                    description: True if some were omitted, because a response has at most 4,096 prefixes and names.
+            description: PartialAccess lists the names for which a check would be allowed.
         PasswordRotation:
             type: object
             properties:
@@ -12993,6 +13083,11 @@ components:
                     description: If one of these does not hold, the request fails with `conflict`.
                 options:
                     $ref: '#/components/schemas/WriteOptions'
+                keep_flags:
+                    type: boolean
+                    description: |-
+                        Keeps the key's flags and its Consul lock index, which otherwise become 0. `compare` must
+                         require that the key has a given modify revision.
         PutKeyResponse:
             type: object
             properties:
@@ -13157,6 +13252,13 @@ components:
                     description: |-
                         With `expires`: treats that time as a result of the secret's `ttl`, so that later versions do not
                          inherit it. Imports set it.
+                keep_types:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        With `merge`: the fields of `value` that keep the JSON type that they have in the current
+                         version. The write is rejected if the new text is not of that type. A new field is a string.
         PutSecretResponse:
             type: object
             properties:
@@ -14942,6 +15044,9 @@ components:
                 name:
                     type: string
                     description: Instances are named `SERVICE/ID`.
+                consul_name:
+                    type: string
+                    description: The name or ID in the Consul API that matched, if it matches better than `name`.
             description: SearchResult names a record that matches a search.
         Secret:
             type: object
@@ -15525,6 +15630,13 @@ components:
                 health:
                     type: integer
                     format: enum
+                consul_names:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The names under which Consul clients have registered the service, if they differ from `name`.
+                         `name_contains` also matches them.
             description: ServiceSummary is one entry in a list of services.
         SetMaintenanceRequest:
             type: object
@@ -15650,6 +15762,12 @@ components:
                         The incarnation of the owning region that `revision` belongs to. Together they identify a
                          position in a single history. 0 if unknown, which is the case for records imported by an
                          earlier version and for regions that do not federate.
+                home_age:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        For a read-only copy of a secret, which the responding region stores as its own record: the
+                         time since it last confirmed that it was up to date with the secret's home. Absent if unknown.
             description: |-
                 The region in which a record was written, and the staleness of the local copy. Over HTTP, the
                  headers `X-Supercluster-Source-Region`, `-Source-Revision`, `-Source-Incarnation` and

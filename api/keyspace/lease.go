@@ -23,12 +23,18 @@ type Lease struct {
 	Remaining time.Duration
 	// Names are the attached keys, if they were asked for.
 	Names []string
+	// SessionValue is the value of the record of the lease's session, if the caller may read it.
+	SessionValue []byte
 }
 
 // allowLease requires a verb on the leases of the namespace. Leases have no names, so rules cannot
 // select some of them.
 func (s Space) allowLease(verb access.Verb) error {
-	return s.caller.Decide(access.Request{Verb: verb, Kind: access.KindLease, Tenant: s.name.Tenant, Namespace: s.name.Namespace, Match: access.MatchPrefix})
+	return s.caller.Decide(s.leaseRequest(verb))
+}
+
+func (s Space) leaseRequest(verb access.Verb) access.Request {
+	return access.Request{Verb: verb, Kind: access.KindLease, Tenant: s.name.Tenant, Namespace: s.name.Namespace, Match: access.MatchPrefix}
 }
 
 func (s Space) leasePlace(ctx context.Context, verb access.Verb) (place, error) {
@@ -175,6 +181,9 @@ func (s Space) Lease(ctx context.Context, id uint64, names bool) (Lease, uint64,
 		return Lease{}, snap.revision, errNoLease(id)
 	}
 	l := Lease{Lease: stored, Remaining: lives[0].Remaining}
+	if l.SessionValue, err = s.sessionValue(snap, stored.Session); err != nil {
+		return Lease{}, 0, err
+	}
 	if names {
 		l.Names, err = s.attached(snap, id, access.VerbGet)
 	} else if !s.unrestricted(access.VerbGet) {
@@ -197,12 +206,15 @@ func (s Space) Leases(ctx context.Context, from uint64, limit int) ([]Lease, uin
 		return nil, 0, err
 	}
 	stored, err := s.visibleLeases(snap, from, limit)
+	leases, keys := make([]Lease, len(stored)), make([]record.LeaseKey, len(stored))
+	for i := 0; err == nil && i < len(stored); i++ {
+		leases[i].Lease, keys[i] = stored[i], stored[i].LeaseKey
+		if limit > 0 {
+			leases[i].SessionValue, err = s.sessionValue(snap, stored[i].Session)
+		}
+	}
 	if snap.release(); err != nil {
 		return nil, 0, err
-	}
-	leases, keys := make([]Lease, len(stored)), make([]record.LeaseKey, len(stored))
-	for i := range stored {
-		leases[i].Lease, keys[i] = stored[i], stored[i].LeaseKey
 	}
 	if limit == 0 || len(keys) == 0 {
 		return leases, snap.revision, nil

@@ -36,6 +36,8 @@ type Lock struct {
 	Name     string
 	Queue    state.Queue
 	Revision uint64
+	// Acquired is the lock of a session on the key with the same name. Only Locks sets it.
+	Acquired *SessionLock
 }
 
 // Find returns the position of a lease in the queue, or -1, and whether it holds the lock.
@@ -81,9 +83,17 @@ func (s Space) Locks(ctx context.Context, prefix, after string, limit int) (lock
 	}
 	defer snap.release()
 	names, err := snap.lockNames(prefix, after, limit+1)
+	if err != nil {
+		return nil, false, 0, err
+	}
+	acquired, err := s.keys.acquiredKeys(ctx, snap, Span{max(prefix, after+"\x00"), record.PrefixEnd(prefix)}, limit+1)
+	names = slices.Compact(slices.Sorted(slices.Values(append(names, acquired...))))
 	for i := 0; err == nil && i < min(limit, len(names)); i++ {
 		l := Lock{Name: names[i], Revision: snap.revision}
 		l.Queue, err = state.ReadQueue(snap.rows, snap.key(l.Name), 0)
+		if _, held := slices.BinarySearch(acquired, l.Name); held && err == nil {
+			l.Acquired, err = s.sessionLock(snap, l.Name)
+		}
 		locks = append(locks, l)
 	}
 	return locks, len(names) > limit, snap.revision, err

@@ -44,6 +44,8 @@ type Put struct {
 	Value []byte
 	Lease uint64
 	Flags uint64
+	// LockIndex counts how often Consul sessions have acquired the key.
+	LockIndex uint64
 	// KeepValue and KeepLease require that the key exists.
 	KeepValue, KeepLease bool
 	// Previous returns the version that is replaced.
@@ -100,7 +102,7 @@ func storedOps(at place, list []Op) (out []record.TxnOp) {
 		switch p, d := op.Put, op.Delete; {
 		case p != nil:
 			out = append(out, record.TxnOp{
-				Type: record.TxnPut, Key: at.key(p.Key), Value: p.Value, Lease: p.Lease, Attributes: record.Attributes{Flags: p.Flags},
+				Type: record.TxnPut, Key: at.key(p.Key), Value: p.Value, Lease: p.Lease, Attributes: record.Attributes{Flags: p.Flags, LockIndex: p.LockIndex},
 				IgnoreValue: p.KeepValue, IgnoreLease: p.KeepLease,
 			})
 		case d != nil && d.Single():

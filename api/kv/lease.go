@@ -3,6 +3,8 @@ package kv
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -20,10 +22,25 @@ func leaseOf(l *keyspace.Lease) *pb.Lease {
 		Id: int64(l.ID), Ttl: durationpb.New(time.Duration(l.TTL)), Remaining: durationpb.New(max(l.Remaining, 0)),
 		Owner: l.Owner, KeyCount: l.Keys, KeepKeys: l.Release,
 	}
+	if l.SessionValue != nil {
+		out.Session = sessionOf(l.Session, l.SessionValue)
+	}
 	for _, name := range l.Names {
 		out.Keys = append(out.Keys, []byte(name))
 	}
 	return out
+}
+
+// sessionOf describes a Consul session by the value of its record, which may be nil. It shortens
+// long names, so that a full page fits into a response.
+func sessionOf(id string, value []byte) *pb.LeaseSession {
+	var stored struct{ Name, Node, TTL string }
+	if json.Unmarshal(value, &stored) != nil {
+		return &pb.LeaseSession{Id: id}
+	}
+	short := func(name string) string { return strings.ToValidUTF8(name[:min(len(name), 128)], "") }
+	ttl, _ := time.ParseDuration(stored.TTL) // it is empty or valid
+	return &pb.LeaseSession{Id: id, Name: short(stored.Name), Node: short(stored.Node), NoTtl: ttl == 0}
 }
 
 func requireLease(field string, id int64) error {

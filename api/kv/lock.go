@@ -49,13 +49,30 @@ func lockOf(l *keyspace.Lock) *pb.Lock {
 	return out
 }
 
+// sessionLockOf converts a key that a session holds. It returns nil for nil.
+func sessionLockOf(l *keyspace.SessionLock) *pb.Lock {
+	if l == nil {
+		return nil
+	}
+	holder := &pb.Contender{Lease: int64(l.Key.Lease), Value: l.Key.Value, Session: sessionOf(l.Key.Attributes.Session, l.Session)}
+	return &pb.Lock{Name: strings.ToValidUTF8(l.Key.Key.Name, "\uFFFD"), Limit: 1, Holders: []*pb.Contender{holder}}
+}
+
 // GetLock returns the state of a lock.
 func (s *LockService) GetLock(ctx context.Context, req *pb.GetLockRequest) (*pb.GetLockResponse, error) {
 	l, err := s.space(ctx, req).Lock(ctx, req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	return &pb.GetLockResponse{Header: s.header(l.Revision, 0), Lock: lockOf(&l)}, nil
+	acquired, err := s.space(ctx, req).SessionLock(ctx, req.GetName())
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.GetLockResponse{Header: s.header(l.Revision, 0), Lock: lockOf(&l), SessionLock: sessionLockOf(acquired)}
+	if acquired != nil && proto.Size(resp) > maxResponse {
+		resp.SessionLock.Holders[0].Value = nil
+	}
+	return resp, nil
 }
 
 // ListLocks returns a page of the locks that are held.
@@ -71,8 +88,11 @@ func (s *LockService) ListLocks(ctx context.Context, req *pb.ListLocksRequest) (
 	}
 	resp, n := &pb.ListLocksResponse{Header: s.header(revision, 0)}, 0
 	for size := 0; n < len(locks) && size < pageBytes; n++ {
-		l := lockOf(&locks[n])
-		resp.Locks, size = append(resp.Locks, l), size+proto.Size(l)
+		for _, l := range []*pb.Lock{lockOf(&locks[n]), sessionLockOf(locks[n].Acquired)} {
+			if len(l.GetHolders()) > 0 {
+				resp.Locks, size = append(resp.Locks, l), size+proto.Size(l)
+			}
+		}
 	}
 	if more || n < len(locks) {
 		resp.NextPageToken = list.token(0, locks[n-1].Name)

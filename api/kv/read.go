@@ -14,10 +14,15 @@ import (
 const defaultPage = 500
 
 func keyValue(r *record.Record) *pb.KeyValue {
-	return &pb.KeyValue{
+	kv := &pb.KeyValue{
 		Key: []byte(r.Key.Name), Value: r.Value, CreateRevision: r.CreateRevision, ModifyRevision: r.ModifyRevision,
 		Version: r.Version, Lease: int64(r.Lease),
 	}
+	if r.Attributes.Flags != 0 {
+		flags := r.Attributes.Flags
+		kv.Flags = &flags
+	}
+	return kv
 }
 
 func keyValues(records []record.Record) []*pb.KeyValue {

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -73,6 +74,9 @@ func errResultSize(revision uint64) error {
 // PutKey writes one key.
 func (s *KeyService) PutKey(ctx context.Context, req *pb.PutKeyRequest) (*pb.PutKeyResponse, error) {
 	put, err := putOf("put", req.GetPut())
+	if err == nil && req.GetKeepFlags() {
+		err = s.keepFlags(ctx, req, put)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -85,6 +89,21 @@ func (s *KeyService) PutKey(ctx context.Context, req *pb.PutKeyRequest) (*pb.Put
 		resp.Previous = keyValue(&result.Records[0])
 	}
 	return resp, nil
+}
+
+// keepFlags copies the flags of a key to a put. The condition on the revision ensures that they do
+// not change before the put is applied.
+func (s *KeyService) keepFlags(ctx context.Context, req *pb.PutKeyRequest, put *keyspace.Put) error {
+	conditions, err := comparesOf("compare", req.GetCompare())
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(conditions, func(c keyspace.Compare) bool {
+		return c.Span == keyspace.One(put.Key) && c.Target == record.CompareModifyRevision && c.Operator == record.CompareEqual
+	}) {
+		return fault.Field("keep_flags", "requires a condition on the modify revision of the key").WithHint("in the CLI, add --if-revision")
+	}
+	return s.space(ctx, req).KeepFlags(ctx, put)
 }
 
 // DeleteKeys deletes a range of keys.

@@ -3,8 +3,10 @@ package native
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -100,6 +102,7 @@ func (r rbacService) CheckAccess(ctx context.Context, req *pb.CheckAccessRequest
 
 func (r rbacService) BatchCheckAccess(ctx context.Context, req *pb.BatchCheckAccessRequest) (*pb.BatchCheckAccessResponse, error) {
 	resp := &pb.BatchCheckAccessResponse{Allowed: make([]bool, len(req.GetChecks()))}
+	who, room := &core.CallFrom(ctx).Principal, maxPartialNames
 	for i, c := range req.GetChecks() {
 		request, err := requestToCheck(&pb.CheckAccessRequest{
 			Tenant: c.GetTenant(), Namespace: c.GetNamespace(), Verb: c.GetVerb(), Kind: c.GetKind(), Name: c.GetName(),
@@ -110,9 +113,30 @@ func (r rbacService) BatchCheckAccess(ctx context.Context, req *pb.BatchCheckAcc
 		if err != nil {
 			return nil, err
 		}
-		resp.Allowed[i] = r.decide(&core.CallFrom(ctx).Principal, request).Allow
+		resp.Allowed[i] = r.decide(who, request).Allow
+		if c.GetName() != "" || who.Allows(request) {
+			continue
+		}
+		if prefixes, names := who.Rights.AllowedNames(request); len(prefixes)+len(names) > 0 {
+			partial := &pb.PartialAccess{Check: uint32(i), More: len(prefixes)+len(names) > room}
+			partial.Prefixes = takeNames(prefixes, &room)
+			partial.Names = takeNames(names, &room)
+			resp.Partial = append(resp.Partial, partial)
+		}
 	}
 	return resp, nil
+}
+
+// maxPartialNames limits the prefixes and names in one response to BatchCheckAccess.
+const maxPartialNames = 4096
+
+// takeNames returns the names that fit into the remaining room, and reduces it. It omits binary and
+// very long keys, which only the roles of etcd clients can contain.
+func takeNames(names []string, room *int) []string {
+	names = slices.DeleteFunc(names, func(name string) bool { return !utf8.ValidString(name) || len(name) > valid.MaxConfigName })
+	names = slices.Clone(names[:min(len(names), *room)])
+	*room -= len(names)
+	return names
 }
 
 // decide evaluates a request and those that it implies, without recording them for the audit log.

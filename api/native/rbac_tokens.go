@@ -50,6 +50,8 @@ func (r rbacService) ListTokens(ctx context.Context, req *pb.ListTokensRequest) 
 		if list = "logins"; request.Tenant != access.AllTenants {
 			return nil, fault.Field("logins", "requires tenant `*`, because a login belongs to no tenant")
 		}
+	} else if req.GetAllowedOnly() {
+		request = request.ForAnyName()
 	}
 	if err := core.CallFrom(ctx).Decide(request); err != nil {
 		return nil, err
@@ -73,6 +75,8 @@ func (r rbacService) ListTokens(ctx context.Context, req *pb.ListTokensRequest) 
 	all := v.Policy().Tokens(tenant)
 	if req.GetLogins() {
 		all = v.Policy().Logins("")
+	} else if req.GetAllowedOnly() {
+		all = where(all, func(t *rbac.Token) bool { return core.CallFrom(ctx).Principal.Allows(request.ForName(t.GetName())) })
 	}
 	header.Revision = v.At().Of(record.ShardSystem)
 	tokens, next := collect(p, header.GetRevision(), all, (*rbac.Token).SortKey, v.Policy().Describe)

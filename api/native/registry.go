@@ -148,7 +148,9 @@ func (r registryService) ListServices(ctx context.Context, req *pb.ListServicesR
 	}
 	rows, next := collect(p, header.GetRevision(), where(services, filter.HasHealth), filter.Position,
 		func(sv *registry.ServiceView) *pb.ServiceSummary { return serviceRow(v, sv) })
-	return &pb.ListServicesResponse{Header: header, Services: rows, NextPageToken: next, Counts: browse.Count(services)}, nil
+	return &pb.ListServicesResponse{
+		Header: header, Services: rows, NextPageToken: next, Counts: browse.Count(services), Copies: browse.Copies(v, services),
+	}, nil
 }
 
 func (r registryService) DeleteService(ctx context.Context, req *pb.DeleteServiceRequest) (*pb.DeleteServiceResponse, error) {

@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"encoding/hex"
 
 	"google.golang.org/protobuf/proto"
 
@@ -85,7 +86,14 @@ func (r resourceService) put(
 }
 
 func (r resourceService) answer(v *core.Reading, ref registry.Ref, rec *record.Record) (*pb.Resource, error) {
-	return registry.ResourceAnswer(v.View, ref.NamespaceKey, v.Placed(&rec.Origin, rec.ModifyRevision), rec)
+	answer, err := registry.ResourceAnswer(v.View, ref.NamespaceKey, v.Placed(&rec.Origin, rec.ModifyRevision), rec)
+	if secret := answer.GetSecret(); secret.GetSource() != nil {
+		var origin record.Origin
+		if id, _ := hex.DecodeString(secret.GetStatus().GetHomeId()); copy(origin.Home[:], id) > 0 {
+			secret.Source.HomeAge = v.Placed(&origin, 0).GetAge()
+		}
+	}
+	return answer, err
 }
 
 func (r resourceService) GetResource(ctx context.Context, req *pb.GetResourceRequest) (*pb.GetResourceResponse, error) {

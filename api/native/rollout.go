@@ -52,7 +52,7 @@ func (x rolloutService) ListRollouts(ctx context.Context, req *pb.ListRolloutsRe
 	if err != nil {
 		return nil, err
 	}
-	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace(), req.GetName()); err != nil {
+	if err := mayListRollouts(ctx, kinds, req); err != nil {
 		return nil, err
 	}
 	page, err := pageOf(req.GetPageSize(), req.GetPageToken(), "rollouts", req.GetTenant(), req.GetNamespace(), req.GetKind(), req.GetName())
@@ -69,7 +69,8 @@ func (x rolloutService) ListRollouts(ctx context.Context, req *pb.ListRolloutsRe
 		return nil, err
 	}
 	all := slices.DeleteFunc(slices.Collect(v.Rollouts(ns)), func(r *registry.RolloutView) bool {
-		return !slices.Contains(kinds, r.Policy().Kind) || req.GetName() != "" && r.Policy().Name != req.GetName()
+		return !slices.Contains(kinds, r.Policy().Kind) || req.GetName() != "" && r.Policy().Name != req.GetName() ||
+			req.GetAllowedOnly() && !visibleTo(ctx, access.VerbList, r.Policy().Kind).one(ns.Tenant, ns.Namespace, r.Policy().Name)
 	})
 	if named := registry.RefTo(kinds[0], ns.Tenant, ns.Namespace, req.GetName()); named.Name != "" && len(all) == 0 && v.WrittenAt(named) == 0 {
 		return nil, named.Missing(0)
@@ -147,4 +148,19 @@ func rolloutWarnings(v *registry.View, targets []registry.TargetKey) (all []stri
 		all = append(all, fmt.Sprintf("%s is rolling out, and %s; that version sets {%s}", r.Policy(), r.Summary(), strings.Join(says, "; ")))
 	}
 	return all
+}
+
+// mayListRollouts authorizes a list. With allowed_only, one name of one of the kinds is enough.
+func mayListRollouts(ctx context.Context, kinds []record.Kind, req *pb.ListRolloutsRequest) error {
+	if req.GetAllowedOnly() && req.GetName() == "" {
+		if req.GetRead().GetConsistency() == pb.Consistency_CONSISTENCY_HOME {
+			return fault.Field("allowed_only", "cannot be combined with the consistency level home")
+		}
+		for _, kind := range kinds {
+			if r := core.On(access.VerbList, kind, req.GetTenant(), req.GetNamespace(), "").ForAnyName(); core.CallFrom(ctx).Principal.Allows(r) {
+				return core.CallFrom(ctx).Decide(r)
+			}
+		}
+	}
+	return mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace(), req.GetName())
 }

@@ -36,7 +36,7 @@ func serviceRow(v *core.Reading, sv *registry.ServiceView) *pb.ServiceSummary {
 		Protocol: protocol, Defined: sv.Definition != nil, Health: browse.HealthOf(sv),
 		Instances: uint32(n.Instances), Passing: uint32(n.Passing), Warning: uint32(n.Warning),
 		Critical: uint32(n.Critical), Draining: uint32(n.Draining),
-		Tags: sv.Tags(), Zones: sv.Zones(), Regions: sv.Regions(), Sources: sourcesOf(v, sv),
+		Tags: sv.Tags(), Zones: sv.Zones(), Regions: sv.Regions(), Sources: sourcesOf(v, sv), ConsulNames: browse.ConsulNames(sv),
 	}
 	for _, s := range v.Summaries(sv.Key) {
 		from := summarySource(v, s)

@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"slices"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -27,6 +28,8 @@ func (w webhookService) ListWebhookStatus(ctx context.Context, req *pb.ListWebho
 	need := core.About(access.VerbList, ref)
 	if ref.Name != "" {
 		need = core.ListOne(ref)
+	} else if req.GetAllowedOnly() {
+		need = need.ForAnyName()
 	}
 	found, err := w.find(ctx, need, ref)
 	if err != nil {
@@ -35,7 +38,13 @@ func (w webhookService) ListWebhookStatus(ctx context.Context, req *pb.ListWebho
 	if !found { // the leader may run a release without webhooks
 		return &pb.ListWebhookStatusResponse{Node: w.api.cfg.Region.Status().Leader, Revision: w.api.cfg.Region.Freshness().Positions.Data}, nil
 	}
-	return w.api.cfg.Webhooks.Status(ctx, req)
+	resp, err := w.api.cfg.Webhooks.Status(ctx, req)
+	if err == nil && req.GetAllowedOnly() {
+		resp.Webhooks = slices.DeleteFunc(resp.Webhooks, func(status *pb.WebhookStatus) bool {
+			return !core.CallFrom(ctx).Principal.Allows(need.ForName(status.GetName()))
+		})
+	}
+	return resp, err
 }
 
 func (w webhookService) TestWebhook(ctx context.Context, req *pb.TestWebhookRequest) (*pb.TestWebhookResponse, error) {

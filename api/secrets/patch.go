@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -112,4 +113,23 @@ func mergePatch(target, patch any) any {
 		}
 	}
 	return merged
+}
+
+// keptTypes returns the fields in keep_types that hold JSON. Its errors do not name the current
+// type, because the caller may not be allowed to reveal the secret.
+func keptTypes(current *pb.SecretValue, req *pb.PutSecretRequest) (typed []string, err error) {
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(req.GetKeepTypes()))) {
+		text, given := secretspec.Field(req.GetValue(), name)
+		switch {
+		case !given || slices.Contains(req.GetValue().GetJsonFields(), name):
+			return nil, fault.Field("keep_types", "must list only fields that are written, and not as JSON")
+		case !slices.Contains(current.GetJsonFields(), name):
+		case !json.Valid(text) || reflect.TypeOf(decodeJSON(string(text))) != reflect.TypeOf(decodeJSON(current.GetFields()[name])):
+			return nil, fault.New(fault.Invalid, "the new value of field %q does not have the JSON type of the current one", name).
+				WithHint("correct the value, or change the type by writing the field as text or as JSON")
+		default:
+			typed = append(typed, name)
+		}
+	}
+	return typed, nil
 }

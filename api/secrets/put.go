@@ -87,6 +87,8 @@ func checkPut(req *pb.PutSecretRequest) error {
 		return fault.Field("value", "is required with merge, ttl and expires")
 	case len(req.GetRemoveFields()) > 0 && !req.GetMerge():
 		return fault.Field("remove_fields", "requires merge")
+	case len(req.GetKeepTypes()) > 0 && !req.GetMerge():
+		return fault.Field("keep_types", "requires merge")
 	case req.GetExpiresFromTtl() && req.GetExpires() == nil:
 		return fault.Field("expires_from_ttl", "requires expires")
 	case req.GetTtl() != nil && req.GetExpires() != nil:
@@ -184,10 +186,15 @@ func addVersion(ctx context.Context, d *store.Draft, req *pb.PutSecretRequest, k
 		if err != nil {
 			return err
 		}
+		typed, err := keptTypes(merged, req)
+		if err != nil {
+			return err
+		}
 		for _, name := range append(secretspec.FieldNames(value), req.GetRemoveFields()...) {
 			secretspec.RemoveField(merged, name)
 		}
 		proto.Merge(merged, value)
+		merged.JsonFields = append(merged.JsonFields, typed...)
 		value, base = merged, secretspec.Version(d.Secret, 0)
 	}
 	v, err := d.AddWritten(ctx, value, base)

@@ -47,6 +47,7 @@ func TestPermissions(t *testing.T) {
 	w := newWorld(t)
 	t.Run("lists show the caller's own", w.listsShowOwn)
 	t.Run("small roles", w.smallRoles)
+	t.Run("lists of allowed names", w.allowedNames)
 	t.Run("tenant-wide policies", w.tenantWidePolicies)
 	t.Run("shared gateways", w.sharedGateways)
 	t.Run("check output", w.checkOutput)
@@ -116,6 +117,32 @@ func (w *world) smallRoles(t *testing.T) {
 		step{"one-placement", "AdoptionService/DiscardSuperseded", `{` + inTenant + `,"prefix":"web"}`, "denied", `delete placement "web*"`, ""},
 		step{"exact", "RegistryService/RegisterInstance", `{"instance":{` + webInstance + `}}`, "ok", "web", ""},
 		step{"prefix", "ConfigService/ListConfigs", `{` + inTenant + `}`, "denied", `allowed prefixes: "web-", "web/"`, ""},
+	)
+}
+
+func (w *world) allowedNames(t *testing.T) {
+	w.withRules(t, "some", `{"verbs":["list"],"kinds":["service","token","webhook","discovery","limit"],"names":["own-*","some"]}`)
+	w.write(t, `{"service":{"tenant":"shop","name":"own-api"}}`)
+	for method, has := range map[string]string{
+		"RegistryService/ListServices": "own-api", "RBACService/ListTokens": "some", "RolloutService/ListRollouts": "",
+	} {
+		w.steps(t,
+			step{"some", method, `{"tenant":"shop"}`, "denied", "", ""},
+			step{"some", method, `{"tenant":"shop","allowed_only":true}`, "ok", has, "web"},
+		)
+	}
+	for _, method := range []string{
+		"RegistryService/ListServices", "RBACService/ListTokens", "RolloutService/ListRollouts",
+		"WebhookService/ListWebhookStatus", "DiscoveryProviderService/ListDiscoveryStatus",
+	} {
+		w.steps(t, step{"some", method, `{"tenant":"default","allowed_only":true}`, "denied", "", ""})
+	}
+	const check = `{"checks":[{"tenant":%q,"verb":%q,"kind":"service"}]}`
+	w.steps(t,
+		step{"some", "RBACService/ListTokens", `{"tenant":"*","allowed_only":true}`, "denied", "", ""},
+		step{"some", "RBACService/BatchCheckAccess", fmt.Sprintf(check, shop, "list"), "ok", "own-", ""},
+		step{"some", "RBACService/BatchCheckAccess", fmt.Sprintf(check, shop, "put"), "ok", "", "own-"},
+		step{"some", "RBACService/BatchCheckAccess", fmt.Sprintf(check, "default", "list"), "ok", "", "own-"},
 	)
 }
 

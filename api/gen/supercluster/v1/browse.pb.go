@@ -369,7 +369,9 @@ type SearchResult struct {
 	// Empty for kinds that are not in a namespace.
 	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Instances are named `SERVICE/ID`.
-	Name          string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// The name or ID in the Consul API that matched, if it matches better than `name`.
+	ConsulName    string `protobuf:"bytes,5,opt,name=consul_name,json=consulName,proto3" json:"consul_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,6 +434,13 @@ func (x *SearchResult) GetName() string {
 	return ""
 }
 
+func (x *SearchResult) GetConsulName() string {
+	if x != nil {
+		return x.ConsulName
+	}
+	return ""
+}
+
 var File_supercluster_v1_browse_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_browse_proto_rawDesc = "" +
@@ -460,12 +469,14 @@ const file_supercluster_v1_browse_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\bR\n" +
-	"incomplete\"l\n" +
+	"incomplete\"\x8d\x01\n" +
 	"\fSearchResult\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x12\n" +
-	"\x04name\x18\x04 \x01(\tR\x04name2\xea\x01\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x1f\n" +
+	"\vconsul_name\x18\x05 \x01(\tR\n" +
+	"consulName2\xea\x01\n" +
 	"\rBrowseService\x12v\n" +
 	"\fWatchChanges\x12$.supercluster.v1.WatchChangesRequest\x1a%.supercluster.v1.WatchChangesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/changes0\x01\x12a\n" +
 	"\x06Search\x12\x1e.supercluster.v1.SearchRequest\x1a\x1f.supercluster.v1.SearchResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/searchB\xb4\x01\n" +

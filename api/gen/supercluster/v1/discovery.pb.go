@@ -802,7 +802,9 @@ type ListDiscoveryStatusRequest struct {
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Selects one provider. If it is empty, all providers in the namespace are listed.
-	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// If the caller's roles cover only some names, returns those providers instead of a denial.
+	AllowedOnly   bool `protobuf:"varint,4,opt,name=allowed_only,json=allowedOnly,proto3" json:"allowed_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -856,6 +858,13 @@ func (x *ListDiscoveryStatusRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *ListDiscoveryStatusRequest) GetAllowedOnly() bool {
+	if x != nil {
+		return x.AllowedOnly
+	}
+	return false
 }
 
 type ListDiscoveryStatusResponse struct {
@@ -1305,11 +1314,12 @@ const file_supercluster_v1_discovery_proto_rawDesc = "" +
 	"\aDNSName\x12\x1c\n" +
 	"\x04name\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\xfd\x01R\x04name\x12!\n" +
 	"\aservice\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\aservice\x12\x1d\n" +
-	"\x04port\x18\x03 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\"\x81\x01\n" +
+	"\x04port\x18\x03 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\"\xa4\x01\n" +
 	"\x1aListDiscoveryStatusRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1b\n" +
-	"\x04name\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04name\"q\n" +
+	"\x04name\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04name\x12!\n" +
+	"\fallowed_only\x18\x04 \x01(\bR\vallowedOnly\"q\n" +
 	"\x1bListDiscoveryStatusResponse\x12>\n" +
 	"\tproviders\x18\x01 \x03(\v2 .supercluster.v1.DiscoveryStatusR\tproviders\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"\x80\x04\n" +

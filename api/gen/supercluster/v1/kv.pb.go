@@ -35,7 +35,9 @@ type KeyValue struct {
 	// The number of writes since the key was created.
 	Version uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	// The ID of the lease that the key is attached to, or 0.
-	Lease         int64 `protobuf:"varint,6,opt,name=lease,proto3" json:"lease,omitempty"`
+	Lease int64 `protobuf:"varint,6,opt,name=lease,proto3" json:"lease,omitempty"`
+	// The flags that a Consul client has set, or the limit of a semaphore. Absent if they are 0.
+	Flags         *uint64 `protobuf:"varint,7,opt,name=flags,proto3,oneof" json:"flags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -108,6 +110,13 @@ func (x *KeyValue) GetVersion() uint64 {
 func (x *KeyValue) GetLease() int64 {
 	if x != nil {
 		return x.Lease
+	}
+	return 0
+}
+
+func (x *KeyValue) GetFlags() uint64 {
+	if x != nil && x.Flags != nil {
+		return *x.Flags
 	}
 	return 0
 }
@@ -722,8 +731,11 @@ type PutKeyRequest struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Put       *KeyPut                `protobuf:"bytes,3,opt,name=put,proto3" json:"put,omitempty"`
 	// If one of these does not hold, the request fails with `conflict`.
-	Compare       []*KeyCompare `protobuf:"bytes,4,rep,name=compare,proto3" json:"compare,omitempty"`
-	Options       *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	Compare []*KeyCompare `protobuf:"bytes,4,rep,name=compare,proto3" json:"compare,omitempty"`
+	Options *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	// Keeps the key's flags and its Consul lock index, which otherwise become 0. `compare` must
+	// require that the key has a given modify revision.
+	KeepFlags     bool `protobuf:"varint,6,opt,name=keep_flags,json=keepFlags,proto3" json:"keep_flags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -791,6 +803,13 @@ func (x *PutKeyRequest) GetOptions() *WriteOptions {
 		return x.Options
 	}
 	return nil
+}
+
+func (x *PutKeyRequest) GetKeepFlags() bool {
+	if x != nil {
+		return x.KeepFlags
+	}
+	return false
 }
 
 type PutKeyResponse struct {
@@ -1863,14 +1882,16 @@ var File_supercluster_v1_kv_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kv_proto_rawDesc = "" +
 	"\n" +
-	"\x18supercluster/v1/kv.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1csupercluster/v1/config.proto\x1a\x1asupercluster/v1/read.proto\"\xb4\x01\n" +
+	"\x18supercluster/v1/kv.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1csupercluster/v1/config.proto\x1a\x1asupercluster/v1/read.proto\"\xd9\x01\n" +
 	"\bKeyValue\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12'\n" +
 	"\x0fcreate_revision\x18\x03 \x01(\x04R\x0ecreateRevision\x12'\n" +
 	"\x0fmodify_revision\x18\x04 \x01(\x04R\x0emodifyRevision\x12\x18\n" +
 	"\aversion\x18\x05 \x01(\x04R\aversion\x12\x14\n" +
-	"\x05lease\x18\x06 \x01(\x03R\x05lease\"a\n" +
+	"\x05lease\x18\x06 \x01(\x03R\x05lease\x12\x19\n" +
+	"\x05flags\x18\a \x01(\x04H\x00R\x05flags\x88\x01\x01B\b\n" +
+	"\x06_flags\"a\n" +
 	"\bKeyRange\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\bR\x06prefix\x12\x10\n" +
@@ -1919,13 +1940,15 @@ const file_supercluster_v1_kv_proto_rawDesc = "" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1b\n" +
 	"\tkeys_only\x18\x03 \x01(\bR\bkeysOnly\x12\x1d\n" +
 	"\n" +
-	"count_only\x18\x04 \x01(\bR\tcountOnly\"\x85\x02\n" +
+	"count_only\x18\x04 \x01(\bR\tcountOnly\"\xa4\x02\n" +
 	"\rPutKeyRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x121\n" +
 	"\x03put\x18\x03 \x01(\v2\x17.supercluster.v1.KeyPutB\x06\xbaH\x03\xc8\x01\x01R\x03put\x12@\n" +
 	"\acompare\x18\x04 \x03(\v2\x1b.supercluster.v1.KeyCompareB\t\xbaH\x06\x92\x01\x03\x10\x80\x01R\acompare\x127\n" +
-	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"}\n" +
+	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x1d\n" +
+	"\n" +
+	"keep_flags\x18\x06 \x01(\bR\tkeepFlags\"}\n" +
 	"\x0ePutKeyResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
 	"\bprevious\x18\x02 \x01(\v2\x19.supercluster.v1.KeyValueR\bprevious\"\x92\x02\n" +
@@ -2132,6 +2155,7 @@ func file_supercluster_v1_kv_proto_init() {
 	}
 	file_supercluster_v1_config_proto_init()
 	file_supercluster_v1_read_proto_init()
+	file_supercluster_v1_kv_proto_msgTypes[0].OneofWrappers = []any{}
 	file_supercluster_v1_kv_proto_msgTypes[14].OneofWrappers = []any{
 		(*KeyOp_Put)(nil),
 		(*KeyOp_Delete)(nil),

@@ -41,7 +41,9 @@ type Lease struct {
 	// The attached keys, if the request asked for them.
 	Keys [][]byte `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`
 	// True if the keys are detached instead of deleted when the lease ends.
-	KeepKeys      bool `protobuf:"varint,7,opt,name=keep_keys,json=keepKeys,proto3" json:"keep_keys,omitempty"`
+	KeepKeys bool `protobuf:"varint,7,opt,name=keep_keys,json=keepKeys,proto3" json:"keep_keys,omitempty"`
+	// Set if the lease belongs to a Consul session that the caller may read.
+	Session       *LeaseSession `protobuf:"bytes,8,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -125,6 +127,83 @@ func (x *Lease) GetKeepKeys() bool {
 	return false
 }
 
+func (x *Lease) GetSession() *LeaseSession {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+// LeaseSession describes the Consul session that a lease belongs to.
+type LeaseSession struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Node  string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	// True if the session has no TTL. It ends when it is destroyed, or its node or a check fails.
+	NoTtl         bool `protobuf:"varint,4,opt,name=no_ttl,json=noTtl,proto3" json:"no_ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeaseSession) Reset() {
+	*x = LeaseSession{}
+	mi := &file_supercluster_v1_lease_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeaseSession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeaseSession) ProtoMessage() {}
+
+func (x *LeaseSession) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_lease_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeaseSession.ProtoReflect.Descriptor instead.
+func (*LeaseSession) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *LeaseSession) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LeaseSession) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LeaseSession) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *LeaseSession) GetNoTtl() bool {
+	if x != nil {
+		return x.NoTtl
+	}
+	return false
+}
+
 type GrantLeaseRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -143,7 +222,7 @@ type GrantLeaseRequest struct {
 
 func (x *GrantLeaseRequest) Reset() {
 	*x = GrantLeaseRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[1]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -155,7 +234,7 @@ func (x *GrantLeaseRequest) String() string {
 func (*GrantLeaseRequest) ProtoMessage() {}
 
 func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[1]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -168,7 +247,7 @@ func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GrantLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GrantLeaseRequest) GetTenant() string {
@@ -223,7 +302,7 @@ type GrantLeaseResponse struct {
 
 func (x *GrantLeaseResponse) Reset() {
 	*x = GrantLeaseResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[2]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -235,7 +314,7 @@ func (x *GrantLeaseResponse) String() string {
 func (*GrantLeaseResponse) ProtoMessage() {}
 
 func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[2]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -248,7 +327,7 @@ func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GrantLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GrantLeaseResponse) GetHeader() *WriteHeader {
@@ -277,7 +356,7 @@ type RevokeLeaseRequest struct {
 
 func (x *RevokeLeaseRequest) Reset() {
 	*x = RevokeLeaseRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[3]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -289,7 +368,7 @@ func (x *RevokeLeaseRequest) String() string {
 func (*RevokeLeaseRequest) ProtoMessage() {}
 
 func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[3]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -302,7 +381,7 @@ func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RevokeLeaseRequest) GetTenant() string {
@@ -342,7 +421,7 @@ type RevokeLeaseResponse struct {
 
 func (x *RevokeLeaseResponse) Reset() {
 	*x = RevokeLeaseResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[4]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +433,7 @@ func (x *RevokeLeaseResponse) String() string {
 func (*RevokeLeaseResponse) ProtoMessage() {}
 
 func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[4]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +446,7 @@ func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RevokeLeaseResponse) GetHeader() *WriteHeader {
@@ -389,7 +468,7 @@ type KeepAliveLeasesRequest struct {
 
 func (x *KeepAliveLeasesRequest) Reset() {
 	*x = KeepAliveLeasesRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[5]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -401,7 +480,7 @@ func (x *KeepAliveLeasesRequest) String() string {
 func (*KeepAliveLeasesRequest) ProtoMessage() {}
 
 func (x *KeepAliveLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[5]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -414,7 +493,7 @@ func (x *KeepAliveLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepAliveLeasesRequest.ProtoReflect.Descriptor instead.
 func (*KeepAliveLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KeepAliveLeasesRequest) GetTenant() string {
@@ -450,7 +529,7 @@ type KeepAliveLeasesResponse struct {
 
 func (x *KeepAliveLeasesResponse) Reset() {
 	*x = KeepAliveLeasesResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[6]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -462,7 +541,7 @@ func (x *KeepAliveLeasesResponse) String() string {
 func (*KeepAliveLeasesResponse) ProtoMessage() {}
 
 func (x *KeepAliveLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[6]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,7 +554,7 @@ func (x *KeepAliveLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepAliveLeasesResponse.ProtoReflect.Descriptor instead.
 func (*KeepAliveLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeepAliveLeasesResponse) GetEnded() []int64 {
@@ -505,7 +584,7 @@ type GetLeaseRequest struct {
 
 func (x *GetLeaseRequest) Reset() {
 	*x = GetLeaseRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[7]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -517,7 +596,7 @@ func (x *GetLeaseRequest) String() string {
 func (*GetLeaseRequest) ProtoMessage() {}
 
 func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[7]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -530,7 +609,7 @@ func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GetLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetLeaseRequest) GetTenant() string {
@@ -571,7 +650,7 @@ type GetLeaseResponse struct {
 
 func (x *GetLeaseResponse) Reset() {
 	*x = GetLeaseResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[8]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +662,7 @@ func (x *GetLeaseResponse) String() string {
 func (*GetLeaseResponse) ProtoMessage() {}
 
 func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[8]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +675,7 @@ func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GetLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetLeaseResponse) GetHeader() *ReadHeader {
@@ -627,7 +706,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[9]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -639,7 +718,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[9]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -652,7 +731,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListLeasesRequest) GetTenant() string {
@@ -695,7 +774,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[10]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +786,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[10]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +799,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListLeasesResponse) GetHeader() *ReadHeader {
@@ -749,15 +828,18 @@ type Contender struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lease int64                  `protobuf:"varint,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	// The fencing token. It is valid while the contender holds the lock, and higher for each later contender.
-	Token         uint64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	Value         []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	Token uint64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	// Set if the lock is a key that a Consul session has acquired. Such a lock has no fencing token
+	// and no waiters. Only the ID is set unless the caller may read the session.
+	Session       *LeaseSession `protobuf:"bytes,4,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Contender) Reset() {
 	*x = Contender{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[11]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +851,7 @@ func (x *Contender) String() string {
 func (*Contender) ProtoMessage() {}
 
 func (x *Contender) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[11]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +864,7 @@ func (x *Contender) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contender.ProtoReflect.Descriptor instead.
 func (*Contender) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Contender) GetLease() int64 {
@@ -806,6 +888,13 @@ func (x *Contender) GetValue() []byte {
 	return nil
 }
 
+func (x *Contender) GetSession() *LeaseSession {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
 // Lock is the state of a lock.
 type Lock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -822,7 +911,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[12]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +923,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[12]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +936,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{12}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Lock) GetName() string {
@@ -912,7 +1001,7 @@ type AcquireLockRequest struct {
 
 func (x *AcquireLockRequest) Reset() {
 	*x = AcquireLockRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[13]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1013,7 @@ func (x *AcquireLockRequest) String() string {
 func (*AcquireLockRequest) ProtoMessage() {}
 
 func (x *AcquireLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[13]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1026,7 @@ func (x *AcquireLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireLockRequest.ProtoReflect.Descriptor instead.
 func (*AcquireLockRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{13}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AcquireLockRequest) GetTenant() string {
@@ -1010,7 +1099,7 @@ type AcquireLockResponse struct {
 
 func (x *AcquireLockResponse) Reset() {
 	*x = AcquireLockResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[14]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1111,7 @@ func (x *AcquireLockResponse) String() string {
 func (*AcquireLockResponse) ProtoMessage() {}
 
 func (x *AcquireLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[14]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1124,7 @@ func (x *AcquireLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireLockResponse.ProtoReflect.Descriptor instead.
 func (*AcquireLockResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{14}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AcquireLockResponse) GetHeader() *WriteHeader {
@@ -1080,7 +1169,7 @@ type ReleaseLockRequest struct {
 
 func (x *ReleaseLockRequest) Reset() {
 	*x = ReleaseLockRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[15]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1181,7 @@ func (x *ReleaseLockRequest) String() string {
 func (*ReleaseLockRequest) ProtoMessage() {}
 
 func (x *ReleaseLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[15]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1194,7 @@ func (x *ReleaseLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLockRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseLockRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{15}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReleaseLockRequest) GetTenant() string {
@@ -1154,7 +1243,7 @@ type ReleaseLockResponse struct {
 
 func (x *ReleaseLockResponse) Reset() {
 	*x = ReleaseLockResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[16]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1255,7 @@ func (x *ReleaseLockResponse) String() string {
 func (*ReleaseLockResponse) ProtoMessage() {}
 
 func (x *ReleaseLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[16]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1268,7 @@ func (x *ReleaseLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLockResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseLockResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{16}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReleaseLockResponse) GetHeader() *WriteHeader {
@@ -1207,7 +1296,7 @@ type GetLockRequest struct {
 
 func (x *GetLockRequest) Reset() {
 	*x = GetLockRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[17]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1308,7 @@ func (x *GetLockRequest) String() string {
 func (*GetLockRequest) ProtoMessage() {}
 
 func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[17]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1321,7 @@ func (x *GetLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockRequest.ProtoReflect.Descriptor instead.
 func (*GetLockRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{17}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetLockRequest) GetTenant() string {
@@ -1257,16 +1346,19 @@ func (x *GetLockRequest) GetName() string {
 }
 
 type GetLockResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Lock          *Lock                  `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Lock   *Lock                  `protobuf:"bytes,2,opt,name=lock,proto3" json:"lock,omitempty"`
+	// Set if a Consul session has acquired the key with this name, and the caller may get that key.
+	// The two locks do not exclude each other.
+	SessionLock   *Lock `protobuf:"bytes,3,opt,name=session_lock,json=sessionLock,proto3" json:"session_lock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetLockResponse) Reset() {
 	*x = GetLockResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[18]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1370,7 @@ func (x *GetLockResponse) String() string {
 func (*GetLockResponse) ProtoMessage() {}
 
 func (x *GetLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[18]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1383,7 @@ func (x *GetLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLockResponse.ProtoReflect.Descriptor instead.
 func (*GetLockResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{18}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetLockResponse) GetHeader() *ReadHeader {
@@ -1304,6 +1396,13 @@ func (x *GetLockResponse) GetHeader() *ReadHeader {
 func (x *GetLockResponse) GetLock() *Lock {
 	if x != nil {
 		return x.Lock
+	}
+	return nil
+}
+
+func (x *GetLockResponse) GetSessionLock() *Lock {
+	if x != nil {
+		return x.SessionLock
 	}
 	return nil
 }
@@ -1323,7 +1422,7 @@ type ListLocksRequest struct {
 
 func (x *ListLocksRequest) Reset() {
 	*x = ListLocksRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[19]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1434,7 @@ func (x *ListLocksRequest) String() string {
 func (*ListLocksRequest) ProtoMessage() {}
 
 func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[19]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1447,7 @@ func (x *ListLocksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksRequest.ProtoReflect.Descriptor instead.
 func (*ListLocksRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{19}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListLocksRequest) GetTenant() string {
@@ -1398,7 +1497,7 @@ type ListLocksResponse struct {
 
 func (x *ListLocksResponse) Reset() {
 	*x = ListLocksResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[20]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1410,7 +1509,7 @@ func (x *ListLocksResponse) String() string {
 func (*ListLocksResponse) ProtoMessage() {}
 
 func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[20]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1423,7 +1522,7 @@ func (x *ListLocksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLocksResponse.ProtoReflect.Descriptor instead.
 func (*ListLocksResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{20}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListLocksResponse) GetHeader() *ReadHeader {
@@ -1458,7 +1557,7 @@ type WatchLockRequest struct {
 
 func (x *WatchLockRequest) Reset() {
 	*x = WatchLockRequest{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[21]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1569,7 @@ func (x *WatchLockRequest) String() string {
 func (*WatchLockRequest) ProtoMessage() {}
 
 func (x *WatchLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[21]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1582,7 @@ func (x *WatchLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLockRequest.ProtoReflect.Descriptor instead.
 func (*WatchLockRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WatchLockRequest) GetTenant() string {
@@ -1518,7 +1617,7 @@ type WatchLockResponse struct {
 
 func (x *WatchLockResponse) Reset() {
 	*x = WatchLockResponse{}
-	mi := &file_supercluster_v1_lease_proto_msgTypes[22]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1530,7 +1629,7 @@ func (x *WatchLockResponse) String() string {
 func (*WatchLockResponse) ProtoMessage() {}
 
 func (x *WatchLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_lease_proto_msgTypes[22]
+	mi := &file_supercluster_v1_lease_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1543,7 +1642,7 @@ func (x *WatchLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLockResponse.ProtoReflect.Descriptor instead.
 func (*WatchLockResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_lease_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WatchLockResponse) GetRevision() uint64 {
@@ -1564,7 +1663,7 @@ var File_supercluster_v1_lease_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/lease.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1asupercluster/v1/read.proto\"\xe1\x01\n" +
+	"\x1bsupercluster/v1/lease.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1asupercluster/v1/read.proto\"\x9a\x02\n" +
 	"\x05Lease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x03R\x02id\x12+\n" +
 	"\x03ttl\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x127\n" +
@@ -1572,7 +1671,13 @@ const file_supercluster_v1_lease_proto_rawDesc = "" +
 	"\x05owner\x18\x04 \x01(\tR\x05owner\x12\x1b\n" +
 	"\tkey_count\x18\x05 \x01(\x04R\bkeyCount\x12\x12\n" +
 	"\x04keys\x18\x06 \x03(\fR\x04keys\x12\x1b\n" +
-	"\tkeep_keys\x18\a \x01(\bR\bkeepKeys\"\xf6\x01\n" +
+	"\tkeep_keys\x18\a \x01(\bR\bkeepKeys\x127\n" +
+	"\asession\x18\b \x01(\v2\x1d.supercluster.v1.LeaseSessionR\asession\"]\n" +
+	"\fLeaseSession\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x15\n" +
+	"\x06no_ttl\x18\x04 \x01(\bR\x05noTtl\"\xf6\x01\n" +
 	"\x11GrantLeaseRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x123\n" +
@@ -1614,11 +1719,12 @@ const file_supercluster_v1_lease_proto_rawDesc = "" +
 	"\x12ListLeasesResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12.\n" +
 	"\x06leases\x18\x02 \x03(\v2\x16.supercluster.v1.LeaseR\x06leases\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"M\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x86\x01\n" +
 	"\tContender\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x03R\x05lease\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x04R\x05token\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\"\xbf\x01\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\x127\n" +
+	"\asession\x18\x04 \x01(\v2\x1d.supercluster.v1.LeaseSessionR\asession\"\xbf\x01\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x124\n" +
@@ -1655,10 +1761,11 @@ const file_supercluster_v1_lease_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
 	"\x04name\x18\x03 \x01(\tB\n" +
-	"\xbaH\ar\x05\x10\x01(\x80\x04R\x04name\"q\n" +
+	"\xbaH\ar\x05\x10\x01(\x80\x04R\x04name\"\xab\x01\n" +
 	"\x0fGetLockResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12)\n" +
-	"\x04lock\x18\x02 \x01(\v2\x15.supercluster.v1.LockR\x04lock\"\xc2\x01\n" +
+	"\x04lock\x18\x02 \x01(\v2\x15.supercluster.v1.LockR\x04lock\x128\n" +
+	"\fsession_lock\x18\x03 \x01(\v2\x15.supercluster.v1.LockR\vsessionLock\"\xc2\x01\n" +
 	"\x10ListLocksRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
@@ -1707,86 +1814,90 @@ func file_supercluster_v1_lease_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_lease_proto_rawDescData
 }
 
-var file_supercluster_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_supercluster_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_supercluster_v1_lease_proto_goTypes = []any{
 	(*Lease)(nil),                   // 0: supercluster.v1.Lease
-	(*GrantLeaseRequest)(nil),       // 1: supercluster.v1.GrantLeaseRequest
-	(*GrantLeaseResponse)(nil),      // 2: supercluster.v1.GrantLeaseResponse
-	(*RevokeLeaseRequest)(nil),      // 3: supercluster.v1.RevokeLeaseRequest
-	(*RevokeLeaseResponse)(nil),     // 4: supercluster.v1.RevokeLeaseResponse
-	(*KeepAliveLeasesRequest)(nil),  // 5: supercluster.v1.KeepAliveLeasesRequest
-	(*KeepAliveLeasesResponse)(nil), // 6: supercluster.v1.KeepAliveLeasesResponse
-	(*GetLeaseRequest)(nil),         // 7: supercluster.v1.GetLeaseRequest
-	(*GetLeaseResponse)(nil),        // 8: supercluster.v1.GetLeaseResponse
-	(*ListLeasesRequest)(nil),       // 9: supercluster.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),      // 10: supercluster.v1.ListLeasesResponse
-	(*Contender)(nil),               // 11: supercluster.v1.Contender
-	(*Lock)(nil),                    // 12: supercluster.v1.Lock
-	(*AcquireLockRequest)(nil),      // 13: supercluster.v1.AcquireLockRequest
-	(*AcquireLockResponse)(nil),     // 14: supercluster.v1.AcquireLockResponse
-	(*ReleaseLockRequest)(nil),      // 15: supercluster.v1.ReleaseLockRequest
-	(*ReleaseLockResponse)(nil),     // 16: supercluster.v1.ReleaseLockResponse
-	(*GetLockRequest)(nil),          // 17: supercluster.v1.GetLockRequest
-	(*GetLockResponse)(nil),         // 18: supercluster.v1.GetLockResponse
-	(*ListLocksRequest)(nil),        // 19: supercluster.v1.ListLocksRequest
-	(*ListLocksResponse)(nil),       // 20: supercluster.v1.ListLocksResponse
-	(*WatchLockRequest)(nil),        // 21: supercluster.v1.WatchLockRequest
-	(*WatchLockResponse)(nil),       // 22: supercluster.v1.WatchLockResponse
-	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
-	(*WriteOptions)(nil),            // 24: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),             // 25: supercluster.v1.WriteHeader
-	(*ReadHeader)(nil),              // 26: supercluster.v1.ReadHeader
+	(*LeaseSession)(nil),            // 1: supercluster.v1.LeaseSession
+	(*GrantLeaseRequest)(nil),       // 2: supercluster.v1.GrantLeaseRequest
+	(*GrantLeaseResponse)(nil),      // 3: supercluster.v1.GrantLeaseResponse
+	(*RevokeLeaseRequest)(nil),      // 4: supercluster.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),     // 5: supercluster.v1.RevokeLeaseResponse
+	(*KeepAliveLeasesRequest)(nil),  // 6: supercluster.v1.KeepAliveLeasesRequest
+	(*KeepAliveLeasesResponse)(nil), // 7: supercluster.v1.KeepAliveLeasesResponse
+	(*GetLeaseRequest)(nil),         // 8: supercluster.v1.GetLeaseRequest
+	(*GetLeaseResponse)(nil),        // 9: supercluster.v1.GetLeaseResponse
+	(*ListLeasesRequest)(nil),       // 10: supercluster.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),      // 11: supercluster.v1.ListLeasesResponse
+	(*Contender)(nil),               // 12: supercluster.v1.Contender
+	(*Lock)(nil),                    // 13: supercluster.v1.Lock
+	(*AcquireLockRequest)(nil),      // 14: supercluster.v1.AcquireLockRequest
+	(*AcquireLockResponse)(nil),     // 15: supercluster.v1.AcquireLockResponse
+	(*ReleaseLockRequest)(nil),      // 16: supercluster.v1.ReleaseLockRequest
+	(*ReleaseLockResponse)(nil),     // 17: supercluster.v1.ReleaseLockResponse
+	(*GetLockRequest)(nil),          // 18: supercluster.v1.GetLockRequest
+	(*GetLockResponse)(nil),         // 19: supercluster.v1.GetLockResponse
+	(*ListLocksRequest)(nil),        // 20: supercluster.v1.ListLocksRequest
+	(*ListLocksResponse)(nil),       // 21: supercluster.v1.ListLocksResponse
+	(*WatchLockRequest)(nil),        // 22: supercluster.v1.WatchLockRequest
+	(*WatchLockResponse)(nil),       // 23: supercluster.v1.WatchLockResponse
+	(*durationpb.Duration)(nil),     // 24: google.protobuf.Duration
+	(*WriteOptions)(nil),            // 25: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),             // 26: supercluster.v1.WriteHeader
+	(*ReadHeader)(nil),              // 27: supercluster.v1.ReadHeader
 }
 var file_supercluster_v1_lease_proto_depIdxs = []int32{
-	23, // 0: supercluster.v1.Lease.ttl:type_name -> google.protobuf.Duration
-	23, // 1: supercluster.v1.Lease.remaining:type_name -> google.protobuf.Duration
-	23, // 2: supercluster.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
-	24, // 3: supercluster.v1.GrantLeaseRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 4: supercluster.v1.GrantLeaseResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 5: supercluster.v1.GrantLeaseResponse.lease:type_name -> supercluster.v1.Lease
-	24, // 6: supercluster.v1.RevokeLeaseRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 7: supercluster.v1.RevokeLeaseResponse.header:type_name -> supercluster.v1.WriteHeader
-	23, // 8: supercluster.v1.KeepAliveLeasesResponse.ttl:type_name -> google.protobuf.Duration
-	26, // 9: supercluster.v1.GetLeaseResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 10: supercluster.v1.GetLeaseResponse.lease:type_name -> supercluster.v1.Lease
-	26, // 11: supercluster.v1.ListLeasesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 12: supercluster.v1.ListLeasesResponse.leases:type_name -> supercluster.v1.Lease
-	11, // 13: supercluster.v1.Lock.holders:type_name -> supercluster.v1.Contender
-	11, // 14: supercluster.v1.Lock.waiters:type_name -> supercluster.v1.Contender
-	23, // 15: supercluster.v1.AcquireLockRequest.wait:type_name -> google.protobuf.Duration
-	25, // 16: supercluster.v1.AcquireLockResponse.header:type_name -> supercluster.v1.WriteHeader
-	12, // 17: supercluster.v1.AcquireLockResponse.lock:type_name -> supercluster.v1.Lock
-	25, // 18: supercluster.v1.ReleaseLockResponse.header:type_name -> supercluster.v1.WriteHeader
-	26, // 19: supercluster.v1.GetLockResponse.header:type_name -> supercluster.v1.ReadHeader
-	12, // 20: supercluster.v1.GetLockResponse.lock:type_name -> supercluster.v1.Lock
-	26, // 21: supercluster.v1.ListLocksResponse.header:type_name -> supercluster.v1.ReadHeader
-	12, // 22: supercluster.v1.ListLocksResponse.locks:type_name -> supercluster.v1.Lock
-	12, // 23: supercluster.v1.WatchLockResponse.lock:type_name -> supercluster.v1.Lock
-	1,  // 24: supercluster.v1.LeaseService.GrantLease:input_type -> supercluster.v1.GrantLeaseRequest
-	3,  // 25: supercluster.v1.LeaseService.RevokeLease:input_type -> supercluster.v1.RevokeLeaseRequest
-	5,  // 26: supercluster.v1.LeaseService.KeepAliveLeases:input_type -> supercluster.v1.KeepAliveLeasesRequest
-	7,  // 27: supercluster.v1.LeaseService.GetLease:input_type -> supercluster.v1.GetLeaseRequest
-	9,  // 28: supercluster.v1.LeaseService.ListLeases:input_type -> supercluster.v1.ListLeasesRequest
-	13, // 29: supercluster.v1.LockService.AcquireLock:input_type -> supercluster.v1.AcquireLockRequest
-	15, // 30: supercluster.v1.LockService.ReleaseLock:input_type -> supercluster.v1.ReleaseLockRequest
-	17, // 31: supercluster.v1.LockService.GetLock:input_type -> supercluster.v1.GetLockRequest
-	19, // 32: supercluster.v1.LockService.ListLocks:input_type -> supercluster.v1.ListLocksRequest
-	21, // 33: supercluster.v1.LockService.WatchLock:input_type -> supercluster.v1.WatchLockRequest
-	2,  // 34: supercluster.v1.LeaseService.GrantLease:output_type -> supercluster.v1.GrantLeaseResponse
-	4,  // 35: supercluster.v1.LeaseService.RevokeLease:output_type -> supercluster.v1.RevokeLeaseResponse
-	6,  // 36: supercluster.v1.LeaseService.KeepAliveLeases:output_type -> supercluster.v1.KeepAliveLeasesResponse
-	8,  // 37: supercluster.v1.LeaseService.GetLease:output_type -> supercluster.v1.GetLeaseResponse
-	10, // 38: supercluster.v1.LeaseService.ListLeases:output_type -> supercluster.v1.ListLeasesResponse
-	14, // 39: supercluster.v1.LockService.AcquireLock:output_type -> supercluster.v1.AcquireLockResponse
-	16, // 40: supercluster.v1.LockService.ReleaseLock:output_type -> supercluster.v1.ReleaseLockResponse
-	18, // 41: supercluster.v1.LockService.GetLock:output_type -> supercluster.v1.GetLockResponse
-	20, // 42: supercluster.v1.LockService.ListLocks:output_type -> supercluster.v1.ListLocksResponse
-	22, // 43: supercluster.v1.LockService.WatchLock:output_type -> supercluster.v1.WatchLockResponse
-	34, // [34:44] is the sub-list for method output_type
-	24, // [24:34] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	24, // 0: supercluster.v1.Lease.ttl:type_name -> google.protobuf.Duration
+	24, // 1: supercluster.v1.Lease.remaining:type_name -> google.protobuf.Duration
+	1,  // 2: supercluster.v1.Lease.session:type_name -> supercluster.v1.LeaseSession
+	24, // 3: supercluster.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	25, // 4: supercluster.v1.GrantLeaseRequest.options:type_name -> supercluster.v1.WriteOptions
+	26, // 5: supercluster.v1.GrantLeaseResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 6: supercluster.v1.GrantLeaseResponse.lease:type_name -> supercluster.v1.Lease
+	25, // 7: supercluster.v1.RevokeLeaseRequest.options:type_name -> supercluster.v1.WriteOptions
+	26, // 8: supercluster.v1.RevokeLeaseResponse.header:type_name -> supercluster.v1.WriteHeader
+	24, // 9: supercluster.v1.KeepAliveLeasesResponse.ttl:type_name -> google.protobuf.Duration
+	27, // 10: supercluster.v1.GetLeaseResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 11: supercluster.v1.GetLeaseResponse.lease:type_name -> supercluster.v1.Lease
+	27, // 12: supercluster.v1.ListLeasesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 13: supercluster.v1.ListLeasesResponse.leases:type_name -> supercluster.v1.Lease
+	1,  // 14: supercluster.v1.Contender.session:type_name -> supercluster.v1.LeaseSession
+	12, // 15: supercluster.v1.Lock.holders:type_name -> supercluster.v1.Contender
+	12, // 16: supercluster.v1.Lock.waiters:type_name -> supercluster.v1.Contender
+	24, // 17: supercluster.v1.AcquireLockRequest.wait:type_name -> google.protobuf.Duration
+	26, // 18: supercluster.v1.AcquireLockResponse.header:type_name -> supercluster.v1.WriteHeader
+	13, // 19: supercluster.v1.AcquireLockResponse.lock:type_name -> supercluster.v1.Lock
+	26, // 20: supercluster.v1.ReleaseLockResponse.header:type_name -> supercluster.v1.WriteHeader
+	27, // 21: supercluster.v1.GetLockResponse.header:type_name -> supercluster.v1.ReadHeader
+	13, // 22: supercluster.v1.GetLockResponse.lock:type_name -> supercluster.v1.Lock
+	13, // 23: supercluster.v1.GetLockResponse.session_lock:type_name -> supercluster.v1.Lock
+	27, // 24: supercluster.v1.ListLocksResponse.header:type_name -> supercluster.v1.ReadHeader
+	13, // 25: supercluster.v1.ListLocksResponse.locks:type_name -> supercluster.v1.Lock
+	13, // 26: supercluster.v1.WatchLockResponse.lock:type_name -> supercluster.v1.Lock
+	2,  // 27: supercluster.v1.LeaseService.GrantLease:input_type -> supercluster.v1.GrantLeaseRequest
+	4,  // 28: supercluster.v1.LeaseService.RevokeLease:input_type -> supercluster.v1.RevokeLeaseRequest
+	6,  // 29: supercluster.v1.LeaseService.KeepAliveLeases:input_type -> supercluster.v1.KeepAliveLeasesRequest
+	8,  // 30: supercluster.v1.LeaseService.GetLease:input_type -> supercluster.v1.GetLeaseRequest
+	10, // 31: supercluster.v1.LeaseService.ListLeases:input_type -> supercluster.v1.ListLeasesRequest
+	14, // 32: supercluster.v1.LockService.AcquireLock:input_type -> supercluster.v1.AcquireLockRequest
+	16, // 33: supercluster.v1.LockService.ReleaseLock:input_type -> supercluster.v1.ReleaseLockRequest
+	18, // 34: supercluster.v1.LockService.GetLock:input_type -> supercluster.v1.GetLockRequest
+	20, // 35: supercluster.v1.LockService.ListLocks:input_type -> supercluster.v1.ListLocksRequest
+	22, // 36: supercluster.v1.LockService.WatchLock:input_type -> supercluster.v1.WatchLockRequest
+	3,  // 37: supercluster.v1.LeaseService.GrantLease:output_type -> supercluster.v1.GrantLeaseResponse
+	5,  // 38: supercluster.v1.LeaseService.RevokeLease:output_type -> supercluster.v1.RevokeLeaseResponse
+	7,  // 39: supercluster.v1.LeaseService.KeepAliveLeases:output_type -> supercluster.v1.KeepAliveLeasesResponse
+	9,  // 40: supercluster.v1.LeaseService.GetLease:output_type -> supercluster.v1.GetLeaseResponse
+	11, // 41: supercluster.v1.LeaseService.ListLeases:output_type -> supercluster.v1.ListLeasesResponse
+	15, // 42: supercluster.v1.LockService.AcquireLock:output_type -> supercluster.v1.AcquireLockResponse
+	17, // 43: supercluster.v1.LockService.ReleaseLock:output_type -> supercluster.v1.ReleaseLockResponse
+	19, // 44: supercluster.v1.LockService.GetLock:output_type -> supercluster.v1.GetLockResponse
+	21, // 45: supercluster.v1.LockService.ListLocks:output_type -> supercluster.v1.ListLocksResponse
+	23, // 46: supercluster.v1.LockService.WatchLock:output_type -> supercluster.v1.WatchLockResponse
+	37, // [37:47] is the sub-list for method output_type
+	27, // [27:37] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_lease_proto_init() }
@@ -1801,7 +1912,7 @@ func file_supercluster_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_lease_proto_rawDesc), len(file_supercluster_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

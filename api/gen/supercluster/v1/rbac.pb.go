@@ -1187,8 +1187,10 @@ type ListTokensRequest struct {
 	// Limit: at most 5,000.
 	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous response.
-	PageToken     string       `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	PageToken string       `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read      *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	// If the caller's roles cover only some names, returns those tokens instead of a denial.
+	AllowedOnly   bool `protobuf:"varint,6,opt,name=allowed_only,json=allowedOnly,proto3" json:"allowed_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1256,6 +1258,13 @@ func (x *ListTokensRequest) GetRead() *ReadOptions {
 		return x.Read
 	}
 	return nil
+}
+
+func (x *ListTokensRequest) GetAllowedOnly() bool {
+	if x != nil {
+		return x.AllowedOnly
+	}
+	return false
 }
 
 type ListTokensResponse struct {
@@ -1864,7 +1873,9 @@ func (x *AccessCheck) GetName() string {
 type BatchCheckAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One decision for each of `checks`, in the same order.
-	Allowed       []bool `protobuf:"varint,1,rep,packed,name=allowed,proto3" json:"allowed,omitempty"`
+	Allowed []bool `protobuf:"varint,1,rep,packed,name=allowed,proto3" json:"allowed,omitempty"`
+	// The checks without a name that are not allowed for all names, but for some.
+	Partial       []*PartialAccess `protobuf:"bytes,2,rep,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1904,6 +1915,86 @@ func (x *BatchCheckAccessResponse) GetAllowed() []bool {
 		return x.Allowed
 	}
 	return nil
+}
+
+func (x *BatchCheckAccessResponse) GetPartial() []*PartialAccess {
+	if x != nil {
+		return x.Partial
+	}
+	return nil
+}
+
+// PartialAccess lists the names for which a check would be allowed.
+type PartialAccess struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The position of the check in the request.
+	Check uint32 `protobuf:"varint,1,opt,name=check,proto3" json:"check,omitempty"`
+	// Sorted. None is a prefix of another.
+	Prefixes []string `protobuf:"bytes,2,rep,name=prefixes,proto3" json:"prefixes,omitempty"`
+	// The exact names that have none of the prefixes, sorted.
+	Names []string `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
+	// True if some were omitted, because a response has at most 4,096 prefixes and names.
+	More          bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartialAccess) Reset() {
+	*x = PartialAccess{}
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartialAccess) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartialAccess) ProtoMessage() {}
+
+func (x *PartialAccess) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_rbac_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartialAccess.ProtoReflect.Descriptor instead.
+func (*PartialAccess) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_rbac_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *PartialAccess) GetCheck() uint32 {
+	if x != nil {
+		return x.Check
+	}
+	return 0
+}
+
+func (x *PartialAccess) GetPrefixes() []string {
+	if x != nil {
+		return x.Prefixes
+	}
+	return nil
+}
+
+func (x *PartialAccess) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *PartialAccess) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 var File_supercluster_v1_rbac_proto protoreflect.FileDescriptor
@@ -1995,14 +2086,15 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\x13CreateTokenResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12,\n" +
 	"\x05token\x18\x02 \x01(\v2\x16.supercluster.v1.TokenR\x05token\x12\x1b\n" +
-	"\x06secret\x18\x03 \x01(\tB\x03\x80\x01\x01R\x06secret\"\xce\x01\n" +
+	"\x06secret\x18\x03 \x01(\tB\x03\x80\x01\x01R\x06secret\"\xf1\x01\n" +
 	"\x11ListTokensRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12\x16\n" +
 	"\x06logins\x18\x02 \x01(\bR\x06logins\x12%\n" +
 	"\tpage_size\x18\x03 \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
 	"\n" +
 	"page_token\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x120\n" +
-	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"\xa1\x01\n" +
+	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12!\n" +
+	"\fallowed_only\x18\x06 \x01(\bR\vallowedOnly\"\xa1\x01\n" +
 	"\x12ListTokensResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12.\n" +
 	"\x06tokens\x18\x02 \x03(\v2\x16.supercluster.v1.TokenR\x06tokens\x12&\n" +
@@ -2043,9 +2135,15 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x12\n" +
 	"\x04verb\x18\x03 \x01(\tR\x04verb\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\"4\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\"n\n" +
 	"\x18BatchCheckAccessResponse\x12\x18\n" +
-	"\aallowed\x18\x01 \x03(\bR\aallowed2\xd7\x05\n" +
+	"\aallowed\x18\x01 \x03(\bR\aallowed\x128\n" +
+	"\apartial\x18\x02 \x03(\v2\x1e.supercluster.v1.PartialAccessR\apartial\"k\n" +
+	"\rPartialAccess\x12\x14\n" +
+	"\x05check\x18\x01 \x01(\rR\x05check\x12\x1a\n" +
+	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x14\n" +
+	"\x05names\x18\x03 \x03(\tR\x05names\x12\x12\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more2\xd7\x05\n" +
 	"\vRBACService\x12s\n" +
 	"\vCreateToken\x12#.supercluster.v1.CreateTokenRequest\x1a$.supercluster.v1.CreateTokenResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/tokens\x12m\n" +
 	"\n" +
@@ -2068,7 +2166,7 @@ func file_supercluster_v1_rbac_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_rbac_proto_rawDescData
 }
 
-var file_supercluster_v1_rbac_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_supercluster_v1_rbac_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_supercluster_v1_rbac_proto_goTypes = []any{
 	(*Role)(nil),                     // 0: supercluster.v1.Role
 	(*RoleRule)(nil),                 // 1: supercluster.v1.RoleRule
@@ -2094,61 +2192,63 @@ var file_supercluster_v1_rbac_proto_goTypes = []any{
 	(*BatchCheckAccessRequest)(nil),  // 21: supercluster.v1.BatchCheckAccessRequest
 	(*AccessCheck)(nil),              // 22: supercluster.v1.AccessCheck
 	(*BatchCheckAccessResponse)(nil), // 23: supercluster.v1.BatchCheckAccessResponse
-	(*Meta)(nil),                     // 24: supercluster.v1.Meta
-	(*timestamppb.Timestamp)(nil),    // 25: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 26: google.protobuf.Duration
-	(*WriteOptions)(nil),             // 27: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),              // 28: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),              // 29: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),               // 30: supercluster.v1.ReadHeader
+	(*PartialAccess)(nil),            // 24: supercluster.v1.PartialAccess
+	(*Meta)(nil),                     // 25: supercluster.v1.Meta
+	(*timestamppb.Timestamp)(nil),    // 26: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 27: google.protobuf.Duration
+	(*WriteOptions)(nil),             // 28: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),              // 29: supercluster.v1.WriteHeader
+	(*ReadOptions)(nil),              // 30: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),               // 31: supercluster.v1.ReadHeader
 }
 var file_supercluster_v1_rbac_proto_depIdxs = []int32{
 	1,  // 0: supercluster.v1.Role.rules:type_name -> supercluster.v1.RoleRule
-	24, // 1: supercluster.v1.Role.meta:type_name -> supercluster.v1.Meta
+	25, // 1: supercluster.v1.Role.meta:type_name -> supercluster.v1.Meta
 	3,  // 2: supercluster.v1.Binding.subjects:type_name -> supercluster.v1.Subject
-	24, // 3: supercluster.v1.Binding.meta:type_name -> supercluster.v1.Meta
+	25, // 3: supercluster.v1.Binding.meta:type_name -> supercluster.v1.Meta
 	4,  // 4: supercluster.v1.Subject.oidc:type_name -> supercluster.v1.OIDCSubject
 	5,  // 5: supercluster.v1.Subject.kubernetes:type_name -> supercluster.v1.KubernetesSubject
 	6,  // 6: supercluster.v1.Subject.region:type_name -> supercluster.v1.RegionSubject
 	3,  // 7: supercluster.v1.Identity.subjects:type_name -> supercluster.v1.Subject
 	7,  // 8: supercluster.v1.StoredToken.login:type_name -> supercluster.v1.Identity
-	25, // 9: supercluster.v1.StoredToken.created:type_name -> google.protobuf.Timestamp
-	25, // 10: supercluster.v1.StoredToken.expires:type_name -> google.protobuf.Timestamp
-	25, // 11: supercluster.v1.Token.created:type_name -> google.protobuf.Timestamp
-	25, // 12: supercluster.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	26, // 9: supercluster.v1.StoredToken.created:type_name -> google.protobuf.Timestamp
+	26, // 10: supercluster.v1.StoredToken.expires:type_name -> google.protobuf.Timestamp
+	26, // 11: supercluster.v1.Token.created:type_name -> google.protobuf.Timestamp
+	26, // 12: supercluster.v1.Token.expires:type_name -> google.protobuf.Timestamp
 	10, // 13: supercluster.v1.Token.roles:type_name -> supercluster.v1.RoleGrant
-	26, // 14: supercluster.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	27, // 15: supercluster.v1.CreateTokenRequest.options:type_name -> supercluster.v1.WriteOptions
-	28, // 16: supercluster.v1.CreateTokenResponse.header:type_name -> supercluster.v1.WriteHeader
+	27, // 14: supercluster.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	28, // 15: supercluster.v1.CreateTokenRequest.options:type_name -> supercluster.v1.WriteOptions
+	29, // 16: supercluster.v1.CreateTokenResponse.header:type_name -> supercluster.v1.WriteHeader
 	9,  // 17: supercluster.v1.CreateTokenResponse.token:type_name -> supercluster.v1.Token
-	29, // 18: supercluster.v1.ListTokensRequest.read:type_name -> supercluster.v1.ReadOptions
-	30, // 19: supercluster.v1.ListTokensResponse.header:type_name -> supercluster.v1.ReadHeader
+	30, // 18: supercluster.v1.ListTokensRequest.read:type_name -> supercluster.v1.ReadOptions
+	31, // 19: supercluster.v1.ListTokensResponse.header:type_name -> supercluster.v1.ReadHeader
 	9,  // 20: supercluster.v1.ListTokensResponse.tokens:type_name -> supercluster.v1.Token
-	27, // 21: supercluster.v1.RevokeTokenRequest.options:type_name -> supercluster.v1.WriteOptions
-	28, // 22: supercluster.v1.RevokeTokenResponse.header:type_name -> supercluster.v1.WriteHeader
+	28, // 21: supercluster.v1.RevokeTokenRequest.options:type_name -> supercluster.v1.WriteOptions
+	29, // 22: supercluster.v1.RevokeTokenResponse.header:type_name -> supercluster.v1.WriteHeader
 	9,  // 23: supercluster.v1.RevokeTokenResponse.tokens:type_name -> supercluster.v1.Token
 	10, // 24: supercluster.v1.WhoAmIResponse.roles:type_name -> supercluster.v1.RoleGrant
-	25, // 25: supercluster.v1.WhoAmIResponse.expires:type_name -> google.protobuf.Timestamp
+	26, // 25: supercluster.v1.WhoAmIResponse.expires:type_name -> google.protobuf.Timestamp
 	3,  // 26: supercluster.v1.CheckAccessRequest.subjects:type_name -> supercluster.v1.Subject
 	10, // 27: supercluster.v1.CheckAccessResponse.grant:type_name -> supercluster.v1.RoleGrant
 	22, // 28: supercluster.v1.BatchCheckAccessRequest.checks:type_name -> supercluster.v1.AccessCheck
-	11, // 29: supercluster.v1.RBACService.CreateToken:input_type -> supercluster.v1.CreateTokenRequest
-	13, // 30: supercluster.v1.RBACService.ListTokens:input_type -> supercluster.v1.ListTokensRequest
-	15, // 31: supercluster.v1.RBACService.RevokeToken:input_type -> supercluster.v1.RevokeTokenRequest
-	17, // 32: supercluster.v1.RBACService.WhoAmI:input_type -> supercluster.v1.WhoAmIRequest
-	19, // 33: supercluster.v1.RBACService.CheckAccess:input_type -> supercluster.v1.CheckAccessRequest
-	21, // 34: supercluster.v1.RBACService.BatchCheckAccess:input_type -> supercluster.v1.BatchCheckAccessRequest
-	12, // 35: supercluster.v1.RBACService.CreateToken:output_type -> supercluster.v1.CreateTokenResponse
-	14, // 36: supercluster.v1.RBACService.ListTokens:output_type -> supercluster.v1.ListTokensResponse
-	16, // 37: supercluster.v1.RBACService.RevokeToken:output_type -> supercluster.v1.RevokeTokenResponse
-	18, // 38: supercluster.v1.RBACService.WhoAmI:output_type -> supercluster.v1.WhoAmIResponse
-	20, // 39: supercluster.v1.RBACService.CheckAccess:output_type -> supercluster.v1.CheckAccessResponse
-	23, // 40: supercluster.v1.RBACService.BatchCheckAccess:output_type -> supercluster.v1.BatchCheckAccessResponse
-	35, // [35:41] is the sub-list for method output_type
-	29, // [29:35] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	24, // 29: supercluster.v1.BatchCheckAccessResponse.partial:type_name -> supercluster.v1.PartialAccess
+	11, // 30: supercluster.v1.RBACService.CreateToken:input_type -> supercluster.v1.CreateTokenRequest
+	13, // 31: supercluster.v1.RBACService.ListTokens:input_type -> supercluster.v1.ListTokensRequest
+	15, // 32: supercluster.v1.RBACService.RevokeToken:input_type -> supercluster.v1.RevokeTokenRequest
+	17, // 33: supercluster.v1.RBACService.WhoAmI:input_type -> supercluster.v1.WhoAmIRequest
+	19, // 34: supercluster.v1.RBACService.CheckAccess:input_type -> supercluster.v1.CheckAccessRequest
+	21, // 35: supercluster.v1.RBACService.BatchCheckAccess:input_type -> supercluster.v1.BatchCheckAccessRequest
+	12, // 36: supercluster.v1.RBACService.CreateToken:output_type -> supercluster.v1.CreateTokenResponse
+	14, // 37: supercluster.v1.RBACService.ListTokens:output_type -> supercluster.v1.ListTokensResponse
+	16, // 38: supercluster.v1.RBACService.RevokeToken:output_type -> supercluster.v1.RevokeTokenResponse
+	18, // 39: supercluster.v1.RBACService.WhoAmI:output_type -> supercluster.v1.WhoAmIResponse
+	20, // 40: supercluster.v1.RBACService.CheckAccess:output_type -> supercluster.v1.CheckAccessResponse
+	23, // 41: supercluster.v1.RBACService.BatchCheckAccess:output_type -> supercluster.v1.BatchCheckAccessResponse
+	36, // [36:42] is the sub-list for method output_type
+	30, // [30:36] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_rbac_proto_init() }
@@ -2171,7 +2271,7 @@ func file_supercluster_v1_rbac_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_rbac_proto_rawDesc), len(file_supercluster_v1_rbac_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1766,6 +1766,8 @@ type ListServicesRequest struct {
 	// Lists the services of all namespaces of the tenant in which the caller may list services, by
 	// namespace and name. Cannot be combined with `namespace`.
 	AllNamespaces bool `protobuf:"varint,10,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
+	// If the caller's roles cover only some names, returns those services instead of a denial.
+	AllowedOnly   bool `protobuf:"varint,11,opt,name=allowed_only,json=allowedOnly,proto3" json:"allowed_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1866,6 +1868,13 @@ func (x *ListServicesRequest) GetHealth() []ServiceHealth {
 func (x *ListServicesRequest) GetAllNamespaces() bool {
 	if x != nil {
 		return x.AllNamespaces
+	}
+	return false
+}
+
+func (x *ListServicesRequest) GetAllowedOnly() bool {
+	if x != nil {
+		return x.AllowedOnly
 	}
 	return false
 }
@@ -1973,8 +1982,11 @@ type ServiceSummary struct {
 	// these summaries.
 	SummaryRegions []string      `protobuf:"bytes,15,rep,name=summary_regions,json=summaryRegions,proto3" json:"summary_regions,omitempty"`
 	Health         ServiceHealth `protobuf:"varint,16,opt,name=health,proto3,enum=supercluster.v1.ServiceHealth" json:"health,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The names under which Consul clients have registered the service, if they differ from `name`.
+	// `name_contains` also matches them.
+	ConsulNames   []string `protobuf:"bytes,17,rep,name=consul_names,json=consulNames,proto3" json:"consul_names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceSummary) Reset() {
@@ -2119,6 +2131,13 @@ func (x *ServiceSummary) GetHealth() ServiceHealth {
 	return ServiceHealth_SERVICE_HEALTH_UNSPECIFIED
 }
 
+func (x *ServiceSummary) GetConsulNames() []string {
+	if x != nil {
+		return x.ConsulNames
+	}
+	return nil
+}
+
 type ListServicesResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Header   *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2127,7 +2146,10 @@ type ListServicesResponse struct {
 	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	// The services on all pages that match every filter except `health`. Absent from the response of
 	// a server that ignores `name_contains`, `names`, `health` and `all_namespaces`.
-	Counts        *ServiceCounts `protobuf:"bytes,4,opt,name=counts,proto3" json:"counts,omitempty"`
+	Counts *ServiceCounts `protobuf:"bytes,4,opt,name=counts,proto3" json:"counts,omitempty"`
+	// The other regions that have instances of the services in `counts`, each with the age of the
+	// local copy and without a revision.
+	Copies        []*Source `protobuf:"bytes,5,rep,name=copies,proto3" json:"copies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2186,6 +2208,13 @@ func (x *ListServicesResponse) GetNextPageToken() string {
 func (x *ListServicesResponse) GetCounts() *ServiceCounts {
 	if x != nil {
 		return x.Counts
+	}
+	return nil
+}
+
+func (x *ListServicesResponse) GetCopies() []*Source {
+	if x != nil {
+		return x.Copies
 	}
 	return nil
 }
@@ -4621,7 +4650,7 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x0fnext_page_token\x18\x06 \x01(\tR\rnextPageToken\"u\n" +
 	"\rRegionSummary\x12/\n" +
 	"\x06source\x18\x01 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x123\n" +
-	"\x05zones\x18\x02 \x03(\v2\x1d.supercluster.v1.ZoneCapacityR\x05zones\"\xc2\x03\n" +
+	"\x05zones\x18\x02 \x03(\v2\x1d.supercluster.v1.ZoneCapacityR\x05zones\"\xe5\x03\n" +
 	"\x13ListServicesRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1a\n" +
@@ -4634,13 +4663,14 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x05names\x18\b \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\xc8\x01\"\x06r\x04\x10\x01\x18?R\x05names\x12G\n" +
 	"\x06health\x18\t \x03(\x0e2\x1e.supercluster.v1.ServiceHealthB\x0f\xbaH\f\x92\x01\t\x10\x10\"\x05\x82\x01\x02\x10\x01R\x06health\x12%\n" +
 	"\x0eall_namespaces\x18\n" +
-	" \x01(\bR\rallNamespaces\"\x8b\x01\n" +
+	" \x01(\bR\rallNamespaces\x12!\n" +
+	"\fallowed_only\x18\v \x01(\bR\vallowedOnly\"\x8b\x01\n" +
 	"\rServiceCounts\x12\x14\n" +
 	"\x05total\x18\x01 \x01(\rR\x05total\x12\x18\n" +
 	"\apassing\x18\x02 \x01(\rR\apassing\x12\x18\n" +
 	"\awarning\x18\x03 \x01(\rR\awarning\x12\x1a\n" +
 	"\bcritical\x18\x04 \x01(\rR\bcritical\x12\x14\n" +
-	"\x05empty\x18\x05 \x01(\rR\x05empty\"\x8d\x04\n" +
+	"\x05empty\x18\x05 \x01(\rR\x05empty\"\xb0\x04\n" +
 	"\x0eServiceSummary\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\bprotocol\x18\x02 \x01(\x0e2\x19.supercluster.v1.ProtocolR\bprotocol\x12\x18\n" +
@@ -4658,12 +4688,14 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\aregions\x18\r \x03(\tR\aregions\x121\n" +
 	"\asources\x18\x0e \x03(\v2\x17.supercluster.v1.SourceR\asources\x12'\n" +
 	"\x0fsummary_regions\x18\x0f \x03(\tR\x0esummaryRegions\x126\n" +
-	"\x06health\x18\x10 \x01(\x0e2\x1e.supercluster.v1.ServiceHealthR\x06health\"\xe8\x01\n" +
+	"\x06health\x18\x10 \x01(\x0e2\x1e.supercluster.v1.ServiceHealthR\x06health\x12!\n" +
+	"\fconsul_names\x18\x11 \x03(\tR\vconsulNames\"\x99\x02\n" +
 	"\x14ListServicesResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12;\n" +
 	"\bservices\x18\x02 \x03(\v2\x1f.supercluster.v1.ServiceSummaryR\bservices\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x126\n" +
-	"\x06counts\x18\x04 \x01(\v2\x1e.supercluster.v1.ServiceCountsR\x06counts\"\xdf\x01\n" +
+	"\x06counts\x18\x04 \x01(\v2\x1e.supercluster.v1.ServiceCountsR\x06counts\x12/\n" +
+	"\x06copies\x18\x05 \x03(\v2\x17.supercluster.v1.SourceR\x06copies\"\xdf\x01\n" +
 	"\x14DeleteServiceRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1d\n" +
@@ -5042,105 +5074,106 @@ var file_supercluster_v1_registry_proto_depIdxs = []int32{
 	65,  // 46: supercluster.v1.ListServicesResponse.header:type_name -> supercluster.v1.ReadHeader
 	30,  // 47: supercluster.v1.ListServicesResponse.services:type_name -> supercluster.v1.ServiceSummary
 	29,  // 48: supercluster.v1.ListServicesResponse.counts:type_name -> supercluster.v1.ServiceCounts
-	62,  // 49: supercluster.v1.DeleteServiceRequest.options:type_name -> supercluster.v1.WriteOptions
-	63,  // 50: supercluster.v1.DeleteServiceResponse.header:type_name -> supercluster.v1.WriteHeader
-	69,  // 51: supercluster.v1.ListInstancesRequest.health:type_name -> supercluster.v1.Health
-	64,  // 52: supercluster.v1.ListInstancesRequest.read:type_name -> supercluster.v1.ReadOptions
-	65,  // 53: supercluster.v1.ListInstancesResponse.header:type_name -> supercluster.v1.ReadHeader
-	67,  // 54: supercluster.v1.ListInstancesResponse.instances:type_name -> supercluster.v1.Instance
-	74,  // 55: supercluster.v1.PutRouteRequest.route:type_name -> supercluster.v1.Route
-	62,  // 56: supercluster.v1.PutRouteRequest.options:type_name -> supercluster.v1.WriteOptions
-	63,  // 57: supercluster.v1.PutRouteResponse.header:type_name -> supercluster.v1.WriteHeader
-	74,  // 58: supercluster.v1.PutRouteResponse.route:type_name -> supercluster.v1.Route
-	64,  // 59: supercluster.v1.GetRouteRequest.read:type_name -> supercluster.v1.ReadOptions
-	65,  // 60: supercluster.v1.GetRouteResponse.header:type_name -> supercluster.v1.ReadHeader
-	74,  // 61: supercluster.v1.GetRouteResponse.route:type_name -> supercluster.v1.Route
-	64,  // 62: supercluster.v1.ListRoutesRequest.read:type_name -> supercluster.v1.ReadOptions
-	65,  // 63: supercluster.v1.ListRoutesResponse.header:type_name -> supercluster.v1.ReadHeader
-	74,  // 64: supercluster.v1.ListRoutesResponse.routes:type_name -> supercluster.v1.Route
-	62,  // 65: supercluster.v1.DeleteRouteRequest.options:type_name -> supercluster.v1.WriteOptions
-	63,  // 66: supercluster.v1.DeleteRouteResponse.header:type_name -> supercluster.v1.WriteHeader
-	64,  // 67: supercluster.v1.LookupRequest.read:type_name -> supercluster.v1.ReadOptions
-	69,  // 68: supercluster.v1.Endpoint.health:type_name -> supercluster.v1.Health
-	71,  // 69: supercluster.v1.Endpoint.source:type_name -> supercluster.v1.Source
-	65,  // 70: supercluster.v1.LookupResponse.header:type_name -> supercluster.v1.ReadHeader
-	45,  // 71: supercluster.v1.LookupResponse.endpoints:type_name -> supercluster.v1.Endpoint
-	47,  // 72: supercluster.v1.LookupResponse.excluded:type_name -> supercluster.v1.ExcludedEndpoint
-	73,  // 73: supercluster.v1.LookupResponse.protocol:type_name -> supercluster.v1.Protocol
-	45,  // 74: supercluster.v1.ExcludedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
-	64,  // 75: supercluster.v1.ExplainRequest.read:type_name -> supercluster.v1.ReadOptions
-	65,  // 76: supercluster.v1.ExplainResponse.header:type_name -> supercluster.v1.ReadHeader
-	73,  // 77: supercluster.v1.ExplainResponse.protocol:type_name -> supercluster.v1.Protocol
-	54,  // 78: supercluster.v1.ExplainResponse.regions:type_name -> supercluster.v1.ExplainedRegion
-	55,  // 79: supercluster.v1.ExplainResponse.tiers:type_name -> supercluster.v1.ExplainedTier
-	57,  // 80: supercluster.v1.ExplainResponse.endpoints:type_name -> supercluster.v1.ExplainedEndpoint
-	59,  // 81: supercluster.v1.ExplainResponse.routes:type_name -> supercluster.v1.ExplainedRoute
-	58,  // 82: supercluster.v1.ExplainResponse.definition:type_name -> supercluster.v1.ExplainedRecord
-	60,  // 83: supercluster.v1.ExplainRouteRequest.headers:type_name -> supercluster.v1.ExplainRouteRequest.HeadersEntry
-	64,  // 84: supercluster.v1.ExplainRouteRequest.read:type_name -> supercluster.v1.ReadOptions
-	65,  // 85: supercluster.v1.ExplainRouteResponse.header:type_name -> supercluster.v1.ReadHeader
-	52,  // 86: supercluster.v1.ExplainRouteResponse.route:type_name -> supercluster.v1.MatchingRoute
-	52,  // 87: supercluster.v1.ExplainRouteResponse.others:type_name -> supercluster.v1.MatchingRoute
-	53,  // 88: supercluster.v1.ExplainRouteResponse.settings:type_name -> supercluster.v1.ExplainedSetting
-	58,  // 89: supercluster.v1.MatchingRoute.record:type_name -> supercluster.v1.ExplainedRecord
-	58,  // 90: supercluster.v1.ExplainedSetting.policy:type_name -> supercluster.v1.ExplainedRecord
-	1,   // 91: supercluster.v1.ExplainedRegion.state:type_name -> supercluster.v1.RegionState
-	68,  // 92: supercluster.v1.ExplainedRegion.cost:type_name -> google.protobuf.Duration
-	68,  // 93: supercluster.v1.ExplainedRegion.age:type_name -> google.protobuf.Duration
-	56,  // 94: supercluster.v1.ExplainedTier.localities:type_name -> supercluster.v1.ExplainedLocality
-	45,  // 95: supercluster.v1.ExplainedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
-	58,  // 96: supercluster.v1.ExplainedEndpoint.records:type_name -> supercluster.v1.ExplainedRecord
-	71,  // 97: supercluster.v1.ExplainedRecord.source:type_name -> supercluster.v1.Source
-	58,  // 98: supercluster.v1.ExplainedRoute.record:type_name -> supercluster.v1.ExplainedRecord
-	2,   // 99: supercluster.v1.TenantService.CreateTenant:input_type -> supercluster.v1.CreateTenantRequest
-	4,   // 100: supercluster.v1.TenantService.ListTenants:input_type -> supercluster.v1.ListTenantsRequest
-	6,   // 101: supercluster.v1.TenantService.DeleteTenant:input_type -> supercluster.v1.DeleteTenantRequest
-	8,   // 102: supercluster.v1.TenantService.CreateNamespace:input_type -> supercluster.v1.CreateNamespaceRequest
-	10,  // 103: supercluster.v1.TenantService.ListNamespaces:input_type -> supercluster.v1.ListNamespacesRequest
-	12,  // 104: supercluster.v1.TenantService.DeleteNamespace:input_type -> supercluster.v1.DeleteNamespaceRequest
-	14,  // 105: supercluster.v1.RegistryService.RegisterInstance:input_type -> supercluster.v1.RegisterInstanceRequest
-	16,  // 106: supercluster.v1.RegistryService.DeregisterInstance:input_type -> supercluster.v1.DeregisterInstanceRequest
-	18,  // 107: supercluster.v1.RegistryService.SetMaintenance:input_type -> supercluster.v1.SetMaintenanceRequest
-	21,  // 108: supercluster.v1.RegistryService.Heartbeat:input_type -> supercluster.v1.HeartbeatRequest
-	23,  // 109: supercluster.v1.RegistryService.PutService:input_type -> supercluster.v1.PutServiceRequest
-	25,  // 110: supercluster.v1.RegistryService.GetService:input_type -> supercluster.v1.GetServiceRequest
-	28,  // 111: supercluster.v1.RegistryService.ListServices:input_type -> supercluster.v1.ListServicesRequest
-	32,  // 112: supercluster.v1.RegistryService.DeleteService:input_type -> supercluster.v1.DeleteServiceRequest
-	34,  // 113: supercluster.v1.RegistryService.ListInstances:input_type -> supercluster.v1.ListInstancesRequest
-	36,  // 114: supercluster.v1.RegistryService.PutRoute:input_type -> supercluster.v1.PutRouteRequest
-	38,  // 115: supercluster.v1.RegistryService.GetRoute:input_type -> supercluster.v1.GetRouteRequest
-	40,  // 116: supercluster.v1.RegistryService.ListRoutes:input_type -> supercluster.v1.ListRoutesRequest
-	42,  // 117: supercluster.v1.RegistryService.DeleteRoute:input_type -> supercluster.v1.DeleteRouteRequest
-	44,  // 118: supercluster.v1.RegistryService.Lookup:input_type -> supercluster.v1.LookupRequest
-	48,  // 119: supercluster.v1.RegistryService.Explain:input_type -> supercluster.v1.ExplainRequest
-	50,  // 120: supercluster.v1.RegistryService.ExplainRoute:input_type -> supercluster.v1.ExplainRouteRequest
-	3,   // 121: supercluster.v1.TenantService.CreateTenant:output_type -> supercluster.v1.CreateTenantResponse
-	5,   // 122: supercluster.v1.TenantService.ListTenants:output_type -> supercluster.v1.ListTenantsResponse
-	7,   // 123: supercluster.v1.TenantService.DeleteTenant:output_type -> supercluster.v1.DeleteTenantResponse
-	9,   // 124: supercluster.v1.TenantService.CreateNamespace:output_type -> supercluster.v1.CreateNamespaceResponse
-	11,  // 125: supercluster.v1.TenantService.ListNamespaces:output_type -> supercluster.v1.ListNamespacesResponse
-	13,  // 126: supercluster.v1.TenantService.DeleteNamespace:output_type -> supercluster.v1.DeleteNamespaceResponse
-	15,  // 127: supercluster.v1.RegistryService.RegisterInstance:output_type -> supercluster.v1.RegisterInstanceResponse
-	17,  // 128: supercluster.v1.RegistryService.DeregisterInstance:output_type -> supercluster.v1.DeregisterInstanceResponse
-	19,  // 129: supercluster.v1.RegistryService.SetMaintenance:output_type -> supercluster.v1.SetMaintenanceResponse
-	22,  // 130: supercluster.v1.RegistryService.Heartbeat:output_type -> supercluster.v1.HeartbeatResponse
-	24,  // 131: supercluster.v1.RegistryService.PutService:output_type -> supercluster.v1.PutServiceResponse
-	26,  // 132: supercluster.v1.RegistryService.GetService:output_type -> supercluster.v1.GetServiceResponse
-	31,  // 133: supercluster.v1.RegistryService.ListServices:output_type -> supercluster.v1.ListServicesResponse
-	33,  // 134: supercluster.v1.RegistryService.DeleteService:output_type -> supercluster.v1.DeleteServiceResponse
-	35,  // 135: supercluster.v1.RegistryService.ListInstances:output_type -> supercluster.v1.ListInstancesResponse
-	37,  // 136: supercluster.v1.RegistryService.PutRoute:output_type -> supercluster.v1.PutRouteResponse
-	39,  // 137: supercluster.v1.RegistryService.GetRoute:output_type -> supercluster.v1.GetRouteResponse
-	41,  // 138: supercluster.v1.RegistryService.ListRoutes:output_type -> supercluster.v1.ListRoutesResponse
-	43,  // 139: supercluster.v1.RegistryService.DeleteRoute:output_type -> supercluster.v1.DeleteRouteResponse
-	46,  // 140: supercluster.v1.RegistryService.Lookup:output_type -> supercluster.v1.LookupResponse
-	49,  // 141: supercluster.v1.RegistryService.Explain:output_type -> supercluster.v1.ExplainResponse
-	51,  // 142: supercluster.v1.RegistryService.ExplainRoute:output_type -> supercluster.v1.ExplainRouteResponse
-	121, // [121:143] is the sub-list for method output_type
-	99,  // [99:121] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	71,  // 49: supercluster.v1.ListServicesResponse.copies:type_name -> supercluster.v1.Source
+	62,  // 50: supercluster.v1.DeleteServiceRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 51: supercluster.v1.DeleteServiceResponse.header:type_name -> supercluster.v1.WriteHeader
+	69,  // 52: supercluster.v1.ListInstancesRequest.health:type_name -> supercluster.v1.Health
+	64,  // 53: supercluster.v1.ListInstancesRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 54: supercluster.v1.ListInstancesResponse.header:type_name -> supercluster.v1.ReadHeader
+	67,  // 55: supercluster.v1.ListInstancesResponse.instances:type_name -> supercluster.v1.Instance
+	74,  // 56: supercluster.v1.PutRouteRequest.route:type_name -> supercluster.v1.Route
+	62,  // 57: supercluster.v1.PutRouteRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 58: supercluster.v1.PutRouteResponse.header:type_name -> supercluster.v1.WriteHeader
+	74,  // 59: supercluster.v1.PutRouteResponse.route:type_name -> supercluster.v1.Route
+	64,  // 60: supercluster.v1.GetRouteRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 61: supercluster.v1.GetRouteResponse.header:type_name -> supercluster.v1.ReadHeader
+	74,  // 62: supercluster.v1.GetRouteResponse.route:type_name -> supercluster.v1.Route
+	64,  // 63: supercluster.v1.ListRoutesRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 64: supercluster.v1.ListRoutesResponse.header:type_name -> supercluster.v1.ReadHeader
+	74,  // 65: supercluster.v1.ListRoutesResponse.routes:type_name -> supercluster.v1.Route
+	62,  // 66: supercluster.v1.DeleteRouteRequest.options:type_name -> supercluster.v1.WriteOptions
+	63,  // 67: supercluster.v1.DeleteRouteResponse.header:type_name -> supercluster.v1.WriteHeader
+	64,  // 68: supercluster.v1.LookupRequest.read:type_name -> supercluster.v1.ReadOptions
+	69,  // 69: supercluster.v1.Endpoint.health:type_name -> supercluster.v1.Health
+	71,  // 70: supercluster.v1.Endpoint.source:type_name -> supercluster.v1.Source
+	65,  // 71: supercluster.v1.LookupResponse.header:type_name -> supercluster.v1.ReadHeader
+	45,  // 72: supercluster.v1.LookupResponse.endpoints:type_name -> supercluster.v1.Endpoint
+	47,  // 73: supercluster.v1.LookupResponse.excluded:type_name -> supercluster.v1.ExcludedEndpoint
+	73,  // 74: supercluster.v1.LookupResponse.protocol:type_name -> supercluster.v1.Protocol
+	45,  // 75: supercluster.v1.ExcludedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
+	64,  // 76: supercluster.v1.ExplainRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 77: supercluster.v1.ExplainResponse.header:type_name -> supercluster.v1.ReadHeader
+	73,  // 78: supercluster.v1.ExplainResponse.protocol:type_name -> supercluster.v1.Protocol
+	54,  // 79: supercluster.v1.ExplainResponse.regions:type_name -> supercluster.v1.ExplainedRegion
+	55,  // 80: supercluster.v1.ExplainResponse.tiers:type_name -> supercluster.v1.ExplainedTier
+	57,  // 81: supercluster.v1.ExplainResponse.endpoints:type_name -> supercluster.v1.ExplainedEndpoint
+	59,  // 82: supercluster.v1.ExplainResponse.routes:type_name -> supercluster.v1.ExplainedRoute
+	58,  // 83: supercluster.v1.ExplainResponse.definition:type_name -> supercluster.v1.ExplainedRecord
+	60,  // 84: supercluster.v1.ExplainRouteRequest.headers:type_name -> supercluster.v1.ExplainRouteRequest.HeadersEntry
+	64,  // 85: supercluster.v1.ExplainRouteRequest.read:type_name -> supercluster.v1.ReadOptions
+	65,  // 86: supercluster.v1.ExplainRouteResponse.header:type_name -> supercluster.v1.ReadHeader
+	52,  // 87: supercluster.v1.ExplainRouteResponse.route:type_name -> supercluster.v1.MatchingRoute
+	52,  // 88: supercluster.v1.ExplainRouteResponse.others:type_name -> supercluster.v1.MatchingRoute
+	53,  // 89: supercluster.v1.ExplainRouteResponse.settings:type_name -> supercluster.v1.ExplainedSetting
+	58,  // 90: supercluster.v1.MatchingRoute.record:type_name -> supercluster.v1.ExplainedRecord
+	58,  // 91: supercluster.v1.ExplainedSetting.policy:type_name -> supercluster.v1.ExplainedRecord
+	1,   // 92: supercluster.v1.ExplainedRegion.state:type_name -> supercluster.v1.RegionState
+	68,  // 93: supercluster.v1.ExplainedRegion.cost:type_name -> google.protobuf.Duration
+	68,  // 94: supercluster.v1.ExplainedRegion.age:type_name -> google.protobuf.Duration
+	56,  // 95: supercluster.v1.ExplainedTier.localities:type_name -> supercluster.v1.ExplainedLocality
+	45,  // 96: supercluster.v1.ExplainedEndpoint.endpoint:type_name -> supercluster.v1.Endpoint
+	58,  // 97: supercluster.v1.ExplainedEndpoint.records:type_name -> supercluster.v1.ExplainedRecord
+	71,  // 98: supercluster.v1.ExplainedRecord.source:type_name -> supercluster.v1.Source
+	58,  // 99: supercluster.v1.ExplainedRoute.record:type_name -> supercluster.v1.ExplainedRecord
+	2,   // 100: supercluster.v1.TenantService.CreateTenant:input_type -> supercluster.v1.CreateTenantRequest
+	4,   // 101: supercluster.v1.TenantService.ListTenants:input_type -> supercluster.v1.ListTenantsRequest
+	6,   // 102: supercluster.v1.TenantService.DeleteTenant:input_type -> supercluster.v1.DeleteTenantRequest
+	8,   // 103: supercluster.v1.TenantService.CreateNamespace:input_type -> supercluster.v1.CreateNamespaceRequest
+	10,  // 104: supercluster.v1.TenantService.ListNamespaces:input_type -> supercluster.v1.ListNamespacesRequest
+	12,  // 105: supercluster.v1.TenantService.DeleteNamespace:input_type -> supercluster.v1.DeleteNamespaceRequest
+	14,  // 106: supercluster.v1.RegistryService.RegisterInstance:input_type -> supercluster.v1.RegisterInstanceRequest
+	16,  // 107: supercluster.v1.RegistryService.DeregisterInstance:input_type -> supercluster.v1.DeregisterInstanceRequest
+	18,  // 108: supercluster.v1.RegistryService.SetMaintenance:input_type -> supercluster.v1.SetMaintenanceRequest
+	21,  // 109: supercluster.v1.RegistryService.Heartbeat:input_type -> supercluster.v1.HeartbeatRequest
+	23,  // 110: supercluster.v1.RegistryService.PutService:input_type -> supercluster.v1.PutServiceRequest
+	25,  // 111: supercluster.v1.RegistryService.GetService:input_type -> supercluster.v1.GetServiceRequest
+	28,  // 112: supercluster.v1.RegistryService.ListServices:input_type -> supercluster.v1.ListServicesRequest
+	32,  // 113: supercluster.v1.RegistryService.DeleteService:input_type -> supercluster.v1.DeleteServiceRequest
+	34,  // 114: supercluster.v1.RegistryService.ListInstances:input_type -> supercluster.v1.ListInstancesRequest
+	36,  // 115: supercluster.v1.RegistryService.PutRoute:input_type -> supercluster.v1.PutRouteRequest
+	38,  // 116: supercluster.v1.RegistryService.GetRoute:input_type -> supercluster.v1.GetRouteRequest
+	40,  // 117: supercluster.v1.RegistryService.ListRoutes:input_type -> supercluster.v1.ListRoutesRequest
+	42,  // 118: supercluster.v1.RegistryService.DeleteRoute:input_type -> supercluster.v1.DeleteRouteRequest
+	44,  // 119: supercluster.v1.RegistryService.Lookup:input_type -> supercluster.v1.LookupRequest
+	48,  // 120: supercluster.v1.RegistryService.Explain:input_type -> supercluster.v1.ExplainRequest
+	50,  // 121: supercluster.v1.RegistryService.ExplainRoute:input_type -> supercluster.v1.ExplainRouteRequest
+	3,   // 122: supercluster.v1.TenantService.CreateTenant:output_type -> supercluster.v1.CreateTenantResponse
+	5,   // 123: supercluster.v1.TenantService.ListTenants:output_type -> supercluster.v1.ListTenantsResponse
+	7,   // 124: supercluster.v1.TenantService.DeleteTenant:output_type -> supercluster.v1.DeleteTenantResponse
+	9,   // 125: supercluster.v1.TenantService.CreateNamespace:output_type -> supercluster.v1.CreateNamespaceResponse
+	11,  // 126: supercluster.v1.TenantService.ListNamespaces:output_type -> supercluster.v1.ListNamespacesResponse
+	13,  // 127: supercluster.v1.TenantService.DeleteNamespace:output_type -> supercluster.v1.DeleteNamespaceResponse
+	15,  // 128: supercluster.v1.RegistryService.RegisterInstance:output_type -> supercluster.v1.RegisterInstanceResponse
+	17,  // 129: supercluster.v1.RegistryService.DeregisterInstance:output_type -> supercluster.v1.DeregisterInstanceResponse
+	19,  // 130: supercluster.v1.RegistryService.SetMaintenance:output_type -> supercluster.v1.SetMaintenanceResponse
+	22,  // 131: supercluster.v1.RegistryService.Heartbeat:output_type -> supercluster.v1.HeartbeatResponse
+	24,  // 132: supercluster.v1.RegistryService.PutService:output_type -> supercluster.v1.PutServiceResponse
+	26,  // 133: supercluster.v1.RegistryService.GetService:output_type -> supercluster.v1.GetServiceResponse
+	31,  // 134: supercluster.v1.RegistryService.ListServices:output_type -> supercluster.v1.ListServicesResponse
+	33,  // 135: supercluster.v1.RegistryService.DeleteService:output_type -> supercluster.v1.DeleteServiceResponse
+	35,  // 136: supercluster.v1.RegistryService.ListInstances:output_type -> supercluster.v1.ListInstancesResponse
+	37,  // 137: supercluster.v1.RegistryService.PutRoute:output_type -> supercluster.v1.PutRouteResponse
+	39,  // 138: supercluster.v1.RegistryService.GetRoute:output_type -> supercluster.v1.GetRouteResponse
+	41,  // 139: supercluster.v1.RegistryService.ListRoutes:output_type -> supercluster.v1.ListRoutesResponse
+	43,  // 140: supercluster.v1.RegistryService.DeleteRoute:output_type -> supercluster.v1.DeleteRouteResponse
+	46,  // 141: supercluster.v1.RegistryService.Lookup:output_type -> supercluster.v1.LookupResponse
+	49,  // 142: supercluster.v1.RegistryService.Explain:output_type -> supercluster.v1.ExplainResponse
+	51,  // 143: supercluster.v1.RegistryService.ExplainRoute:output_type -> supercluster.v1.ExplainRouteResponse
+	122, // [122:144] is the sub-list for method output_type
+	100, // [100:122] is the sub-list for method input_type
+	100, // [100:100] is the sub-list for extension type_name
+	100, // [100:100] is the sub-list for extension extendee
+	0,   // [0:100] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_registry_proto_init() }

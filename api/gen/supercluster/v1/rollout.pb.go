@@ -431,7 +431,9 @@ type ListRolloutsRequest struct {
 	// Limit: at most 5,000.
 	PageSize uint32 `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous response.
-	PageToken     string `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// If the caller's roles cover only some names, returns those rollouts instead of a denial.
+	AllowedOnly   bool `protobuf:"varint,8,opt,name=allowed_only,json=allowedOnly,proto3" json:"allowed_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -513,6 +515,13 @@ func (x *ListRolloutsRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListRolloutsRequest) GetAllowedOnly() bool {
+	if x != nil {
+		return x.AllowedOnly
+	}
+	return false
 }
 
 type ListRolloutsResponse struct {
@@ -1162,7 +1171,7 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\bprogress\x18\b \x01(\v2 .supercluster.v1.RolloutProgressR\bprogress\x120\n" +
 	"\x05since\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x127\n" +
 	"\tcandidate\x18\n" +
-	" \x01(\v2\x19.supercluster.v1.ResourceR\tcandidate\"\x99\x02\n" +
+	" \x01(\v2\x19.supercluster.v1.ResourceR\tcandidate\"\xbc\x02\n" +
 	"\x13ListRolloutsRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1b\n" +
@@ -1171,7 +1180,8 @@ const file_supercluster_v1_rollout_proto_rawDesc = "" +
 	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
 	"\tpage_size\x18\x06 \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xaf\x01\n" +
+	"page_token\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x12!\n" +
+	"\fallowed_only\x18\b \x01(\bR\vallowedOnly\"\xaf\x01\n" +
 	"\x14ListRolloutsResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12:\n" +
 	"\brollouts\x18\x02 \x03(\v2\x1e.supercluster.v1.RolloutStatusR\brollouts\x12&\n" +

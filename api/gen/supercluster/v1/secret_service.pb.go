@@ -132,8 +132,11 @@ type PutSecretRequest struct {
 	// With `expires`: treats that time as a result of the secret's `ttl`, so that later versions do not
 	// inherit it. Imports set it.
 	ExpiresFromTtl bool `protobuf:"varint,20,opt,name=expires_from_ttl,json=expiresFromTtl,proto3" json:"expires_from_ttl,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With `merge`: the fields of `value` that keep the JSON type that they have in the current
+	// version. The write is rejected if the new text is not of that type. A new field is a string.
+	KeepTypes     []string `protobuf:"bytes,21,rep,name=keep_types,json=keepTypes,proto3" json:"keep_types,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutSecretRequest) Reset() {
@@ -290,6 +293,13 @@ func (x *PutSecretRequest) GetExpiresFromTtl() bool {
 		return x.ExpiresFromTtl
 	}
 	return false
+}
+
+func (x *PutSecretRequest) GetKeepTypes() []string {
+	if x != nil {
+		return x.KeepTypes
+	}
+	return nil
 }
 
 // SecretSettings has the fields of Secret that users write, with the same meaning.
@@ -1433,7 +1443,7 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
 	"\x11BinaryFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xeb\x05\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x95\x06\n" +
 	"\x10PutSecretRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -1456,7 +1466,9 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\rremove_labels\x18\x12 \x03(\tR\fremoveLabels\x12\x1f\n" +
 	"\vupdate_only\x18\x13 \x01(\bR\n" +
 	"updateOnly\x12(\n" +
-	"\x10expires_from_ttl\x18\x14 \x01(\bR\x0eexpiresFromTtlB\x11\n" +
+	"\x10expires_from_ttl\x18\x14 \x01(\bR\x0eexpiresFromTtl\x12(\n" +
+	"\n" +
+	"keep_types\x18\x15 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\tkeepTypesB\x11\n" +
 	"\x0f_expect_version\"\x82\x03\n" +
 	"\x0eSecretSettings\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x12C\n" +

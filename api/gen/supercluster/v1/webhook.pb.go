@@ -246,7 +246,9 @@ type ListWebhookStatusRequest struct {
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// Selects one webhook. If it is empty, all webhooks in the namespace are listed.
-	Name          string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// If the caller's roles cover only some names, returns those webhooks instead of a denial.
+	AllowedOnly   bool `protobuf:"varint,4,opt,name=allowed_only,json=allowedOnly,proto3" json:"allowed_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -300,6 +302,13 @@ func (x *ListWebhookStatusRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *ListWebhookStatusRequest) GetAllowedOnly() bool {
+	if x != nil {
+		return x.AllowedOnly
+	}
+	return false
 }
 
 type ListWebhookStatusResponse struct {
@@ -927,11 +936,12 @@ const file_supercluster_v1_webhook_proto_rawDesc = "" +
 	"\x06paused\x18\r \x01(\bR\x06paused\x122\n" +
 	"\x06sealed\x18\x0e \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
-	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\x7f\n" +
+	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"\xa2\x01\n" +
 	"\x18ListWebhookStatusRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1b\n" +
-	"\x04name\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04name\"\x87\x01\n" +
+	"\x04name\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18?R\x04name\x12!\n" +
+	"\fallowed_only\x18\x04 \x01(\bR\vallowedOnly\"\x87\x01\n" +
 	"\x19ListWebhookStatusResponse\x12:\n" +
 	"\bwebhooks\x18\x01 \x03(\v2\x1e.supercluster.v1.WebhookStatusR\bwebhooks\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1a\n" +

@@ -147,7 +147,11 @@ func leaseTable(t *cli.Table, all ...*pb.Lease) {
 		if l.GetKeepKeys() {
 			keys += " (kept)"
 		}
-		remaining := l.GetRemaining().AsDuration().Truncate(100 * time.Millisecond)
-		t.Add(leaseText(l.GetId()), l.GetTtl().AsDuration().String(), remaining.String(), keys, cli.OrDash(l.GetOwner()))
+		ttl, remaining := l.GetTtl().AsDuration().String(), l.GetRemaining().AsDuration().Truncate(100*time.Millisecond).String()
+		if l.GetSession().GetNoTtl() {
+			ttl, remaining = "-", "-"
+		}
+		t.Add(leaseText(l.GetId()), ttl, remaining, keys, cli.OrDash(l.GetOwner()))
+		noteSession(t, l.GetId(), l.GetSession())
 	}
 }

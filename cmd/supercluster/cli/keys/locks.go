@@ -39,8 +39,28 @@ func lockTable(t *cli.Table, all []*pb.Lock) {
 	for _, l := range all {
 		for _, h := range l.GetHolders()[:min(len(l.GetHolders()), 1)] {
 			t.Add(l.GetName(), fmt.Sprintf("%d/%d", len(l.GetHolders()), l.GetLimit()), number(uint64(l.GetWaiterCount())),
-				number(h.GetToken()), leaseText(h.GetLease()), cli.OrDash(string(h.GetValue())))
+				tokenText(h), leaseText(h.GetLease()), cli.OrDash(string(h.GetValue())))
+			noteSession(t, h.GetLease(), h.GetSession())
 		}
+	}
+}
+
+// tokenText returns the fencing token of a contender. A Consul session has none.
+func tokenText(c *pb.Contender) string {
+	if c.GetSession() != nil {
+		return "-"
+	}
+	return number(c.GetToken())
+}
+
+// noteSession names the Consul session of a lease, if it has one.
+func noteSession(t *cli.Table, lease int64, s *pb.LeaseSession) {
+	switch {
+	case s == nil:
+	case s.GetNode() == "":
+		t.Note("lease %s is the Consul session %s", leaseText(lease), s.GetId())
+	default:
+		t.Note("lease %s is the Consul session %s, named %q, on node %q", leaseText(lease), s.GetId(), s.GetName(), s.GetNode())
 	}
 }
 
@@ -57,7 +77,15 @@ func locksGetCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.Print(r.GetLock(), func(t *cli.Table) { queueTable(t, r.GetLock()) })
+			l, other := r.GetLock(), r.GetSessionLock()
+			if len(l.GetHolders()) == 0 && other != nil {
+				l, other = other, nil
+			}
+			return a.Print(l, func(t *cli.Table) {
+				if queueTable(t, l); other != nil {
+					t.Note("a Consul session holds a separate lock with this name; `supercluster locks list` shows both")
+				}
+			})
 		})
 	}
 	return cmd
@@ -71,7 +99,8 @@ func queueTable(t *cli.Table, l *pb.Lock) {
 	t.Header = []string{"STATE", "TOKEN", "LEASE", "VALUE"}
 	add := func(state string, all []*pb.Contender) {
 		for _, c := range all {
-			t.Add(state, number(c.GetToken()), leaseText(c.GetLease()), cli.OrDash(string(c.GetValue())))
+			t.Add(state, tokenText(c), leaseText(c.GetLease()), cli.OrDash(string(c.GetValue())))
+			noteSession(t, c.GetLease(), c.GetSession())
 		}
 	}
 	add("holding", l.GetHolders())

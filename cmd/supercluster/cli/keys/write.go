@@ -48,6 +48,7 @@ Without --lease or --keep-lease, the key is detached from its lease.`,
 	f.StringVar(&p.lease, "lease", "", "ID of a lease, in hex; the key is deleted when the lease ends")
 	f.BoolVar(&p.keepValue, "keep-value", false, "keep the current value; the key must exist")
 	f.BoolVar(&p.keepLease, "keep-lease", false, "keep the current lease; the key must exist")
+	keepFlags := f.Bool("keep-flags", false, "keep the flags and the lock index that Consul clients see; requires --if-revision")
 	f.BoolVar(&p.create, "create", false, "fail if the key exists")
 	conditions, message := addConditionFlags(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -58,13 +59,15 @@ Without --lease or --keep-lease, the key is detached from its lease.`,
 		compare, err := conditions.compares(cmd, put.GetKey())
 		if p.create && err == nil {
 			compare = append(compare, &pb.KeyCompare{Range: &pb.KeyRange{Key: put.GetKey()}, Target: pb.Compare_TARGET_VERSION})
-			err = cli.RejectFlags(cmd, "cannot be combined with --create", "if-revision", "keep-value", "keep-lease")
+			err = cli.RejectFlags(cmd, "cannot be combined with --create", "if-revision", "keep-value", "keep-lease", "keep-flags")
 		}
 		if err != nil {
 			return err
 		}
 		return write(a, cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
-			r, err := pb.NewKVServiceClient(c.Writes).PutKey(ctx, &pb.PutKeyRequest{Tenant: c.Tenant, Namespace: c.Namespace, Put: put, Compare: compare, Options: options})
+			r, err := pb.NewKVServiceClient(c.Writes).PutKey(ctx, &pb.PutKeyRequest{
+				Tenant: c.Tenant, Namespace: c.Namespace, Put: put, Compare: compare, Options: options, KeepFlags: *keepFlags,
+			})
 			if err != nil {
 				return err
 			}

@@ -41,6 +41,7 @@ type putFlags struct {
 	ttl              lifetime
 	expires, regions string
 	fromFile         []string
+	json, keepTypes  []string
 	settings         pb.SecretSettings
 }
 
@@ -60,6 +61,8 @@ func (p *putFlags) add(cmd *cobra.Command) {
 	f.StringArrayVar(&p.fromFile, "from-file", nil, "read fields from this .env, JSON or YAML `file`; - is standard input")
 	f.BoolVar(&p.merge, "merge", false, "keep the other fields and the expiry of the current version")
 	f.StringArrayVar(&p.remove, "remove", nil, "remove this field and keep the others (repeatable)")
+	f.StringArrayVar(&p.json, "json-field", nil, "store this `field` as a JSON number, boolean, null, list or object (repeatable)")
+	f.StringArrayVar(&p.keepTypes, "keep-type", nil, "with --merge, keep the JSON type of this `field` (repeatable)")
 	f.BoolVar(&p.create, "create", false, "fail if the secret already has a value (alias --create-only)")
 	p.ifVersion = ifVersionFlag(cmd)
 	f.Var(&p.ttl, "ttl", "lifetime of this version, such as 12h or 30d")
@@ -103,6 +106,9 @@ func putCommand(a *cli.App) *cobra.Command {
 			if request.Value, err = flags.readValue(cmd.Context(), a, fields); err != nil {
 				return err
 			}
+			request.Value.JsonFields = append(request.Value.JsonFields, flags.json...)
+		} else if len(flags.json) > 0 {
+			return fault.Field("--json-field", "requires a value for the field")
 		}
 		// Creating an empty secret would report success and withdraw nothing.
 		request.UpdateOnly = request.GetValue() == nil && slices.Equal(request.GetUpdate(), []string{"regions"}) && len(request.GetSettings().GetRegions()) == 0
@@ -197,6 +203,7 @@ func (p *putFlags) parse(cmd *cobra.Command, args []string, canPrompt bool) (*pb
 func (p *putFlags) request(cmd *cobra.Command, name string) (*pb.PutSecretRequest, error) {
 	r := &pb.PutSecretRequest{
 		Name: name, Merge: p.merge || len(p.remove) > 0, RemoveFields: p.remove, ExpectVersion: p.ifVersion(), Ttl: cli.OptionalDuration(time.Duration(p.ttl)),
+		KeepTypes: p.keepTypes,
 	}
 	switch {
 	case p.create && (r.GetExpectVersion() != 0 || r.GetMerge()):
