@@ -266,3 +266,22 @@ test("an entry of another region names its home, and is saved there @long", asyn
   await perform(page, "Delete");
   await expect(editor(page)).toBeHidden();
 });
+
+test("Ctrl-F searches the lines that the editor has not drawn", async ({ page, dev }) => {
+  const entries = await namespace(dev, "haystack");
+  await entries.put(
+    "long",
+    Array.from({ length: 1500 }, (_, n) => (n === 899 ? "a/needle" : `line ${n + 1}`)).join("\n"),
+  );
+  await page.goto(entries.url("long"));
+  await expect(editor(page)).toContainText("line 1");
+  await expect(editor(page)).not.toContainText("needle");
+  await page.keyboard.press("Control+f");
+  await expect(page.getByRole("textbox", { name: "Find" })).toBeFocused();
+  await page.keyboard.type("a/needle");
+  await page.keyboard.press("Enter");
+  await expect(editor(page).getByText("a/needle")).toBeInViewport();
+  if (process.env.SCREENSHOTS) await review(page, "config-search");
+  await page.keyboard.press("Escape");
+  await expect(editor(page)).toBeFocused();
+});

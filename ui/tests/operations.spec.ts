@@ -93,6 +93,10 @@ test("backups show their schedules and problems, and a reader can change nothing
   await expect(page.getByRole("link", { name: /Edit|Create schedule/ })).toHaveCount(0);
   await dev.sh("for name in nightly broken; do supercluster delete backup-schedule $name; done");
   await expect(page.getByText("No backups are scheduled")).toBeVisible();
+
+  await dev.sh((await page.getByTestId("command").textContent())!);
+  expect(await dev.sh("find backups -type f -name '*.scbackup'")).not.toBe("");
+  expect(await dev.sh("find . -type d -name '*.scbackup'")).toBe("");
 });
 
 test("certificates are listed with their expiry @long", async ({ page, dev }) => {

@@ -263,3 +263,14 @@ test("instances from Consul show their node and long tags, and enter and leave m
   await expect(page.getByRole("table", { name: "Nodes" })).toContainText("reboot");
   await expect(page.getByRole("button", { name: /Register instance|Drain/ })).toHaveCount(0);
 });
+
+test("a mesh policy is listed among the policies of its service", async ({ page, dev }) => {
+  await dev.sh(`supercluster namespace create locked
+    supercluster service register billing-api --address 127.0.0.1 --port 9 -n locked`);
+  await dev.apply(
+    "{kind: mesh, name: lockdown, target: {kind: service, name: billing-api}, mtls: strict, default_action: deny}",
+    "-n locked",
+  );
+  await page.goto(dev.url("services/billing-api?tab=policies&namespace=locked"));
+  await expect(page.getByRole("row", { name: /^lockdown mesh service billing-api/ })).toBeVisible();
+});

@@ -1,5 +1,5 @@
 import { editor, replaceText } from "./editing";
-import { expect, test } from "./fixtures";
+import { expect, review, test } from "./fixtures";
 import { Server } from "./server";
 
 // The test cuts a link, so it has regions of its own.
@@ -36,4 +36,51 @@ test("open pages show the age of copies during a cut, and recover after it @long
   await expect(editor(page)).toHaveText("2");
   await page.getByRole("button", { name: "Save" }).click();
   await expect(page.getByRole("dialog")).toContainText("for a CLI connected to dc2");
+});
+
+test("every page with an old copy says so @long", async ({ page }) => {
+  test.slow();
+  const dev = `--admin 127.0.0.1:${8505 + regions.offset}`;
+  await regions.sh(
+    `supercluster service register reviews --address 127.0.0.1 --port ${8500 + regions.offset} --check tcp
+     supercluster route put reviews --host reviews.example --service reviews
+     supercluster flag set reviews on
+     supercluster secret put reviews password=x --regions dc2`,
+  );
+  await regions.apply("{kind: intention, name: reviews, source: web, destination: reviews, action: allow}");
+  const paths = [
+    "flags",
+    "secrets",
+    "secrets/reviews",
+    "resources/secret",
+    "mesh?tab=intentions",
+    "traffic",
+    "services/reviews?tab=checks",
+    "services",
+  ];
+  const [main, status] = [page.getByRole("main"), page.getByTestId("connection")];
+  const note = page.getByText(/The copy from dc1 is [\d.]+ (s|min) old/);
+  const health = main.getByRole("row", { name: /reviews|tcp/ }).getByText(/^Passing/);
+  for (const path of paths) {
+    await page.goto(regions.url(path, 2));
+    await expect(main).toContainText("reviews");
+    await expect(page.getByText("The copy from")).toBeHidden();
+  }
+  await expect(health).toHaveText("Passing");
+
+  await regions.sh(`supercluster dev cut dc1 dc2 ${dev}`);
+  await expect(health).toHaveText(/Passing, .* old/, { timeout: 40_000 });
+  await expect(health).not.toHaveClass(/good/);
+  await review(page, "services-stale");
+  for (const path of ["", ...paths]) {
+    await page.goto(regions.url(path, 2));
+    await expect(note, path).toBeVisible();
+    await expect(status).toContainText("Old copies");
+    if (path.startsWith("services")) await expect(health).toHaveText(/Passing, .* old/);
+  }
+
+  await regions.sh(`supercluster dev heal ${dev}`);
+  await expect(health).toHaveText("Passing", { timeout: 40_000 });
+  await expect(note).toBeHidden();
+  await expect(status).toContainText("Live");
 });

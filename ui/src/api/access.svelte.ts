@@ -1,8 +1,10 @@
 // Asks the server which actions the user may perform. The server still authorizes each request.
+import { untrack } from "svelte";
 import { scope } from "../shell/router.svelte";
 import { onChange } from "./changes.svelte";
 import { request } from "./http";
 import { session } from "./session.svelte";
+import type { BatchCheckAccessResponse, PartialAccess } from "./types";
 
 interface Check {
   verb: string;
@@ -12,13 +14,28 @@ interface Check {
   namespace: string;
 }
 
+export interface Where {
+  tenant?: string;
+  namespace?: string;
+}
+
+/** True or false for all names, or the names that are allowed. */
+type Answer = boolean | PartialAccess;
+
 const batchSize = 256;
 const maxRemembered = 2048;
 
-let answers = $state.raw<Record<string, boolean>>({});
+let answers = $state.raw<Record<string, Answer>>({});
 let asked: Record<string, Check> = {};
 let waiting: string[] = [];
 let generation = 0;
+let listable: Record<string, Promise<Answer[]> | undefined> = {};
+
+async function send(checks: Check[]): Promise<Answer[]> {
+  const options = { body: { checks }, repeatable: true };
+  const { allowed, partial = [] } = await request<BatchCheckAccessResponse>("POST", "/access-checks", options);
+  return allowed.map((all, index) => partial.find(({ check }) => check === index) ?? all);
+}
 
 async function flush(): Promise<void> {
   const keys = waiting.splice(0, batchSize);
@@ -26,8 +43,7 @@ async function flush(): Promise<void> {
   if (waiting.length) void flush();
   const started = generation;
   try {
-    const body = { checks: keys.map((key) => asked[key]) };
-    const { allowed } = await request<{ allowed: boolean[] }>("POST", "/access-checks", { body, repeatable: true });
+    const allowed = await send(keys.map((key) => asked[key]));
     if (started !== generation) return;
     answers = { ...answers, ...Object.fromEntries(keys.map((key, i) => [key, allowed[i]])) };
   } catch {
@@ -38,6 +54,7 @@ async function flush(): Promise<void> {
 onChange((changes) => {
   if (changes !== "all" && !changes.some(({ kind }) => kind === "role" || kind === "binding")) return;
   generation++;
+  listable = {};
   waiting = Object.keys(asked);
   if (waiting.length > maxRemembered) [asked, waiting, answers] = [{}, [], {}];
   void flush();
@@ -51,7 +68,7 @@ export function mayListSomewhere(kind: string): boolean | undefined {
       namespace,
     })),
   );
-  const results = [{}, ...bound].map((where) => may("list", kind, "", where));
+  const results = [{}, ...bound].map((where) => maySome("list", kind, where));
   return results.includes(true) || (results.includes(undefined) ? undefined : false);
 }
 
@@ -59,12 +76,37 @@ export function mayListSomewhere(kind: string): boolean | undefined {
  * Reports whether the user may use a verb, by default in the current tenant and namespace. The
  * result is reactive, and undefined until the server has responded.
  */
-export function may(
-  verb: string,
-  kind: string,
-  name = "",
-  where: { tenant?: string; namespace?: string } = {},
-): boolean | undefined {
+export function may(verb: string, kind: string, name = "", where: Where = {}): boolean | undefined {
+  const answer = ask(verb, kind, name, where);
+  return answer && answer === true;
+}
+
+/** Like `may`, for at least one name. */
+export function maySome(verb: string, kind: string, where: Where = {}): boolean | undefined {
+  const answer = ask(verb, kind, "", where);
+  return answer && true;
+}
+
+/** Returns the names that the user may list, if those are some but not all. The result is reactive. */
+export function limitOf(kind: string, where: Where = {}): PartialAccess | undefined {
+  const answer = ask("list", kind, "", where);
+  return typeof answer === "object" ? answer : undefined;
+}
+
+/** Like `limitOf`, for a query. It waits for the server, and other checks do not repeat the query. */
+export async function listableNames(kind: string, where: Where): Promise<PartialAccess | undefined> {
+  const check = { verb: "list", kind, name: "", tenant: where.tenant ?? "", namespace: where.namespace ?? "" };
+  const key = JSON.stringify([untrack(() => session.epoch), check]);
+  try {
+    const [answer] = await (listable[key] ??= send([check]));
+    return typeof answer === "object" ? answer : undefined;
+  } catch (error) {
+    listable[key] = undefined;
+    throw error;
+  }
+}
+
+function ask(verb: string, kind: string, name: string, where: Where): Answer | undefined {
   const check = { verb, kind, name, tenant: scope.tenant, namespace: scope.namespace, ...where };
   const key = JSON.stringify([session.epoch, check]);
   if (!asked[key]) {

@@ -70,7 +70,22 @@
     textarea?.focus();
     textarea?.setSelectionRange(start, start);
   }
+
+  /**
+   * The editor draws only the lines in view, so the browser cannot search it. Pressing the shortcut
+   * again in the search field opens the browser's own search.
+   */
+  function find(event: KeyboardEvent): void {
+    const modifier = /Mac|iP/.test(navigator.platform) ? event.metaKey : event.ctrlKey;
+    if (!editor || !modifier || event.key.toLowerCase() !== "f" || event.altKey || event.shiftKey) return;
+    const [target] = event.composedPath();
+    if (document.querySelector("dialog[open]") || (target instanceof Element && target.closest(".cm-search"))) return;
+    event.preventDefault();
+    editor.openSearch();
+  }
 </script>
+
+<svelte:window onkeydown={find} />
 
 <div class="editor" dir="ltr">
   {#if failed}

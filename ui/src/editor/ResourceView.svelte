@@ -34,7 +34,7 @@
   {:else}
     <Load query={current}>
       {#snippet children(stored)}
-        <StaleCopies {kind} rows={stored ? [stored] : []} />
+        <StaleCopies kind={kind.name} rows={stored ? [stored] : []} />
         <EditCard {kind} {target} {asValue} {stored} onread={(newer) => (current.data = newer)} />
       {/snippet}
     </Load>

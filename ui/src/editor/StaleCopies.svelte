@@ -1,14 +1,25 @@
 <!-- Warns about the old copies in a list. One resource stands for all that have the same home. -->
 <script lang="ts">
   import { localLabel } from "../api/session.svelte";
-  import type { KindInfo } from "../api/types";
-  import { targetOf } from "./kinds";
   import StaleCopy from "./StaleCopy.svelte";
 
-  let { kind, rows }: { kind: KindInfo; rows: { name: string; region?: string }[] } = $props();
+  /** A row names its home in `region` or `source`. It can have another kind than the list. */
+  interface Row {
+    name: string;
+    kind?: string;
+    namespace?: string;
+    region?: string;
+    source?: { region: string };
+  }
+  let { kind = "", rows = [] }: { kind?: string; rows?: Row[] } = $props();
 
-  const copies = $derived(rows.filter(({ region }) => region && region !== localLabel()));
-  const samples = $derived(Object.fromEntries(copies.map(({ region, name }) => [String(region), name])));
+  const samples = $derived(Object.fromEntries(rows.map((row) => [row.region ?? row.source?.region ?? "", row])));
 </script>
 
-{#each Object.entries(samples) as [region, name] (region)}<StaleCopy {kind} target={targetOf(kind, name)} />{/each}
+{#each Object.entries(samples) as [region, row] (region)}
+  {#if region && region !== localLabel()}<StaleCopy
+      kind={row.kind ?? kind}
+      name={row.name}
+      namespace={row.namespace}
+    />{/if}
+{/each}

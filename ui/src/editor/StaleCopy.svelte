@@ -1,26 +1,24 @@
 <!-- Warns while the local copy of another region's resource is old. -->
 <script lang="ts">
   import { query } from "../api/query.svelte";
-  import type { KindInfo } from "../api/types";
-  import { duration, seconds } from "../components/format";
-  import { allowed } from "./kinds";
-  import { readSource } from "./read";
-  import type { Target } from "./types";
+  import { allowed, findKind, targetOf } from "./kinds";
+  import { readCopy } from "./read";
+  import StaleNote from "./StaleNote.svelte";
 
-  let { kind, target }: { kind: KindInfo; target: Target } = $props();
+  const props: { kind: string; name: string; namespace?: string } = $props();
+  // These change only with their values, and not each time that the parent reads its list.
+  const { kind, name, namespace } = $derived(props);
 
-  /** The age in seconds that a copy does not reach while its home region is reachable. */
-  const oldAge = 10;
-
-  const source = query(() => (allowed("get", target) ? readSource(kind, target) : undefined), {
-    poll: 2000,
-    keep: true,
-  });
+  const info = query(() => findKind(kind));
+  const target = $derived(info.data && { ...targetOf(info.data, name), ...(namespace && { namespace }) });
+  const mayGet = $derived(target ? allowed("get", target) : undefined);
+  const copy = query(
+    () => (info.data && target && mayGet !== undefined ? readCopy(info.data, target, mayGet) : undefined),
+    {
+      poll: 2000,
+      keep: true,
+    },
+  );
 </script>
 
-{#if source.data && (seconds(source.data.age) ?? Infinity) > oldAge}
-  {@const { region, age } = source.data}
-  <p class="note warning">
-    The copy from {region} is {age ? `${duration(age)} old` : "of unknown age"}. Newer changes in {region} are not shown.
-  </p>
-{/if}
+<StaleNote copies={[copy.data]} />

@@ -11,6 +11,7 @@ import {
 } from "@codemirror/language";
 import { toml } from "@codemirror/legacy-modes/mode/toml";
 import { type Diagnostic, lintGutter, setDiagnostics } from "@codemirror/lint";
+import { openSearchPanel, search, searchKeymap } from "@codemirror/search";
 import { Annotation, Compartment, EditorState, type Extension, type Text } from "@codemirror/state";
 import { EditorView, highlightActiveLineGutter, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
@@ -28,6 +29,7 @@ export interface CodeEditor {
   setText(text: string): void;
   setProblems(problems: Problem[]): void;
   goTo(line: number, column: number): void;
+  openSearch(): void;
   destroy(): void;
 }
 
@@ -61,6 +63,21 @@ const theme = EditorView.theme({
   "&.cm-focused .cm-activeLineGutter": { color: "var(--code-text)" },
   ".cm-specialChar": { color: "var(--code-error)" },
   ".cm-tooltip": { background: "var(--code-gutter)", border: "1px solid var(--code-border)", maxWidth: "36rem" },
+  ".cm-panels": { background: "var(--code-gutter)", color: "var(--code-text)", borderColor: "var(--code-border)" },
+  ".cm-panel.cm-search": { padding: "6px 32px 6px 12px" },
+  ".cm-panel.cm-search label": { display: "inline-block", fontSize: "inherit" },
+  ".cm-panel.cm-search [name=close]": { top: "6px", width: "24px", height: "24px", color: "inherit" },
+  ".cm-textfield, .cm-button, .cm-button:active": {
+    background: "none",
+    color: "inherit",
+    font: "inherit",
+    border: "1px solid var(--code-border)",
+    borderRadius: "4px",
+  },
+  // The editor has only one selection, so it cannot select all matches.
+  ".cm-search [name=select]": { display: "none" },
+  ".cm-searchMatch": { background: "none", outline: "1px solid var(--code-literal)" },
+  ".cm-searchMatch-selected": { background: "var(--code-gutter)", outlineWidth: "2px" },
   ".cm-lint-marker": { width: "0.8em", height: "0.8em", marginTop: "0.4em" },
 });
 
@@ -126,7 +143,13 @@ export function mount(
       syntaxHighlighting(highlighting),
       theme,
       replaceSelection,
-      keymap.of([...defaultKeymap, ...historyKeymap]),
+      search({ top: true, literal: true }),
+      // Editor.svelte handles Mod-f for the whole page.
+      keymap.of([
+        ...searchKeymap.filter(({ key }) => ["F3", "Mod-g", "Escape"].includes(key ?? "")),
+        ...defaultKeymap,
+        ...historyKeymap,
+      ]),
       configured.of(configuration(settings)),
       EditorView.updateListener.of((update) => {
         if (update.docChanged && !update.transactions.some((t) => t.annotation(external)))
@@ -153,6 +176,7 @@ export function mount(
       view.dispatch({ selection: { anchor: offset(view.state.doc, line, column) }, scrollIntoView: true });
       view.focus();
     },
+    openSearch: () => void openSearchPanel(view),
     destroy: () => view.destroy(),
   };
 }

@@ -7,12 +7,14 @@ import type {
   KindInfo,
   ListConfigHistoryResponse,
   ListResourceHistoryResponse,
+  ListResourcesResponse,
   Meta,
   Resource,
   Source,
 } from "../api/types";
 import { enumText } from "../components/format";
 import { placeOf } from "./kinds";
+import type { Copy } from "./stale.svelte";
 import { fromBase64 } from "./text";
 import { languages, type Content, type Stored, type Target, type Version } from "./types";
 
@@ -40,7 +42,7 @@ export function versionOf(kind: KindInfo, resource: Resource): Version {
     name: name ?? (prefix || "/"),
     id,
     revision: source?.revision ?? id,
-    region: source?.region ?? meta?.region ?? "",
+    region: resource.secret?.status?.home || (source?.region ?? meta?.region ?? ""),
     author: resource.author,
     time: resource.time,
     message: resource.message,
@@ -87,9 +89,14 @@ export async function read(kind: KindInfo, target: Target, asValue: boolean, ses
   return { ...versionOf(kind, resource), ...content };
 }
 
-/** Reads where a resource was written, and the age of the local copy. */
-export async function readSource(kind: KindInfo, target: Target): Promise<Source | undefined> {
-  const { resource } = await api.get<GetResourceResponse>(`/resources/${pathOf(target)}`, placeOf(target));
+/** Reads where a resource was written, and the age of the local copy. Without `mayGet`, it uses a list. */
+export async function readCopy(kind: KindInfo, target: Target, mayGet: boolean): Promise<Copy | undefined> {
+  const first = { ...placeOf(target), prefix: target.name, page_size: 1 };
+  const resource = mayGet
+    ? (await api.get<GetResourceResponse>(`/resources/${pathOf(target)}`, placeOf(target))).resource
+    : (await api.get<ListResourcesResponse>(`/resources/${kind.name}`, first)).resources.at(0);
+  const { status, source } = resource?.secret ?? {};
+  if (status?.home) return { region: status.home, age: source?.home_age };
   return resource && sourceOf(commonOf(kind, resource));
 }
 

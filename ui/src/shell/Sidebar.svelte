@@ -4,6 +4,7 @@
   import { session } from "../api/session.svelte";
   import Badge from "../components/Badge.svelte";
   import Icon from "../components/Icon.svelte";
+  import { staleNotes } from "../editor/stale.svelte";
   import logo from "./logo.svg";
   import { pages } from "./pages";
   import { href, route } from "./router.svelte";
@@ -14,8 +15,10 @@
   const states = {
     connecting: { tone: "neutral", text: "Connecting" },
     live: { tone: "good", text: "Live" },
+    stale: { tone: "warning", text: "Old copies" },
     lost: { tone: "bad", text: "Offline" },
   } as const;
+  const { tone, text } = $derived(states[connection.state === "live" && staleNotes.count ? "stale" : connection.state]);
 </script>
 
 <svelte:window onkeydown={(event) => event.key === "Escape" && (open = false)} />
@@ -42,7 +45,7 @@
       <strong>{session.user?.region}</strong>
       {#if servers.node}<span class="muted">· {servers.node}</span>{/if}
     </span>
-    <Badge tone={states[connection.state].tone}>{states[connection.state].text}</Badge>
+    <Badge {tone}>{text}</Badge>
   </p>
 </nav>
 

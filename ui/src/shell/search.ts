@@ -1,5 +1,5 @@
 // Turns pages, proxies and the results of the search API into links.
-import { may } from "../api/access.svelte";
+import { maySome } from "../api/access.svelte";
 import type { KindInfo, Proxy, SearchResult } from "../api/types";
 import { pluralTitle } from "../editor/kinds";
 import { pages } from "./pages";
@@ -28,7 +28,12 @@ function linkTo({ kind, tenant, namespace, name }: SearchResult): string {
   return href(kind === "config" ? ["config", name] : ["resources", kind, name], where);
 }
 
-export const recordHit = (r: SearchResult): Hit => ({ kind: r.kind, name: r.name, place: placeOf(r), href: linkTo(r) });
+export const recordHit = (r: SearchResult): Hit => ({
+  kind: r.kind,
+  name: r.consul_name || r.name,
+  place: placeOf(r),
+  href: linkTo(r),
+});
 
 /** `text` is in lower case, here and below. */
 export const pageHits = (text: string): Hit[] =>
@@ -39,7 +44,7 @@ export const pageHits = (text: string): Hit[] =>
 /** Returns the lists of the kinds whose name matches. */
 export const kindHits = (text: string, kinds: KindInfo[]): Hit[] =>
   kinds
-    .filter(({ name, plural }) => (plural.toLowerCase().includes(text) || name.includes(text)) && may("list", name))
+    .filter(({ name, plural }) => (plural.toLowerCase().includes(text) || name.includes(text)) && maySome("list", name))
     .slice(0, perKind)
     .map((kind) => ({
       kind: "page",
@@ -62,7 +67,7 @@ export const proxyHits = (text: string, proxies: Proxy[]): Hit[] =>
 /** Puts exact matches first, then names that start with the text. */
 export function ranked(text: string, hits: Hit[]): Hit[] {
   const rank = ({ kind, name }: Hit): number => {
-    const own = (kind === "instance" && !text.includes("/") ? name.split("/")[1] : name).toLowerCase();
+    const own = (kind === "instance" && !text.includes("/") ? (name.split("/")[1] ?? name) : name).toLowerCase();
     return own === text ? 0 : own.startsWith(text) ? 1 : 2;
   };
   return hits.sort((a, b) => rank(a) - rank(b));

@@ -4,6 +4,7 @@
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
@@ -53,6 +54,7 @@
 {#if seesBindings}
   <Card title="Bindings" description="A binding grants roles to tokens, users and groups." flush>
     {#snippet actions()}{@render create("binding")}{/snippet}
+    <Limited kind="binding" />
     <Load query={bindings}>
       {#snippet children(rows)}
         <Table
@@ -90,6 +92,7 @@
 
 <Card title="Roles" description="A request is allowed if any rule of a granted role matches it." flush>
   {#snippet actions()}{@render create("role")}{/snippet}
+  <Limited kind="role" />
   <Load query={roles}>
     {#snippet children(rows)}
       <Table

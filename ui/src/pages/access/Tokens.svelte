@@ -1,5 +1,7 @@
 <script lang="ts">
+  import { may } from "../../api/access.svelte";
   import { api, listAll } from "../../api/http";
+  import { allowedOnly } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import type { CreateTokenResponse, ListTokensResponse } from "../../api/types";
   import { act } from "../../components/action.svelte";
@@ -8,21 +10,22 @@
   import Command from "../../components/Command.svelte";
   import Empty from "../../components/Empty.svelte";
   import Field from "../../components/Field.svelte";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import { tenantsFor, wholeRegion } from "./permissions";
   import { reach, tenantFlags } from "./rbac";
   import TokenTable from "./TokenTable.svelte";
 
-  const list = (tenant: string, logins = false) =>
-    listAll("/tokens", { tenant, logins }, (page: ListTokensResponse) => page.tokens);
+  const list = async (tenant: string, logins = false) =>
+    listAll("/tokens", await allowedOnly("token", { tenant, logins }), (page: ListTokensResponse) => page.tokens);
   const live = { on: ["token", "binding"], keep: true };
   const tokens = query(
     async () => (await Promise.all(tenantsFor("list", "token").map((tenant) => list(tenant)))).flat(),
     live,
   );
   const logins = query(
-    () => (tenantsFor("list", "token").includes(wholeRegion) ? list(wholeRegion, true) : undefined),
+    () => (may("list", "token", "", { tenant: wholeRegion }) ? list(wholeRegion, true) : undefined),
     live,
   );
 
@@ -110,6 +113,7 @@
   {#snippet actions()}
     {#if creatable.length}<button class="primary" onclick={create}>Create token</button>{/if}
   {/snippet}
+  <Limited kind="token" />
   <Load query={tokens}>
     {#snippet children(rows)}
       {#if rows.length}

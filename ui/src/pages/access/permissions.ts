@@ -1,5 +1,5 @@
 // Decides which parts of the page the user is offered.
-import { may } from "../../api/access.svelte";
+import { may, maySome } from "../../api/access.svelte";
 import { session } from "../../api/session.svelte";
 import { scope } from "../../shell/router.svelte";
 
@@ -8,7 +8,7 @@ export const wholeRegion = "*";
 
 /** Returns those of the selected tenant and the whole region in which the user may use a verb. */
 export const tenantsFor = (verb: string, kind: string): string[] =>
-  [scope.tenant, wholeRegion].filter((tenant) => may(verb, kind, "", { tenant }));
+  [scope.tenant, wholeRegion].filter((tenant) => maySome(verb, kind, { tenant }));
 
 /** Reports whether the server has responded to the checks for listing these kinds. */
 export const isDecided = (kinds: string[]): boolean =>

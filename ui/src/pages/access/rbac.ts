@@ -1,6 +1,7 @@
 // Reads roles and bindings, and describes them in words.
-import { api, listAll } from "../../api/http";
-import type { Binding, ListKindsResponse, ListResourcesResponse, Resource, Subject } from "../../api/types";
+import { api } from "../../api/http";
+import { listResources } from "../../api/lists";
+import type { Binding, ListKindsResponse, Resource, Subject } from "../../api/types";
 import { scopeFlags } from "../../components/cli";
 import { href } from "../../shell/router.svelte";
 // `go test ./registry/access -update` generates this file.
@@ -31,9 +32,7 @@ export const builtInRoles: Role[] = builtIn.roles.map((role) => ({
 export const verbs: string[] = builtIn.verbs;
 
 async function listVisible(kind: string): Promise<Resource[]> {
-  const lists = tenantsFor("list", kind).map((tenant) =>
-    listAll(`/resources/${kind}`, { tenant }, (page: ListResourcesResponse) => page.resources),
-  );
+  const lists = tenantsFor("list", kind).map((tenant) => listResources(kind, { tenant }));
   return (await Promise.all(lists)).flat();
 }
 

@@ -1,15 +1,18 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { maySome } from "../../api/access.svelte";
   import { listAll } from "../../api/http";
+  import { listResources, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import type { ListConfigsResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
   import { count } from "../../components/format";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
   import { findKind } from "../../editor/kinds";
+  import { asResource } from "../../editor/read";
   import ResourceView from "../../editor/ResourceView.svelte";
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, inScope, navigate, route, scope, setParams } from "../../shell/router.svelte";
@@ -22,17 +25,19 @@
   const editing = $derived(!!name || creating);
   const filter = $derived(route.param("q"));
 
-  // A user who may list only some prefixes enters one in place of a search.
-  const mayListAll = $derived(may("list", "config"));
-  const prefix = $derived(mayListAll === false ? filter : "");
-  const listable = $derived(mayListAll || (!!prefix && may("list", "config", `${prefix}*`)));
+  async function list(where: { tenant: string; namespace: string }) {
+    const found = await listResources("config", where, (prefix) =>
+      listAll("/config", { ...where, prefix, keys_only: true }, (page: ListConfigsResponse) =>
+        page.configs.map(asResource),
+      ),
+    );
+    return found.flatMap(({ config }) => config ?? []);
+  }
+  const listable = $derived(maySome("list", "config"));
 
   const kind = query(() => findKind("config"));
   const entries = query(
-    () =>
-      listable
-        ? listAll("/config", { ...scope, prefix, keys_only: true }, (page: ListConfigsResponse) => page.configs)
-        : undefined,
+    () => (listable ? list({ ...scope }) : undefined),
     // The tree needs only the names, so an edit of a known entry does not read the whole list again.
     {
       on: (change): boolean =>
@@ -57,15 +62,16 @@
   trail={editing ? [{ title: "Configuration", href: href(["config"], { q: filter }) }] : []}
 >
   {#snippet actions()}
-    {#if !creating && may("create", "config", `${prefix}*`)}
-      <a class="button" class:primary={!editing} href={href(["config"], { new: true, q: prefix })}>New entry</a>
+    {#if !creating && maySome("create", "config")}
+      <a class="button" class:primary={!editing} href={href(["config"], { new: true })}>New entry</a>
     {/if}
   {/snippet}
 
+  {#if !editing}<Limited kind="config" />{/if}
   {#if !editing && !filter && entries.data?.length === 0}
     <Card>
       <Empty
-        title="This namespace has no config entries"
+        title={noneTitle("config", "config entries")}
         command={cli("config", "put", "shop/limits.json", '{"limit": 10}', scopeFlags())}
       >
         Create the first one with New entry, or with the CLI.
@@ -79,12 +85,12 @@
             <input
               type="search"
               aria-label="Search entries"
-              placeholder={mayListAll === false ? "Prefix, such as shop/" : "Search by name"}
+              placeholder="Search by name"
               bind:value={() => filter, (q) => setParams({ q })}
             />
           </div>
-          {#if mayListAll === false && !listable}
-            <p class="muted hint">You may not list all entries. Enter a prefix that your roles allow.</p>
+          {#if listable === false}
+            <p class="muted hint">You may not list the entries of this namespace.</p>
           {:else}
             <Load query={entries}>
               {#if nodes.length}
@@ -118,12 +124,7 @@
             {/snippet}
           </Load>
         {:else if entries.data?.length}
-          {#if kind.data}
-            <StaleCopies
-              kind={kind.data}
-              rows={entries.data.map(({ name, source }) => ({ name, region: source?.region }))}
-            />
-          {/if}
+          <StaleCopies kind="config" rows={entries.data} />
           <Recent entries={entries.data} />
         {/if}
       </div>

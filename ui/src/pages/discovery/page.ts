@@ -1,4 +1,4 @@
-import { may } from "../../api/access.svelte";
+import { maySome } from "../../api/access.svelte";
 import type { PageInfo } from "../../shell/pages";
 import Discovery from "./Discovery.svelte";
 
@@ -8,5 +8,5 @@ export default {
   order: 123,
   icon: "M12 3v12M7 10l5 5 5-5M4 17v4h16v-4",
   component: Discovery,
-  visible: () => may("list", "discovery"),
+  visible: () => maySome("list", "discovery"),
 } satisfies PageInfo;

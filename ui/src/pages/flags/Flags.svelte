@@ -1,22 +1,24 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
-  import { listAll, request } from "../../api/http";
+  import { maySome } from "../../api/access.svelte";
+  import { request } from "../../api/http";
+  import { listOf, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type { EvaluateFlagsResponse, Flag, FlagEvaluation, ListResourcesResponse } from "../../api/types";
+  import type { EvaluateFlagsResponse, Flag, FlagEvaluation } from "../../api/types";
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import ErrorNote from "../../components/ErrorNote.svelte";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Page from "../../components/Page.svelte";
   import Table from "../../components/Table.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, route, scope, setParams } from "../../shell/router.svelte";
   import FlagCells from "./FlagCells.svelte";
   import { parseContext } from "./rules";
 
-  const flagsOf = (page: ListResourcesResponse): Flag[] => page.resources.flatMap(({ flag }) => flag ?? []);
-  const flags = query(() => listAll("/resources/flag", { ...scope }, flagsOf), { on: ["flag"] });
+  const flags = query(() => listOf("flag", { ...scope }), { on: ["flag"] });
 
   const filter = $derived(route.param("q"));
   const matches = ({ name, description }: Flag): boolean =>
@@ -43,7 +45,7 @@
 
 <Page title="Feature flags" description="Switch features without a deployment. Open a flag for its rules and history.">
   {#snippet actions()}
-    {#if may("create", "flag")}<a class="button primary" href={create}>New flag</a>{/if}
+    {#if maySome("create", "flag")}<a class="button primary" href={create}>New flag</a>{/if}
   {/snippet}
   <div class="row">
     <input
@@ -63,6 +65,8 @@
   </div>
   {#if contextText.trim() && !context}<p class="note warning" role="status">The context must be a JSON object.</p>{/if}
   {#if context && results.error}<ErrorNote error={results.error} />{/if}
+  <Limited kind="flag" />
+  <StaleCopies kind="flag" rows={flags.data} />
   <Load query={flags}>
     {#snippet children(all)}
       <Card flush>
@@ -83,10 +87,10 @@
             {/if}
           {/snippet}
           {#snippet empty()}
-            <Empty title={all.length ? "No flag matches the filter" : "This namespace has no flags"}>
+            <Empty title={all.length ? "No flag matches the filter" : noneTitle("flag", "flags")}>
               {#if all.length}
                 Change or clear the filter.
-              {:else if may("create", "flag")}
+              {:else if maySome("create", "flag")}
                 <a href={create}>Start from an example</a>, or run <code>supercluster flag set NAME on</code>.
               {:else}
                 Select another tenant or namespace.

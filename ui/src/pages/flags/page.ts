@@ -1,4 +1,4 @@
-import { may } from "../../api/access.svelte";
+import { maySome } from "../../api/access.svelte";
 import type { PageInfo } from "../../shell/pages";
 import Flags from "./Flags.svelte";
 
@@ -8,5 +8,5 @@ export default {
   order: 45,
   icon: "M5 21V4M5 4h13l-3 4.5 3 4.5H5",
   component: Flags,
-  visible: () => may("list", "flag"),
+  visible: () => maySome("list", "flag"),
 } satisfies PageInfo;

@@ -39,6 +39,10 @@
           <dd>Revision {kv.create_revision}</dd>
           <dt>Modified</dt>
           <dd>Revision {kv.modify_revision}</dd>
+          {#if kv.flags}
+            <dt>Flags</dt>
+            <dd>{kv.flags}</dd>
+          {/if}
           <dt>Lease</dt>
           <dd><LeaseLink id={kv.lease} /></dd>
         </dl>

@@ -1,10 +1,13 @@
 <script lang="ts">
-  import { api } from "../../api/http";
+  import { maySome } from "../../api/access.svelte";
+  import { api, type Params } from "../../api/http";
+  import { noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import type { ListKeysResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
@@ -13,6 +16,7 @@
   import { keyHref, mayUse } from "./change";
   import LeaseLink from "./LeaseLink.svelte";
   import Pager from "./Pager.svelte";
+  import { partsOf, type Part } from "./ranges";
   import WriteButton from "./WriteButton.svelte";
 
   const pageSize = 100;
@@ -20,18 +24,29 @@
   const hex = $derived(route.has("hex"));
 
   // A page starts at a key. The page tokens of the API would keep showing an old revision.
-  async function read(): Promise<ListKeysResponse> {
-    const start = hex ? fromHex(prefix) : fromText(prefix);
-    const [from, end] = [route.param("page"), prefixEnd(start)];
-    const range = from
-      ? { "range.key": toBase64(fromHex(from)), "range.end": end && toBase64(end), "range.from_key": !end }
-      : { "range.key": toBase64(start), "range.prefix": true };
-    return api.get("/kv/keys", { ...scope, ...range, keys_only: true, page_size: pageSize });
+  function rangeOf({ hex, exact }: Part, from: string): Params | undefined {
+    if (from <= hex) return { "range.key": toBase64(fromHex(hex)), "range.prefix": !exact };
+    if (exact || !from.startsWith(hex)) return undefined;
+    const end = prefixEnd(fromHex(hex));
+    return { "range.key": toBase64(fromHex(from)), "range.end": end && toBase64(end), "range.from_key": !end };
+  }
+
+  async function read(): Promise<{ kvs: ListKeysResponse["kvs"]; next: string }> {
+    const [where, from] = [{ ...scope }, route.param("page")];
+    const parts = await partsOf(toHex(hex ? fromHex(prefix) : fromText(prefix)), where);
+    const ranges = parts.map((part) => rangeOf(part, from)).filter((range) => range !== undefined);
+    const kvs: ListKeysResponse["kvs"] = [];
+    for (const range of ranges) {
+      const params = { ...where, ...range, keys_only: true, page_size: pageSize - kvs.length };
+      const page = await api.get<ListKeysResponse>("/kv/keys", params);
+      kvs.push(...page.kvs);
+      if (kvs.length && (page.next_page_token || (kvs.length === pageSize && range !== ranges.at(-1)))) {
+        return { kvs, next: `${toHex(fromBase64(kvs[kvs.length - 1].key))}00` };
+      }
+    }
+    return { kvs, next: "" };
   }
   const keys = query(read, { poll: 2000 });
-
-  const after = ({ kvs, next_page_token }: ListKeysResponse): string =>
-    next_page_token && kvs.length ? `${toHex(fromBase64(kvs[kvs.length - 1].key))}00` : "";
 </script>
 
 <div class="row">
@@ -51,10 +66,11 @@
     />
     Prefix is hex
   </label>
-  {#if mayUse("put", fromText(hex ? "" : prefix), { prefix: true })}
+  {#if maySome("put", "kv") || mayUse("put", fromText(hex ? "" : prefix), { prefix: true })}
     <span class="end"><WriteButton prefix={hex ? "" : prefix} /></span>
   {/if}
 </div>
+<Limited kind="kv" />
 <Load query={keys}>
   {#snippet children(page)}
     <Card flush>
@@ -78,12 +94,12 @@
           {:else if prefix}
             <Empty title="No key has this prefix">Change or clear the prefix.</Empty>
           {:else}
-            <Empty title="This namespace has no keys" command={cli("kv", "put", "greeting", "hello", scopeFlags())} />
+            <Empty title={noneTitle("kv", "keys")} command={cli("kv", "put", "greeting", "hello", scopeFlags())} />
           {/if}
         {/snippet}
       </Table>
     </Card>
-    <Pager next={after(page)} />
+    <Pager next={page.next} />
   {/snippet}
 </Load>
 

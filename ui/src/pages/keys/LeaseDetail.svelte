@@ -12,6 +12,7 @@
   import { href, navigate, scope } from "../../shell/router.svelte";
   import { fromBase64, label, leaseHex } from "./bytes";
   import { keyHref, revoke } from "./change";
+  import Session from "./Session.svelte";
 
   let { id }: { id: string } = $props();
 
@@ -33,8 +34,12 @@
           {#if may("delete", "lease")}<button onclick={() => revokeAndLeave(lease)}>Revoke</button>{/if}
         {/snippet}
         <dl class="facts">
+          {#if lease.session}
+            <dt>Belongs to</dt>
+            <dd><Session session={lease.session} /></dd>
+          {/if}
           <dt>Remaining</dt>
-          <dd>{duration(lease.remaining)} of {duration(lease.ttl)}</dd>
+          <dd>{lease.session?.no_ttl ? "No TTL" : `${duration(lease.remaining)} of ${duration(lease.ttl)}`}</dd>
           <dt>Owner</dt>
           <dd><Name value={lease.owner} /></dd>
           <dt>Decimal ID</dt>

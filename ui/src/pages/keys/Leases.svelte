@@ -15,6 +15,7 @@
   import { revoke } from "./change";
   import LeaseLink from "./LeaseLink.svelte";
   import Pager from "./Pager.svelte";
+  import Session from "./Session.svelte";
 
   const leases = query(
     () => api.get<ListLeasesResponse>("/leases", { ...scope, page_size: 100, page_token: route.param("page") }),
@@ -32,10 +33,10 @@
         key={(lease) => lease.id}
       >
         {#snippet cells(lease)}
-          <td><LeaseLink id={lease.id} /></td>
+          <td><LeaseLink id={lease.id} /><Session session={lease.session} /></td>
           <td><Name value={lease.owner} /></td>
-          <td class="number">{duration(lease.remaining)}</td>
-          <td class="number">{duration(lease.ttl)}</td>
+          <td class="number">{lease.session?.no_ttl ? "–" : duration(lease.remaining)}</td>
+          <td class="number">{lease.session?.no_ttl ? "No TTL" : duration(lease.ttl)}</td>
           <td class="number">{number(lease.key_count)}</td>
           <td class="actions">
             {#if may("delete", "lease")}

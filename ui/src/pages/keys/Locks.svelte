@@ -1,5 +1,6 @@
 <script lang="ts">
-  import { api } from "../../api/http";
+  import { listableNames, limitOf } from "../../api/access.svelte";
+  import { api, listAll } from "../../api/http";
   import { query } from "../../api/query.svelte";
   import type { ListLocksResponse, Lock } from "../../api/types";
   import Badge from "../../components/Badge.svelte";
@@ -7,6 +8,7 @@
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
   import { count } from "../../components/format";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
@@ -14,12 +16,23 @@
   import { fromBase64, fromText, label } from "./bytes";
   import LeaseLink from "./LeaseLink.svelte";
   import Pager from "./Pager.svelte";
+  import Session from "./Session.svelte";
 
   const prefix = $derived(route.param("prefix"));
-  const locks = query(
-    () => api.get<ListLocksResponse>("/locks", { ...scope, prefix, page_size: 20, page_token: route.param("page") }),
-    { poll: 2000 },
-  );
+
+  async function read(): Promise<Pick<ListLocksResponse, "locks" | "next_page_token">> {
+    const [params, page_token] = [{ ...scope, prefix }, route.param("page")];
+    const limit = await listableNames("kv", params);
+    const within = limit?.prefixes.filter((allowed) => allowed.startsWith(params.prefix)) ?? [];
+    if (within.length < 2)
+      return api.get("/locks", { ...params, prefix: within[0] ?? params.prefix, page_size: 20, page_token });
+    // A page token belongs to one prefix.
+    const lists = within.map((prefix) =>
+      listAll("/locks", { ...params, prefix, page_size: 1000 }, (page: ListLocksResponse) => page.locks),
+    );
+    return { locks: (await Promise.all(lists)).flat(), next_page_token: "" };
+  }
+  const locks = query(read, { poll: 2000 });
 
   const queueOf = ({ holders, waiters }: Lock) => [
     ...holders.map((holder) => ({ ...holder, place: 0 })),
@@ -27,6 +40,7 @@
   ];
 
   function summary({ holders, limit, waiters, waiter_count }: Lock): string {
+    if (holders[0]?.session) return "A key that a Consul session has acquired. Its waiters are not known.";
     const held = limit > 1 ? `${holders.length} of ${limit} permits held` : "1 holder";
     const shown = waiters.length < waiter_count ? `, of which the first ${waiters.length} are shown` : "";
     return `${held}, ${count(waiter_count, "waiter")}${shown}`;
@@ -43,6 +57,7 @@
     oninput={(event) => setParams({ prefix: event.currentTarget.value, page: "" })}
   />
 </div>
+<Limited kind="kv" />
 <Load query={locks}>
   {#snippet children(page)}
     {#each page.locks as lock, index (index)}
@@ -58,15 +73,15 @@
             <td class="fixed">
               {#if row.place}<Badge>waiter {row.place}</Badge>{:else}<Badge tone="good">holder</Badge>{/if}
             </td>
-            <td class="fixed number">{row.token}</td>
-            <td class="fixed"><LeaseLink id={row.lease} /></td>
+            <td class="fixed number">{row.session ? "–" : row.token}</td>
+            <td class="fixed"><LeaseLink id={row.lease} /><Session session={row.session} /></td>
             <td class="value mono"><Name value={label(fromBase64(row.value)) || "–"} /></td>
           {/snippet}
         </Table>
       </Card>
     {:else}
       <Card flush>
-        {#if prefix || route.param("page")}
+        {#if prefix || route.param("page") || limitOf("kv")}
           <Empty title="No lock matches" />
         {:else}
           <Empty title="No lock is held" command={cli("lock", "jobs/report", scopeFlags(), "--", "sleep", "60")}>

@@ -26,7 +26,7 @@
   function equivalent(revision: string): string {
     const flags = [
       ...(draft.hex ? ["--hex"] : []),
-      ...(draft.creating ? [] : ["--keep-lease"]),
+      ...(draft.creating ? [] : ["--keep-lease", "--keep-flags"]),
       "--if-revision",
       revision,
     ];
@@ -50,7 +50,12 @@
           value: toBase64(encode(draft.value)),
           keep_lease: !draft.creating,
         };
-        return api.post("/kv/put", { ...place, put, compare: unchanged(put.key, revision) });
+        return api.post("/kv/put", {
+          ...place,
+          put,
+          keep_flags: !draft.creating || undefined,
+          compare: unchanged(put.key, revision),
+        });
       },
       done: "The key was saved.",
     });

@@ -1,20 +1,20 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
-  import { listAll } from "../../api/http";
+  import { may, maySome } from "../../api/access.svelte";
+  import { listOf } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type { HTTPRule, Intention, ListResourcesResponse } from "../../api/types";
+  import type { HTTPRule, Intention } from "../../api/types";
   import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import { enumText } from "../../components/format";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, route, scope, setParams } from "../../shell/router.svelte";
 
-  const intentionsOf = (page: ListResourcesResponse): Intention[] =>
-    page.resources.flatMap(({ intention }) => intention ?? []);
-  const intentions = query(() => listAll("/resources/intention", { ...scope }, intentionsOf), { on: ["intention"] });
+  const intentions = query(() => listOf("intention", { ...scope }), { on: ["intention"] });
 
   const tones: Record<string, Tone> = { allow: "good", deny: "bad", audit: "warning" };
   const filter = $derived(route.param("q").trim().toLowerCase());
@@ -39,11 +39,13 @@
       placeholder="Name or service"
       bind:value={() => route.param("q"), (q) => setParams({ q })}
     />
-    {#if may("list", "mesh")}<a class="button" href={href(["resources", "mesh"])}>Mesh policies</a>{/if}
-    {#if may("create", "intention")}
+    {#if maySome("list", "mesh")}<a class="button" href={href(["resources", "mesh"])}>Mesh policies</a>{/if}
+    {#if maySome("create", "intention")}
       <a class="button primary" href={href(["resources", "intention"], { new: true })}>New intention</a>
     {/if}
   {/snippet}
+  <Limited kind="intention" />
+  <StaleCopies kind="intention" rows={intentions.data?.map(({ name, origin }) => ({ name, source: origin }))} />
   <Load query={intentions}>
     {#snippet children(all)}
       <Table
@@ -69,6 +71,8 @@
         {#snippet empty()}
           {#if all.length}
             <Empty title="No intention matches the filter">Change or clear the filter.</Empty>
+          {:else if !may("list", "intention")}
+            <Empty title="There are no intentions that you may list" />
           {:else}
             <Empty title="This namespace has no intentions">
               Calls within the tenant are allowed, unless a mesh policy denies them by default.

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { may, maySome } from "../../api/access.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import Page from "../../components/Page.svelte";
@@ -13,7 +13,7 @@
   const seesCalls = $derived(may("list", "proxy"));
   const all = $derived([
     { id: "graph", title: "Service graph", offered: seesCalls },
-    { id: "intentions", title: "Intentions", offered: may("list", "intention") },
+    { id: "intentions", title: "Intentions", offered: maySome("list", "intention") },
     { id: "ca", title: "Workload CA", offered: may("get", "cluster") },
   ]);
   const tabs = $derived(all.filter(({ offered }) => offered));
@@ -31,8 +31,10 @@
       <Calls />
     {:else if selected === "intentions"}
       <Intentions />
-      <Check />
-      {#if seesCalls}<Suggestions />{/if}
+      {#if may("list", "intention")}
+        <Check />
+        {#if seesCalls}<Suggestions />{/if}
+      {/if}
     {:else}
       <Authority />
     {/if}

@@ -78,7 +78,7 @@
           </td>
         {/snippet}
         {#snippet empty()}
-          <Empty title="No backups are scheduled" command="supercluster backup create --out region.scbackup">
+          <Empty title="No backups are scheduled" command="supercluster backup create --out backups">
             Create a schedule that writes to a shared directory or an S3 bucket. For a single backup, run:
           </Empty>
         {/snippet}

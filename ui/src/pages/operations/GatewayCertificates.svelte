@@ -1,31 +1,31 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
-  import { listAll } from "../../api/http";
+  import { maySome } from "../../api/access.svelte";
+  import { listOf, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type { ListResourcesResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
   import Expiry from "./Expiry.svelte";
 
   const kind = "certificate";
   const soon = 30 * 86_400_000;
-  const certificates = query(
-    () =>
-      listAll(`/resources/${kind}`, { ...scope }, (page: ListResourcesResponse) =>
-        page.resources.flatMap((one) => one.certificate ?? []),
-      ),
-    { on: (change) => change.kind === kind && inScope(change), poll: 60_000 },
-  );
+  const certificates = query(() => listOf(kind, { ...scope }), {
+    on: (change) => change.kind === kind && inScope(change),
+    poll: 60_000,
+  });
 </script>
 
 <Card title="Gateway certificates" description="In {scope.tenant}/{scope.namespace}, by expiry." flush>
   {#snippet actions()}
-    {#if may("put", kind)}<a class="button" href={href(["resources", kind], { new: true })}>Add certificate</a>{/if}
+    {#if maySome("put", kind)}<a class="button" href={href(["resources", kind], { new: true })}>Add certificate</a>{/if}
   {/snippet}
+  <Limited {kind} />
+  <StaleCopies {kind} rows={certificates.data} />
   <Load query={certificates}>
     {#snippet children(all)}
       <Table
@@ -40,7 +40,7 @@
           <Expiry {expires} soon={Date.parse(expires) - Date.now() < soon} />
         {/snippet}
         {#snippet empty()}
-          <Empty title="This namespace has no certificates">
+          <Empty title={noneTitle("certificate", "certificates")}>
             Add one to serve HTTPS from a gateway, or select another namespace.
           </Empty>
         {/snippet}

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { may, maySome } from "../../api/access.svelte";
   import Empty from "../../components/Empty.svelte";
   import Page from "../../components/Page.svelte";
   import Tabs, { selectedTab } from "../../components/Tabs.svelte";
@@ -9,7 +9,7 @@
   import NodeCertificates from "./NodeCertificates.svelte";
 
   const mayDiagnose = $derived([may("get", "cluster"), may("list", "cluster")].every(Boolean));
-  const mayList = $derived(may("list", "certificate"));
+  const mayList = $derived(maySome("list", "certificate"));
   const tabs = $derived(
     [
       { id: "members", title: "Members", allowed: mayDiagnose },

@@ -1,6 +1,6 @@
 <!-- The headline numbers. Those that the user may not read are left out. -->
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { may, maySome } from "../../api/access.svelte";
   import { api } from "../../api/http";
   import { query } from "../../api/query.svelte";
   import type { ListProxiesResponse, MemberReport, ServiceCounts } from "../../api/types";
@@ -23,7 +23,7 @@
 </script>
 
 <div class="grid">
-  {#if may("list", "service")}
+  {#if maySome("list", "service")}
     <Stat label="Services" value={services ? number(services.total) : "–"} href={href(["services"])}>
       {#if services?.critical}<Badge tone="bad">{number(services.critical)} critical</Badge>{/if}
       {#if services?.warning}<Badge tone="warning">{number(services.warning)} warning</Badge>{/if}

@@ -1,6 +1,7 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { may, maySome } from "../../api/access.svelte";
   import { api } from "../../api/http";
+  import { allowedOnly } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import { session } from "../../api/session.svelte";
   import type { DiagnoseResponse, ListServicesResponse } from "../../api/types";
@@ -8,6 +9,7 @@
   import { count } from "../../components/format";
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
+  import StaleNote from "../../editor/StaleNote.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
   import { getFederation } from "../federation/status";
   import MemberTable from "../operations/MemberTable.svelte";
@@ -21,7 +23,7 @@
   const region = $derived(session.user?.region ?? "");
   const mayDiagnose = $derived(may("get", "cluster") && may("list", "cluster"));
   const mayMap = $derived(may("get", "federation"));
-  const mayList = $derived(may("list", "service"));
+  const mayList = $derived(maySome("list", "service"));
 
   const doctor = query(() => (mayDiagnose ? api.get<DiagnoseResponse>("/doctor") : undefined), { poll: 2500 });
   const regions = query(
@@ -36,17 +38,24 @@
 
   const listed = 5;
   async function readServices() {
+    const where = await allowedOnly("service", { ...scope });
     const read = (health: string) =>
-      api.get<ListServicesResponse>("/services", { ...scope, health, page_size: listed });
+      api.get<ListServicesResponse>("/services", { ...where, health, page_size: listed });
     const [critical, warning] = await Promise.all([read("SERVICE_HEALTH_CRITICAL"), read("SERVICE_HEALTH_WARNING")]);
     // A service can change its health between the two reads.
     const others = warning.services.filter(({ name }) => !critical.services.some((other) => other.name === name));
-    return { counts: critical.counts, unhealthy: [...critical.services, ...others].slice(0, listed) };
+    return {
+      counts: critical.counts,
+      copies: critical.copies,
+      unhealthy: [...critical.services, ...others].slice(0, listed),
+    };
   }
   const services = query(() => (mayList ? readServices() : undefined), {
     on: (change) => ["service", "instance", "summary"].includes(change.kind) && inScope(change),
+    poll: 2500,
+    pollIf: (): boolean => !!services.data?.copies?.length,
   });
-  const empty = $derived(services.data?.counts?.total === 0);
+  const empty = $derived(services.data?.counts?.total === 0 && may("list", "service"));
 </script>
 
 <Page title="Overview" description="The state of the mesh, as region {region} sees it.">
@@ -56,6 +65,7 @@
       <a href={href(["federation"])}>Show the next steps</a>
     </p>
   {/if}
+  <StaleNote copies={services.data?.copies} />
   <Counts services={services.data?.counts} members={doctor.data?.members} topology={regions.data} />
   {#if empty}<Start />{/if}
   {#if mayMap || mayDiagnose}

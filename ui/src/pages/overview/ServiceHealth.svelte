@@ -5,6 +5,7 @@
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import { number } from "../../components/format";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
@@ -22,6 +23,7 @@
 </script>
 
 <Card title="Service health" description="In {scope.tenant}/{scope.namespace}, across all regions." flush>
+  <Limited kind="service" />
   <Load query={services}>
     {#snippet children({ counts, unhealthy })}
       {#if counts}

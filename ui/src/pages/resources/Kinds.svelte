@@ -1,13 +1,14 @@
 <script lang="ts">
+  import { maySome } from "../../api/access.svelte";
   import type { KindInfo } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
-  import { allowed, pluralTitle, resourceHref, targetOf } from "../../editor/kinds";
+  import { pluralTitle, resourceHref, targetOf, placeOf } from "../../editor/kinds";
   import { scope } from "../../shell/router.svelte";
 
   let { kinds }: { kinds: KindInfo[] } = $props();
 
-  const listable = $derived(kinds.filter((kind) => allowed("list", targetOf(kind)) !== false));
+  const listable = $derived(kinds.filter((kind) => maySome("list", kind.name, placeOf(targetOf(kind))) !== false));
   const groups = $derived(
     [
       { scope: "namespace", title: `In the namespace ${scope.namespace}` },

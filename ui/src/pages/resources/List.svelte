@@ -1,16 +1,19 @@
 <script lang="ts">
+  import { maySome, limitOf } from "../../api/access.svelte";
   import { api, segment } from "../../api/http";
+  import { listResources } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import type { KindInfo, ListResourcesResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import { count } from "../../components/format";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Page from "../../components/Page.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
-  import { allowed, concerns, noun, pluralTitle, resourceHref, targetOf } from "../../editor/kinds";
+  import { concerns, noun, pluralTitle, resourceHref, targetOf } from "../../editor/kinds";
   import { versionOf } from "../../editor/read";
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import type { Version } from "../../editor/types";
@@ -27,20 +30,25 @@
   let pages = $state(2);
 
   async function list(tenant: string, namespace: string, pages: number): Promise<{ rows: Version[]; more: boolean }> {
-    const rows: Version[] = [];
-    let page_token = "";
-    do {
-      const params = { tenant, namespace, page_size: 5000, page_token };
-      const page = await api.get<ListResourcesResponse>(`/resources/${segment(kind.name)}`, params);
-      rows.push(...page.resources.map((resource) => versionOf(kind, resource)));
-      page_token = page.next_page_token;
-    } while (page_token && --pages);
-    return { rows, more: !!page_token };
+    let more = false;
+    const found = await listResources(kind.name, { tenant, namespace }, async (prefix) => {
+      const part = [];
+      let page_token = "";
+      do {
+        const params = { tenant, namespace, prefix, page_size: 5000, page_token };
+        const page = await api.get<ListResourcesResponse>(`/resources/${segment(kind.name)}`, params);
+        part.push(...page.resources);
+        page_token = page.next_page_token;
+      } while (page_token && --pages > 0);
+      more ||= !!page_token;
+      return part;
+    });
+    return { rows: found.map((resource) => versionOf(kind, resource)), more };
   }
 
   const resources = query(() => list(tenant, namespace, pages), { on: (change) => concerns(all, change) });
   const matches = ({ name }: Version): boolean => name.toLowerCase().includes(filter.trim().toLowerCase());
-  const mayCreate = $derived(allowed(kind.conditional_put ? "create" : "put", all));
+  const mayCreate = $derived(maySome(kind.conditional_put ? "create" : "put", kind.name, { tenant, namespace }));
 </script>
 
 <Page title={tenant === "*" ? `Region-wide ${kind.plural}` : pluralTitle(kind)} {trail}>
@@ -54,14 +62,15 @@
       placeholder="Filter by name"
       bind:value={() => filter, (q) => setParams({ q })}
     />
-    {#if kind.region_wide && allowed("list", { ...all, tenant: "*" })}
+    {#if kind.region_wide && maySome("list", kind.name, { tenant: "*", namespace })}
       <select aria-label="Scope" bind:value={() => tenant === "*", (wide) => setParams({ "region-wide": wide })}>
         <option value={false}>Tenant {scope.tenant}</option>
         <option value={true}>Region-wide</option>
       </select>
     {/if}
   </div>
-  <StaleCopies {kind} rows={resources.data?.rows ?? []} />
+  <Limited kind={kind.name} where={{ tenant, namespace }} />
+  <StaleCopies kind={kind.name} rows={resources.data?.rows} />
   <Card flush>
     <Load query={resources}>
       {#snippet children({ rows, more })}
@@ -83,7 +92,11 @@
             {#if rows.length}
               <Empty title="No name matches the filter">Try a shorter filter.</Empty>
             {:else}
-              <Empty title="There are no {kind.plural} here">
+              <Empty
+                title="There are no {kind.plural} {limitOf(kind.name, { tenant, namespace })
+                  ? 'that you may list'
+                  : 'here'}"
+              >
                 {#if mayCreate}
                   <a href={resourceHref(all, true)}>Start from an example</a>, or use <code>supercluster apply</code>.
                 {:else}

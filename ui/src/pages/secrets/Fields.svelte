@@ -55,6 +55,7 @@
         {#if !value}
           <span class="muted">Hidden</span>
         {:else if Object.hasOwn(value.fields, field)}
+          {#if value.json_fields.includes(field)}<small class="muted">JSON</small>{/if}
           <Command text={value.fields[field]} label="value" />
         {:else}
           <small class="muted">Binary, in base64</small>

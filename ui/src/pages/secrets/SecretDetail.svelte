@@ -5,9 +5,11 @@
   import type { GetResourceResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Load from "../../components/Load.svelte";
+  import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Page from "../../components/Page.svelte";
   import Time from "../../components/Time.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, scope } from "../../shell/router.svelte";
   import { rotate } from "./change";
   import Fields from "./Fields.svelte";
@@ -38,6 +40,10 @@
     {#if secret}
       {@const { rotation, replicas = [], home } = secret.status ?? {}}
       {#if home}<p class="note">This is a read-only copy. Change it in <Name value={home} />.</p>{/if}
+      <StaleCopies kind="secret" rows={[{ name, region: home }]} />
+      {#if secret.status?.replication_problem}<p class="note warning">
+          <Message text={secret.status.replication_problem} />
+        </p>{/if}
       {#if rotation?.error}<p class="note warning">The last rotation failed: <Name value={rotation.error} /></p>{/if}
       {#each replicas.filter(({ error }) => error) as { region, error } (region)}
         <p class="note warning">It is not replicated to <Name value={region} />: <Name value={error} /></p>

@@ -1,22 +1,23 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
-  import { listAll } from "../../api/http";
+  import { maySome } from "../../api/access.svelte";
+  import { listOf, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type { ListResourcesResponse, Secret } from "../../api/types";
+  import type { Secret } from "../../api/types";
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Page from "../../components/Page.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, route, scope, setParams } from "../../shell/router.svelte";
   import { currentOf, rotationOf, toneOf } from "./metadata";
   import WriteButton from "./WriteButton.svelte";
 
-  const secretsOf = (page: ListResourcesResponse): Secret[] => page.resources.flatMap(({ secret }) => secret ?? []);
-  const secrets = query(() => listAll("/resources/secret", { ...scope }, secretsOf), { on: ["secret"] });
+  const secrets = query(() => listOf("secret", { ...scope }), { on: ["secret"] });
 
   const filter = $derived(route.param("q"));
   const matches = ({ name, description }: Secret): boolean =>
@@ -25,7 +26,7 @@
 
 <Page title="Secrets" description="Passwords and keys, encrypted and versioned. Values are shown only on request.">
   {#snippet actions()}
-    {#if may("create", "secret")}<WriteButton />{/if}
+    {#if maySome("create", "secret")}<WriteButton />{/if}
   {/snippet}
   <div class="row">
     <input
@@ -36,6 +37,8 @@
       oninput={(event) => setParams({ q: event.currentTarget.value })}
     />
   </div>
+  <Limited kind="secret" />
+  <StaleCopies kind="secret" rows={secrets.data?.map(({ name, status }) => ({ name, region: status?.home }))} />
   <Load query={secrets}>
     {#snippet children(all)}
       <Card flush>
@@ -65,7 +68,7 @@
             </td>
           {/snippet}
           {#snippet empty()}
-            <Empty title={all.length ? "No secret matches the filter" : "This namespace has no secrets"}>
+            <Empty title={all.length ? "No secret matches the filter" : noneTitle("secret", "secrets")}>
               {#if all.length}
                 Change or clear the filter.
               {:else}

@@ -10,21 +10,38 @@
 
   let { secret }: { secret?: Secret } = $props();
 
+  /** The types of the current version are encrypted with its values, so the server keeps them. */
+  type Type = "kept" | "text" | "json";
+  interface Row {
+    field: string;
+    value: string;
+    chosen?: Type;
+  }
+
+  let existing = $state.raw<string[]>([]);
   let name = $state("");
-  let rows = $state<{ field: string; value: string }[]>([]);
+  let rows = $state<Row[]>([]);
   const filled = $derived(rows.filter(({ field, value }) => field || value));
+
+  const typeOf = ({ field, chosen = "kept" }: Row): Type =>
+    chosen === "kept" && !existing.includes(field) ? "text" : chosen;
+  const fieldsOf = (type: Type): string[] => filled.filter((row) => typeOf(row) === type).map(({ field }) => field);
+  const flagsOf = (flag: string, type: Type): string[] => fieldsOf(type).flatMap((field) => [flag, field]);
 
   function put({ name, ...place }: Place, merge: boolean, expect_version: string): Promise<unknown> {
     const fields = Object.fromEntries(filled.map(({ field, value }) => [field, value]));
     if (Object.keys(fields).length < filled.length) {
       throw new ApiError({ kind: "invalid", message: "two fields have the same name" });
     }
-    return api.put(`/secrets/${segment(name)}`, { ...place, value: { fields }, merge, expect_version });
+    const value = { fields, json_fields: fieldsOf("json") };
+    const keep_types = fieldsOf("kept").length ? fieldsOf("kept") : undefined;
+    return api.put(`/secrets/${segment(name)}`, { ...place, value, keep_types, merge, expect_version });
   }
 
   async function write(): Promise<void> {
     [name, rows] = [secret?.name ?? "", [{ field: "", value: "" }]];
     const merge = !!secret && currentOf(secret)?.state === "active";
+    existing = (merge && secret?.status?.fields) || [];
     const version = secret?.status?.version ?? "0";
     const flags = [...(merge ? ["--merge"] : []), "--if-version", version];
     const written = await act({
@@ -37,7 +54,7 @@
         command(
           "put",
           { ...scope, name: name || "NAME" },
-          flags,
+          [...flags, ...flagsOf("--keep-type", "kept"), ...flagsOf("--json-field", "json")],
           filled.map(({ field }) => field),
         ),
       run: async () => put({ ...scope, name }, merge, version),
@@ -55,12 +72,19 @@
     </Field>
   {/if}
   {#each rows as row, index (index)}
-    <div class="pair">
+    <div class="field">
       <Field label="Field {index + 1}">
         <input required={index === 0} autocomplete="off" spellcheck="false" bind:value={row.field} />
       </Field>
       <Field label="Value {index + 1}">
         <textarea class="mono" rows="1" autocomplete="off" spellcheck="false" bind:value={row.value}></textarea>
+      </Field>
+      <Field label="Type {index + 1}">
+        <select bind:value={() => typeOf(row), (type) => (row.chosen = type)}>
+          <option value="text">Text</option>
+          <option value="json">JSON</option>
+          <option value="kept" disabled={!existing.includes(row.field)}>Unchanged</option>
+        </select>
       </Field>
     </div>
   {/each}
@@ -72,9 +96,9 @@
 <button class="primary" onclick={write}>{secret ? "New version" : "New secret"}</button>
 
 <style>
-  .pair {
+  .field {
     display: grid;
-    grid-template-columns: minmax(0, 1fr) minmax(0, 2fr);
+    grid-template-columns: minmax(0, 2fr) minmax(0, 3fr) auto;
     gap: 12px;
   }
   input,

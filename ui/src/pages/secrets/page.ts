@@ -1,4 +1,4 @@
-import { may } from "../../api/access.svelte";
+import { maySome } from "../../api/access.svelte";
 import type { PageInfo } from "../../shell/pages";
 import Secrets from "./Secrets.svelte";
 
@@ -8,5 +8,5 @@ export default {
   order: 42,
   icon: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4",
   component: Secrets,
-  visible: () => may("list", "secret"),
+  visible: () => maySome("list", "secret"),
 } satisfies PageInfo;

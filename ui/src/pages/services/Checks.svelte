@@ -54,7 +54,7 @@
         <div><small class="muted"><Name value={describe(check, instance)} /></small></div>
         {#if check.consul?.notes}<div><small class="muted"><Name value={check.consul.notes} /></small></div>{/if}
       </td>
-      <td><Health value={state} /></td>
+      <td><Health value={state} copies={[instance.source]} /></td>
       <td><Time value={status?.since} /></td>
       <td class="mono output"><Name value={status?.output || "–"} /></td>
     {/snippet}

@@ -27,6 +27,7 @@
     [
       i.id,
       instanceTitle(i),
+      i.consul?.name,
       i.node,
       hostPort(i),
       i.region,
@@ -62,7 +63,7 @@
   function drain(instance: Instance): void {
     seconds = 30;
     void act({
-      title: `Drain ${instance.id}?`,
+      title: `Drain ${instanceTitle(instance)}?`,
       text: "It receives no new requests, and is deregistered when the period ends. Registering it again cancels that.",
       confirm: "Drain",
       form,
@@ -73,9 +74,9 @@
 
   function deregister(instance: Instance): void {
     void act({
-      title: `Deregister ${instance.id}?`,
+      title: `Deregister ${instanceTitle(instance)}?`,
       text: ofNodes
-        ? "The node and its checks are removed. The instances on it stay registered."
+        ? "The node, all instances on it and their checks are removed at once. To keep them, start maintenance instead."
         : "The instance and its checks are removed at once. To let requests in flight finish, drain it instead.",
       confirm: "Deregister",
       done: `The ${ofNodes ? "node" : "instance"} was deregistered.`,
@@ -128,7 +129,7 @@
         {/if}
       </td>
       <td class="nowrap">
-        <Health value={stateOf(row.health)} />
+        <Health value={stateOf(row.health)} copies={[row.source]} />
         {#if maintenance}
           <div class="maintenance">
             <Badge tone="info">Maintenance</Badge>

@@ -1,9 +1,10 @@
 <script lang="ts">
   import { untrack } from "svelte";
-  import { may } from "../../api/access.svelte";
-  import { listAll } from "../../api/http";
+  import { may, maySome } from "../../api/access.svelte";
+  import { listResources } from "../../api/lists";
+  import { policyKinds, type PolicyKind } from "../../api/policies";
   import { query } from "../../api/query.svelte";
-  import type { ListResourcesResponse, Target } from "../../api/types";
+  import type { Target } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import { enumText } from "../../components/format";
@@ -11,33 +12,38 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, scope } from "../../shell/router.svelte";
 
   /** `routes` are the names of the routes that lead to the service. */
   let { name, routes }: { name: string; routes: string[] } = $props();
 
-  const kinds = ["access", "fault", "limit", "resilience", "telemetry", "transform", "waf"] as const;
   const specificFirst = ["route", "service", "namespace", "tenant"];
 
   // Policies for the whole tenant are stored in its default namespace.
   const namespaces = $derived(scope.namespace === "default" ? ["default"] : [scope.namespace, "default"]);
   const lists = $derived(
-    kinds.flatMap((kind) =>
-      namespaces.map((namespace) => ({ kind, namespace, allowed: may("list", kind, "", { namespace }) })),
+    policyKinds.flatMap((kind) =>
+      namespaces.map((namespace) => ({ kind, namespace, allowed: maySome("list", kind, { namespace }) })),
     ),
   );
   // A string, so that the answers to other permission checks do not cause a read.
   const answers = $derived(lists.map(({ allowed }) => allowed ?? "?").join());
+  const limited = $derived(
+    may("list", "route") === false ||
+      lists.some(({ kind, namespace }) => may("list", kind, "", { namespace }) === false),
+  );
 
-  const read = (kind: (typeof kinds)[number], namespace: string) =>
-    listAll(`/resources/${kind}`, { ...scope, namespace }, (page: ListResourcesResponse) =>
-      page.resources.map(({ author, time, [kind]: policy }) => ({
+  const read = (kind: PolicyKind, namespace: string) =>
+    listResources(kind, { ...scope, namespace }).then((resources) =>
+      resources.map(({ author, time, [kind]: policy }) => ({
         kind,
         namespace,
         author,
         time,
         name: policy?.name ?? "",
         target: policy?.target,
+        source: policy?.source,
       })),
     );
 
@@ -47,7 +53,7 @@
       const readable = untrack(() => lists).filter(({ allowed }) => allowed);
       return Promise.all(readable.map(({ kind, namespace }) => read(kind, namespace))).then((all) => all.flat());
     },
-    { on: ({ kind, tenant }) => tenant === scope.tenant && kinds.some((other) => other === kind), keep: true },
+    { on: ({ kind, tenant }) => tenant === scope.tenant && policyKinds.some((other) => other === kind), keep: true },
   );
 
   const level = (target?: Target): string => enumText(target?.kind ?? "", "TARGET_KIND_");
@@ -67,7 +73,8 @@
   description="The policies that target the service, its routes, its namespace or its tenant, most specific first."
   flush
 >
-  {#if answers.includes("false")}<p class="note">Policies that your roles do not let you list are not shown.</p>{/if}
+  {#if limited}<p class="note">Policies that your roles do not let you list are not shown.</p>{/if}
+  <StaleCopies rows={policies.data?.filter(applies)} />
   <Load query={policies}>
     {#snippet children(all)}
       <Table
@@ -92,10 +99,11 @@
           <td><Name value={row.author} /></td>
         {/snippet}
         {#snippet empty()}
-          <Empty title="No policy applies to this service">
-            Proxies use their defaults. To set timeouts and retries, add a
-            <a href={href(["resources", "resilience"])}>resilience policy</a>.
-          </Empty>
+          {#if limited}<Empty title="No policy that you may list applies to this service" />{:else}
+            <Empty title="No policy applies to this service">
+              Proxies use their defaults, or the policies of their gateway. To set timeouts and retries, add a
+              <a href={href(["resources", "resilience"])}>resilience policy</a>.
+            </Empty>{/if}
         {/snippet}
       </Table>
     {/snippet}

@@ -1,6 +1,6 @@
 <!-- The button and the form that register an instance, of one service or of any. -->
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { may, maySome } from "../../api/access.svelte";
   import { api } from "../../api/http";
   import { act } from "../../components/action.svelte";
   import { cli, scopeFlags } from "../../components/cli";
@@ -80,6 +80,6 @@
   {/if}
 {/snippet}
 
-{#if may("put", "instance", service && `${service}/*`)}
+{#if service ? may("put", "instance", `${service}/*`) : maySome("put", "instance")}
   <button class="primary" onclick={open}>Register instance</button>
 {/if}

@@ -12,6 +12,7 @@
   import Page from "../../components/Page.svelte";
   import Tabs, { selectedTab } from "../../components/Tabs.svelte";
   import History from "../../editor/History.svelte";
+  import StaleNote from "../../editor/StaleNote.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
   import { nodeService, serviceTitle } from "./catalog";
   import Checks from "./Checks.svelte";
@@ -38,10 +39,11 @@
   }
 
   // The age of another region's records grows without a change.
-  function showsAges(): boolean {
-    const { instances = [], summaries = [], header } = service.data ?? {};
-    return tab === "instances" && (summaries.length > 0 || instances.some(({ region }) => region !== header?.region));
-  }
+  const sourcesOf = ({ instances, summaries, service }: GetServiceResponse) =>
+    [...instances, ...summaries, service].map((record) => record?.source);
+  const showsAges = (): boolean =>
+    !!service.data &&
+    sourcesOf(service.data).some((source) => source && source.region !== service.data?.header?.region);
   const service = query(read, { on: concerns, poll: 2000, pollIf: showsAges });
 
   // A tab stays while its permission is unknown, so that the selection does not jump.
@@ -91,10 +93,11 @@
     <Load query={service}>
       {#snippet children(data)}
         <p class="row muted summary">
-          <Health value={stateOfAll(data.instances)} />
+          <Health value={stateOfAll(data.instances)} copies={data.instances.map(({ source }) => source)} />
           <span>{count(data.instances.length, ofNodes ? "node" : "instance")}</span>
           <span>{count(new Set(data.instances.map(({ region }) => region)).size, "region")}</span>
         </p>
+        <StaleNote copies={[...sourcesOf(data), ...(plan.data?.routes ?? []).map(({ record }) => record?.source)]} />
         <Tabs {tabs} />
         {#if tab === "instances"}
           <Instances {name} {data} />

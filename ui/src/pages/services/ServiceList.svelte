@@ -1,15 +1,20 @@
 <script lang="ts">
   import { untrack } from "svelte";
+  import { limitOf } from "../../api/access.svelte";
   import type { Change } from "../../api/changes.svelte";
-  import { api } from "../../api/http";
+  import { api, type Params } from "../../api/http";
+  import { allowedOnly } from "../../api/lists";
   import { query } from "../../api/query.svelte";
+  import { localLabel } from "../../api/session.svelte";
   import type { ListServicesResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
   import { count, number } from "../../components/format";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
+  import StaleNote from "../../editor/StaleNote.svelte";
   import { inScope, route, scope, setParams } from "../../shell/router.svelte";
   import { labels, states } from "./health";
   import { Mirror, serviceOf, toRow } from "./mirror.svelte";
@@ -18,7 +23,11 @@
 
   let { allNamespaces }: { allNamespaces: boolean } = $props();
 
-  const where = $derived(allNamespaces ? { tenant: scope.tenant, all_namespaces: true } : { ...scope });
+  const where = async () =>
+    allNamespaces
+      ? { tenant: scope.tenant, all_namespaces: true, allowed_only: true }
+      : allowedOnly("service", { ...scope });
+  const read = async (params: Params) => api.get<ListServicesResponse>("/services", { ...(await where()), ...params });
   const covers = (change: Change): boolean => (allNamespaces ? change.tenant === scope.tenant : inScope(change));
   const text = $derived(route.param("name").trim().toLowerCase());
   const health = $derived(states.find((state) => state === route.param("health")));
@@ -30,7 +39,7 @@
     () => {
       if (mirrored) return undefined;
       const filters = { name_contains: text, health: health && `SERVICE_HEALTH_${health.toUpperCase()}` };
-      return api.get<ListServicesResponse>("/services", { ...where, ...filters, page_size: 200 });
+      return read({ ...filters, page_size: 200 });
     },
     { on: (change) => !!serviceOf(change) && covers(change), keep: true },
   );
@@ -41,12 +50,21 @@
 
   const list = $derived.by(() => {
     if (!mirror.rows) return first.data?.counts && { rows: first.data.services.map(toRow), counts: first.data.counts };
-    const named = mirror.rows.filter(({ name }) => name.includes(text));
+    const named = mirror.rows.filter(
+      ({ name, consulNames }) => name.includes(text) || consulNames.toLowerCase().includes(text),
+    );
     const counts = { total: named.length, passing: 0, warning: 0, critical: 0, empty: 0 };
     for (const { state } of named) counts[state]++;
     return { rows: health ? named.filter(({ state }) => state === health) : named, counts };
   });
   const matching = $derived(list?.counts[health ?? "total"] ?? 0);
+
+  // The age of another region's records grows without a change.
+  const federated = $derived(
+    !!(mirror.rows ?? list?.rows)?.some(({ homes }) => homes.some((home) => home !== localLabel())),
+  );
+  const ages = query(() => (federated ? read({ page_size: 1 }) : undefined), { poll: 2000 });
+  const copies = $derived(ages.data?.copies ?? first.data?.copies ?? []);
 
   let table = $state<ServiceRows>();
   const example = $derived(cli("service", "register", "web", "--address", "10.0.0.1", "--port", "8080", scopeFlags()));
@@ -54,6 +72,8 @@
 
 <Page title="Services" description="What is registered in this region and in its peers, and how healthy it is.">
   {#snippet actions()}<Register />{/snippet}
+  {#if !allNamespaces}<Limited kind="service" />{/if}
+  <StaleNote {copies} />
   <Card flush>
     <div class="row filters" role="search" aria-label="Services">
       <input
@@ -81,11 +101,13 @@
     {#if !list}
       <Load query={first}><Empty title="This server cannot filter services">Upgrade it, then reload.</Empty></Load>
     {:else if list.rows.length}
-      <ServiceRows bind:this={table} rows={list.rows} {allNamespaces} filter="{health} {text}" />
+      <ServiceRows bind:this={table} rows={list.rows} {copies} {allNamespaces} filter="{health} {text}" />
     {:else if text || health}
       <Empty title="No service matches the filters">
         <button class="small" onclick={() => setParams({ name: "", health: "" })}>Clear the filters</button>
       </Empty>
+    {:else if limitOf("service")}
+      <Empty title="There are no services that you may list" />
     {:else}
       <Empty title="There are no services in this {allNamespaces ? 'tenant' : 'namespace'}" command={example}>
         A service appears here as soon as you register an instance of it.

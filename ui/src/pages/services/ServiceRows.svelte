@@ -3,13 +3,15 @@
   import { tick } from "svelte";
   import { enumText, number } from "../../components/format";
   import Name from "../../components/Name.svelte";
+  import { oldCopies, type Copy } from "../../editor/stale.svelte";
   import { href } from "../../shell/router.svelte";
   import { nodeService, serviceTitle } from "./catalog";
   import Health from "./Health.svelte";
   import type { Row } from "./mirror.svelte";
 
   /** The table returns to its first row when `filter` changes. */
-  let { rows, allNamespaces, filter }: { rows: Row[]; allNamespaces: boolean; filter: string } = $props();
+  let { rows, copies, allNamespaces, filter }: { rows: Row[]; copies: Copy[]; allNamespaces: boolean; filter: string } =
+    $props();
 
   const rowHeight = 40;
   const margin = 6;
@@ -66,7 +68,7 @@
         <tr aria-rowindex="1">
           <th scope="col">Name</th>
           {#if allNamespaces}<th scope="col" class="namespace">Namespace</th>{/if}
-          <th scope="col" class="health">Health</th>
+          <th scope="col" class="health" class:aged={oldCopies(copies).length}>Health</th>
           <th scope="col" class="instances">Instances</th>
           <th scope="col" class="protocol wide">Protocol</th>
           <th scope="col" class="list wide">Regions</th>
@@ -87,9 +89,14 @@
               >
                 <Name value={serviceTitle(row.name)} />
               </a>
+              {#if row.consulNames}<small class="muted" title="Consul name">
+                  <Name value={row.consulNames} />
+                </small>{/if}
             </td>
             {#if allNamespaces}<td title={row.namespace}><Name value={row.namespace} /></td>{/if}
-            <td class="health"><Health value={row.state} /></td>
+            <td class="health">
+              <Health value={row.state} copies={copies.filter(({ region }) => row.homes.includes(region))} />
+            </td>
             <td class="instances">
               {#if row.instances}
                 {number(row.passing)} of {number(row.instances)}
@@ -150,6 +157,9 @@
   .health {
     width: 136px;
     padding-right: 0;
+  }
+  .health.aged {
+    width: 200px;
   }
   .instances {
     width: 220px;

@@ -14,6 +14,9 @@ const maxChanged = 1000;
 
 export type Row = Pick<ServiceSummary, "name" | "namespace" | "protocol" | "instances" | "passing" | "draining"> & {
   state: State;
+  consulNames: string;
+  /** The regions whose instances determine the state. */
+  homes: string[];
   regions: string;
   tags: string;
 };
@@ -26,6 +29,8 @@ export const toRow = (s: ServiceSummary): Row => ({
   passing: s.passing,
   draining: s.draining,
   state: stateOf(s.health),
+  consulNames: s.consul_names?.join(", ") ?? "",
+  homes: s.regions,
   regions: [...s.regions, ...s.summary_regions.filter((region) => !s.regions.includes(region))].join(", "),
   tags: s.tags.join(", "),
 });
@@ -42,7 +47,7 @@ export class Mirror {
   /** All rows in order. It is undefined while they load, if they are too many, and if reading fails. */
   rows = $state.raw<Row[]>();
 
-  #params: Params = {};
+  #params = async (): Promise<Params> => ({});
   #stale = true;
   // eslint-disable-next-line svelte/prefer-svelte-reactivity -- nothing renders it
   #changed = new Set<string>();
@@ -51,7 +56,7 @@ export class Mirror {
   #nextFullRead = 0;
 
   /** Loads the list and follows the changes that `covers` selects, until the result is called. */
-  start(params: Params, covers: (change: Change) => boolean): () => void {
+  start(params: () => Promise<Params>, covers: (change: Change) => boolean): () => void {
     this.#params = params;
     const work = (): void => void this.#work();
     const unsubscribe = onChange((changes) => {
@@ -95,7 +100,7 @@ export class Mirror {
     this.#nextFullRead = performance.now() + 500;
     this.#stale = false;
     this.#changed.clear();
-    const { counts } = await api.get<ListServicesResponse>("/services", { ...this.#params, page_size: 1 });
+    const { counts } = await api.get<ListServicesResponse>("/services", { ...(await this.#params()), page_size: 1 });
     this.rows = counts && counts.total <= maxRows ? await this.#read() : undefined;
   }
 
@@ -111,8 +116,8 @@ export class Mirror {
   }
 
   /** Pages are small enough that parsing one does not delay typing. */
-  #read(names?: string[]): Promise<Row[]> {
-    const params = { ...this.#params, names, page_size: 2000 };
+  async #read(names?: string[]): Promise<Row[]> {
+    const params = { ...(await this.#params()), names, page_size: 2000 };
     return listAll("/services", params, (page: ListServicesResponse) => page.services.map(toRow));
   }
 }

@@ -1,7 +1,8 @@
 <script lang="ts">
-  import { listAll, request } from "../../api/http";
+  import { request } from "../../api/http";
+  import { listOf } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type { ExplainRouteResponse, ListResourcesResponse } from "../../api/types";
+  import type { ExplainRouteResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Command from "../../components/Command.svelte";
   import Field from "../../components/Field.svelte";
@@ -20,13 +21,9 @@
     gateway: route.param("gateway"),
   });
 
-  const gateways = query(
-    () =>
-      listAll("/resources/gateway", { ...scope }, (page: ListResourcesResponse) =>
-        page.resources.flatMap(({ gateway }) => gateway?.name ?? []),
-      ),
-    { on: ["gateway"] },
-  );
+  const gateways = query(() => listOf("gateway", { ...scope }).then((all) => all.map(({ name }) => name)), {
+    on: ["gateway"],
+  });
 
   async function explain(fields: RequestFields): Promise<ExplainRouteResponse> {
     const body = { ...scope, ...fields, headers: Object.fromEntries(parseHeaders(fields.headers)) };

@@ -1,15 +1,19 @@
 <script lang="ts">
   import { SvelteMap } from "svelte/reactivity";
-  import { may } from "../../api/access.svelte";
+  import { may, listableNames } from "../../api/access.svelte";
   import { api, ApiError, listAll } from "../../api/http";
+  import { listOf, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type { ListResourcesResponse, ListRoutesResponse, ListTrafficResponse, Traffic } from "../../api/types";
+  import type { ListRoutesResponse, ListTrafficResponse, Traffic } from "../../api/types";
   import TrafficCharts from "../../charts/TrafficCharts.svelte";
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
   import Empty from "../../components/Empty.svelte";
   import { count, number } from "../../components/format";
+  import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
+  import StaleCopies from "../../editor/StaleCopies.svelte";
+  import StaleNote from "../../editor/StaleNote.svelte";
   import { href, inScope, route, scope, setParams } from "../../shell/router.svelte";
   import FlowDiagram from "./FlowDiagram.svelte";
   import { buildGraph, type Plan } from "./graph";
@@ -21,13 +25,16 @@
   const most = { gateways: 10, paths: 20, services: 40 };
 
   async function readConfiguration() {
+    const where = { ...scope };
+    const limited = await listableNames("route", where);
     const [routes, gateways] = await Promise.all([
-      listAll("/routes", { ...scope }, (page: ListRoutesResponse) => page.routes),
-      listAll("/resources/gateway", { ...scope }, (page: ListResourcesResponse) =>
-        page.resources.flatMap(({ gateway }) => gateway ?? []),
-      ).catch((error: unknown) => (ApiError.from(error).kind === "denied" ? [] : Promise.reject(error))),
+      limited ? listOf("route", where) : listAll("/routes", where, (page: ListRoutesResponse) => page.routes),
+      listOf("gateway", where).catch((error: unknown) =>
+        ApiError.from(error).kind === "denied" ? [] : Promise.reject(error),
+      ),
     ]);
-    return { gateways, paths: [...routes.map(pathOfRoute), ...gateways.flatMap(pathsOfGateway)] };
+    const records = [...gateways.map((gateway) => ({ ...gateway, kind: "gateway" })), ...routes];
+    return { records, gateways, paths: [...routes.map(pathOfRoute), ...gateways.flatMap(pathsOfGateway)] };
   }
   const configuration = query(readConfiguration, {
     on: (change) => inScope(change) && ["route", "gateway"].includes(change.kind),
@@ -77,10 +84,24 @@
 
   const plans = new SvelteMap<string, Plan>();
   const graph = $derived(buildGraph({ gateways, paths, destinations, plans, routeTraffic, serviceTraffic }));
+  const otherCopies = $derived(
+    [...plans.values()]
+      .flatMap((plan) => (typeof plan === "string" ? [] : plan.regions))
+      .filter(
+        ({ region, instances }) =>
+          instances && !configuration.data?.records.some(({ source }) => source?.region === region),
+      ),
+  );
   const example = cli("route", "put", "shop", "--host", "*", "--service", "web", scopeFlags());
 </script>
 
-{#each destinations as to (to.id)}<PlanReader {to} {plans} />{/each}
+{#if may("list", "route")}
+  {#each destinations as to (to.id)}<PlanReader {to} {plans} />{/each}
+{/if}
+
+<Limited kind="route" />
+<StaleCopies kind="route" rows={configuration.data?.records} />
+<StaleNote copies={otherCopies} />
 
 <Card title="Request flow" description="Rates are those of this region's proxies in their last 5 seconds." flush>
   {#snippet actions()}
@@ -124,7 +145,7 @@
     {:else if filter}
       <Empty title="No route matches">Try a part of a name, a host or a path.</Empty>
     {:else}
-      <Empty title="This namespace has no routes" command={example}>
+      <Empty title={noneTitle("route", "routes")} command={example}>
         A route sends the requests for a host and a path to a service.
       </Empty>
     {/if}

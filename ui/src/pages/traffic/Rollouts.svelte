@@ -1,6 +1,7 @@
 <script lang="ts">
   import { may } from "../../api/access.svelte";
   import { api, listAll } from "../../api/http";
+  import { policyKinds } from "../../api/policies";
   import { query } from "../../api/query.svelte";
   import type { AnswerCounts, ListRolloutsResponse, RolloutStatus } from "../../api/types";
   import { percent } from "../../charts/format";
@@ -18,7 +19,11 @@
   import Time from "../../components/Time.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
 
-  const rollouts = query(() => listAll("/rollouts", { ...scope }, (page: ListRolloutsResponse) => page.rollouts), {
+  const answers = $derived(policyKinds.map((kind) => may("list", kind)));
+  const limited = $derived(answers.includes(undefined) ? undefined : answers.includes(false));
+  const read = () =>
+    listAll("/rollouts", { ...scope, allowed_only: limited }, (page: ListRolloutsResponse) => page.rollouts);
+  const rollouts = query(() => (limited === undefined ? undefined : read()), {
     on: (change) => inScope(change) && !["instance", "config"].includes(change.kind),
     poll: 1000,
   });
@@ -76,6 +81,7 @@
   description="The latest rollout of each policy. Errors are responses with status 400 to 599."
   flush
 >
+  {#if limited}<p class="note">Policies that your roles do not let you list are not shown.</p>{/if}
   <Load query={rollouts}>
     {#snippet children(rows)}
       <Table

@@ -1,4 +1,4 @@
-import { may } from "../../api/access.svelte";
+import { maySome } from "../../api/access.svelte";
 import type { PageInfo } from "../../shell/pages";
 import Webhooks from "./Webhooks.svelte";
 
@@ -8,5 +8,5 @@ export default {
   order: 125,
   icon: "M21 3L10 14M21 3l-7 18-4-7-7-4z",
   component: Webhooks,
-  visible: () => may("list", "webhook"),
+  visible: () => maySome("list", "webhook"),
 } satisfies PageInfo;
