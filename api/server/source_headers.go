@@ -168,6 +168,9 @@ func eachSource(msg proto.Message, fn func(*pb.Source)) {
 	case *pb.GetServiceResponse:
 		eachOfService(m, fn)
 	case *pb.ListServicesResponse:
+		for _, source := range m.GetCopies() {
+			fn(source)
+		}
 		for _, s := range m.GetServices() {
 			for _, source := range s.GetSources() {
 				fn(source)
