@@ -12,18 +12,29 @@ import (
 // packageRow matches a row of the package table and captures its package and its layer.
 var packageRow = regexp.MustCompile("(?m)^\\| `([^`]+)`[^|]*\\|[^|]+\\| (\\w+) \\|$")
 
-// The package table of docs/architecture.md has the rows of floors.txt, in the same order and with
-// the same layers.
+// The package table has the rows of floors.txt, in the same order and with the same layers. It also
+// has each group of commands, which floors.txt covers with one row.
 func TestDocs_PackageTableMatchesLayers(t *testing.T) {
+	const page = "docs/internals/packages.md"
 	tr, fl := loadAll(t)
-	page, err := os.ReadFile(filepath.Join(root, "docs", "architecture.md"))
+	table := readSection(t, page, "Import order")
+	for _, problem := range packageTableProblems(table, fl, tr.packages()) {
+		t.Errorf("%s: %s", page, problem)
+	}
+	for _, pkg := range tr.packages() {
+		if filepath.Dir(pkg) == "cmd/supercluster/cli" && !strings.Contains(table, "| `"+pkg+"` |") {
+			t.Errorf("%s: %s has no row", page, pkg)
+		}
+	}
+}
+
+func TestDocs_ArchitectureIsShort(t *testing.T) {
+	info, err := os.Stat(filepath.Join(root, "docs", "architecture.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Packages\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, problem := range packageTableProblems(section, fl, tr.packages()) {
-		t.Errorf("docs/architecture.md: %s", problem)
+	if info.Size() > 15000 {
+		t.Errorf("docs/architecture.md has %d bytes, and may have 15,000: move details to docs/internals", info.Size())
 	}
 }
 

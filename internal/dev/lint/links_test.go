@@ -18,7 +18,7 @@ var (
 // Every link of a document to a file or a heading leads somewhere, and so does the runbook of every alert rule.
 func TestDocs_LinksLeadSomewhere(t *testing.T) {
 	pages := manualPages(t)
-	for _, pattern := range []string{"*.md", "docs/alerts.yaml"} {
+	for _, pattern := range []string{"*.md", "api/README.md", "docs/alerts.yaml"} {
 		some, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil || len(some) == 0 {
 			t.Fatalf("no %s: %v", pattern, err)
