@@ -6,4 +6,7 @@
 // It owns floors.txt (the order of packages), exceptions.txt (sizes over the limit) and maporder.txt (loops over maps), each
 // exception with its reason. It reads source files, and types from the build cache, and is used by nobody: run it with
 // `go test ./internal/dev/lint`.
+//
+// importable.txt lists the packages that other modules can import, and modules-*.txt the modules
+// that the binary and the client link.
 package lint
