@@ -27,7 +27,7 @@ func (r *responder) writeSet(s *scratch, v *registry.View, z zone, set *rrset) r
 		// Some clients of Consul, such as HAProxy, discard truncated addresses and do not use TCP.
 		s.reply.shortened = z.names != nativeNames
 		hasAddresses := s.shuffled > 0 && (s.query.kind == typeA || s.query.kind == typeAAAA)
-		if !s.reply.shortened || !hasAddresses {
+		if z.names != consulNames || !hasAddresses {
 			s.reply.set(flagTruncated)
 		}
 	}

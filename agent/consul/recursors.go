@@ -41,6 +41,9 @@ func (s *settings) resolveRecursors(ctx context.Context) (resolved []string, _ e
 			return nil, err
 		}
 		ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+		if literal, notIP := netip.ParseAddr(host); notIP == nil { // the lookup drops its zone
+			ips = []netip.Addr{literal}
+		}
 		if err != nil {
 			return nil, fault.New(fault.Unavailable, "cannot resolve the recursor %q: %v", address, err).WithHint("specify its IP address")
 		}

@@ -162,7 +162,7 @@ func (d *drains) removeOne(ctx context.Context, in *registry.InstanceView) error
 	with := registry.Write{Writer: record.Writer{Time: time.Now().UnixNano(), Actor: "node " + d.cfg.Node, Message: "drained"}}
 	write := d.writes.Write // it waits for the view, or the next pass would find the instance again
 	if in.IsNode() {
-		write = nodeRemoval{writes: d.writes, node: in.Key, with: with}.run
+		write = nodeRemoval{writes: d.writes, node: in.Key, with: with, drained: in.ModifyRevision}.run
 	}
 	_, err := write(ctx, func(*registry.View) (record.Op, error) { return registry.RemoveDrainedOp(in, with) })
 	if in.IsNode() && fault.Is(err, fault.Conflict) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -15,8 +16,9 @@ type nodeRemoval struct {
 	writes *Writes
 	node   registry.InstanceKey
 	with   registry.Write
-	// caller is nil at the end of a drain, which was authorized when it began.
-	caller *Caller
+	// caller is nil at the end of a drain, which was authorized for the instances of revision drained.
+	caller  *Caller
+	drained uint64
 }
 
 // hosted returns the instances on the node, or none if the key is not that of a node.
@@ -30,6 +32,9 @@ func (n nodeRemoval) hosted(v *registry.View) []*registry.InstanceView {
 // authorize returns an error unless the caller may delete all of the instances.
 func (n nodeRemoval) authorize(instances []*registry.InstanceView) error {
 	for _, in := range instances {
+		if n.caller == nil && in.ModifyRevision > n.drained {
+			return fault.New(fault.Conflict, "instance %q was registered after the drain of its node began", in.Key.ID)
+		}
 		if r := About(access.VerbDelete, instanceRef(in.Key)); n.caller != nil && !n.caller.Principal.Allows(r) {
 			return n.caller.Decide(r)
 		}

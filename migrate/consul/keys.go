@@ -175,10 +175,10 @@ func (m *importer) copyBatch(ctx context.Context, names []string) error {
 // planKey returns the write that a key needs, or reports why there is none.
 func (m *importer) planKey(name string, there, here keyResult) *keyOperation {
 	s, from, to := subject{Kind: KindKey, Name: name}, there.entry, here.entry
-	locked := from != nil && from.Session != ""
+	locked, copied := from != nil && from.Session != "", ""
 	if locked {
 		m.mu.Lock()
-		m.lockers[from.Session] = true
+		m.lockers[from.Session], copied = true, m.ledger.versions[s]
 		m.mu.Unlock()
 	}
 	switch absent := strings.HasSuffix(there.failure, "doesn't exist"); {
@@ -189,7 +189,7 @@ func (m *importer) planKey(name string, there, here keyResult) *keyOperation {
 		m.note(s, Failed, "the Consul token may not read it")
 	case from == nil && !absent:
 		m.note(s, Failed, "Consul: "+there.failure)
-	case locked && (to.version() == "" || to.Session != ""): // an earlier copy must follow the value
+	case locked && (copied == "" || to.version() != copied || to.Session != ""): // only an unchanged copy follows the value
 		m.note(s, Skipped, "a session holds it in Consul; its client must acquire it here")
 	case from != nil && len(from.Value) > maxValue:
 		m.note(s, Failed, fmt.Sprintf("its value has %d bytes, and the limit is %s", len(from.Value), fault.Size(maxValue)))

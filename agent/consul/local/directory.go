@@ -13,6 +13,7 @@ import (
 
 	"supercluster/agent/consul/checks"
 	"supercluster/api/consul/agentapi"
+	"supercluster/api/consul/wire"
 	"supercluster/internal/fault"
 )
 
@@ -140,7 +141,8 @@ func (s *State) restore() error {
 		s.cfg.Log.Warn("cannot read the last results of the checks; they start with their initial status")
 	}
 	for id, r := range results {
-		if time.Now().Before(r.Expires) && agentapi.IsStatus(r.Status) {
+		// A failure does not expire, or the initial status of the definition could replace it.
+		if r.Status == wire.Critical || time.Now().Before(r.Expires) && agentapi.IsStatus(r.Status) {
 			s.runs[id] = &run{result: r}
 		}
 	}
