@@ -90,6 +90,7 @@ func TestSidecar_CallerLeavesADeadApplication(t *testing.T) {
 	}
 	eventually(t, "a call to the first instance", works)
 	serve()
+	m.awaitPublished(t)
 	first.Stop()
 	failed := -1
 	if eventually(t, "a call to the second instance", func() bool { failed++; return works() }); failed > 10 {

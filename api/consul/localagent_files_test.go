@@ -207,3 +207,14 @@ func TestLocalAgent_KeysFromTheCacheMustBeAskedFor(t *testing.T) {
 	fails(passingWeb)
 	fails(paths[0])
 }
+
+func TestAgentFiles_FailedCheckStaysCriticalAfterARestart(t *testing.T) {
+	t.Parallel()
+	const definition = `check { name = "c", ttl = %q, status = "passing" }`
+	a := newLocalAgent(t, newClient(t)).file("a.hcl", fmt.Sprintf(definition, "1s")).started()
+	a.server.shows("/v1/health/node/host-1", "critical")
+	a.must(a.stop())
+	stopped := time.Now()
+	a.eventually("the result has expired", func() bool { return time.Since(stopped) > time.Second })
+	a.file("a.hcl", fmt.Sprintf(definition, "1h")).started().get("/v1/agent/checks").want(http.StatusOK, "critical")
+}

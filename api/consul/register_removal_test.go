@@ -101,3 +101,16 @@ func TestNodeRemoval_RequiresDeleteOnItsInstances(t *testing.T) {
 	c.put("/v1/catalog/deregister", `{"Node": "dead", "ServiceID": "db0"}`)
 	c.must(limited.removeDeadNode(0))
 }
+
+func TestNodeRemoval_DrainKeepsLaterInstances(t *testing.T) {
+	t.Parallel()
+	const drain = 4 * time.Second
+	c := newClient(t)
+	c.deadNode(0)
+	c.must(c.removeDeadNode(drain))
+	c.put(catalogRegister, `{"Node": "dead", "Address": "127.0.0.5", "SkipNodeUpdate": true, "Service": {"Service": "late"}}`)
+	c.catalogNative("marker", "marker", "127.0.0.6") // its drain ends after that of the node
+	c.must(c.catalogRemoveNative("marker", "marker", drain+500*time.Millisecond))
+	c.loses("/v1/catalog/services", "marker")
+	c.catalogList("/v1/catalog/service/late", "dead/late")
+}

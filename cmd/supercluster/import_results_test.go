@@ -74,6 +74,9 @@ func (c consulImport) testSkippedLater(t *testing.T) {
 	c.imports(t, flags+"--prune", 0)
 	c.here.want(t, "kv/pg/leader?raw", "node-b")
 	c.imports(t, flags+"--verify", 0)
+	c.here.put(t, "kv/pg/leader", "local")
+	c.imports(t, flags+"--overwrite", 0)
+	c.here.want(t, "kv/pg/leader?raw", "local")
 
 	defer c.old.put(t, "catalog/deregister", `{"Node":"later"}`)
 	c.old.put(t, "catalog/register", `{"Node":"later","Address":"127.0.9.1","Service":{"Service":"side","Port":1}}`)
