@@ -9,16 +9,15 @@
 package superclusterv1
 
 import (
-	reflect "reflect"
-	sync "sync"
-	unsafe "unsafe"
-
 	_ "buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
+	reflect "reflect"
+	sync "sync"
+	unsafe "unsafe"
 )
 
 const (
@@ -791,27 +790,24 @@ func file_supercluster_v1_mesh_calls_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_mesh_calls_proto_rawDescData
 }
 
-var (
-	file_supercluster_v1_mesh_calls_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
-	file_supercluster_v1_mesh_calls_proto_goTypes  = []any{
-		(*CheckIntentionRequest)(nil),     // 0: supercluster.v1.CheckIntentionRequest
-		(*CheckIntentionResponse)(nil),    // 1: supercluster.v1.CheckIntentionResponse
-		(*GetServiceGraphRequest)(nil),    // 2: supercluster.v1.GetServiceGraphRequest
-		(*GetServiceGraphResponse)(nil),   // 3: supercluster.v1.GetServiceGraphResponse
-		(*GraphEdge)(nil),                 // 4: supercluster.v1.GraphEdge
-		(*SuggestIntentionsRequest)(nil),  // 5: supercluster.v1.SuggestIntentionsRequest
-		(*SuggestIntentionsResponse)(nil), // 6: supercluster.v1.SuggestIntentionsResponse
-		nil,                               // 7: supercluster.v1.CheckIntentionRequest.HeadersEntry
-		(*ReadOptions)(nil),               // 8: supercluster.v1.ReadOptions
-		(*ReadHeader)(nil),                // 9: supercluster.v1.ReadHeader
-		(*Intention)(nil),                 // 10: supercluster.v1.Intention
-		MutualTLS(0),                      // 11: supercluster.v1.MutualTLS
-		(*durationpb.Duration)(nil),       // 12: google.protobuf.Duration
-		Protocol(0),                       // 13: supercluster.v1.Protocol
-		(*timestamppb.Timestamp)(nil),     // 14: google.protobuf.Timestamp
-	}
-)
-
+var file_supercluster_v1_mesh_calls_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_supercluster_v1_mesh_calls_proto_goTypes = []any{
+	(*CheckIntentionRequest)(nil),     // 0: supercluster.v1.CheckIntentionRequest
+	(*CheckIntentionResponse)(nil),    // 1: supercluster.v1.CheckIntentionResponse
+	(*GetServiceGraphRequest)(nil),    // 2: supercluster.v1.GetServiceGraphRequest
+	(*GetServiceGraphResponse)(nil),   // 3: supercluster.v1.GetServiceGraphResponse
+	(*GraphEdge)(nil),                 // 4: supercluster.v1.GraphEdge
+	(*SuggestIntentionsRequest)(nil),  // 5: supercluster.v1.SuggestIntentionsRequest
+	(*SuggestIntentionsResponse)(nil), // 6: supercluster.v1.SuggestIntentionsResponse
+	nil,                               // 7: supercluster.v1.CheckIntentionRequest.HeadersEntry
+	(*ReadOptions)(nil),               // 8: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                // 9: supercluster.v1.ReadHeader
+	(*Intention)(nil),                 // 10: supercluster.v1.Intention
+	(MutualTLS)(0),                    // 11: supercluster.v1.MutualTLS
+	(*durationpb.Duration)(nil),       // 12: google.protobuf.Duration
+	(Protocol)(0),                     // 13: supercluster.v1.Protocol
+	(*timestamppb.Timestamp)(nil),     // 14: google.protobuf.Timestamp
+}
 var file_supercluster_v1_mesh_calls_proto_depIdxs = []int32{
 	7,  // 0: supercluster.v1.CheckIntentionRequest.headers:type_name -> supercluster.v1.CheckIntentionRequest.HeadersEntry
 	8,  // 1: supercluster.v1.CheckIntentionRequest.read:type_name -> supercluster.v1.ReadOptions
