@@ -75,7 +75,7 @@ func (c consulImport) testSkippedLater(t *testing.T) {
 	c.here.want(t, "kv/pg/leader?raw", "node-b")
 	c.imports(t, flags+"--verify", 0)
 	c.here.put(t, "kv/pg/leader", "local")
-	c.imports(t, flags+"--overwrite", 0)
+	c.imports(t, flags+"--overwrite", 0, "key pg/leader: skipped")
 	c.here.want(t, "kv/pg/leader?raw", "local")
 
 	defer c.old.put(t, "catalog/deregister", `{"Node":"later"}`)
