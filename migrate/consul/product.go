@@ -12,7 +12,7 @@ const (
 	// probePath does not exist in Consul. The servers and agents of every release of SuperCluster
 	// respond that SuperCluster does not support it.
 	probePath = "internal/import-probe"
-	// suspectHeader is in all responses of SuperCluster. It is no proof, because Consul or a proxy
+	// suspectHeader is in all responses of SuperCluster. It is only a hint, as Consul or a proxy
 	// can be configured to send it.
 	suspectHeader = "Cross-Origin-Resource-Policy"
 )
