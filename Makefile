@@ -31,9 +31,10 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # The tests share one set of compiled packages, and compile them as cheaply as possible: without a
 # profile, with fewer garbage collections, without debug information or inlining, and without cgo, like the releases.
 # LEAN=0 restores the last three, to reuse the packages that `make lint` or a plain `go test` has compiled.
+# -trimpath lets clones and worktrees share them too.
 # INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
-LEAN_FLAGS := '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
+LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
 TESTS := test test-all test-ui test-clients test-programs
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
