@@ -66,7 +66,7 @@ packages_of() {
 slow_tier() {
 	build_releases
 	local raced
-	raced=$(go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev)")
+	raced=$(go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev|test)")
 	# The slow tests mostly wait, which leaves time to compile the race build.
 	with_cgo nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
 	# `make test-clients` runs TestScenarios, with every library.
@@ -90,7 +90,7 @@ long_tier() {
 	SUPERCLUSTER_ROTATIONS=200 run -run TestPostgres/load ./secrets/rotation
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
 	SUPERCLUSTER_LEAF_ROTATIONS=1000 run -run TestMeshCA_RotationUnderLoad ./cmd/supercluster
-	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./internal/dev/differential
+	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./test/differential
 	FEED_SEEDS=3000 run -run Property ./federation/feed
 	SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 1h -run TestOperatorActions ./federation
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region

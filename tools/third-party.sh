@@ -44,7 +44,7 @@ install_consul() {
 
 # install_java NAME copies the dependencies of a project in the tests' data. The checksum makes `once` notice a new version.
 install_java() {
-	local pom=internal/dev/programs/testdata/$1/pom.xml
+	local pom=test/programs/testdata/$1/pom.xml
 	once "the Java libraries of $1" copy_jars "$pom" "$to/$1" "$(cksum <"$pom")"
 }
 
@@ -83,7 +83,7 @@ install) install ;;
 consul) install_consul ;;
 short)
 	install
-	run ./internal/dev/programs -short "$@"
+	run ./test/programs -short "$@"
 	;;
 full)
 	install
@@ -92,7 +92,7 @@ full)
 	# The same goes for compiling consul-template, and for downloading and starting Spring.
 	once consul-template env GOBIN="$to/go" go install -ldflags=-w github.com/hashicorp/consul-template@v0.41.1
 	install_java spring
-	run -p 1 ./internal/dev/programs ./cmd/supercluster "$@"
+	run -p 1 ./test/programs ./cmd/supercluster "$@"
 	;;
 *) echo "usage: tools/third-party.sh [install|consul|short|full] [FLAG...]" >&2 && exit 2 ;;
 esac

@@ -13,7 +13,7 @@ import (
 	"supercluster/internal/testutil/testsource"
 )
 
-// The tests of processes and signals are in chaos/sidecar.
+// The tests of processes and signals are in test/sidecar.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func environment(t *testing.T, args string) ([]string, []string, error) {

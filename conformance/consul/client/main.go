@@ -1,4 +1,4 @@
-// Command client tries Consul's Go client against a region that loses its leader. The tests in internal/dev/programs run it, and
+// Command client tries Consul's Go client against a region that loses its leader. The tests in test/programs run it, and
 // testConsulClient there describes the steps. It is in this module so that the server does not depend on the client.
 package main
 

@@ -1,4 +1,4 @@
-package clients
+package grpcclients
 
 import (
 	"bufio"
@@ -58,7 +58,7 @@ func clients(t *testing.T) []client {
 // goClient builds ./goclient, for all tests.
 var goClient = sync.OnceValues(func() (string, error) {
 	bin := filepath.Join(programs, "goclient")
-	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin, "./goclient").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", bin, "../../chaos/clients/goclient").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build goclient: %w: %s", err, out)
 	}
 	return bin, nil

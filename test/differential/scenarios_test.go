@@ -139,7 +139,7 @@ func TestConsulServers_Restore(t *testing.T) {
 // A service that is registered in dc2 is routed by an Envoy of dc1.
 func TestConsulServers_EnvoyAndFederation(t *testing.T) {
 	s := newScenario(t)
-	envoy := program(t, "make tools", procs.FindEnvoy("", "../../.."))
+	envoy := program(t, "make tools", procs.FindEnvoy("", "../.."))
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hello")) }))
 	defer backend.Close()
 	offset := claimOffset(t)

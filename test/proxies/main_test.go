@@ -73,7 +73,7 @@ func useRegion(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it starts several programs: run it without -short")
 	}
-	binary := program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../../bin/supercluster"))
+	binary := program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../bin/supercluster"))
 	region.once.Do(func() { region.binary, region.err = binary, startRegion(binary) })
 	must(t, region.err)
 }

@@ -78,7 +78,7 @@ func start(t *testing.T, format string, s scenario) *pair {
 	t.Helper()
 	useRegion(t)
 	proxy := program(t, "tools/install.sh --all", format, "/usr/sbin/"+format)
-	envoy := program(t, "make tools", procs.FindEnvoy("", "../../.."), "envoy")
+	envoy := program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	p := prepare(t, s)
 	p.startOld(format, proxy)
 	p.startGateway(format, envoy, s.manual)

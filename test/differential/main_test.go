@@ -31,7 +31,7 @@ const (
 
 func TestDifferential_Consul(t *testing.T) {
 	server := serverBinary(t)
-	consul := program(t, "tools/third-party.sh consul", "../../../.tools/bin/consul", "consul")
+	consul := program(t, "tools/third-party.sh consul", "../../.tools/bin/consul", "consul")
 	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_CONSUL_SEEDS"), "2"))
 	must(t, err)
 	for seed := range seeds {
@@ -54,7 +54,7 @@ func serverBinary(t *testing.T) string {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	return program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../../bin/supercluster"))
+	return program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../bin/supercluster"))
 }
 
 func must(t *testing.T, err error) {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-const root = "../../.."
+const root = "../.."
 
 // patience is how long the commands of one kind may take. They take seconds, unless the client that they run is compiled first.
 const patience = 5 * time.Minute
