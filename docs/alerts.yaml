@@ -329,13 +329,13 @@ groups:
         for: 5m
         annotations:
           summary: "Discovery provider {{ $labels.tenant }}/{{ $labels.namespace }}/{{ $labels.discovery }} has been failing for 5 minutes"
-          runbook: docs/guides/discovery.md#troubleshoot
+          runbook: docs/migration/discovery.md#troubleshoot
       - alert: DiscoveryHoldingRemovals
         expr: max by (job, tenant, namespace, discovery) (supercluster_discovery_held_instances) > 0
         for: 2m
         annotations:
           summary: "Discovery provider {{ $labels.tenant }}/{{ $labels.namespace }}/{{ $labels.discovery }} keeps instances that its source no longer has"
-          runbook: docs/guides/discovery.md#the-removal-guard
+          runbook: docs/migration/discovery.md#the-removal-guard
   - name: supercluster-secret-rotation
     rules:
       - alert: SecretRotationFailing

@@ -3,7 +3,7 @@
 # A clone without its history has no such commit: then there is no file, and the tests say that they did not run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-commit=${2:-770a1c6} # docs/formats.md lists the releases with their feature levels
+commit=${2:-770a1c6} # docs/internals/formats.md lists the releases with their feature levels
 out="$PWD/$1"
 rm -f "$out"
 if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null 2>&1; then

@@ -103,7 +103,7 @@ func (s *Survey) files(c *Check) {
 
 // discovery has a finding only if a provider needs attention. It names none, because they belong to tenants.
 func (s *Survey) discovery(c *Check) {
-	const advice = "run `supercluster discovery status` in each namespace that has providers; see docs/guides/discovery.md"
+	const advice = "run `supercluster discovery status` in each namespace that has providers; see docs/migration/discovery.md"
 	for _, n := range s.Nodes { // only the leader has these metrics
 		if failing := n.total(discoveryFailing); failing > 0 {
 			c.Add(Warning, advice, "discovery providers that are failing: %.0f", failing)

@@ -6,7 +6,7 @@ const (
 	FeatureLevel uint32 = 7
 	// BaseLevel is the level of released versions that do not report theirs. Every node of a region can apply it.
 	BaseLevel uint32 = 4
-	// LevelHardened is the first level that release 810831a cannot apply. docs/formats.md lists the
+	// LevelHardened is the first level that release 810831a cannot apply. docs/internals/formats.md lists the
 	// operations and fields that need it.
 	LevelHardened uint32 = 6
 	// LevelRecovery is the feature level from which restores, rebuilds and changes of the federation

@@ -9,7 +9,7 @@ var guides = map[string][]string{
 	"certificate":     {"[Serve HTTPS](../../guides/https-gateway.md)", "[TLS](../../traffic/tls.md)"},
 	"config":          {"[Store application configuration](../../guides/configuration-store.md)", "[Config schemas](../../guides/config-schemas.md)"},
 	"consumer":        {"[Require API keys or JWTs](../../guides/api-keys-and-jwt.md)", "[Authentication](../../traffic/authentication.md)"},
-	"discovery":       {"[Follow another registry](../../guides/discovery.md)"},
+	"discovery":       {"[Follow another registry](../../migration/discovery.md)"},
 	"fault":           {"[Fault injection](../../traffic/fault-injection.md)", precedence},
 	"flag":            {"[Use feature flags](../../guides/feature-flags.md)", "[Flag evaluation](../flag-evaluation.md)"},
 	"gateway":         {"[Serve HTTPS](../../guides/https-gateway.md)", "[Gateways](../../traffic/gateways.md)", "[TLS](../../traffic/tls.md)"},

@@ -44,7 +44,7 @@ must be reachable as well. --timeout limits each request, not the import.
 
 The exit code is 5 if an item failed, if an intention that denies calls is not in effect here, if --prune needs --force,
 or if --verify finds a difference or no key under --prefix. It is 3 if Consul reports that its ACLs have hidden data.
-See docs/guides/moving-from-consul.md.`
+See docs/migration/moving-from-consul.md.`
 
 type consulFlags struct {
 	settings    consul.Settings

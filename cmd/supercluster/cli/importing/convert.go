@@ -37,7 +37,7 @@ func nginxCommand(a *cli.App) *cobra.Command {
 		Use: "nginx FILE --out DIR", Short: "Convert an NGINX configuration to a gateway",
 		Long: `Convert an NGINX configuration to routes, services, policies and a gateway named "imported". FILE is nginx.conf or a
 fragment, such as a file in conf.d. Includes are followed, and ${NAME} is replaced with the environment variable.
-See docs/guides/moving-from-nginx.md.`,
+See docs/migration/moving-from-nginx.md.`,
 		Example: `  supercluster import nginx /etc/nginx/nginx.conf --out gateway && supercluster apply -f gateway
   supercluster import nginx default.conf.template --env BACKEND=web:8080 --out gateway
   supercluster import nginx copy/etc/nginx/nginx.conf --root copy --out gateway --report markdown > report.md`,
@@ -49,7 +49,7 @@ func haproxyCommand(a *cli.App) *cobra.Command {
 		Use: "haproxy FILE --out DIR", Short: "Convert an HAProxy configuration to a gateway",
 		Long: `Convert an HAProxy configuration to routes, services, policies and a gateway named "imported". FILE is haproxy.cfg, a
 fragment, or a directory of .cfg files. ACL lists and maps are read, and environment variables are expanded.
-See docs/guides/moving-from-haproxy.md.`,
+See docs/migration/moving-from-haproxy.md.`,
 		Example: `  supercluster import haproxy /etc/haproxy/haproxy.cfg --out gateway && supercluster apply -f gateway
   supercluster import haproxy haproxy.cfg --env PORT=8080 --out gateway -o json`,
 	})

@@ -14,7 +14,7 @@ func gatewayAPICommand(a *cli.App) *cobra.Command {
 		Long: `Convert Gateway, HTTPRoute and GRPCRoute manifests to gateways, routes, services and policies. FILE is YAML or JSON with
 any number of objects or Lists, or a directory of such files. Include the Services, ReferenceGrants and policies that
 they depend on. A single Gateway becomes the gateway "imported"; several keep their names. The instances come from a
-Kubernetes discovery provider. See docs/guides/import-gateway-api.md.`,
+Kubernetes discovery provider. See docs/migration/import-gateway-api.md.`,
 		Example: `  kubectl get gateways,httproutes,grpcroutes,referencegrants,services -A -o yaml > all.yaml && supercluster import gateway-api all.yaml --out gateway
   supercluster import gateway-api routes.yaml --out gateway && supercluster apply -f gateway
   supercluster import gateway-api manifests/ --qualify-names --out gateway --report markdown > report.md`,

@@ -18,7 +18,7 @@ const verifyHelp = `Send the same requests to the old proxy and the new gateway,
 
 Requests come from access logs (--log), or are derived from a configuration (--from): each host and route, and near
 misses. Only GET and HEAD are sent unless --method is specified, and only to --old and --new. Redirects are not followed,
-and no SuperCluster server is contacted. --timeout applies to each request. See docs/guides/verify-import.md.
+and no SuperCluster server is contacted. --timeout applies to each request. See docs/migration/verify-import.md.
 
 A request whose responses differ is repeated. Values that change by themselves are reported as unstable.
 

@@ -72,7 +72,7 @@ func (s *verifySource) plan(a *cli.App, cmd *cobra.Command, old, gateway verify.
 	}
 	if len(plan.Requests) == 0 {
 		return nil, fault.New(fault.Invalid, "the log has no request to send: %s, and %d with other methods",
-			cli.CountText(plan.Skipped.Unreadable, "unreadable line"), plan.Skipped.OtherMethods).WithHint("see docs/guides/verify-import.md for the formats")
+			cli.CountText(plan.Skipped.Unreadable, "unreadable line"), plan.Skipped.OtherMethods).WithHint("see docs/migration/verify-import.md for the formats")
 	}
 	if plan.WithoutHost > derived && s.host == "" {
 		a.Remark("warning: the log names no host for %s, so %s is used; specify --host", cli.CountText(plan.WithoutHost-derived, "request"), plan.Host)
