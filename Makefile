@@ -10,38 +10,42 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags run demo build quick test test-all test-full test-etcd test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator soak tools clean
+.PHONY: help lean-flags lean-build fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator soak tools clean
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-15s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
 
-run: build ## build bin/supercluster and start a development region
+run: lean-build ## build bin/supercluster without optimizations and start a development region
 	bin/supercluster dev
 
 demo: build tools ## run a self-checking tour with Envoy under load: failing instances, policies, a partition, a lost region, mutual TLS
 	go run -pgo="$(PGO)" ./chaos demo --binary bin/supercluster
 
-build: ## build bin/supercluster
+build: ## build an optimized bin/supercluster
+	@[ -e bin/supercluster ] || echo "The first build downloads and compiles all dependencies, which takes a few minutes."
 	@mkdir -p bin
 	go build -pgo="$(PGO)" -ldflags "-s -w -X main.version=$$(git describe --tags --always --dirty 2>/dev/null || echo dev) -X main.commit=$$(git rev-parse HEAD 2>/dev/null)" -o bin/supercluster ./cmd/supercluster
 
 quick: ## vet everything, then lint and run the short tests of changed packages: BASE=COMMIT make quick
 	@tools/quick.sh
 
-# The tests share one set of compiled packages, and compile them as cheaply as possible: without a
+# `make run` and the tests share one set of compiled packages, and compile them as cheaply as possible: without a
 # profile, with fewer garbage collections, without debug information or inlining, and without cgo, like the releases.
 # LEAN=0 restores the last three, to reuse the packages that `make lint` or a plain `go test` has compiled.
 # -trimpath lets clones and worktrees share them too.
 # INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
-TESTS := test test-all test-ui test-clients test-programs
+TIERS := $(addprefix tier-,long race race-servers race-commands seeds)
+TESTS := lean-build demo test test-all test-ui test-clients test-programs test-etcd test-etcd-differential test-consul cover fuzz $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
 $(TESTS): export CGO_ENABLED := 0
 $(TESTS): export GOFLAGS := $(shell go env GOFLAGS) $(LEAN_FLAGS)
 endif
+
+lean-build: build # keeps the settings above out of the environment of `make run`
 
 lean-flags: # for .ci/run, in which the linters and tools share these packages too
 	@echo "$(LEAN_FLAGS)"
@@ -64,21 +68,26 @@ test-programs: build ## test the etcd and Consul APIs with kube-apiserver, Patro
 clients-check: ## lint and type-check the Python, Node.js and Rust libraries
 	tools/clients.sh lint
 
-test-full: test-all test-ui test-clients test-programs ## make test-all, test-ui, test-clients and test-programs, then the long tests, every test under the race detector, all seeds, the packages and image (as root), the benchmark gate and chaos; run it before a release
-	tools/test.sh long
-	tools/etcd-differential.sh
-	$(MAKE) test-etcd
-	$(MAKE) test-consul
-	$(MAKE) test-deploy
-	$(MAKE) bench BENCH=gate
-	$(MAKE) chaos
-	$(MAKE) soak DURATION=2m
+test-full: ## run every test, in parts of at most 40 minutes (as root): PART=chaos runs one part, and PART=list names them
+	@tools/full.sh $(PART)
+
+$(TIERS): tier-%: tools build # for the parts of test-full
+	tools/test.sh $*
+
+fuzz: ## run each fuzz target: make fuzz FUZZTIME=1m FUZZ=regexp
+	tools/fuzz.sh
+
+cover: tools ## report the coverage of each package, including what end-to-end tests reach in the server
+	tools/test.sh cover
 
 test-etcd: build ## run etcd's own tests/common against bin/supercluster
-	cd conformance/etcd && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -timeout 30m -v .
+	cd conformance/etcd && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -vet=off -ldflags=-w -timeout 30m -v .
+
+test-etcd-differential: ## send the same random requests to etcd and to SuperCluster
+	tools/etcd-differential.sh
 
 test-consul: build ## run the tests of Consul's Go client against bin/supercluster; SHORT=1 runs a sixth of them
-	cd conformance/consul && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -timeout 30m -parallel 8 $(if $(SHORT),-short) -v .
+	cd conformance/consul && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -vet=off -ldflags=-w -timeout 30m -parallel 8 $(if $(SHORT),-short) -v .
 
 race: ## run the tests of one package tree with the race detector: make race PKGS=./region/...
 	go test -race -count=1 -timeout 600s $(PKGS)

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -11,6 +13,27 @@ func TestRun_ListsTheScenes(t *testing.T) {
 		err := run(t.Context(), args, &out)
 		if (err != nil) != (len(args) > 0) || !strings.Contains(out.String(), "\n  demo        a step-by-step ") || strings.Contains(out.String(), "backend") {
 			t.Errorf("%q: %v\n%s", args, err, out.String())
+		}
+	}
+}
+
+func TestScenes_AreInAPartOfTestFull(t *testing.T) {
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	parts, recipes := read("../tools/full.sh"), ""
+	for _, rule := range regexp.MustCompile(`(?m)^([a-z-]+):.*\n((?:\t.*\n)+)`).FindAllStringSubmatch(read("../Makefile"), -1) {
+		if regexp.MustCompile(`\| make ` + rule[1] + `\s`).MatchString(parts) {
+			recipes += rule[2]
+		}
+	}
+	for _, s := range scenes {
+		if s.about != "" && !strings.Contains(recipes, "./chaos "+s.name+" ") {
+			t.Errorf("no part in tools/full.sh runs the scenario %s", s.name)
 		}
 	}
 }

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Runs a test tier. CONTRIBUTING.md lists the tiers and their budgets.
 #
-#   tools/test.sh       every package, except the tests in tools/slow-tests.txt and tools/long-tests.txt
-#   tools/test.sh all   the slow tests, upgrades from each release, and the race detector (see tools/race-tests.txt)
-#   tools/test.sh long  the long tests, every test under the race detector, and all seeds
+#   tools/test.sh          every package, except the tests in tools/slow-tests.txt and tools/long-tests.txt
+#   tools/test.sh all      the slow tests, upgrades from each release, and the race detector (see tools/race-tests.txt)
 #   tools/test.sh compile  only builds the releases that `all` needs
+#   tools/test.sh cover    the default and the slow tests, with a report of their coverage
+#
+# long, race, race-servers, race-commands and seeds are parts of `make test-full`; see tools/full.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -15,6 +17,8 @@ names() { sed -e '/^#/d' -e '/^$/d' "tools/$1-tests.txt"; }
 pattern() { names "$1" | sed -e 's,[^/]\{1\,\},^&$,g' -e 's/\*\$//' | paste -sd '|' -; }
 slow=$(pattern slow)
 long=$(pattern long)
+# These slow tests count the requests that fail before a failover, so they must not compete with others for the CPU.
+alone='^TestDemo$|^TestKillLeader$'
 
 # testlines prints what `go test` prints, and the reason for each skipped test.
 go build -o .tools/testlines ./internal/dev/testlines
@@ -70,22 +74,29 @@ slow_tier() {
 	# The slow tests mostly wait, which leaves time to compile the race build.
 	with_cgo nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
 	# `make test-clients` runs TestScenarios, with every library.
-	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(released|released_[a-z0-9_]+)$" -skip '^TestScenarios$' ./cmd/supercluster $(packages_of slow)
+	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(released|released_[a-z0-9_]+)$" -skip "^TestScenarios$|$alone" ./cmd/supercluster $(packages_of slow)
 	wait
+	at_once=1 run -run "$alone" ./chaos/demo ./chaos/leaders
 	race -run "$(pattern race)" -skip "$slow|$long" ./api/server ./xds ./federation ./cmd/supercluster
 	# By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
 	GORACE="atexit_sleep_ms=0 ${GORACE:-}" race -skip "$slow|$long" ./region $raced
 }
 
-long_tier() {
-	build_releases
+build_next_release() {
 	go build -ldflags=-w -overlay "$(tools/overlay.sh next_release .generate/next_release)" -o bin/supercluster-next ./cmd/supercluster
 	export NEXT_SUPERCLUSTER="$PWD/bin/supercluster-next"
-	at_once=2 run -run "$long" -skip '^TestDemo$' $(packages_of long)
-	# The demo counts the requests that fail before a failover, so it must not compete with other tests for the CPU.
-	run -run '^TestDemo$' ./chaos/demo
-	race -skip '^TestDemo$' ./cmd/supercluster $(go list ./... | grep -vE "$pure")
-	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
+}
+
+long_tier() {
+	build_releases
+	build_next_release
+	at_once=2 run -timeout 40m -run "$long" $(packages_of long)
+}
+
+# race_tier runs every test of the given packages under the race detector.
+race_tier() { race -timeout 40m -skip '^TestDemo$' "$@"; }
+
+seeds_tier() {
 	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run ./client/scenario
 	SUPERCLUSTER_ROTATIONS=200 run -run TestPostgres/load ./secrets/rotation
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
@@ -96,10 +107,41 @@ long_tier() {
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region
 }
 
+# The tests and the servers that they start write their counters to one directory. A process that is killed writes none.
+cover_tier() {
+	local out=$PWD/.tools/cover product status=0
+	rm -rf "$out" && mkdir -p "$out/counters"
+	product=$(go list -deps ./cmd/supercluster ./client/... | grep '^supercluster/' | grep -v '^supercluster/api/gen' | paste -sd , -)
+	trap 'rm -f "$SUPERCLUSTER_BINARY"' EXIT # it prints a warning when it runs outside the tests
+	go build -coverpkg "$product" -ldflags=-w -o "$SUPERCLUSTER_BINARY" ./cmd/supercluster
+	run -count=1 -timeout 40m -coverpkg "$product" -exec "env -u GOGC 'GOCOVERDIR=$out/counters'" -skip "$long|$alone" \
+		./cmd/supercluster ./xds ./federation ./region ./... -args -test.gocoverdir="$out/counters" |
+		sed 's/[[:space:]]*coverage: .*//' || status=$?
+	go tool covdata textfmt -i "$out/counters" -o "$out/profile"
+	go tool covdata func -i "$out/counters" >"$out/functions.txt"
+	go tool covdata percent -i "$out/counters"
+	tail -n 1 "$out/functions.txt"
+	echo "Each function is in .tools/cover/functions.txt. To see each line, run: go tool cover -html .tools/cover/profile"
+	return $status
+}
+
 case "${1:-}" in
 '') fast_tier ;;
 all) slow_tier ;;
-long) long_tier ;;
 compile) build_releases ;;
-*) echo "usage: tools/test.sh [all|long|compile]" >&2 && exit 2 ;;
+cover) cover_tier ;;
+long) long_tier ;;
+race)
+	build_releases
+	race_tier $(go list ./... | grep -vE "$pure|$largest")
+	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
+	;;
+race-servers) race_tier ./api/server ./federation ./xds ;;
+race-commands)
+	build_releases
+	build_next_release
+	race_tier ./cmd/supercluster
+	;;
+seeds) seeds_tier ;;
+*) echo "usage: tools/test.sh [all|compile|cover|long|race|race-servers|race-commands|seeds]" >&2 && exit 2 ;;
 esac

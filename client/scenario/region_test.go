@@ -238,7 +238,7 @@ func (r *region) run(t *testing.T, stdin string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), r.binary, args...)
 	cmd.Stdin = strings.NewReader(stdin)
-	cmd.Env = []string{"HOME=" + r.group.Dir} // ignore the user's contexts and credentials
+	cmd.Env = []string{"HOME=" + r.group.Dir, "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")} // ignore the user's contexts and credentials
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("supercluster %s: %v\n%s", strings.Join(args, " "), err, out)
 	}

@@ -41,7 +41,7 @@ func startDemo(t *testing.T, envoy string, args ...string) *demoRun {
 	d := &demoRun{T: t, offset: freeDevOffset(t)}
 	d.cmd = exec.Command(program, append([]string{"dev", "--demo", "--port-offset", strconv.Itoa(d.offset)}, args...)...)
 	// The demo must not use the client settings of the user.
-	d.cmd.Env = []string{"PATH=" + path, "TMPDIR=" + t.TempDir(), "SUPERCLUSTER_NAMESPACE=other", "SUPERCLUSTER_CONTEXT=missing"}
+	d.cmd.Env = []string{"PATH=" + path, "TMPDIR=" + t.TempDir(), "SUPERCLUSTER_NAMESPACE=other", "SUPERCLUSTER_CONTEXT=missing", "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
 	d.cmd.Stdout, d.cmd.Stderr, d.cmd.WaitDelay = &d.out, &d.out, time.Second
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := d.cmd.Start(); err != nil {

@@ -101,7 +101,7 @@ func condition(cond string) (bool, error) {
 // withOthers leaves the scripts about other versions out when there is no build of those, and says so.
 func withOthers(t *testing.T, scripts []string) []string {
 	for _, other := range []struct{ script, variable, missing string }{
-		{"next.txtar", "NEXT_SUPERCLUSTER", "no build of the next release: run `make test-full`"},
+		{"next.txtar", "NEXT_SUPERCLUSTER", "no build of the next release: run `make test-full PART=long`"},
 		{"released.txtar", "RELEASED_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_level5.txtar", "LEVEL5_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
 		{"released_level6.txtar", "LEVEL6_SUPERCLUSTER", "no build of the released version: run `make test-all` in a clone with its whole history"},
@@ -190,7 +190,7 @@ func launch(ts *testscript.TestScript, out io.Writer, args ...string) *proc {
 	ts.Check(err)
 	p := &proc{cmd: exec.Command(path, args...), out: &lockedBuffer{}, done: make(chan struct{})}
 	p.cmd.Dir = ts.Getenv("WORK")
-	for _, name := range []string{"PATH", "HOME", "TMPDIR", "XDG_CONFIG_HOME", "SUPERCLUSTER_SERVER"} {
+	for _, name := range []string{"PATH", "HOME", "TMPDIR", "XDG_CONFIG_HOME", "SUPERCLUSTER_SERVER", "GOCOVERDIR"} {
 		p.cmd.Env = append(p.cmd.Env, name+"="+ts.Getenv(name))
 	}
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out

@@ -35,7 +35,7 @@ func TestMakeRun(t *testing.T) {
 	if out, err := exec.Command("git", "clone", "--quiet", abs, clone).CombinedOutput(); err != nil {
 		t.Fatalf("git clone: %v\n%s", err, out)
 	}
-	region := makeRun(t, abs, clone)
+	region := makeRun(t, clone)
 	region.says(t, "HTTP   http://127.0.0.1:8500", "gRPC   127.0.0.1:8502", "DNS    127.0.0.1:8600", "export SUPERCLUSTER_SERVER=127.0.0.1:8502",
 		"Next:\n  supercluster service register web ", "\n  supercluster route put ", "\n  supercluster lookup web\n")
 	region.runs(t, clone)
@@ -51,10 +51,8 @@ type made struct {
 	ended  chan error
 }
 
-// makeRun runs `make run` in the clone and waits until it serves. The clone is mounted where the checkout is, in a mount
-// namespace: the build cache knows packages by their folder, and would compile all of them again for another one. Nor does
-// it find the optimized ones that a release has, because `make test` builds without a profile.
-func makeRun(t *testing.T, abs, clone string) *made {
+// makeRun runs `make run` in the clone and waits until it serves.
+func makeRun(t *testing.T, clone string) *made {
 	t.Helper()
 	m := &made{log: filepath.Join(t.TempDir(), "make.log"), temp: t.TempDir(), ended: make(chan error, 1)}
 	log, err := os.Create(m.log)
@@ -62,9 +60,9 @@ func makeRun(t *testing.T, abs, clone string) *made {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	const inside = `set -e; ip link set lo up; mount --bind "$1" "$2"; cd "$2"; exec make run`
-	m.make = exec.Command("unshare", "--net", "--mount", "bash", "-c", inside, "bash", clone, abs)
-	m.make.Env = append(os.Environ(), "PGO=off", "TMPDIR="+m.temp)
+	const inside = `set -e; ip link set lo up; cd "$1"; exec make run`
+	m.make = exec.Command("unshare", "--net", "bash", "-c", inside, "bash", clone)
+	m.make.Env = append(os.Environ(), "TMPDIR="+m.temp)
 	m.make.Stdout, m.make.Stderr = log, log
 	m.make.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal interrupts make and what it runs
 	if err := m.make.Start(); err != nil {

@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# Runs parts of `make test-full`: tools/full.sh [list | PART...]. Without arguments, it runs all of them.
+# A part must finish within 40 minutes on two cores. Split one that does not.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+# Name, description and command.
+parts='
+tests          | every package, the slow tests and upgrades      | make test-all
+long           | the tests in tools/long-tests.txt               | make tier-long
+race           | most packages under the race detector           | make tier-race
+race-servers   | api/server, federation and xds, likewise        | make tier-race-servers
+race-commands  | cmd/supercluster, likewise                      | make tier-race-commands
+seeds          | all seeds, and the full counts of large tests   | make tier-seeds
+fuzz           | each fuzz target for 30 seconds                 | make fuzz FUZZTIME=30s
+ui             | all browser tests                               | make test-ui
+clients        | the client libraries                            | make test-clients
+programs       | third-party programs                            | make test-programs
+conformance    | the suites of etcd and Consul                   | make test-etcd test-consul test-etcd-differential
+deploy         | packages, the image and the chart               | make test-deploy
+bench          | the benchmark gate                              | make bench BENCH=gate
+demo           | the tour                                        | make demo
+chaos          | fault plans, killed leaders and upgrades        | make chaos
+chaos-full     | fault plans on real processes, and seeded bugs  | make chaos-full
+chaos-scenes   | lost regions and long partitions                | make chaos-scenes
+chaos-power    | power loss and corrupted files                  | make chaos-power
+chaos-operator | restores, adoptions and removals of regions     | make chaos-operator
+soak           | every feature under random faults               | make soak
+'
+command_of() { awk -F ' *[|] ' -v name="$1" '$1 == name { print $3 }' <<<"$parts"; }
+list() { awk -F '[|]' 'NF { sub(/ +$/, "", $2); print $1 $2 }' <<<"$parts"; }
+
+if [ "$*" = list ]; then list && exit; fi
+if [ $# -eq 0 ]; then set -- $(list | cut -d ' ' -f 1); fi
+for part; do
+	if [ -z "$(command_of "$part")" ]; then
+		{ echo "test-full has no part \"$part\". The parts are:" && list; } >&2
+		exit 2
+	fi
+done
+
+# A missing program fails a test instead of skipping it.
+export SUPERCLUSTER_REQUIRE_CLIENTS=1
+tools/install.sh --all
+tools/third-party.sh install
+
+results=() status=0
+for part; do
+	echo "== $part: $(command_of "$part")"
+	SECONDS=0 result=passed
+	$(command_of "$part") || result=FAILED status=1
+	results+=("== $part $result after $SECONDS s")
+done
+printf '%s\n' "${results[@]}"
+exit $status
