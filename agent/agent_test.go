@@ -17,6 +17,7 @@ import (
 	"supercluster/agent/data"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testsource"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -81,10 +82,8 @@ func (f *fixture) start() (stop func()) {
 
 func (f *fixture) until(what string, ready func() bool) {
 	f.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !ready(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			f.t.Fatalf("timed out waiting for %s; log:\n%s", what, read("log"))
-		}
+	if !wait.Until(30*time.Second, 2*time.Millisecond, ready) {
+		f.t.Fatalf("timed out waiting for %s; log:\n%s", what, read("log"))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/client"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestLimits_RejectOnlyTheNewHandle(t *testing.T) {
@@ -45,7 +46,7 @@ func TestLimits_RejectOnlyTheNewHandle(t *testing.T) {
 			}
 			wantKind(t, errorOf(tc.open(f, tc.fit)), client.ErrExhausted)
 			f.server.Replay.Store(0)
-			eventually(t, "all targets", func() bool { f.Break(); return len(f.LastRequest().GetTargets()) == tc.fit })
+			wait.For(t, time.Minute, "all targets", func() bool { f.Break(); return len(f.LastRequest().GetTargets()) == tc.fit })
 			last.Close()
 			must(tc.open(f, tc.fit))(t)
 		})

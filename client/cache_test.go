@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/wait"
 )
 
 func cacheIn(dir string) func(*client.Config) {
@@ -130,7 +131,7 @@ func TestCache_WrittenWhileRunningAndExpires(t *testing.T) {
 	watch[string](t, f, "other", client.Default(""))
 	f.Put("other", `"changed"`)
 	read := func() string { return string(must(os.ReadFile(path))(t)) }
-	eventually(t, "the write", func() bool { return strings.Contains(read(), "changed") })
+	wait.For(t, time.Minute, "the write", func() bool { return strings.Contains(read(), "changed") })
 	if strings.Contains(read(), `"n"`) {
 		t.Errorf("the file keeps a target after 30 days: %s", read())
 	}
@@ -181,7 +182,7 @@ func TestCache_OfAnotherTenantIsLeftAlone(t *testing.T) {
 	var reported recorder[error]
 	f, path := cachedFixture(t, text, func(c *client.Config) { c.OnError = reported.add })
 	watch[int](t, f, "n", client.Default(1))
-	eventually(t, "the report", func() bool { return len(reported.all()) > 0 })
+	wait.For(t, time.Minute, "the report", func() bool { return len(reported.all()) > 0 })
 	wantKind(t, reported.all()[0], client.ErrCache)
 	equal(t, f.client.Close(), nil)
 	equal(t, string(must(os.ReadFile(path))(t)), text)

@@ -27,6 +27,7 @@ import (
 	"supercluster/client"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/wait"
 )
 
 func putService(f *fixture, name string, endpoints ...client.Endpoint) {
@@ -92,7 +93,7 @@ func TestLookup_IsBounded(t *testing.T) {
 	}
 	equal(t, f.Loads.Load(), names+1)
 	watch[int](t, f, "last", client.Default(0))
-	eventually(t, "a stream without the evicted services", func() bool {
+	wait.For(t, time.Minute, "a stream without the evicted services", func() bool {
 		targets := f.LastRequest().GetTargets()
 		return len(targets) == client.MaxLookups+1 && strings.Contains(fmt.Sprint(targets), `"last"`)
 	})
@@ -246,14 +247,14 @@ func TestResolver_ServiceWithoutEndpoints(t *testing.T) {
 	f.Deny("web", true)
 	call := dial(t, f, "supercluster:///web")
 	fails := func(text string) func() bool { return func() bool { return strings.Contains(call(), text) } }
-	eventually(t, "the rejection", fails("lacks a permission"))
+	wait.For(t, time.Minute, "the rejection", fails("lacks a permission"))
 	f.Deny("web", false)
-	eventually(t, "the empty service", fails(`service "web" has no healthy endpoints`))
+	wait.For(t, time.Minute, "the empty service", fails(`service "web" has no healthy endpoints`))
 	address, _ := grpcServer(t)
 	putService(f, "web", endpoint(address, 0, 1))
 	awaitValue(t, call, address)
 	putService(f, "web")
-	eventually(t, "the empty service", fails("no healthy endpoints"))
+	wait.For(t, time.Minute, "the empty service", fails("no healthy endpoints"))
 
 	for target, want := range map[string]string{"supercluster://web": "supercluster:///SERVICE", "supercluster:///web?prot=x": "prot"} {
 		if got := dial(t, f, target)(); !strings.Contains(got, want) {
@@ -270,9 +271,9 @@ func TestRegister(t *testing.T) {
 	if in := stored.(*pb.Instance); in.GetNamespace() != "shop" || in.GetChecks()[0].GetTtl().AsDuration() != time.Second || given.Checks != nil {
 		t.Errorf("registered %v for %v", in, given)
 	}
-	eventually(t, "heartbeats", func() bool { return registry.Heartbeats.Load() >= 2 })
+	wait.For(t, time.Minute, "heartbeats", func() bool { return registry.Heartbeats.Load() >= 2 })
 	registry.Instances.Clear()
-	eventually(t, "a new registration", func() bool { _, ok := registry.Instances.Load(r.ID()); return ok })
+	wait.For(t, time.Minute, "a new registration", func() bool { _, ok := registry.Instances.Load(r.ID()); return ok })
 	equal(t, r.Close(t.Context()), nil)
 	if last := registry.Deregistered.Swap(nil); last.GetId() != r.ID() || last.GetDrain().AsDuration() != time.Minute || last.GetNamespace() != "shop" {
 		t.Errorf("deregistered with %v", last)

@@ -10,9 +10,8 @@ import (
 
 	"supercluster/client"
 	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/wait"
 )
-
-var eventually = testregion.Eventually
 
 // fixture is a client of a fake region.
 type fixture struct {
@@ -49,13 +48,13 @@ func (f *fixture) reported(kind error) int {
 
 func (f *fixture) awaitReport(t *testing.T, kind error) {
 	t.Helper()
-	eventually(t, "a report of "+kind.Error(), func() bool { return f.reported(kind) > 0 })
+	wait.For(t, time.Minute, "a report of "+kind.Error(), func() bool { return f.reported(kind) > 0 })
 }
 
 // awaitStream waits until the client has an open stream with n targets.
 func (f *fixture) awaitStream(t testing.TB, n int) {
 	t.Helper()
-	eventually(t, "the stream", func() bool { return len(f.LastRequest().GetTargets()) == n && f.Open.Load() == 1 })
+	wait.For(t, time.Minute, "the stream", func() bool { return len(f.LastRequest().GetTargets()) == n && f.Open.Load() == 1 })
 }
 
 func watch[T any](t testing.TB, f *fixture, name string, opts ...client.Option) *client.Handle[T] {
@@ -96,12 +95,12 @@ func awaitValue[T any](t *testing.T, get func() T, want T) {
 			t.Logf("got %v, want %v", get(), want)
 		}
 	}()
-	eventually(t, "a value", func() bool { return reflect.DeepEqual(get(), want) })
+	wait.For(t, time.Minute, "a value", func() bool { return reflect.DeepEqual(get(), want) })
 }
 
 func awaitError(t *testing.T, status func() client.Status, kind error) {
 	t.Helper()
-	eventually(t, "the error in the status", func() bool { return errors.Is(status().Err, kind) })
+	wait.For(t, time.Minute, "the error in the status", func() bool { return errors.Is(status().Err, kind) })
 }
 
 type recorder[T any] struct {

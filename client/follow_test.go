@@ -17,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/wait"
 )
 
 func servers(addresses ...string) func(*client.Config) {
@@ -37,7 +38,7 @@ func TestStream_OutageAndResume(t *testing.T) {
 	awaitError(t, statuses.last, client.ErrUnavailable)
 	attempts, age := f.Streams.Load(), h.Status().Age
 	f.Put("n", "1")
-	eventually(t, "more attempts", func() bool { return f.Streams.Load() >= attempts+2 })
+	wait.For(t, time.Minute, "more attempts", func() bool { return f.Streams.Load() >= attempts+2 })
 	if s := h.Status(); s.Connected || s.Age <= age || h.Get() != 0 {
 		t.Errorf("value %d, status %+v", h.Get(), s)
 	}
@@ -46,7 +47,7 @@ func TestStream_OutageAndResume(t *testing.T) {
 	}
 
 	f.server.Down.Store(false)
-	eventually(t, "the connection", func() bool { return statuses.last().Connected })
+	wait.For(t, time.Minute, "the connection", func() bool { return statuses.last().Connected })
 	equal(t, h.Get(), 1)
 	f.awaitReport(t, client.ErrUnavailable)
 	equal(t, f.reported(client.ErrUnavailable), 1)
@@ -90,7 +91,7 @@ func TestStream_LeavesASilentServer(t *testing.T) {
 	h := watch[int](t, f, "n", client.Default(0))
 	f.server.Silent.Store(true)
 	streams := f.Streams.Load()
-	eventually(t, "streams without heartbeats to end", func() bool { return f.Streams.Load() > streams+2 })
+	wait.For(t, time.Minute, "streams without heartbeats to end", func() bool { return f.Streams.Load() > streams+2 })
 	f.Put("n", "1")
 	awaitValue(t, h.Get, 1)
 }
@@ -107,7 +108,7 @@ func TestStream_LeavesAStaleServer(t *testing.T) {
 	second := f.Serve(t)
 	f = f.another(t, servers(down, f.server.Address, second.Address))
 	h := watch[int](t, f, "n")
-	eventually(t, "the second server", func() bool { return h.Status().Connected && h.Status().Age < time.Minute })
+	wait.For(t, time.Minute, "the second server", func() bool { return h.Status().Connected && h.Status().Age < time.Minute })
 	equal(t, f.client.Server(), second.Address)
 }
 
@@ -123,7 +124,7 @@ func TestStream_RejectedTargetIsTriedAgain(t *testing.T) {
 	f.Put("b", "1")
 	awaitValue(t, b.Get, 1)
 	streams := f.Streams.Load()
-	eventually(t, "more attempts", func() bool { return f.Streams.Load() > streams+2 })
+	wait.For(t, time.Minute, "more attempts", func() bool { return f.Streams.Load() > streams+2 })
 	if a.Get() != 0 || a.Status().Connected || !b.Status().Connected {
 		t.Errorf("value %d, statuses %+v and %+v", a.Get(), a.Status(), b.Status())
 	}

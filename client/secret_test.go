@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"supercluster/client"
+	"supercluster/internal/testutil/wait"
 )
 
 const canary = "hunter2"
@@ -91,7 +92,7 @@ func TestSecret_SealedServers(t *testing.T) {
 	f.server.Down.Store(true)
 	before, result := f.server.Reveals.Load(), make(chan error)
 	go func() { result <- errorOf(c.Secret(t.Context(), "db")) }()
-	eventually(t, "a second round", func() bool { return f.server.Reveals.Load() > before+1 })
+	wait.For(t, time.Minute, "a second round", func() bool { return f.server.Reveals.Load() > before+1 })
 	f.server.Down.Store(false)
 	equal(t, <-result, nil)
 }
@@ -103,14 +104,14 @@ func TestWatchSecret_FollowsVersions(t *testing.T) {
 	equal(t, []any{optional.Get().Exists(), optional.Status().Err}, []any{false, nil})
 	f.putSecret(1)
 	h, seen := watchSecret(t, f)
-	eventually(t, "the first version", func() bool { return optional.Get().Exists() })
+	wait.For(t, time.Minute, "the first version", func() bool { return optional.Get().Exists() })
 	equal(t, testing.AllocsPerRun(100, func() { h.Get().Field("password") }), 0)
 
 	f.putSecret(2)
 	awaitValue(t, seen.all, []uint64{2})
 	revision := h.Status().Revision
 	f.putSecret(2) // a change of the metadata
-	eventually(t, "the revision", func() bool { return h.Status().Revision > revision })
+	wait.For(t, time.Minute, "the revision", func() bool { return h.Status().Revision > revision })
 	f.PutSecret("db", 2, time.Time{}, map[string]string{"user": "recreated"})
 	awaitValue(t, seen.all, []uint64{2, 2})
 	equal(t, h.Get().Fields(), map[string]string{"user": "recreated"})
@@ -140,7 +141,7 @@ func TestWatchSecret_KeepsItsValueWhileSealed(t *testing.T) {
 	f.putSecret(2)
 	awaitError(t, h.Status, client.ErrSealed)
 	failed := time.Now()
-	eventually(t, "more attempts", func() bool { return f.server.Reveals.Load() > 3 })
+	wait.For(t, time.Minute, "more attempts", func() bool { return f.server.Reveals.Load() > 3 })
 	f.Put("n", "1")
 	awaitValue(t, entry.Get, 1)
 	if least := time.Since(failed); h.Get().Version != 1 || h.Status().Age < least {
@@ -185,7 +186,7 @@ func TestWatchSecret_ExpiresWithoutAServer(t *testing.T) {
 	for lifetime := 200 * time.Millisecond; expires.IsZero() || time.Now().After(expires); lifetime *= 2 {
 		expires = time.Now().Add(lifetime)
 		f.PutSecret("db", 2, expires, fields)
-		eventually(t, "the version", func() bool {
+		wait.For(t, time.Minute, "the version", func() bool {
 			return h.Get().Expires.Equal(expires) && closed.Get().Expires.Equal(expires) && seen.last() == 2 || time.Now().After(expires)
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/client"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestStream_SourceAge(t *testing.T) {
@@ -34,7 +35,7 @@ func TestStream_SourceAge(t *testing.T) {
 
 	f.server.SourceAgeMS.Store(nil)
 	f.Put("n", "1")
-	eventually(t, "the callbacks", func() bool { return values.last() == 1 && statuses.last().Exists })
+	wait.For(t, time.Minute, "the callbacks", func() bool { return values.last() == 1 && statuses.last().Exists })
 	if !old() || !h.Status().Connected || len(values.all()) != 1 || len(statuses.all()) != 1 {
 		t.Errorf("status %+v after the values %v and the statuses %+v", h.Status(), values.all(), statuses.all())
 	}

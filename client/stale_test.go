@@ -8,6 +8,7 @@ import (
 
 	"supercluster/client"
 	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestStream_NewTargetsDoNotInterruptAReplay(t *testing.T) {
@@ -21,7 +22,7 @@ func TestStream_NewTargetsDoNotInterruptAReplay(t *testing.T) {
 	}
 	open()
 	f.Put("n", "1")
-	eventually(t, "the change", func() bool { open(); return h.Get() == 1 })
+	wait.For(t, time.Minute, "the change", func() bool { open(); return h.Get() == 1 })
 }
 
 func TestStream_AgeGrowsDuringAReplay(t *testing.T) {
@@ -34,7 +35,7 @@ func TestStream_AgeGrowsDuringAReplay(t *testing.T) {
 	for range 3 {
 		streams := f.Streams.Load()
 		f.Break()
-		eventually(t, "another stream", func() bool { return f.Streams.Load() > streams })
+		wait.For(t, time.Minute, "another stream", func() bool { return f.Streams.Load() > streams })
 		if age := h.Status().Age; age < time.Minute || age > time.Hour {
 			t.Fatalf("the age is %s", age)
 		}
@@ -78,7 +79,7 @@ func TestCache_NotReplacedByAStaleServer(t *testing.T) {
 		f = f.another(t, cacheIn(dir), servers(stale.Address))
 		h = watch[int](t, f, "n")
 		streams := stale.Region().Streams.Load()
-		eventually(t, "more streams", func() bool { return stale.Region().Streams.Load() > streams+1 })
+		wait.For(t, time.Minute, "more streams", func() bool { return stale.Region().Streams.Load() > streams+1 })
 		if s := h.Status(); h.Get() != 2 || !s.FromCache || s.Err == nil || !strings.Contains(s.Err.Error(), "behind the cache file") {
 			t.Fatalf("value %d, status %+v", h.Get(), s)
 		}

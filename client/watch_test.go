@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/internal/testutil/wait"
 )
 
 type limits struct {
@@ -63,7 +64,7 @@ func TestWatch_FirstLoadFails(t *testing.T) {
 			t.Errorf("%q: error %v does not name the entry and its kind", name, err)
 		}
 	}
-	eventually(t, "the failed targets to leave the stream", func() bool { return f.Open.Load() == 0 })
+	wait.For(t, time.Minute, "the failed targets to leave the stream", func() bool { return f.Open.Load() == 0 })
 }
 
 func TestWatch_InvalidOptions(t *testing.T) {
@@ -120,7 +121,7 @@ func TestWatch_BadValueKeepsThePreviousOne(t *testing.T) {
 	for i, bad := range []string{`{"max":"many"}`, `{"max":-1}`, `{"max":13}`, `null`} {
 		f.Put("limits", bad)
 		f.Put("limits", bad) // reported once
-		eventually(t, "the report", func() bool { return f.reported(client.ErrDecode) > i })
+		wait.For(t, time.Minute, "the report", func() bool { return f.reported(client.ErrDecode) > i })
 		awaitError(t, h.Status, client.ErrDecode)
 		if s := h.Status(); h.Get().Max != 5 || s.Revision != good || !s.Connected {
 			t.Errorf("after %s: value %v, status %+v", bad, h.Get(), s)
@@ -153,7 +154,7 @@ func TestWatch_Deletion(t *testing.T) {
 		t.Errorf("value %d, statuses %+v and %+v", without.Get(), without.Status(), withDefault.Status())
 	}
 	f.Put("n", "1")
-	eventually(t, "the entry", func() bool { return statuses.last().Exists && statuses.last().Err == nil })
+	wait.For(t, time.Minute, "the entry", func() bool { return statuses.last().Exists && statuses.last().Err == nil })
 	awaitValue(t, values.all, []int{1, -1, 1})
 	equal(t, f.Loads.Load(), 1) // the handles share a target
 }
@@ -231,7 +232,7 @@ func TestClose_StopsEverything(t *testing.T) {
 	f.Put("n", "bad")
 	f.awaitReport(t, client.ErrDecode)
 	equal(t, f.client.Close(), nil)
-	eventually(t, "the goroutines to end", func() bool { return goleak.Find(running) == nil })
+	wait.For(t, time.Minute, "the goroutines to end", func() bool { return goleak.Find(running) == nil })
 
 	equal(t, h.Get(), 1)
 	for _, err := range []error{
@@ -248,7 +249,7 @@ func TestClose_EndsAFirstLoad(t *testing.T) {
 	f.server.Silent.Store(true)
 	result := make(chan error)
 	go func() { result <- errorOf(client.Watch[int](t.Context(), f.client, "n")) }()
-	eventually(t, "the request", func() bool { return f.Loads.Load() == 1 })
+	wait.For(t, time.Minute, "the request", func() bool { return f.Loads.Load() == 1 })
 	equal(t, f.client.Close(), nil)
 	wantKind(t, <-result, client.ErrClosed)
 }

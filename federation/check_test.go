@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -135,11 +136,8 @@ func (s *site) behind(o *site) string {
 func (w *world) until(d time.Duration, what string, ok func() bool) time.Duration {
 	w.t.Helper()
 	began := time.Now()
-	for !ok() {
-		if time.Since(began) > d {
-			w.t.Fatalf("not within %v: %s", d, what)
-		}
-		time.Sleep(10 * time.Millisecond)
+	if !wait.Until(d, 10*time.Millisecond, ok) {
+		w.t.Fatalf("not within %v: %s", d, what)
 	}
 	return time.Since(began)
 }
@@ -151,8 +149,9 @@ func (w *world) converge(d time.Duration, some ...*site) time.Duration {
 		some = w.regions
 	}
 	began := time.Now()
-	for {
-		problem := ""
+	var problem string
+	done := func() bool {
+		problem = ""
 		for _, a := range some {
 			for _, b := range some {
 				if a != b && problem == "" {
@@ -160,13 +159,10 @@ func (w *world) converge(d time.Duration, some ...*site) time.Duration {
 				}
 			}
 		}
-		if problem == "" {
-			break
-		}
-		if time.Since(began) > d {
-			w.t.Fatalf("not equal within %v: %s", d, problem)
-		}
-		time.Sleep(50 * time.Millisecond)
+		return problem == ""
+	}
+	if !wait.Until(d, 50*time.Millisecond, done) {
+		w.t.Fatalf("not equal within %v: %s", d, problem)
 	}
 	took := time.Since(began)
 	for _, a := range some {

@@ -13,6 +13,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -80,10 +81,8 @@ func (s *site) rejoins(o *site) {
 
 func (s *site) finishesHealing() {
 	s.w.t.Helper()
-	for began := time.Now(); s.status().GetIncarnation() < 2 || s.status().GetFence() != pb.Fence_FENCE_NONE; time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > 2*time.Minute {
-			s.w.t.Fatalf("%s has not healed: %v, %v", s.name, s.status().GetFence(), s.status().GetRecovery())
-		}
+	if !wait.Until(2*time.Minute, 100*time.Millisecond, func() bool { return s.status().GetIncarnation() >= 2 && s.status().GetFence() == pb.Fence_FENCE_NONE }) {
+		s.w.t.Fatalf("%s has not healed: %v, %v", s.name, s.status().GetFence(), s.status().GetRecovery())
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 func newProber() prober { return prober{dial: (&addressFilter{local: onThisMachine}).dial} }
@@ -607,11 +608,8 @@ func TestRunner_RealBackend(t *testing.T) {
 	await := func(what string, want pb.Health, within time.Duration) {
 		t.Helper()
 		start := time.Now()
-		for r.health("web", "1") != want {
-			if time.Since(start) > within {
-				t.Fatalf("%s: still %v after %v", what, r.health("web", "1"), within)
-			}
-			time.Sleep(time.Millisecond)
+		if !wait.Until(within, time.Millisecond, func() bool { return r.health("web", "1") == want }) {
+			t.Fatalf("%s: still %v after %v", what, r.health("web", "1"), within)
 		}
 		t.Logf("%s: %v after %v", what, want, time.Since(start).Round(time.Millisecond))
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/store"
 )
@@ -67,14 +68,14 @@ func TestBackup_ThreeNodes(t *testing.T) {
 	c := threeNodes(t)
 	leader := c.leader()
 	w := write(t, 4, func(int) *member { return c.nodes[leader] })
-	eventually(t, "writes flow", 10*time.Second, func() bool { return w.count() > 50 })
+	wait.For(t, 10*time.Second, "writes flow", func() bool { return w.count() > 50 })
 	var file []byte
 	var before map[string]bool
 	for _, name := range c.names() {
 		before = w.snapshot()
 		file = c.nodes[name].backup(t)
 	}
-	eventually(t, "writes go on", 10*time.Second, func() bool { return w.count() > len(before)+50 })
+	wait.For(t, 10*time.Second, "writes go on", func() bool { return w.count() > len(before)+50 })
 	w.end(t, c)
 	content, err := verifyBytes(t, file)
 	if err != nil {
@@ -91,7 +92,7 @@ func TestBackup_ThreeNodes(t *testing.T) {
 	if what.Content != content {
 		t.Errorf("the restore found %+v, verify %+v", what.Content, content)
 	}
-	eventually(t, "the three have one state", 10*time.Second, func() bool { // each node writes its record at its start
+	wait.For(t, 10*time.Second, "the three have one state", func() bool { // each node writes its record at its start
 		h := next.nodes["n1"].hashes(t)
 		return next.nodes["n2"].hashes(t) == h && next.nodes["n3"].hashes(t) == h
 	})
@@ -126,7 +127,7 @@ func TestBackup_ServersDiskIsFull(t *testing.T) {
 	m := runRegion(r)
 	c.nodes["n1"] = m
 	c.ready("n1")
-	eventually(t, "the disk is low", 10*time.Second, func() bool {
+	wait.For(t, 10*time.Second, "the disk is low", func() bool {
 		_, err := m.Propose(within(t, time.Second), putOp("k", "v"))
 		return fault.Is(err, fault.Exhausted)
 	})

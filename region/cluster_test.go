@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/wire"
 )
@@ -111,12 +112,12 @@ func TestCluster_WritesGoOnWhenTheLeaderIsKilled(t *testing.T) {
 	for round := range 2 {
 		m := survivor()
 		w := write(t, 8, func(int) *member { return m })
-		eventually(t, "writes flow", 5*time.Second, func() bool { return w.count() > 50 })
+		wait.For(t, 5*time.Second, "writes flow", func() bool { return w.count() > 50 })
 		w.longest()
 		leader := c.leader()
 		c.kill(leader)
 		before := w.count()
-		eventually(t, "writes go on", 2*time.Second, func() bool { return w.count() > before+50 })
+		wait.For(t, 2*time.Second, "writes go on", func() bool { return w.count() > before+50 })
 		t.Logf("round %d: writes paused for %v", round, w.longest())
 		w.end(t, c)
 		c.start(leader, false)
@@ -129,7 +130,7 @@ func TestCluster_CleanStopHandsOver(t *testing.T) {
 	leader := c.leader()
 	m := c.nodes[c.follower()]
 	w := write(t, 4, func(int) *member { return m })
-	eventually(t, "writes flow", 5*time.Second, func() bool { return w.count() > 50 })
+	wait.For(t, 5*time.Second, "writes flow", func() bool { return w.count() > 50 })
 	w.longest()
 	c.stop(leader)
 	// An election would begin 200 ms later at the earliest.
@@ -137,7 +138,7 @@ func TestCluster_CleanStopHandsOver(t *testing.T) {
 		t.Errorf("when the leader had stopped, the leader was %q: leadership was not handed over", now)
 	}
 	before := w.count()
-	eventually(t, "writes go on", 2*time.Second, func() bool { return w.count() > before+50 })
+	wait.For(t, 2*time.Second, "writes go on", func() bool { return w.count() > before+50 })
 	t.Logf("writes paused for %v", w.longest())
 	w.end(t, c)
 }
@@ -149,7 +150,7 @@ func TestCluster_LeaderIsCutOffAndComesBack(t *testing.T) {
 	old, follower := c.nodes[leader], c.nodes[c.follower()]
 	follower.put(t, "k", "before")
 	c.faults.isolate(leader, c.names())
-	eventually(t, "the others elect", 3*time.Second, func() bool {
+	wait.For(t, 3*time.Second, "the others elect", func() bool {
 		l := follower.Status().Leader
 		return l != leader && l != ""
 	})
@@ -165,11 +166,11 @@ func TestCluster_LeaderIsCutOffAndComesBack(t *testing.T) {
 	if got := old.get(t, "k", record.LevelLocal); got != "before" {
 		t.Errorf("local read: %q", got)
 	}
-	eventually(t, "its knowledge ages", 5*time.Second, func() bool {
+	wait.For(t, 5*time.Second, "its knowledge ages", func() bool {
 		return time.Duration(old.Freshness().AgeNanos) > time.Second
 	})
 	c.faults.heal()
-	eventually(t, "the old leader catches up", 5*time.Second, func() bool {
+	wait.For(t, 5*time.Second, "the old leader catches up", func() bool {
 		return old.Status().Leader == follower.Status().Leader && old.Status().Positions == follower.Status().Positions
 	})
 	if got := old.get(t, "k", record.LevelLinearizable); got != "after" && got != "old" {
@@ -363,7 +364,7 @@ func TestCluster_StreamIsCutInTheMiddle(t *testing.T) {
 			return wire.Fault{Drop: kind == wire.KindSnapshot && to == away && chunks.Add(1) > int64(cut+1)}
 		})
 		c.start(away, false)
-		eventually(t, "the stream is cut", 10*time.Second, func() bool { return chunks.Load() > int64(cut+1) })
+		wait.For(t, 10*time.Second, "the stream is cut", func() bool { return chunks.Load() > int64(cut+1) })
 		c.stop(away)
 	}
 	c.faults.heal()
@@ -390,7 +391,7 @@ func TestBootstrap_Refusals(t *testing.T) {
 	c := threeNodes(t)
 	name := c.follower()
 	leader := c.leader()
-	eventually(t, "the region knows the node", 5*time.Second, func() bool {
+	wait.For(t, 5*time.Second, "the region knows the node", func() bool {
 		_, ok := c.nodes[leader].parts.Load().nodeRecord(name)
 		return ok
 	})
@@ -460,7 +461,7 @@ func TestBootstrap_WaitsForWhoCanSay(t *testing.T) {
 	c.ready("n1", "n2")
 	n1 := c.nodes["n1"]
 	// A node writes its record right after it is ready.
-	eventually(t, "n1 has seen n2", 10*time.Second, func() bool { return n1.parts.Load().hasSeen("n2") })
+	wait.For(t, 10*time.Second, "n1 has seen n2", func() bool { return n1.parts.Load().hasSeen("n2") })
 	c.stop("n2")
 	says := n1.probeAnswer(n1.parts.Load())
 	if got := says(within(t, 10*time.Second), "n3"); got != (wire.ProbeAnswer{Unsure: true}) {
@@ -470,7 +471,7 @@ func TestBootstrap_WaitsForWhoCanSay(t *testing.T) {
 		t.Errorf("a member alone says of one that it saw: %+v", got)
 	}
 	n3 := c.start("n3", true)
-	eventually(t, "n3 has asked", 10*time.Second, func() bool {
+	wait.For(t, 10*time.Second, "n3 has asked", func() bool {
 		word, err := n1.wire.Probe(within(t, time.Second), "n3")
 		return err == nil && word == wire.ProbeAnswer{}
 	})

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/region/store"
@@ -50,7 +51,7 @@ func TestDisk_AlarmOfANodeThatIsDown(t *testing.T) {
 	n1 := c.nodes["n1"]
 	alarms := func(what string, want int) {
 		t.Helper()
-		eventually(t, what, historyPatience, func() bool { return len(n1.Status().Alarms) == want })
+		wait.For(t, historyPatience, what, func() bool { return len(n1.Status().Alarms) == want })
 	}
 	c.stop("n3")
 	c.lowDisk("n3", 50)

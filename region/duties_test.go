@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/store"
 )
@@ -58,7 +59,7 @@ func TestDuties_ClockIsClaimedAndCompactedHistoryIsPurged(t *testing.T) {
 	for i := range 50 {
 		last = m.put(t, "k", fmt.Sprint(i))
 	}
-	eventually(t, "the clock is claimed", 5*time.Second, func() bool {
+	wait.For(t, 5*time.Second, "the clock is claimed", func() bool {
 		sum, err := m.parts.Load().store.Summary()
 		return err == nil && sum.Clock.Owner == 1 && sum.Clock.Term == m.Status().Term
 	})
@@ -66,7 +67,7 @@ func TestDuties_ClockIsClaimedAndCompactedHistoryIsPurged(t *testing.T) {
 	if _, err := m.Propose(within(t, 5*time.Second), op); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "history is purged", 3*purgeIdle, func() bool { return m.Status().Purged.Data == last-5 })
+	wait.For(t, 3*purgeIdle, "history is purged", func() bool { return m.Status().Purged.Data == last-5 })
 	if got := m.get(t, "k", record.LevelLocal); got != "49" {
 		t.Errorf("after the purge: %q", got)
 	}
@@ -87,7 +88,7 @@ func TestDuties_AgeIsLowWhenNobodyReads(t *testing.T) {
 	defer m.stop(t)
 	p, fell := m.parts.Load(), 0
 	last := p.age()
-	eventually(t, "the age falls, again and again", 10*refreshEvery, func() bool {
+	wait.For(t, 10*refreshEvery, "the age falls, again and again", func() bool {
 		now := p.age()
 		if now < last {
 			fell++
@@ -117,7 +118,7 @@ func TestDisk_AlarmIsRaisedAndClearedThenTheNodeStops(t *testing.T) {
 	<-m.Ready()
 	p := m.parts.Load()
 	ctx := within(t, 10*time.Second)
-	eventually(t, "the alarm is raised", 5*time.Second, func() bool { return len(m.Status().Alarms) == 1 })
+	wait.For(t, 5*time.Second, "the alarm is raised", func() bool { return len(m.Status().Alarms) == 1 })
 	if _, err := m.Propose(ctx, putOp("k", "1")); !fault.Is(err, fault.Exhausted) {
 		t.Errorf("growth: %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/wire"
 )
@@ -194,7 +195,7 @@ func (c *cluster) ready(names ...string) {
 func (c *cluster) leader() string {
 	c.t.Helper()
 	var leader string
-	eventually(c.t, "one leader", 10*time.Second, func() bool {
+	wait.For(c.t, 10*time.Second, "one leader", func() bool {
 		leader = ""
 		for _, m := range c.nodes {
 			l := m.Status().Leader
@@ -217,17 +218,6 @@ func (c *cluster) follower() string {
 	}
 	c.t.Fatal("no follower runs")
 	return ""
-}
-
-func eventually(t testing.TB, what string, within time.Duration, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(within)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", within, what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
 }
 
 func within(t testing.TB, d time.Duration) context.Context {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -77,7 +78,7 @@ func (c *loggedCluster) up(names ...string) {
 	c.ready(names...)
 	for _, name := range names {
 		for _, other := range names {
-			eventually(c.t, name+" knows "+other, historyPatience, func() bool {
+			wait.For(c.t, historyPatience, name+" knows "+other, func() bool {
 				return c.nodes[name].parts.Load().hasSeen(other) && c.hasMet(name, other)
 			})
 		}
@@ -157,7 +158,7 @@ func (c *loggedCluster) staysOut(name, reason string) {
 			return false
 		}
 	}
-	eventually(c.t, name+" says "+reason, historyPatience, func() bool { return ready() || c.log.has(name, reason) })
+	wait.For(c.t, historyPatience, name+" says "+reason, func() bool { return ready() || c.log.has(name, reason) })
 	if _, err := m.Linearize(within(c.t, time.Second)); err == nil || ready() {
 		c.t.Fatalf("%s serves: linearizable read %v, ready %v", name, err, ready())
 	}
@@ -198,7 +199,7 @@ func TestHistoryID_TwoDisksLost(t *testing.T) {
 	c.nodes["n1"].put(t, "k", "after")
 	c.staysOut("n3", "lost its state")
 	// A node can be rejected before it has opened its state.
-	eventually(t, "n3 opens its state", historyPatience, func() bool {
+	wait.For(t, historyPatience, "n3 opens its state", func() bool {
 		_, _, _, err := c.nodes["n3"].Get(t.Context(), key("k"), 0, record.LevelLocal)
 		return err == nil
 	})
@@ -323,7 +324,7 @@ func TestOldImage_OfARunningNode(t *testing.T) {
 		putBack()
 		c.must(os.WriteFile(filepath.Join(c.folder(name), "history.json"), starts, 0o600))
 		m := c.start(name, false)
-		eventually(t, "the node ends or catches up", historyPatience, func() bool { return len(m.done) > 0 || m.Status().Age < neverFresh })
+		wait.For(t, historyPatience, "the node ends or catches up", func() bool { return len(m.done) > 0 || m.Status().Age < neverFresh })
 		if len(m.done) > 0 || leader.Status().Term == term {
 			c.ends(name, "its log ends at entry", "members replace")
 			return

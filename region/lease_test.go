@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/roster"
@@ -38,7 +39,7 @@ func attachOp(id uint64) record.Op {
 // must applies operations as soon as the region has their level, and returns the last revision.
 func (m *member) must(t *testing.T, ops ...record.Op) (revision uint64) {
 	t.Helper()
-	eventually(t, "the level rises", 15*time.Second, func() bool { return m.Status().FeatureLevel == after })
+	wait.For(t, 15*time.Second, "the level rises", func() bool { return m.Status().FeatureLevel == after })
 	for _, op := range ops {
 		r, err := m.Propose(within(t, 30*time.Second), op)
 		if err != nil {
@@ -60,7 +61,7 @@ func (m *member) hasKeyOf(t *testing.T, id uint64) bool {
 
 func (m *member) keeps(t *testing.T, id uint64) {
 	t.Helper()
-	eventually(t, "a keep-alive", time.Minute, func() bool {
+	wait.For(t, time.Minute, "a keep-alive", func() bool {
 		lives, err := m.Leases().KeepAlive(t.Context(), []record.LeaseKey{leaseKey(id)})
 		if err == nil && lives[0].TTL == 0 {
 			t.Fatalf("lease %d has ended", id)
@@ -87,13 +88,13 @@ func TestLeases_AfterASnapshot(t *testing.T) {
 	leader.must(t, grantOp(2, 2*time.Second), attachOp(2))
 	back := c.start(away, false)
 	c.ready(away)
-	eventually(t, "the node leads", time.Minute, func() bool {
+	wait.For(t, time.Minute, "the node leads", func() bool {
 		from := c.nodes[c.leader()].parts.Load()
 		voters := slices.DeleteFunc(from.folder.Roster().Voters(), func(v roster.Member) bool { return v.Name != away })
 		return back.Status().Leader == away || from.node.HandOverTo(t.Context(), voters) == nil && back.Status().Leader == away
 	})
 	leader.keeps(t, 1)
-	eventually(t, "the short lease expires", time.Minute, func() bool { return !back.hasKeyOf(t, 2) })
+	wait.For(t, time.Minute, "the short lease expires", func() bool { return !back.hasKeyOf(t, 2) })
 	if took := time.Since(granted); took < 2*time.Second {
 		t.Errorf("a lease of 2 s ended after %v", took)
 	}
@@ -115,7 +116,7 @@ func TestLeases_AfterARestore(t *testing.T) {
 	large.Txn.Then[0].Value = make([]byte, 2<<20) // more than an ordinary entry holds
 	m.must(t, grantOp(1, time.Hour), large)
 	var file []byte
-	eventually(t, "a backup with a short lease", time.Minute, func() bool {
+	wait.For(t, time.Minute, "a backup with a short lease", func() bool {
 		_, _ = m.Propose(t.Context(), grantOp(2, time.Second))
 		_, err := m.Propose(t.Context(), attachOp(2))
 		file = m.backup(t)
@@ -128,7 +129,7 @@ func TestLeases_AfterARestore(t *testing.T) {
 	next, _ := c.restored(file)
 	m = next.nodes["a"]
 	m.keeps(t, 1)
-	eventually(t, "the short lease expires", time.Minute, func() bool { return !m.hasKeyOf(t, 2) })
+	wait.For(t, time.Minute, "the short lease expires", func() bool { return !m.hasKeyOf(t, 2) })
 	if !m.hasKeyOf(t, 1) || time.Since(began) < time.Second {
 		t.Errorf("a lease ended early, %v after the restore", time.Since(began))
 	}

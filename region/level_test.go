@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -27,7 +28,7 @@ func (c *cluster) becomes(name string, level uint32) {
 // settles waits until every running node says that the region has a level and who holds it back.
 func (c *cluster) settles(level uint32, behind ...string) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("level %d, held back by %v", level, behind), 15*time.Second, func() bool {
+	wait.For(c.t, 15*time.Second, fmt.Sprintf("level %d, held back by %v", level, behind), func() bool {
 		for name, m := range c.nodes {
 			s := m.Status()
 			if s.FeatureLevel != level || c.levels[name] > level && !slices.Equal(s.Behind, behind) {
@@ -112,7 +113,7 @@ func TestLevel_OfOneNode(t *testing.T) {
 	t.Parallel()
 	m := devRegion(t, t.TempDir())
 	defer m.stop(t)
-	eventually(t, "the level rises", 5*time.Second, func() bool { return m.Status().FeatureLevel == after })
+	wait.For(t, 5*time.Second, "the level rises", func() bool { return m.Status().FeatureLevel == after })
 }
 
 // What a backup says of nodes is not what the members of the region that begins with it are: each tells its level when it starts, and who

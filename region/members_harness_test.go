@@ -19,6 +19,7 @@ import (
 
 	"supercluster/chaos/crashfs"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
@@ -260,10 +261,8 @@ func (s *site) describe() string {
 
 func (s *site) await(what string, ok func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatalf("not in time: %s\n%s", what, s.describe())
-		}
+	if !wait.Until(patience, 20*time.Millisecond, ok) {
+		s.t.Fatalf("not in time: %s\n%s", what, s.describe())
 	}
 }
 

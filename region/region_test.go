@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -178,7 +179,7 @@ func TestCluster_EveryNodeWritesAndReads(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, "every node has its record and hears the others", 5*time.Second, func() bool {
+	wait.For(t, 5*time.Second, "every node has its record and hears the others", func() bool {
 		for _, m := range c.nodes {
 			leaders := 0
 			for _, n := range m.Nodes() {
@@ -196,7 +197,7 @@ func TestCluster_EveryNodeWritesAndReads(t *testing.T) {
 		return true
 	})
 	f := c.nodes[c.follower()]
-	eventually(t, "local reads are fresh", 5*time.Second, func() bool {
+	wait.For(t, 5*time.Second, "local reads are fresh", func() bool {
 		return time.Duration(f.Freshness().AgeNanos) < 1500*time.Millisecond
 	})
 	ids := map[[16]byte]bool{}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -34,7 +35,7 @@ func TestReplay(t *testing.T) {
 	base := header(full)
 	early, between := m.put(t, "early", "x"), time.Now()
 	var entries []record.Applied
-	eventually(t, "writes that share an entry", time.Minute, func() bool {
+	wait.For(t, time.Minute, "writes that share an entry", func() bool {
 		ends := make(chan error, 16)
 		for i := range cap(ends) {
 			op := putOp(fmt.Sprint(len(entries), "/", i), "x")

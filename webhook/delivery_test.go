@@ -8,12 +8,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"
@@ -148,7 +150,7 @@ func TestPositions_AreSavedRarelyAndRemoved(t *testing.T) {
 	n.hook("a", r.URL, `kinds: "webhook"`)
 	before := n.region.Freshness().Positions
 	n.put(numbered(100)...)
-	testreceiver.Eventually(t, "the position", func() bool {
+	wait.For(t, time.Minute, "the position", func() bool {
 		all := n.positions()
 		return len(all) == 1 && all[0].GetDelivered() == 101
 	})
@@ -159,7 +161,7 @@ func TestPositions_AreSavedRarelyAndRemoved(t *testing.T) {
 		t.Errorf("the event about the webhook contains its secret: %s", own)
 	}
 	n.remove(record.KindWebhook, "a")
-	testreceiver.Eventually(t, "the removal of the position", func() bool { return len(n.positions()) == 0 })
+	wait.For(t, time.Minute, "the removal of the position", func() bool { return len(n.positions()) == 0 })
 }
 
 func TestWorthSaving(t *testing.T) {
@@ -297,7 +299,7 @@ func TestDelivery_ABacklogIsNotPacedByIsolatedFailures(t *testing.T) {
 		return requests.Add(1)%3 != 0 || testreceiver.Status(http.StatusServiceUnavailable)(w, req, got)
 	})
 	n.start()
-	testreceiver.Eventually(t, "the term", func() bool { return n.runner.term.Load() != nil })
+	wait.For(t, time.Minute, "the term", func() bool { return n.runner.term.Load() != nil })
 	n.hook("a", r.URL, "")
 	n.put(numbered(120)...)
 	if got := r.Await("n/119"); len(got) != 120 || !slices.IsSorted(got) {

@@ -17,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -70,7 +71,7 @@ func newNode(t *testing.T) *node {
 	})
 	n.check(err)
 	background(t, n.region.Run)
-	testreceiver.Eventually(t, "the region", func() bool {
+	wait.For(t, time.Minute, "the region", func() bool {
 		return n.region.Status().FeatureLevel >= record.LevelHardened && n.region.HistoryID() != ""
 	})
 	n.views = live.New(live.Config{Source: n.region, Region: "dc1"})
@@ -170,7 +171,7 @@ func (n *node) await(name string, holds func(*pb.WebhookStatus) bool) (s *pb.Web
 			n.Logf("the last status is %v", s)
 		}
 	}()
-	testreceiver.Eventually(n.T, "the status of "+name, func() bool {
+	wait.For(n.T, time.Minute, "the status of "+name, func() bool {
 		resp, err := n.runner.status(n.Context(), &pb.ListWebhookStatusRequest{Name: name})
 		n.check(err)
 		s = resp.GetWebhooks()[0]

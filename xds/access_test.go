@@ -16,6 +16,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // issuer makes tokens, and answers with its public key.
@@ -97,7 +98,7 @@ func TestEnvoy_Access(t *testing.T) {
 	}}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	shop := map[string]any{"aud": "shop"}
 	with := func(name string, value any) map[string]any { return map[string]any{"aud": "shop", name: value} }
 	for _, tt := range []struct {
@@ -146,9 +147,9 @@ func TestEnvoy_AmbiguousPaths(t *testing.T) {
 	e.wants("an escaped path", "200", "/admin/caf%C3%A9")
 
 	r.guardRoutes(t, map[string]*pb.Access{"admin": {Allow: public, LiteralPaths: true}})
-	eventually(t, "literal paths", func() bool { return e.outcome("/admin/public/a%2Fb") == "200" })
+	wait.For(t, patience, "literal paths", func() bool { return e.outcome("/admin/public/a%2Fb") == "200" })
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{Name: "admin", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, Allow: public}}})
-	eventually(t, "the policy of the namespace", func() bool { return e.outcome("/") == "403" })
+	wait.For(t, patience, "the policy of the namespace", func() bool { return e.outcome("/") == "403" })
 	for _, path := range []string{"/admin/public/..%2Fusers", "/admin/public/..;/users"} {
 		e.wants("a rule", "403", path)
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // While a response is awaited, TCP keepalive runs on both connections of Envoy. No other time-out detects a dead
@@ -30,7 +32,7 @@ func TestTraffic_KernelDetectsDeadPeers(t *testing.T) {
 		name, port string
 		within     time.Duration
 	}{{"client", listen, time.Minute}, {"service", upstream, 8 * time.Second}} {
-		eventually(t, "keepalive towards the "+side.name, func() bool {
+		wait.For(t, patience, "keepalive towards the "+side.name, func() bool {
 			probe, ok := nextProbe(t, side.port)
 			return ok && probe <= side.within
 		})

@@ -26,6 +26,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testutil/wait"
 )
 
 // Envoy and `supercluster auth` judge tokens alike, and an issuer's faults end as the documentation says.
@@ -326,6 +327,6 @@ func TestEnvoy_AccessWhileRoutesChange(t *testing.T) {
 	}
 	for n := range 50 {
 		r.routing(t, "version", &pb.Route{Prefix: "/version", Answer: &pb.Answer{Status: 200, Body: fmt.Sprint(n)}})
-		eventually(t, "the change", func() bool { return e.outcome("/version") == fmt.Sprint("200 ", n) })
+		wait.For(t, patience, "the change", func() bool { return e.outcome("/version") == fmt.Sprint("200 ", n) })
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -177,6 +178,6 @@ func TestEnvoy_LoadsEveryAcceptedAccessPolicy(t *testing.T) {
 	r.guardRoutes(t, accepted)
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first response", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first response", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	requireNoNacks(t, s)
 }

@@ -28,6 +28,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )
@@ -148,7 +149,7 @@ func guardedEnvoy(t *testing.T, r *registryOf, policies map[string]*pb.Access) *
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
 	e.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	requireNoNacks(t, s)
 	return e
 }
@@ -232,7 +233,7 @@ func TestEnvoy_Consumers(t *testing.T) {
 	e.wants("its password", "401", "/basic", basicAuth("bob", "bob-password"))
 
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{Name: "all", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, ApiKey: &pb.ApiKey{}}}})
-	eventually(t, "the policy of the namespace", func() bool { return e.outcome("/") == "401" })
+	wait.For(t, patience, "the policy of the namespace", func() bool { return e.outcome("/") == "401" })
 	e.wants("two policies read one key", isAlice, "/gold", aliceKey)
 	if res, _ := e.exchange("POST", "/gold", strings.Repeat("a", 3<<20), aliceKey); res.Header.Get("received") != fmt.Sprint(3<<20) {
 		t.Errorf("a large body: %d %v", res.StatusCode, res.Header)
@@ -371,7 +372,7 @@ func TestEnvoy_AccessAtASharedGateway(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	e.listen = fmt.Sprintf("127.0.0.1:%d", port)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 401 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 401 })
 	admin, pass, partner := id.token(t, map[string]any{"role": "admin"}), "x-pass: yes", "x-edge-key: partner-key"
 	e.wants("all levels allow", "200 consumer=default/default/partner plan=free x-user=ann", "/", admin, pass, partner)
 	e.wants("only the gateway allows", "401", "/", pass, partner)

@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -97,13 +98,13 @@ func TestEnvoy_BackendTLS(t *testing.T) {
 	r.write(t, op, err)
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("right.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("right.example", "/"); return code == 200 })
 	for _, tt := range tests {
 		code, body := e.get(tt.name+".example", "/")
 		if code != tt.status || code == 200 && !strings.Contains(body, tt.text) {
 			t.Errorf("%s: %d %s, want %d and %q", tt.name, code, body, tt.status, tt.text)
 		} else if code == 503 {
-			eventually(t, tt.name+": "+tt.text, func() bool { return strings.Contains(tt.backend.log.String(), tt.text) })
+			wait.For(t, patience, tt.name+": "+tt.text, func() bool { return strings.Contains(tt.backend.log.String(), tt.text) })
 		}
 	}
 	if code, body := e.get("region.example", "/"); code != 200 {
@@ -118,10 +119,10 @@ func TestEnvoy_BackendTLS(t *testing.T) {
 	}
 	// The instances speak plain text from now on.
 	r.define(t, &pb.Service{Name: "plain"})
-	eventually(t, "plain text", func() bool { code, _ := e.get("plain.example", "/"); return code == 200 })
+	wait.For(t, patience, "plain text", func() bool { code, _ := e.get("plain.example", "/"); return code == 200 })
 	// The proxy does not have the files: it says so, and sends nothing in plain text.
 	r.define(t, &pb.Service{Name: "plain", Tls: &pb.BackendTLS{Certificate: "/none/c.pem", Key: "/none/c.key"}})
-	eventually(t, "the rejection", func() bool {
+	wait.For(t, patience, "the rejection", func() bool {
 		for _, p := range s.Proxies() {
 			for _, pt := range p.GetTypes() {
 				if strings.Contains(pt.GetNack(), "/none/") {
@@ -131,7 +132,7 @@ func TestEnvoy_BackendTLS(t *testing.T) {
 		}
 		return false
 	})
-	eventually(t, "no plain text", func() bool { code, _ := e.get("plain.example", "/"); return code == 503 })
+	wait.For(t, patience, "no plain text", func() bool { code, _ := e.get("plain.example", "/"); return code == 503 })
 }
 
 // gRPC clients would send plain text to instances that speak TLS, so they get none of them.
@@ -145,7 +146,7 @@ func TestGRPC_BackendTLS(t *testing.T) {
 		code codes.Code
 	}{{nil, codes.OK}, {&pb.BackendTLS{}, codes.Unavailable}, {nil, codes.OK}} {
 		r.define(t, &pb.Service{Name: "greeter", Protocol: pb.Protocol_PROTOCOL_GRPC, Tls: step.tls})
-		eventually(t, step.code.String(), func() bool {
+		wait.For(t, patience, step.code.String(), func() bool {
 			_, err := call(c)
 			return status.Code(err) == step.code
 		})

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/callgraph"
@@ -38,24 +39,23 @@ func observedSidecar(m *meshRig, service string, app int, listen string) *envoy 
 func awaitGraph(m *meshRig, want map[string]string) {
 	m.t.Helper()
 	req := &pb.GetServiceGraphRequest{Tenant: "default", Window: durationpb.New(time.Hour)}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		got := map[string]string{}
+	got := map[string]string{}
+	done := func() bool {
+		clear(got)
 		for _, e := range callgraph.Merge([]*pb.GetServiceGraphResponse{m.Calls().Part(req, time.Now())}, "default", "dc1", m.ca.Trust()).GetEdges() {
 			got[e.GetSource()+">"+e.GetDestination()] = fmt.Sprintf("tls=%t allowed=%d denied=%d audited=%d", e.GetEncrypted(), e.GetAllowed(), e.GetDenied(), e.GetAudited())
 		}
-		if maps.Equal(got, want) {
-			return
-		}
-		if time.Now().After(deadline) {
-			m.t.Fatalf("the graph is\n%q, want\n%q", got, want)
-		}
+		return maps.Equal(got, want)
+	}
+	if !wait.Until(time.Minute, 20*time.Millisecond, done) {
+		m.t.Fatalf("the graph is\n%q, want\n%q", got, want)
 	}
 }
 
 // awaitLine waits until a sidecar has logged a call whose fields contain these texts.
 func awaitLine(e *envoy, want map[string]string) {
 	e.t.Helper()
-	eventually(e.t, fmt.Sprint("a log line with ", want), func() bool {
+	wait.For(e.t, patience, fmt.Sprint("a log line with ", want), func() bool {
 		for line := range strings.Lines(e.log.String()) {
 			var fields map[string]any
 			matches := json.Unmarshal([]byte(line), &fields) == nil

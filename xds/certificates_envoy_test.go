@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"
@@ -71,16 +72,16 @@ func TestEnvoy_Certificates(t *testing.T) {
 			return err == nil && res.TLS.PeerCertificates[0].Equal(c.Leaf)
 		}
 	}
-	eventually(t, "the certificate", serves("shop.example", first))
+	wait.For(t, patience, "the certificate", serves("shop.example", first))
 	r.certificate(t, keys[0], "shop", second)
-	eventually(t, "the renewed certificate", serves("shop.example", second))
+	wait.For(t, patience, "the renewed certificate", serves("shop.example", second))
 	late := ca.Issue(testca.Names("late.example"))
 	r.certificate(t, keys[0], "late", late)
-	eventually(t, "a certificate that was missing", serves("late.example", late))
+	wait.For(t, patience, "a certificate that was missing", serves("late.example", late))
 
 	// A node with another key says so, and goes on with what it has.
 	r.certificate(t, keys[1], "shop", foreign)
-	eventually(t, "the error", func() bool {
+	wait.For(t, patience, "the error", func() bool {
 		return strings.Contains(log.String(), keys[0].ID()) && strings.Contains(log.String(), keys[1].ID())
 	})
 	if !serves("shop.example", second)() {
@@ -92,6 +93,6 @@ func TestEnvoy_Certificates(t *testing.T) {
 
 	held.Store(keys[1])
 	s.ReloadCertificates()
-	eventually(t, "the certificate, once the node has its key", serves("shop.example", foreign))
+	wait.For(t, patience, "the certificate, once the node has its key", serves("shop.example", foreign))
 	requireNoNacks(t, s)
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )
@@ -43,7 +44,7 @@ func TestEnvoy_ChangesFailNoRequest(t *testing.T) {
 	s := start(t, r, func(c *Config) { c.Limits.Linger = time.Second })
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	e.listen = fmt.Sprintf("127.0.0.1:%d", port)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 
 	stop := make(chan struct{})
 	var requests sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // origin responds with the number of requests that it has had for the target. The query sets the
@@ -81,7 +82,7 @@ func testCache(t *testing.T, s *contentSite) {
 		s.client.CloseIdleConnections()
 		s.expect(t, "GET /ttl", "200 1")
 	}
-	eventually(t, "the expiry", func() bool { return s.expect(t, "GET /brief", "200 *").Header.Get("x-cache") == "EXPIRED" })
+	wait.For(t, patience, "the expiry", func() bool { return s.expect(t, "GET /brief", "200 *").Header.Get("x-cache") == "EXPIRED" })
 }
 
 func testCacheKeys(t *testing.T, s *contentSite) {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 func testErrorPages(t *testing.T, s *contentSite) {
@@ -66,7 +67,7 @@ func testErrorPages(t *testing.T, s *contentSite) {
 	if body := s.awaitStatus("acme.example", "/pages", 410); body != "" {
 		t.Errorf("another tenant read %d bytes of the gateway's files", len(body))
 	}
-	eventually(t, "the reason for the page outside", s.server.mentions("transform caught: its files are in no directory"))
+	wait.For(t, patience, "the reason for the page outside", s.server.mentions("transform caught: its files are in no directory"))
 	tree(t, dir, map[string]string{"50x.html": "changed"})
 	s.expect(t, "GET /dead", "503 changed")
 }

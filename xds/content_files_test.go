@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 func testFiles(t *testing.T, s *contentSite) {
@@ -115,9 +116,9 @@ func testFileConfinement(t *testing.T, s *contentSite) {
 	s.expect(t, "GET /linked/secret.txt", "403 forbidden")
 	s.expect(t, "GET /outside/secret.txt", "503 the proxy was not started with --allow-path*")
 	s.awaitStatus("acme.example", "/files/a.txt", 503)
-	eventually(t, "the reason in the proxy's status", s.server.mentions("route outside: its files are in no directory that the proxy allows"))
-	eventually(t, "the reason in the route's status", s.server.isRejected(t, "route outside", "--allow-path"))
-	eventually(t, "another route of the host", s.server.isApplied(t, "route jail"))
+	wait.For(t, patience, "the reason in the proxy's status", s.server.mentions("route outside: its files are in no directory that the proxy allows"))
+	wait.For(t, patience, "the reason in the route's status", s.server.isRejected(t, "route outside", "--allow-path"))
+	wait.For(t, patience, "another route of the host", s.server.isApplied(t, "route jail"))
 
 	other := runEnvoy(t, s.server.address) // without --allow-path
 	other.awaitStatus("shop.example", "/jail/a.txt", 503)

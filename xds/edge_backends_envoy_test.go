@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 )
 
@@ -47,7 +48,7 @@ func quickCheck(text string) string {
 // settles waits until 10 requests in a row have one result.
 func settles(t *testing.T, want, address, target string) {
 	t.Helper()
-	eventually(t, "only "+want+" for "+target, func() bool {
+	wait.For(t, patience, "only "+want+" for "+target, func() bool {
 		for range 10 {
 			if (visitor{}).get(address, target) != want {
 				return false
@@ -195,7 +196,7 @@ func testCheckedBackups(t *testing.T, g *edgeRig) {
 
 	failing["backup"].Store(true)
 	seen := map[string]bool{}
-	eventually(t, "all instances when none passes", func() bool {
+	wait.For(t, patience, "all instances when none passes", func() bool {
 		seen[visitor{}.get(g.web, service+"/")] = true
 		return seen["a"] && seen["b"] && seen["c"]
 	})
@@ -241,7 +242,7 @@ func testPatroni(t *testing.T, g *edgeRig) {
 		}
 		standby["one"].Store(true)
 		settles(t, hungUp, address, "db/")
-		eventually(t, "the end of the session to the former leader", func() bool { return requestOn(session, "db/") == hungUp })
+		wait.For(t, patience, "the end of the session to the former leader", func() bool { return requestOn(session, "db/") == hungUp })
 		standby["two"].Store(false)
 		settles(t, "two", address, "db/")
 	}
@@ -289,7 +290,7 @@ func testSourceHash(t *testing.T, g *edgeRig) {
 	address := g.forward(t, "TCP", "sticky", "proxy_protocol: true")
 	from := func(n int) visitor { return visitor{prelude: claiming(fmt.Sprint("198.51.100.", n%250))} }
 	seen, n := map[string]bool{}, 0
-	eventually(t, "all instances", func() bool { n++; seen[from(n).get(address, "x/")] = true; return seen["a"] && seen["b"] && seen["c"] })
+	wait.For(t, patience, "all instances", func() bool { n++; seen[from(n).get(address, "x/")] = true; return seen["a"] && seen["b"] && seen["c"] })
 	for n := range 5 {
 		first := from(n).get(address, "x/")
 		for range 3 {
@@ -322,7 +323,7 @@ func TestGRPC_Backups(t *testing.T) {
 		}
 	}
 	r.deregister(t, "greeter", primary)
-	eventually(t, "the backup", func() bool { port, _ := call(c); return port == backup })
+	wait.For(t, patience, "the backup", func() bool { port, _ := call(c); return port == backup })
 	requireNoNacks(t, s)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/quic-go/quic-go/http3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestEnvoy_EdgeListeners(t *testing.T) {
@@ -112,7 +113,7 @@ func testTrustedNetworks(t *testing.T, g *edgeRig) {
 	g.limit(t, "limited", `target {kind: TARGET_KIND_ROUTE name: "limited"} rates {requests: 1`+hourly+`key: "client"}`)
 	proxy.awaits(t, "429", listed, "limited/", "x-forwarded-for: 192.0.2.1")
 	proxy.gets(t, "/", listed, "limited/", "x-forwarded-for: 192.0.2.2")
-	eventually(t, "the client in the log", func() bool {
+	wait.For(t, patience, "the client in the log", func() bool {
 		proxy.get(listed, "show/", "x-forwarded-for: 192.0.2.77")
 		text, _ := os.ReadFile(log)
 		return strings.Contains(string(text), `"client":"192.0.2.77"`)
@@ -140,7 +141,7 @@ func testListenerClients(t *testing.T, g *edgeRig) {
 	}
 	refusing := g.listen(t, `protocol: LISTENER_PROTOCOL_HTTPS http3: true deny_clients: "127.0.0.1"`)
 	admitting := g.listen(t, `protocol: LISTENER_PROTOCOL_HTTPS http3: true deny_clients: "127.0.0.9" trusted_networks: "127.0.0.0/29"`)
-	eventually(t, "HTTP/3", func() bool { return quic(admitting) })
+	wait.For(t, patience, "HTTP/3", func() bool { return quic(admitting) })
 	visitor{from: "127.0.0.2", tls: anyServer()}.awaits(t, "/", refusing, "show/")
 	if quic(refusing) {
 		t.Error("a denied client is served over HTTP/3")

@@ -20,6 +20,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -162,7 +163,7 @@ func (v visitor) awaits(t *testing.T, want, address, target string, headers ...s
 			t.Logf("the last result was %q", got)
 		}
 	}()
-	eventually(t, fmt.Sprintf("%q for %s", want, target), func() bool { got = v.get(address, target, headers...); return got == want })
+	wait.For(t, patience, fmt.Sprintf("%q for %s", want, target), func() bool { got = v.get(address, target, headers...); return got == want })
 	done = true
 }
 
@@ -247,7 +248,7 @@ func sayClient(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w
 // warns waits for a warning about the proxy.
 func (g *edgeRig) warns(t *testing.T, text string) {
 	t.Helper()
-	eventually(t, "the warning "+text, func() bool {
+	wait.For(t, patience, "the warning "+text, func() bool {
 		all := g.server.Proxies()
 		return len(all) > 0 && strings.Contains(strings.Join(all[0].GetWarnings(), "\n"), text)
 	})

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -70,7 +71,7 @@ func (s *edgeSite) sync(t *testing.T) {
 		s.syncs++
 		want := fmt.Sprint(s.syncs)
 		s.routing(t, "sync", &pb.Route{Prefix: "/sync", Answer: &pb.Answer{Status: 200, Body: want}})
-		eventually(t, "the latest routes", func() bool { _, body := s.get("shop.example", "/sync"); return body == want })
+		wait.For(t, patience, "the latest routes", func() bool { _, body := s.get("shop.example", "/sync"); return body == want })
 	}
 }
 
@@ -176,7 +177,7 @@ func testMirrorHost(t *testing.T, s *edgeSite) {
 	s.sync(t)
 	for path, want := range map[string]string{"/shadow": "shop.example-shadow", "/keep": "shop.example"} {
 		s.do(t, "GET", path)
-		eventually(t, "the copy", func() bool { return len(hosts) > 0 })
+		wait.For(t, patience, "the copy", func() bool { return len(hosts) > 0 })
 		if got := <-hosts; got != want {
 			t.Errorf("the copy of %s has the host %s, want %s", path, got, want)
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -21,7 +22,7 @@ func TestService_NamedAsTheClusterOfServers(t *testing.T) {
 	s := start(t, r)
 	answers := func(t *testing.T, e *envoy, host, want string) {
 		t.Helper()
-		eventually(t, host+" answers "+want, func() bool {
+		wait.For(t, patience, host+" answers "+want, func() bool {
 			code, body := e.get(host, "/")
 			return code == http.StatusOK && body == want+" /"
 		})
@@ -39,7 +40,7 @@ func TestService_NamedAsTheClusterOfServers(t *testing.T) {
 		answers(t, e, "supercluster.default", "service")
 		answers(t, e, "supercluster.default.admin", "admin")
 		r.deregister(t, "supercluster", web.port)
-		eventually(t, "503 when it is gone", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusServiceUnavailable })
+		wait.For(t, patience, "503 when it is gone", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusServiceUnavailable })
 		r.register(t, "supercluster", web.port)
 		answers(t, e, "supercluster", "service")
 	})

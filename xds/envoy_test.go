@@ -22,6 +22,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -188,17 +189,17 @@ func TestEnvoy_FollowsTheRegistry(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
 
-	eventually(t, "the first answer", func() bool {
+	wait.For(t, patience, "the first answer", func() bool {
 		code, body := e.get("shop.example", "/a")
 		return code == 200 && body == "one /a"
 	})
 	r.register(t, "web", two.port)
-	eventually(t, "the second endpoint", func() bool {
+	wait.For(t, patience, "the second endpoint", func() bool {
 		_, body := e.get("shop.example:8080", "/b")
 		return body == "two /b"
 	})
 	r.deregister(t, "web", one.port)
-	eventually(t, "traffic to the second alone", func() bool {
+	wait.For(t, patience, "traffic to the second alone", func() bool {
 		before := one.hits.Load()
 		for range 10 {
 			e.get("shop.example", "/")
@@ -209,12 +210,12 @@ func TestEnvoy_FollowsTheRegistry(t *testing.T) {
 		t.Errorf("an unknown host: status %d", code)
 	}
 	r.deregister(t, "web", two.port)
-	eventually(t, "503 for a service that is gone", func() bool {
+	wait.For(t, patience, "503 for a service that is gone", func() bool {
 		code, body := e.get("shop.example", "/")
 		return code == 503 && body == "no service web\n"
 	})
 	r.register(t, "web", one.port)
-	eventually(t, "the service is back", func() bool {
+	wait.For(t, patience, "the service is back", func() bool {
 		code, _ := e.get("shop.example", "/")
 		return code == 200
 	})
@@ -231,7 +232,7 @@ func TestEnvoy_FollowsTheRegistry(t *testing.T) {
 // acknowledged waits until every client has acknowledged everything.
 func (s *running) acknowledged(t testing.TB) {
 	t.Helper()
-	eventually(t, "everything is acknowledged", func() bool {
+	wait.For(t, patience, "everything is acknowledged", func() bool {
 		for _, st := range s.snapshot() {
 			if !st.session.Load().oldest().IsZero() {
 				return false
@@ -333,7 +334,7 @@ func TestEnvoy_GracefulLeavesFailNoRequest(t *testing.T) {
 	r.route(t, "shop", "shop.example", "/", "web")
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	p := e.press("shop.example", 4)
 	// A busy machine needs more rounds to send enough requests.
 	for i := 0; i < 40 || i < 1000 && p.sent.Load() < 500; i++ {
@@ -346,7 +347,7 @@ func TestEnvoy_GracefulLeavesFailNoRequest(t *testing.T) {
 		s.acknowledged(t)
 		// Envoy acknowledges before its workers have the change, and requests that chose the instance are still in flight.
 		sent := p.sent.Load()
-		eventually(t, "later requests", func() bool { return p.sent.Load() >= sent+16 })
+		wait.For(t, patience, "later requests", func() bool { return p.sent.Load() >= sent+16 })
 		f.leave(port)
 		f.up(port)
 		r.register(t, "web", port)
@@ -378,14 +379,14 @@ func TestEnvoy_ChangedClusterGetsItsEndpointsAgain(t *testing.T) {
 	speaks := func(major string) func() bool {
 		return func() bool { _, body := e.get("shop.example", "/"); return body == major }
 	}
-	eventually(t, "HTTP/1.1 upstream", speaks("1"))
+	wait.For(t, patience, "HTTP/1.1 upstream", speaks("1"))
 	p := e.press("shop.example", 2)
 	for range 3 {
 		begin := time.Now()
 		r.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_HTTP2})
-		eventually(t, "HTTP/2 upstream", speaks("2"))
+		wait.For(t, patience, "HTTP/2 upstream", speaks("2"))
 		r.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_HTTP})
-		eventually(t, "HTTP/1.1 upstream again", speaks("1"))
+		wait.For(t, patience, "HTTP/1.1 upstream again", speaks("1"))
 		if d := time.Since(begin); d > 3*time.Second {
 			t.Errorf("two changes took %v: the cluster waited for endpoints that did not come", d)
 		}
@@ -422,13 +423,13 @@ func TestEnvoy_Rejection(t *testing.T) {
 		}
 		return ""
 	}
-	eventually(t, "the rejection", func() bool { return nacked() != "" })
+	wait.For(t, patience, "the rejection", func() bool { return nacked() != "" })
 	if text := nacked(); !strings.Contains(text, "cannot bind") {
 		t.Errorf("shown as %q", text)
 	}
 	before := s.stats.responses.Load()
 	r.register(t, "web", freePort(t))
-	eventually(t, "endpoints still flow", func() bool { return s.stats.responses.Load() > before })
+	wait.For(t, patience, "endpoints still flow", func() bool { return s.stats.responses.Load() > before })
 	s.acknowledged(t)
 	if text := nacked(); !strings.HasPrefix(text, "1 ") {
 		t.Errorf("rejected more than once: %q", text)
@@ -444,15 +445,15 @@ func TestEnvoy_ServerIsLost(t *testing.T) {
 	r.route(t, "shop", "shop.example", "/", "web")
 	servers := []*running{start(t, r), start(t, r)}
 	e := runEnvoy(t, servers[0].address, servers[1].address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	p := e.press("shop.example", 2)
 	if len(servers[0].Proxies()) == 0 {
 		servers[0], servers[1] = servers[1], servers[0]
 	}
 	servers[0].stop()
-	eventually(t, "it is at the other server", func() bool { return len(servers[1].Proxies()) == 1 })
+	wait.For(t, patience, "it is at the other server", func() bool { return len(servers[1].Proxies()) == 1 })
 	r.register(t, "web", two.port)
-	eventually(t, "and hears of changes there", func() bool { return two.hits.Load() > 0 })
+	wait.For(t, patience, "and hears of changes there", func() bool { return two.hits.Load() > 0 })
 	p.stop()
 	if p.failed.Load() > 0 || p.sent.Load() == 0 {
 		t.Errorf("%d of %d requests failed; the first: %s", p.failed.Load(), p.sent.Load(), p.first)
@@ -467,7 +468,7 @@ func BenchmarkEnvoy(b *testing.B) {
 	r.route(b, "shop", "shop.example", "/", "web")
 	s := start(b, r)
 	e := runEnvoy(b, s.address)
-	eventually(b, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(b, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	p := e.press("shop.example", 1)
 	session := s.snapshot()[0].session.Load()
 	acked := func() uint64 {

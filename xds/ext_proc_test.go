@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // shouting is an ext_proc service: it adds a header to requests, and writes the bodies that it gets in capitals. It says nothing about
@@ -106,7 +107,7 @@ func TestEnvoy_AServiceChangesRequests(t *testing.T) {
 	}}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	for _, tt := range []struct{ path, header, want string }{
 		{"/headers", "x-t: 1", "200 hello x-t=1 x-t-by=filter"},
 		{"/request", "x-t: 1", "200 HELLO x-t=1 x-t-by=filter"},

@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -24,7 +25,7 @@ func (e *envoy) returns(what string, want map[string]int) {
 	e.t.Helper()
 	for address, status := range want {
 		host, path, _ := strings.Cut(address, "/")
-		eventually(e.t, fmt.Sprintf("%s: %d at %s", what, status, address), func() bool { code, _ := e.get(host, "/"+path); return code == status })
+		wait.For(e.t, patience, fmt.Sprintf("%s: %d at %s", what, status, address), func() bool { code, _ := e.get(host, "/"+path); return code == status })
 	}
 }
 
@@ -71,21 +72,21 @@ func TestEnvoy_FailsClosed(t *testing.T) {
 			e.returns("a rejected policy", closed)
 			r.route(t, "a-later", "a", "/later", "none")
 			e.returns("a later change", map[string]int{"a/later": 503, "a/admin": 503, "a/open": 200})
-			eventually(t, "traffic status", s.isRejected(t, "access a-admin", "rbac"))
+			wait.For(t, patience, "traffic status", s.isRejected(t, "access a-admin", "rbac"))
 			if protocol == "DELTA_GRPC" {
-				eventually(t, "the policy is blamed", s.mentions("probably because of access a-admin"))
+				wait.For(t, patience, "the policy is blamed", s.mentions("probably because of access a-admin"))
 			}
 			late := run()
 			late.returns("a proxy that starts", map[string]int{"a/open": 200, "a/admin": 503})
 			late.stop()
 
 			r.routing(t, "b-large", &pb.Route{Hosts: []string{"b"}, Match: largeExpression, Service: "web"})
-			eventually(t, "the rejection of the route", s.isRejected(t, "route b-large", ""))
+			wait.For(t, patience, "the rejection of the route", s.isRejected(t, "route b-large", ""))
 			e.returns("a rejection that exposes nothing", map[string]int{"b/token": 401, "b/admin": 200})
 			r.protect(t, "b-admin", token())
 			e.returns("a policy behind a rejected route", map[string]int{"b/admin": 401, "b/open": 200, "b/token": 401, "a/admin": 503})
 			if protocol == "DELTA_GRPC" {
-				eventually(t, "the route is blamed", s.mentions("hosts/b is rejected, probably because of route b-large"))
+				wait.For(t, patience, "the route is blamed", s.mentions("hosts/b is rejected, probably because of route b-large"))
 			}
 			r.protect(t, "b-large", token())
 			e.returns("a policy for the rejected route", map[string]int{"b/open": 503, "a/open": 200})
@@ -93,8 +94,8 @@ func TestEnvoy_FailsClosed(t *testing.T) {
 			r.deleteRoute(t, "b-large")
 			r.protect(t, "a-admin", token())
 			e.returns("after the fixes", map[string]int{"a/admin": 401, "b/admin": 401, "b/open": 200})
-			eventually(t, "the policy is applied", s.isApplied(t, "access a-admin"))
-			eventually(t, "nothing is reported", func() bool { return strings.TrimSpace(s.says()) == "" })
+			wait.For(t, patience, "the policy is applied", s.isApplied(t, "access a-admin"))
+			wait.For(t, patience, "nothing is reported", func() bool { return strings.TrimSpace(s.says()) == "" })
 		})
 	}
 }
@@ -119,7 +120,7 @@ func TestEnvoy_FailsClosedAfterFailover(t *testing.T) {
 	e.returns("at first", map[string]int{"a/": 401, "b/": 200})
 	first.stop()
 	e.returns("a policy that was written meanwhile", map[string]int{"b/": 503})
-	eventually(t, "the rejection of the route", second.mentions("hosts/a is rejected"))
+	wait.For(t, patience, "the rejection of the route", second.mentions("hosts/a is rejected"))
 	second.acknowledged(t)
 	e.returns("a policy that it has", map[string]int{"a/": 401})
 	if said := second.says(); strings.Contains(said, "probably because of route large:") {
@@ -150,21 +151,21 @@ func TestEnvoy_ListenerFailsClosed(t *testing.T) {
 	s := start(t, r)
 	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	serves := servesTLS(ca, port, "shop.example")
-	eventually(t, "the first response", serves)
+	wait.For(t, patience, "the first response", serves)
 	l.Port = uint32(taken.Addr().(*net.TCPAddr).Port)
 	r.gateway(t, l)
-	eventually(t, "the rejection", s.isRejected(t, "gateway edge", "cannot bind"))
+	wait.For(t, patience, "the rejection", s.isRejected(t, "gateway edge", "cannot bind"))
 	if !serves() {
 		t.Error("a rejection that exposes nothing closes the listener")
 	}
 	l.Clients = &pb.ClientCertificates{Ca: pemOf(ca.Certificate)}
 	r.gateway(t, l)
-	eventually(t, "the listener is closed", func() bool { return !serves() })
-	eventually(t, "proxy status", s.mentions("probably because of gateway edge: it is closed"))
+	wait.For(t, patience, "the listener is closed", func() bool { return !serves() })
+	wait.For(t, patience, "proxy status", s.mentions("probably because of gateway edge: it is closed"))
 	l.Port, l.Clients = uint32(port), nil
 	r.gateway(t, l)
-	eventually(t, "the listener is back", serves)
-	eventually(t, "the gateway is applied", s.isApplied(t, "gateway edge"))
+	wait.For(t, patience, "the listener is back", serves)
+	wait.For(t, patience, "the gateway is applied", s.isApplied(t, "gateway edge"))
 }
 
 // A mirror cannot pass policies, so it stops when its service gets one, even in a rejected host.
@@ -176,14 +177,14 @@ func TestEnvoy_MirrorFailsClosed(t *testing.T) {
 	r.routing(t, "a", &pb.Route{Hosts: []string{"a"}, Prefix: "/", Service: "web", Mirror: &pb.Mirror{Service: "copies"}})
 	s := start(t, r)
 	e := runEnvoyWith(t, envoyOptions(t, s.address), choosy...)
-	eventually(t, "a copy arrives", func() bool { e.get("a", "/"); return copies.hits.Load() > 0 })
+	wait.For(t, patience, "a copy arrives", func() bool { e.get("a", "/"); return copies.hits.Load() > 0 })
 
 	r.routing(t, "large", &pb.Route{Hosts: []string{"a"}, Match: largeExpression, Service: "web"})
-	eventually(t, "the rejection of the route", s.isRejected(t, "route large", ""))
+	wait.For(t, patience, "the rejection of the route", s.isRejected(t, "route large", ""))
 	closed := farOnly()
 	closed.Name, closed.Target = "copies", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "copies"}
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: closed}})
-	eventually(t, "50 requests are served without a copy", func() bool {
+	wait.For(t, patience, "50 requests are served without a copy", func() bool {
 		before := copies.hits.Load()
 		for range 50 {
 			if status, _ := e.get("a", "/"); status != 200 {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -42,7 +43,7 @@ func TestEnvoy_FailsRequestsOnPurpose(t *testing.T) {
 	}
 	becomes := func(want [3]int) {
 		t.Helper()
-		eventually(t, "the answers of a fault", func() bool { return statuses() == want })
+		wait.For(t, patience, "the answers of a fault", func() bool { return statuses() == want })
 	}
 	becomes([3]int{200, 200, 200})
 	web := &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"}

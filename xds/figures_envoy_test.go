@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/figures"
 )
 
@@ -35,11 +36,11 @@ func TestEnvoy_Figures(t *testing.T) {
 	r.route(t, "dead", "dead.example", "/", "dead")
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("a.route.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("a.route.example", "/"); return code == 200 })
 	busy, broken := e.press("a.route.example", 3), e.pressPath("a.route.example", "/broken", 1)
 	for _, by := range []pb.TrafficBy{pb.TrafficBy_TRAFFIC_BY_SERVICE, pb.TrafficBy_TRAFFIC_BY_ROUTE, pb.TrafficBy_TRAFFIC_BY_PROXY} {
 		name := map[pb.TrafficBy]string{1: "web", 2: "shop", 3: "edge-1"}[by]
-		eventually(t, "figures of "+name, func() bool {
+		wait.For(t, patience, "figures of "+name, func() bool {
 			all := figures.Merge(s.Traffic(by))
 			at := slices.IndexFunc(all, func(x *pb.Traffic) bool { return x.GetName() == name })
 			if at < 0 {
@@ -52,12 +53,12 @@ func TestEnvoy_Figures(t *testing.T) {
 	busy.stop()
 	broken.stop()
 	refused := e.press("dead.example", 1)
-	eventually(t, "failures without an answer, and who is left out for them", func() bool {
+	wait.For(t, patience, "failures without an answer, and who is left out for them", func() bool {
 		return slices.ContainsFunc(figures.Merge(s.Traffic(pb.TrafficBy_TRAFFIC_BY_SERVICE)), func(x *pb.Traffic) bool {
 			return x.GetName() == "dead" && x.GetErrorPercent() == 100 && x.GetHealthyBackends() == 2 && x.GetEjectedBackends() == 1
 		})
 	})
 	refused.stop()
 	e.stop()
-	eventually(t, "an Envoy that left is gone", func() bool { return len(s.Traffic(pb.TrafficBy_TRAFFIC_BY_PROXY)) == 0 })
+	wait.For(t, patience, "an Envoy that left is gone", func() bool { return len(s.Traffic(pb.TrafficBy_TRAFFIC_BY_PROXY)) == 0 })
 }

@@ -17,10 +17,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
+
+// patience is how long a test waits for a condition. Envoy reports its statistics only every 5 s.
+const patience = 30 * time.Second
 
 func TestMain(m *testing.M) {
 	if mode := os.Getenv(loadEnv); mode != "" {
@@ -268,19 +272,8 @@ func startWith(t testing.TB, cfg Config, options ...grpc.ServerOption) *running 
 	})
 	stop := sync.OnceFunc(func() { cancel(); g.Stop(); parts.Wait() })
 	t.Cleanup(stop)
-	eventually(t, "the first view", s.publisher.ready)
+	wait.For(t, patience, "the first view", s.publisher.ready)
 	return &running{Server: s, address: l.Addr().String(), stop: stop, counting: counts}
-}
-
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(30 * time.Second) // Envoy reports its figures every 5 s
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
 }
 
 func dial(t testing.TB, address string) *grpc.ClientConn {

@@ -25,6 +25,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -109,7 +110,7 @@ func TestEnvoy_Gateway(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	client := gatewayClient(ca.Pool())
-	eventually(t, "the first answer", func() bool {
+	wait.For(t, patience, "the first answer", func() bool {
 		res, _, err := fetch(client, "http://HOST/", "shop.example", port["plain"])
 		return err == nil && res.StatusCode == 200
 	})
@@ -189,12 +190,12 @@ func TestEnvoy_Gateway(t *testing.T) {
 		port["plain"] = freePort(t)
 		all[1].Port = uint32(port["plain"])
 		r.gateway(t, append(all[1:5:5], listener("pass", pb.ListenerProtocol_LISTENER_PROTOCOL_PASSTHROUGH, to("web", "shop.example"), to("raw")))...)
-		eventually(t, "the listener at its new port", func() bool {
+		wait.For(t, patience, "the listener at its new port", func() bool {
 			res, _, err := fetch(client, "http://HOST/", "shop.example", port["plain"])
 			return err == nil && res.StatusCode == 200
 		})
 		for name, at := range map[string]int{"the old port": old, "the deleted listener": port["http"]} {
-			eventually(t, name+" is closed", func() bool {
+			wait.For(t, patience, name+" is closed", func() bool {
 				c, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", at))
 				if err == nil {
 					c.Close()
@@ -206,7 +207,7 @@ func TestEnvoy_Gateway(t *testing.T) {
 		if line, err := bufio.NewReader(conn).ReadString('\n'); err != nil || line != "still\n" {
 			t.Errorf("an old connection: %q, %v", line, err)
 		}
-		eventually(t, "TLS that ends at the service", func() bool { // the plain service reads a greeting of TLS and answers 400
+		wait.For(t, patience, "TLS that ends at the service", func() bool { // the plain service reads a greeting of TLS and answers 400
 			c, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", port["pass"]))
 			if err != nil {
 				return false
@@ -222,7 +223,7 @@ func TestEnvoy_Gateway(t *testing.T) {
 // echoes sends a line and wants it back.
 func echoes(t *testing.T, what string, dial func() (net.Conn, error)) {
 	t.Helper()
-	eventually(t, what, func() bool {
+	wait.For(t, patience, what, func() bool {
 		conn, err := dial()
 		if err != nil {
 			return false

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/resources"
@@ -50,7 +51,7 @@ func TestEnvoy_GatewayPolicies(t *testing.T) {
 	}
 	edge, inner := gateways["edge"], gateways["inner"]
 	for name, e := range gateways {
-		eventually(t, name, func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+		wait.For(t, patience, name, func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	}
 	conn, err := net.Dial("tcp", edge.listen)
 	if err != nil {
@@ -77,29 +78,29 @@ func TestEnvoy_GatewayPolicies(t *testing.T) {
 		return &pb.MessageChange{Headers: &pb.HeaderChange{Set: map[string]string{"x-t-by": value}}}
 	}
 	r.policy(t, forGateway(&pb.Transform{Request: header("edge")}, "edge"))
-	eventually(t, "the policy for the gateway", func() bool { return again() == "x-t-by=edge" })
+	wait.For(t, patience, "the policy for the gateway", func() bool { return again() == "x-t-by=edge" })
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Transform{Transform: &pb.Transform{ // more general
 		Name: "all", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, Request: header("all"),
 	}}})
-	eventually(t, "the policy for the namespace", func() bool { res, _ := inner.exchange("GET", "/", ""); return res.Header.Get("saw") == "x-t-by=all" })
+	wait.For(t, patience, "the policy for the namespace", func() bool { res, _ := inner.exchange("GET", "/", ""); return res.Header.Get("saw") == "x-t-by=all" })
 	if got := again(); got != "x-t-by=edge" {
 		t.Errorf("under a policy for the namespace the gateway's gives %s", got)
 	}
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Transform{Transform: &pb.Transform{ // more special
 		Name: "web", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"}, Request: header("web"),
 	}}})
-	eventually(t, "the policy for the service", func() bool { return again() == "x-t-by=web" })
+	wait.For(t, patience, "the policy for the service", func() bool { return again() == "x-t-by=web" })
 
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Fault{Fault: &pb.Fault{
 		Name: "drill", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_GATEWAY, Name: "edge"}, Status: 418, Until: timestamppb.New(time.Now().Add(time.Hour)),
 	}}})
-	eventually(t, "the fault", func() bool { code, _ := edge.get("shop.example", "/"); return code == 418 })
+	wait.For(t, patience, "the fault", func() bool { code, _ := edge.get("shop.example", "/"); return code == 418 })
 	op, err := registry.DeleteResourceOp(r.View(), registry.RefTo(record.KindFault, "", "", "drill"), 0, registry.Write{})
 	r.write(t, op, err)
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Resilience{Resilience: &pb.Resilience{
 		Name: "edge", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_GATEWAY, Name: "edge"}, Timeouts: &pb.Timeouts{Total: durationpb.New(50 * time.Millisecond)},
 	}}})
-	eventually(t, "the limit of time", func() bool {
+	wait.For(t, patience, "the limit of time", func() bool {
 		code, body := edge.get("shop.example", "/slow")
 		return code == 504 && strings.Contains(body, "timeout")
 	})

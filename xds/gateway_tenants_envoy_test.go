@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/figures"
@@ -69,7 +70,7 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 	answers := func(host, path, want string) {
 		t.Helper()
 		last := ""
-		eventually(t, host+path+" answers "+want, func() bool {
+		wait.For(t, patience, host+path+" answers "+want, func() bool {
 			code, body := e.get(host, path)
 			last = fmt.Sprint(code, " ", body)
 			return last == want
@@ -116,7 +117,7 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 		Name: "users", Tenant: "acme", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, Jwt: &pb.Jwt{Issuer: id.name, Keys: &pb.KeyService{Service: "id"}},
 	}}})
 	answers("acme.example", "/", "401 Jwt is missing")
-	eventually(t, "a token of the tenant", func() bool {
+	wait.For(t, patience, "a token of the tenant", func() bool {
 		res, _ := e.exchangeAt("acme.example", "GET", "/", "", id.token(t, nil))
 		return res.StatusCode == 200
 	})
@@ -137,7 +138,7 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 	// Requests count for the tenant whose service and route has them.
 	busy := e.press("acme.example", 2)
 	for by, name := range map[pb.TrafficBy]string{pb.TrafficBy_TRAFFIC_BY_SERVICE: "web", pb.TrafficBy_TRAFFIC_BY_ROUTE: "all"} {
-		eventually(t, "figures of the tenant's "+name, func() bool {
+		wait.For(t, patience, "figures of the tenant's "+name, func() bool {
 			return slices.ContainsFunc(figures.Merge(s.Traffic(by)), func(x *pb.Traffic) bool {
 				return x.GetTenant() == "acme" && x.GetNamespace() == "default" && x.GetName() == name && x.GetRequestsPerSecond() > 10
 			})

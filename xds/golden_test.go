@@ -27,6 +27,7 @@ import (
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -248,7 +249,7 @@ func (s *oneOfEach) ask(t *testing.T) {
 	}
 	t.Cleanup(func() { conn.Close() })
 	conn.Connect()
-	eventually(t, "a verdict on every type", func() bool {
+	wait.For(t, patience, "a verdict on every type", func() bool {
 		accepted, rejected := s.verdict()
 		return accepted == len(s.resources) || rejected != ""
 	})

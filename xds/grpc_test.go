@@ -17,6 +17,7 @@ import (
 	xdsclient "google.golang.org/grpc/xds"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -80,13 +81,13 @@ func TestGRPC_RealClient(t *testing.T) {
 		t.Fatalf("the first call: port %d, %v", port, err)
 	}
 	r.register(t, "greeter", two)
-	eventually(t, "both are used", func() bool {
+	wait.For(t, patience, "both are used", func() bool {
 		port, err := call(c)
 		return err == nil && port == two
 	})
 	// A graceful leave: no call fails.
 	r.register(t, "greeter", one, draining)
-	eventually(t, "only the second is used", func() bool {
+	wait.For(t, patience, "only the second is used", func() bool {
 		for range 10 {
 			if port, err := call(c); err != nil || port != two {
 				return false
@@ -122,7 +123,7 @@ func TestGRPC_ServiceThatAppearsLater(t *testing.T) {
 		_, err := call(c)
 		handleAnswer <- err
 	}()
-	eventually(t, "the client asks", func() bool {
+	wait.For(t, patience, "the client asks", func() bool {
 		proxies := s.Proxies()
 		return len(proxies) == 1 && len(proxies[0].GetTypes()) > 0 && !proxies[0].GetTypes()[0].GetPending()
 	})
@@ -172,7 +173,7 @@ func TestGRPC_FollowsHealth(t *testing.T) {
 		{pb.Health_HEALTH_WARNING, true, codes.OK},
 	} {
 		r.judge(t, "greeter", step.closed, step.health)
-		eventually(t, step.health.String(), func() bool {
+		wait.For(t, patience, step.health.String(), func() bool {
 			_, err := call(c)
 			return status.Code(err) == step.code
 		})

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 )
 
@@ -107,7 +108,7 @@ func TestEnvoy_StartsWithWhatAnotherTook(t *testing.T) {
 	answers := func(e *envoy, path string, want int) func() bool {
 		return func() bool { code, _ := e.get("shop.example", path); return code == want }
 	}
-	eventually(t, "the first answer", answers(first, "/", http.StatusOK))
+	wait.For(t, patience, "the first answer", answers(first, "/", http.StatusOK))
 	status := func() *pb.TrafficStatus {
 		x := &pb.TrafficStatus{Kind: "route", Tenant: "default", Namespace: "default", Name: "large"}
 		if err := s.Applied(t.Context(), []*pb.TrafficStatus{x}); err != nil {
@@ -116,21 +117,21 @@ func TestEnvoy_StartsWithWhatAnotherTook(t *testing.T) {
 		return x
 	}
 	r.routing(t, "large", &pb.Route{Match: &pb.RouteMatch{Regex: "/[a-z]{200}"}, Service: "web"})
-	eventually(t, "the rejection", func() bool { all := status().GetRejections(); return len(all) > 0 && all[0].GetHeldBack() })
+	wait.For(t, patience, "the rejection", func() bool { all := status().GetRejections(); return len(all) > 0 && all[0].GetHeldBack() })
 	if x := status().GetRejections()[0]; x.GetRecord() != "route large" || !strings.Contains(x.GetReason(), "program size") {
 		t.Errorf("the status says %v", x)
 	}
 
 	second := runEnvoyWith(t, envoyOptions(t, s.address), small...)
-	eventually(t, "an answer of the second", answers(second, "/", http.StatusOK))
+	wait.For(t, patience, "an answer of the second", answers(second, "/", http.StatusOK))
 	if x := status(); x.GetClients() != 2 || x.GetApplied() != 0 {
 		t.Errorf("%d of %d have it", x.GetApplied(), x.GetClients())
 	}
 	r.routing(t, "large", &pb.Route{Match: &pb.RouteMatch{Path: "/none"}, Answer: &pb.Answer{Status: http.StatusTeapot}})
 	for _, e := range []*envoy{first, second} {
-		eventually(t, "the next version", answers(e, "/none", http.StatusTeapot))
+		wait.For(t, patience, "the next version", answers(e, "/none", http.StatusTeapot))
 	}
-	eventually(t, "both have it", func() bool { x := status(); return x.GetApplied() == 2 && len(x.GetRejections()) == 0 })
+	wait.For(t, patience, "both have it", func() bool { x := status(); return x.GetApplied() == 2 && len(x.GetRejections()) == 0 })
 }
 
 // What is held back for a gateway leaves the metric with its last proxy.

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 	"supercluster/xds/ir"
@@ -34,7 +35,7 @@ func TestEnvoy_ResolvesHostNames(t *testing.T) {
 	// answers waits until 12 requests in a row are divided like this.
 	answers := func(what string, want map[string]int) {
 		t.Helper()
-		eventually(t, what, func() bool {
+		wait.For(t, patience, what, func() bool {
 			got := map[string]int{}
 			for range 12 {
 				_, body := e.get("shop.example", "/")
@@ -48,9 +49,9 @@ func TestEnvoy_ResolvesHostNames(t *testing.T) {
 	p := e.press("shop.example", 2)
 	for range 3 {
 		r.register(t, "web", ip.port, atLocalhost, func(in *pb.Instance) { in.Port = uint32(named.port) })
-		eventually(t, "the host name in its place", func() bool { _, body := e.get("shop.example", "/"); return body == "named /" })
+		wait.For(t, patience, "the host name in its place", func() bool { _, body := e.get("shop.example", "/"); return body == "named /" })
 		r.register(t, "web", ip.port)
-		eventually(t, "the IP address again", func() bool { _, body := e.get("shop.example", "/"); return body == "ip /" })
+		wait.For(t, patience, "the IP address again", func() bool { _, body := e.get("shop.example", "/"); return body == "ip /" })
 	}
 	p.stop()
 	if p.failed.Load() > 0 {
@@ -67,7 +68,7 @@ func TestEnvoy_ResolvesHostNames(t *testing.T) {
 	r.maintenance(t, consulname.NodeService, "n", true)
 	answers("the other region", map[string]int{"far /": 12})
 	r.unimported("web", far.port)
-	eventually(t, "no last known instance", func() bool { code, _ := e.get("shop.example", "/"); return code == 503 })
+	wait.For(t, patience, "no last known instance", func() bool { code, _ := e.get("shop.example", "/"); return code == 503 })
 
 	r.maintenance(t, consulname.NodeService, "n", false)
 	r.register(t, "web", far.port, atLocalhost, func(in *pb.Instance) { in.Zone = "a" })

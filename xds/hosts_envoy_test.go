@@ -22,6 +22,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -39,7 +40,7 @@ func TestEnvoy_ChangingHostsFailsNoRequest(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
 	var code int
-	eventually(t, "the first answer", func() bool { code, _ = e.get("h1.example", "/"); return code != 0 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ = e.get("h1.example", "/"); return code != 0 })
 	if code != http.StatusOK {
 		t.Errorf("the first answer is %d", code)
 	}
@@ -48,10 +49,10 @@ func TestEnvoy_ChangingHostsFailsNoRequest(t *testing.T) {
 		service := []string{"two", "one"}[n%2]
 		r.route(t, "r1", "h1.example", "/", service)
 		r.route(t, "new", "new.example", "/", service)
-		eventually(t, "the change", func() bool { _, body := e.get("h1.example", "/"); return body == service+" /" })
-		eventually(t, "the new host", func() bool { code, _ := e.get("new.example", "/"); return code == http.StatusOK })
+		wait.For(t, patience, "the change", func() bool { _, body := e.get("h1.example", "/"); return body == service+" /" })
+		wait.For(t, patience, "the new host", func() bool { code, _ := e.get("new.example", "/"); return code == http.StatusOK })
 		r.deleteRoute(t, "new")
-		eventually(t, "404 for the removed host", func() bool { code, _ := e.get("new.example", "/"); return code == http.StatusNotFound })
+		wait.For(t, patience, "404 for the removed host", func() bool { code, _ := e.get("new.example", "/"); return code == http.StatusNotFound })
 	}
 	for _, p := range []*pressure{changed, other} {
 		p.stop()
@@ -74,13 +75,13 @@ func TestEnvoy_RejectedHost(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoyWith(t, envoyOptions(t, s.address),
 		"--config-yaml", "layered_runtime: {layers: [{name: first, static_layer: {re2: {max_program_size: {error_level: 100}}}}]}")
-	eventually(t, "the first answer", func() bool { code, _ := e.get("h1.example", "/"); return code == http.StatusOK })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("h1.example", "/"); return code == http.StatusOK })
 	large := &pb.RouteMatch{Regex: "/[a-z]{200}"}
 	r.routing(t, "large", &pb.Route{Hosts: []string{"h1.example", "large.example"}, Match: large, Service: "web"})
 	for n := range 5 {
 		host := fmt.Sprintf("n%d.example", n)
 		r.route(t, fmt.Sprintf("n%d", n), host, "/", "web")
-		eventually(t, "another host", func() bool { code, _ := e.get(host, "/"); return code == http.StatusOK })
+		wait.For(t, patience, "another host", func() bool { code, _ := e.get(host, "/"); return code == http.StatusOK })
 	}
 	if code, _ := e.get("h1.example", "/"); code != http.StatusOK {
 		t.Errorf("the host whose new routes are rejected answers %d", code)
@@ -257,15 +258,15 @@ func TestEnvoy_MovesBetweenReleases(t *testing.T) {
 	served := func(body string) func() bool {
 		return func() bool { _, got := e.get("shop.example", "/"); return got == body }
 	}
-	eventually(t, "routes of the first release", served("first"))
+	wait.For(t, patience, "routes of the first release", served("first"))
 	p := e.press("shop.example", 2)
 	for n := range int64(3) {
 		f.to(s.address)
-		eventually(t, "the present routes", served("new /"))
+		wait.For(t, patience, "the present routes", served("new /"))
 		f.to(l.Addr().String())
-		eventually(t, "the old routes", served("first"))
+		wait.For(t, patience, "the old routes", served("first"))
 		if n < 2 { // then Envoy subscribes to its hosts again, without saying so; at last it does not have to
-			eventually(t, "the end of the other listener", func() bool { return first.drained.Load() > n })
+			wait.For(t, patience, "the end of the other listener", func() bool { return first.drained.Load() > n })
 		}
 	}
 	p.stop()

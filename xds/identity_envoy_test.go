@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/workload"
 	"supercluster/xds/resources"
 )
@@ -62,12 +63,12 @@ func gatewayIdentity(t *testing.T) {
 		t.Error("the cluster of a service outside the mesh was renamed")
 	}
 	m.r.register(t, "packets", packets, withSidecarPort(freePort(t)))
-	eventually(t, "the gateway has the copy for UDP", copied)
+	wait.For(t, patience, "the gateway has the copy for UDP", copied)
 	echoes(t, "UDP without an identity", dial("udp", udp))
 
 	load := e.press("acme.example", 1)
 	ca.setTrust(trust)
-	eventually(t, "the gateway has a certificate", func() bool {
+	wait.For(t, patience, "the gateway has a certificate", func() bool {
 		all := m.Proxies()
 		return len(all) == 1 && all[0].GetCertificateExpires() != nil
 	})
@@ -78,7 +79,7 @@ func gatewayIdentity(t *testing.T) {
 
 	m.serve("web", app, inAcme)
 	id := workload.Name{Tenant: "default", Namespace: "default", Name: "edge", Gateway: true}.ID(rigDomain)
-	eventually(t, "the other tenant sees the gateway's identity", func() bool { _, body := e.get("acme.example", "/"); return strings.Contains(body, id) })
+	wait.For(t, patience, "the other tenant sees the gateway's identity", func() bool { _, body := e.get("acme.example", "/"); return strings.Contains(body, id) })
 
 	// With a hash in the gateway's policy, the forwards lead to hashed copies of the clusters.
 	m.setMode("raw", pb.MutualTLS_MUTUAL_TLS_STRICT)
@@ -88,7 +89,7 @@ func gatewayIdentity(t *testing.T) {
 		Name: "edge", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_GATEWAY, Name: "edge"}, Balance: &pb.Balance{Hash: &pb.Hash{Source: true}},
 	}}}
 	m.r.policy(t, hash)
-	eventually(t, "the policy is applied", m.isApplied(t, "resilience edge"))
+	wait.For(t, patience, "the policy is applied", m.isApplied(t, "resilience edge"))
 	echoes(t, "hashed TCP", dial("tcp", tcp))
 	echoes(t, "hashed UDP", dial("udp", udp))
 	requireNoNacks(t, m.running)

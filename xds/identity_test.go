@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
@@ -231,12 +232,12 @@ func TestIdentity_RenewalOutlastsAFailingCA(t *testing.T) {
 	c := m.subscribeSecrets(t, true, "role=sidecar service=web")
 	first := c.receive(t)
 	ca.broken.Store(true)
-	eventually(t, "the status names the failure", func() bool {
+	wait.For(t, patience, "the status names the failure", func() bool {
 		return strings.Contains(fmt.Sprint(m.Proxies()[0].GetWarnings()), "cannot be renewed: the node is sealed") && m.stats.certificateFailures.Load() >= 2
 	})
 	ca.ttl.Store(int64(time.Hour))
 	ca.broken.Store(false)
-	eventually(t, "the renewal", func() bool { return len(m.Proxies()[0].GetWarnings()) == 0 })
+	wait.For(t, patience, "the renewal", func() bool { return len(m.Proxies()[0].GetWarnings()) == 0 })
 	c.answer("")
 	if next := c.receive(t); next.err != nil || next.key == "" || next.key == first.key || next.roots {
 		t.Errorf("want only a new certificate on the same stream: %q, roots %t, %v", next.id, next.roots, next.err)
@@ -249,7 +250,7 @@ func TestIdentity_HeldRootsFollowAcknowledgements(t *testing.T) {
 	m := newMeshRig(t, ca.configure, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	holds := func(id string, want *workload.Trust) {
 		t.Helper()
-		eventually(t, "the roots of "+id, func() bool {
+		wait.For(t, patience, "the roots of "+id, func() bool {
 			for _, h := range m.HeldRoots() {
 				if h.Proxy == id {
 					return h.Trust == want
@@ -278,7 +279,7 @@ func TestIdentity_HeldRootsFollowAcknowledgements(t *testing.T) {
 	ca.setTrust(published)
 	bad.receive(t)
 	bad.answer("cannot load " + key)
-	eventually(t, "the rejection is logged", func() bool { return strings.Contains(log.String(), "the roots of the mesh: cannot load") })
+	wait.For(t, patience, "the rejection is logged", func() bool { return strings.Contains(log.String(), "the roots of the mesh: cannot load") })
 	if r := good.receive(t); !r.roots || r.key != "" {
 		t.Fatalf("want only the roots: %q, %v", r.id, r.err)
 	}
@@ -394,7 +395,7 @@ func TestIdentity_Gateways(t *testing.T) {
 	reconnect(id)
 	list("*")
 	reconnect("")
-	eventually(t, "a warning", m.warns("has no workload identity"))
+	wait.For(t, patience, "a warning", m.warns("has no workload identity"))
 	ca.broken.Store(true)
 	who.Store(boundTo(access.CompileRules([]*pb.RoleRule{
 		{Verbs: []string{"discover"}, Kinds: []string{"xds"}}, {Verbs: []string{"assume"}, Kinds: []string{"workload"}, Names: []string{"gateway:edge"}},

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/intention"
@@ -95,7 +96,7 @@ func (c *meshCaller) status(line string, headers ...string) int {
 
 func (c *meshCaller) await(status int, line string, headers ...string) {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("%s %v by %q has status %d", line, headers, c.id, status), func() bool { return c.status(line, headers...) == status })
+	wait.For(c.t, patience, fmt.Sprintf("%s %v by %q has status %d", line, headers, c.id, status), func() bool { return c.status(line, headers...) == status })
 }
 
 func (m *meshRig) forgetIntentions() {
@@ -328,7 +329,7 @@ func TestEnvoy_IntentionsDecideConnections(t *testing.T) {
 	web := in("default", "default", "web")
 	for _, c := range []*meshCaller{web, in("acme", "prod", "web"), in("default", "prod", "s0"), in("default", "prod", "s9")} {
 		// A caller that stalls before its handshake counts as plaintext, and is denied.
-		if eventually(t, c.id+" gets the greeting", c.greeted); !c.exchange("ping\n", "ping\n") {
+		if wait.For(t, patience, c.id+" gets the greeting", c.greeted); !c.exchange("ping\n", "ping\n") {
 			t.Fatalf("%q is allowed, but cannot talk to the application", c.id)
 		}
 	}
@@ -336,19 +337,19 @@ func TestEnvoy_IntentionsDecideConnections(t *testing.T) {
 		t.Errorf("the application accepted %d connections for 4 allowed callers", n)
 	}
 	m.intend("watch", "web", "db", intention.Deny)
-	eventually(t, "the deny ends the open connection", func() bool { return !web.exchange("ping\n", "ping\n") })
+	wait.For(t, patience, "the deny ends the open connection", func() bool { return !web.exchange("ping\n", "ping\n") })
 	if web.greeted() {
 		t.Error("the denied caller connected again")
 	}
 	m.forgetIntentions()
-	eventually(t, "the last intention is gone", web.greeted)
-	eventually(t, "plaintext is allowed", in("", "", "").greeted)
+	wait.For(t, patience, "the last intention is gone", web.greeted)
+	wait.For(t, patience, "plaintext is allowed", in("", "", "").greeted)
 	if in("acme", "prod", "web").greeted() {
 		t.Error("another tenant is allowed by default")
 	}
 	// A caller that sends everything at once and closes its side still gets the response.
 	// The handshake is repeated if it was too late.
-	eventually(t, "a handshake", func() bool { web.dial(); return web.conn.(*tls.Conn).HandshakeContext(t.Context()) == nil })
+	wait.For(t, patience, "a handshake", func() bool { web.dial(); return web.conn.(*tls.Conn).HandshakeContext(t.Context()) == nil })
 	_, _ = io.WriteString(web.conn, strings.Repeat("x", 50_000))
 	_ = web.conn.(*tls.Conn).CloseWrite()
 	_ = web.conn.SetDeadline(time.Now().Add(30 * time.Second))

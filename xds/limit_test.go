@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/limits"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"
@@ -88,7 +89,7 @@ func (e *envoy) passes(address string, headers ...string) (passed int) {
 func readyEnvoy(t *testing.T, servers ...string) *envoy {
 	t.Helper()
 	e := runEnvoy(t, servers...)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("unknown.example", "/"); return code == 404 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("unknown.example", "/"); return code == 404 })
 	return e
 }
 
@@ -160,7 +161,7 @@ func TestEnvoy_Limits(t *testing.T) {
 				t.Errorf("a gRPC call gets %v", res.Header)
 			}
 			e.passes("/fast")
-			eventually(t, "new requests as time goes by", func() bool { return e.passes("/fast") > 0 })
+			wait.For(t, patience, "new requests as time goes by", func() bool { return e.passes("/fast") > 0 })
 			if got, want := readyEnvoy(t, s.address).passes("/all"), map[string]int{"local": 3}[name]; got != want {
 				t.Errorf("a second Envoy lets %d pass, want %d", got, want)
 			}
@@ -277,7 +278,7 @@ func TestEnvoy_QuotasOfTenants(t *testing.T) {
 	e.listen = fmt.Sprintf("127.0.0.1:%d", port)
 	answers := func(host string, want int) {
 		t.Helper()
-		eventually(t, fmt.Sprint(host, " answers ", want), func() bool { code, _ := e.get(host, "/"); return code == want })
+		wait.For(t, patience, fmt.Sprint(host, " answers ", want), func() bool { code, _ := e.get(host, "/"); return code == want })
 	}
 	answers("other", 200)
 	if got := fmt.Sprint(e.passes("a1/"), e.passes("a2/"), e.passes("b/"), e.passes("other/"), e.passes("other/")); got != "10 2 3 10 10" {

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -378,7 +379,7 @@ func fanOut(b *testing.B, l load) {
 	c := startClients(b, l)
 	c.wait(b, "ready")
 	loaded, loadCPU := time.Since(begin), cpuTime()-cpu
-	eventually(b, "everything acknowledged", func() bool {
+	wait.For(b, patience, "everything acknowledged", func() bool {
 		for _, st := range s.snapshot() {
 			if !st.session.Load().oldest().IsZero() {
 				return false

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -76,7 +77,7 @@ func TestEnvoy_MatchesSegmentsAndWiderHosts(t *testing.T) {
 	r.route(t, "all", "*", "/", "three")
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/api"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/api"); return code == 200 })
 	e.requireAnswers(t, []asked{
 		{"shop.example", "/api", "one"},
 		{"shop.example", "/api?x=1", "one"},
@@ -139,7 +140,7 @@ func TestEnvoy_MatchesWhatClientsSend(t *testing.T) {
 		asked{"old2.example", "/caf%C3%A9teria", "web"}, asked{"old5.example", "/a%2Fb", "web"})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("first.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("first.example", "/"); return code == 200 })
 	e.requireAnswers(t, all)
 	requireNoNacks(t, s)
 }
@@ -200,7 +201,7 @@ func TestEnvoy_MatchesEveryPrefixThatIsAccepted(t *testing.T) {
 			o := envoyOptions(t, s.address)
 			o.Role = string(role)
 			e := runEnvoyWith(t, o)
-			eventually(t, "the first answer", func() bool { code, _ := e.get("first.example", "/"); return code == 200 })
+			wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("first.example", "/"); return code == 200 })
 			e.requireAnswers(t, all)
 		})
 	}
@@ -216,7 +217,7 @@ func TestEnvoy_Hosts(t *testing.T) {
 	}
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("10.0.0.1", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("10.0.0.1", "/"); return code == 200 })
 	e.requireAnswers(t, []asked{
 		{"xn--bcher-kva.example", "/", "web"},
 		{"XN--Bcher-KVA.example:80", "/", "web"},
@@ -242,7 +243,7 @@ func TestEnvoy_SidecarKnowsTheNamesOfDNS(t *testing.T) {
 	o := envoyOptions(t, s.address)
 	o.Role = string(ir.RoleSidecar)
 	e := runEnvoyWith(t, o)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("web", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("web", "/"); return code == 200 })
 	e.requireAnswers(t, []asked{
 		{"web", "/", "web"},
 		{"web.default", "/", "web"},

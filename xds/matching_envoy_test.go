@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 )
 
@@ -51,7 +52,7 @@ func TestEnvoy_DecidesAsExplained(t *testing.T) {
 		}
 		ready := fmt.Sprint(round)
 		r.routing(t, "ready", &pb.Route{Hosts: []string{"ready.example"}, Answer: &pb.Answer{Status: 200, Body: ready}})
-		eventually(t, "the routes of the round", func() bool { _, body := e.get("ready.example", "/"); return body == ready })
+		wait.For(t, patience, "the routes of the round", func() bool { _, body := e.get("ready.example", "/"); return body == ready })
 		var all []*pb.Route
 		for rv := range r.View().Routes("default", "default") {
 			all = append(all, rv.Route)

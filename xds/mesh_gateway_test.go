@@ -14,6 +14,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -79,10 +80,10 @@ func TestEnvoy_MeshGateway(t *testing.T) {
 	}
 	await := func(name, want string) {
 		t.Helper()
-		eventually(t, name+" answers "+want, func() bool { return ask(name) == want })
+		wait.For(t, patience, name+" answers "+want, func() bool { return ask(name) == want })
 	}
 	// A health check must pass before the region has a service (hashicorp/consul#6543).
-	eventually(t, "the gateway listens", func() bool { return connect() != nil })
+	wait.For(t, patience, "the gateway listens", func() bool { return connect() != nil })
 
 	db, outside := withSidecarPort(tlsInstance(t, m, "db")), tlsInstance(t, m, "outside")
 	inNamespace := func(name string) func(*pb.Instance) { return func(in *pb.Instance) { in.Namespace = name } }

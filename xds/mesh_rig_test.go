@@ -20,6 +20,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/workload"
 	"supercluster/xds/ir"
@@ -163,7 +164,7 @@ func (m *meshRig) sidecar(o resources.EnvoyBootstrapOptions, args ...string) *en
 // awaitPublished waits until a new stream would get all that has been written.
 func (s *running) awaitPublished(t testing.TB) {
 	t.Helper()
-	eventually(t, "the writes are published", func() bool { return s.variants.published() == s.cfg.Views.View() })
+	wait.For(t, patience, "the writes are published", func() bool { return s.variants.published() == s.cfg.Views.View() })
 }
 
 // serve registers an application's port as an instance, whose ID is that port, and starts its sidecar.
@@ -184,7 +185,7 @@ func (m *meshRig) serve(service string, app int, edit ...func(*pb.Instance)) *en
 // application and the sidecar's counters see no call.
 func (m *meshRig) awaitSidecar(address string, k registry.ServiceKey) {
 	m.t.Helper()
-	eventually(m.t, "the sidecar at "+address+" accepts TLS", func() bool {
+	wait.For(m.t, patience, "the sidecar at "+address+" accepts TLS", func() bool {
 		shown := false
 		config := &tls.Config{ServerName: ir.ServerName(k, ""), InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
 			shown = true
@@ -255,13 +256,13 @@ func (m *meshRig) intend(name, source, destination string, action pb.IntentionAc
 // awaitStatus waits until a request through an Envoy has a status, and returns the body.
 func (e *envoy) awaitStatus(host, path string, status int) string {
 	e.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		code, body := e.get(host, path)
-		if code == status {
-			return body
-		}
-		if time.Now().After(deadline) {
-			e.t.Fatalf("%s%s: got %d %q, want status %d", host, path, code, body, status)
-		}
+	code, body := 0, ""
+	done := func() bool {
+		code, body = e.get(host, path)
+		return code == status
 	}
+	if !wait.Until(30*time.Second, 5*time.Millisecond, done) {
+		e.t.Fatalf("%s%s: got %d %q, want status %d", host, path, code, body, status)
+	}
+	return body
 }

@@ -17,6 +17,8 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // An upgrade of the servers gives each Envoy a listener with more filters. Envoy changes it in place: no request fails, and one that
@@ -64,7 +66,7 @@ func TestEnvoy_MoreFiltersEndNoRequest(t *testing.T) {
 			return res.Header.Get("server") == server
 		}
 	}
-	eventually(t, "the first answer", servedBy("old"))
+	wait.For(t, patience, "the first answer", servedBy("old"))
 	go func() { lines <- "one" }()
 	long, err := e.client.Get("http://" + e.listen + "/long")
 	if err != nil {
@@ -74,7 +76,7 @@ func TestEnvoy_MoreFiltersEndNoRequest(t *testing.T) {
 	defer close(lines)
 	p := e.press("any.example", 4)
 	listen("new", 100)
-	eventually(t, "the new listener", servedBy("new"))
+	wait.For(t, patience, "the new listener", servedBy("new"))
 	p.stop()
 	go func() { lines <- "two" }()
 	in := bufio.NewReader(long.Body)

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/resources"
@@ -233,7 +234,7 @@ func TestVariants_WithoutALeader(t *testing.T) {
 		want       int
 	}{{withdrawAfter - 1, 403}, {withdrawAfter, 200}, {0, 403}} {
 		leaderless.Store(int64(step.leaderless))
-		eventually(t, fmt.Sprint(step), func() bool { code, _ := e.get("shop.example", "/"); return code == step.want })
+		wait.For(t, patience, fmt.Sprint(step), func() bool { code, _ := e.get("shop.example", "/"); return code == step.want })
 		sample, err := s.Sample(r.View().RunningRollouts()[0].Key())
 		if all := sample.GetProxies(); err != nil || len(all) != 1 || all[0].GetOnTrial() != (step.want == 403) || all[0].GetRecovering() != (step.want == 200) {
 			t.Errorf("%v: the sample is %v (%v)", step, sample, err)

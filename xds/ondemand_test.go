@@ -11,6 +11,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -101,9 +102,9 @@ func TestEnvoy_OnDemandClusters(t *testing.T) {
 	}
 	demand := envoyOptions(t, s.address).Listen
 	e := startEnvoy(t, o.Listen, withListener(t, bootstrap, onDemandListener(demand)))
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
 
-	eventually(t, "the cluster on demand", func() bool {
+	wait.For(t, patience, "the cluster on demand", func() bool {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+demand+"/x", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -121,10 +122,10 @@ func TestEnvoy_OnDemandClusters(t *testing.T) {
 	}
 	r.register(t, "late", late.port)
 	r.route(t, "late", "late.example", "/", "late")
-	eventually(t, "a new service behind a new route", func() bool {
+	wait.For(t, patience, "a new service behind a new route", func() bool {
 		code, body := e.get("late.example", "/y")
 		return code == http.StatusOK && body == "late /y"
 	})
 	r.deregister(t, "late", late.port)
-	eventually(t, "its end", func() bool { code, _ := e.get("late.example", "/y"); return code == http.StatusServiceUnavailable })
+	wait.For(t, patience, "its end", func() bool { code, _ := e.get("late.example", "/y"); return code == http.StatusServiceUnavailable })
 }

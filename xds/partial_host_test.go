@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -114,21 +115,21 @@ func TestEnvoy_RejectedCluster(t *testing.T) {
 	r.route(t, "shop", "shop.example", "/", "web")
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
 	s.cache.publish(s.publisher.tenants["default"].kinds[envoyClients].tenant, batch{puts: []put{{typ: cds, res: badCluster(t, "bad")}}})
 
 	good := runBackend(t, "good")
 	r.register(t, "good", good.port)
 	r.route(t, "bad", "bad.example", "/", "bad")
 	r.route(t, "good", "good.example", "/", "good")
-	eventually(t, "the route to the rejected cluster answers by itself", func() bool {
+	wait.For(t, patience, "the route to the rejected cluster answers by itself", func() bool {
 		code, body := e.get("bad.example", "/")
 		return code == http.StatusServiceUnavailable && body == "no service bad\n"
 	})
 	for n := range 5 {
 		began, host := time.Now(), fmt.Sprintf("n%d.example", n)
 		r.route(t, fmt.Sprintf("n%d", n), host, "/", "good")
-		eventually(t, "another route", func() bool { code, _ := e.get(host, "/"); return code == http.StatusOK })
+		wait.For(t, patience, "another route", func() bool { code, _ := e.get(host, "/"); return code == http.StatusOK })
 		if took := time.Since(began); took > s.limits.Gate/2 {
 			t.Errorf("a route that has nothing to do with the rejected cluster took %v", took)
 		}

@@ -18,6 +18,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/waf"
 	"supercluster/xds/resources"
@@ -81,7 +82,7 @@ func TestEnvoy_GuardsHoldOnEveryRoute(t *testing.T) {
 	e := runEnvoy(t, s.address)
 	answers := func(t *testing.T, want int, host, path string) {
 		t.Helper()
-		eventually(t, fmt.Sprint(want, " for ", host, path), func() bool { code, _ := e.get(host, path); return code == want })
+		wait.For(t, patience, fmt.Sprint(want, " for ", host, path), func() bool { code, _ := e.get(host, path); return code == want })
 	}
 	answers(t, 200, "pay.example", "/")
 
@@ -138,11 +139,11 @@ func mirrorsAreGuarded(t *testing.T, r *registryOf, e *envoy) {
 		}
 		return audit.hits.Load() > before
 	}
-	eventually(t, "copies", copied)
+	wait.For(t, patience, "copies", copied)
 	r.resource(t, `access {name: "audit" target {kind: SERVICE name: "audit"} allow {methods: "GET"}}`)
-	eventually(t, "no more copies", func() bool { return !copied() })
+	wait.For(t, patience, "no more copies", func() bool { return !copied() })
 	r.resource(t, `access {name: "copied" target {kind: ROUTE name: "copied"} allow {methods: "GET"}}`)
-	eventually(t, "copies of requests that passed the same rules", copied)
+	wait.For(t, patience, "copies of requests that passed the same rules", copied)
 }
 
 func spellingsAreGuarded(t *testing.T, r *registryOf, e *envoy) {
@@ -168,7 +169,7 @@ func spellingsAreGuarded(t *testing.T, r *registryOf, e *envoy) {
 		"waf.example":    {400: append(slashes, escapes...), 200: append(harmless, "/admin/a%2Fb")},
 		"access.example": {400: escapes, 200: append(harmless, "//admin"), 403: guarded},
 	} {
-		eventually(t, host, func() bool { code, _ := e.get(host, "/"); return code == 200 })
+		wait.For(t, patience, host, func() bool { code, _ := e.get(host, "/"); return code == 200 })
 		for status, paths := range want {
 			for _, path := range paths {
 				if got := statusAsWritten(t, e.listen, host, path); got != status {
@@ -285,7 +286,7 @@ func TestEnvoy_PoliciesOfForwardingListeners(t *testing.T) {
 	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	admits := func(t *testing.T, from byte, name string, want bool) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("%s admits 127.0.0.%d: %t", name, from, want), func() bool { return greeting(from, port[name]) == name == want })
+		wait.For(t, patience, fmt.Sprintf("%s admits 127.0.0.%d: %t", name, from, want), func() bool { return greeting(from, port[name]) == name == want })
 	}
 	admits(t, 1, "db", true)
 	s.acknowledged(t)
@@ -304,7 +305,7 @@ func TestEnvoy_PoliciesOfForwardingListeners(t *testing.T) {
 			}
 		}
 		r.deregister(t, "sticky", dead)
-		eventually(t, "the same instance for 20 connections", func() bool {
+		wait.For(t, patience, "the same instance for 20 connections", func() bool {
 			first := greeting(1, port["sticky"])
 			for range 20 {
 				if greeting(1, port["sticky"]) != first {
@@ -344,17 +345,17 @@ func TestEnvoy_PoliciesOfForwardingListeners(t *testing.T) {
 		admits(t, 1, "keyed", true)
 	})
 	t.Run("TLS", func(t *testing.T) { // a client that is not admitted does not get the service for other hosts either
-		eventually(t, "each host has the policies of its service", func() bool {
+		wait.For(t, patience, "each host has the policies of its service", func() bool {
 			return overTLS(2, "db.example") == "db" && overTLS(1, "other.example") == "idle" && overTLS(1, "db.example")+overTLS(1, "keyed.example") == ""
 		})
 	})
 	t.Run("packets", func(t *testing.T) {
 		r.resource(t, `access {name: "packets" target {kind: SERVICE name: "packets"} allow {clients: "127.0.0.2"}}`)
-		eventually(t, "packets of one client only", func() bool {
+		wait.For(t, patience, "packets of one client only", func() bool {
 			return !echoed(1, port["packets"], 300*time.Millisecond) && echoed(2, port["packets"], 300*time.Millisecond)
 		})
 		r.resource(t, `access {name: "packets" target {kind: SERVICE name: "packets"} basic {}}`)
-		eventually(t, "no packets", func() bool { return !echoed(2, port["packets"], 300*time.Millisecond) })
+		wait.For(t, patience, "no packets", func() bool { return !echoed(2, port["packets"], 300*time.Millisecond) })
 	})
 	s.acknowledged(t)
 	requireNoNacks(t, s)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -38,7 +39,7 @@ func ownersChooseTheIdentity(t *testing.T, r *registryOf, e *envoy) {
 		res, _ := e.exchangeAt(host+".example", "GET", "/", "", headers...)
 		return res.StatusCode
 	}
-	eventually(t, "the credentials of the route's namespace", func() bool { return status("claims") == 401 && status("external", ownAdmin) == 200 })
+	wait.For(t, patience, "the credentials of the route's namespace", func() bool { return status("claims") == 401 && status("external", ownAdmin) == 200 })
 	for host, header := range map[string]string{"claims": ownAdmin, "consumers": "x-api-key: default", "plans": "x-api-key: default"} {
 		if got := status(host, header); got != 403 {
 			t.Errorf("%s of the route's namespace: %d, want 403", host, got)
@@ -49,7 +50,7 @@ func ownersChooseTheIdentity(t *testing.T, r *registryOf, e *envoy) {
 	}
 
 	r.resource(t, `access {name: "tenant" target {kind: TENANT} jwt {issuer: %q jwks: %q}}`, trusted.name, trusted.keys())
-	eventually(t, "the credentials of the tenant", func() bool { return status("claims", ownAdmin) == 401 })
+	wait.For(t, patience, "the credentials of the tenant", func() bool { return status("claims", ownAdmin) == 401 })
 	for role, want := range map[string]int{"admin": 200, "user": 403} {
 		if got := status("claims", ownAdmin, as(trusted, role)); got != want {
 			t.Errorf("the tenant's %s: %d, want %d", role, got, want)
@@ -58,7 +59,7 @@ func ownersChooseTheIdentity(t *testing.T, r *registryOf, e *envoy) {
 	r.forget(t, "access", registry.DefaultTenant, "tenant")
 
 	r.resource(t, `access {name: "bank" namespace: "bank" target {kind: NAMESPACE} api_key {header: "x-bank"}}`)
-	eventually(t, "a consumer of the owner", func() bool { return status("consumers", "x-api-key: default", "x-bank: bank") == 200 })
+	wait.For(t, patience, "a consumer of the owner", func() bool { return status("consumers", "x-api-key: default", "x-bank: bank") == 200 })
 }
 
 // preflightsReachTheirRoute checks that the entries which reject spellings take no other preflights.
@@ -68,7 +69,7 @@ func preflightsReachTheirRoute(t *testing.T, r *registryOf, e *envoy) {
 	r.resource(t, `access {name: "cors" target {kind: ROUTE name: "cors"} api_key {}}`)
 	r.resource(t, `route {name: "cors-rest" hosts: "cors.example" service: "web"}`)
 	r.resource(t, `route {name: "cors" hosts: "cors.example" prefix: "/admin" service: "web"}`)
-	eventually(t, "the route", func() bool { code, _ := e.get("cors.example", "/admin"); return code == 401 })
+	wait.For(t, patience, "the route", func() bool { code, _ := e.get("cors.example", "/admin"); return code == 401 })
 	for path, allowed := range map[string]string{"/admin": "b", "/admin/x": "b", "/": "a", "//admin": "a"} {
 		for _, name := range []string{"a", "b"} {
 			origin := "https://" + name + ".example"
@@ -107,7 +108,7 @@ func spellingsBesideARegex(t *testing.T, r *registryOf, e *envoy) {
 		r.resource(t, `route {name: "%s-other" hosts: "%[1]s.example" service: "web" %s}`, name, tt.other)
 		r.resource(t, `route {name: "%s-rest" hosts: "%[1]s.example" service: "web"}`, name)
 		r.resource(t, `route {name: "%s-last" hosts: "%[1]s.example" prefix: "/last" answer {status: 202}}`, name)
-		eventually(t, name, func() bool { code, _ := e.get(name+".example", "/last"); return code == 202 })
+		wait.For(t, patience, name, func() bool { code, _ := e.get(name+".example", "/last"); return code == 202 })
 		for want, paths := range map[int][]string{400: tt.rejected, 200: tt.passed} {
 			for _, path := range paths {
 				if got := statusAsWritten(t, e.listen, name+".example", path); got != want {

@@ -24,6 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/waf/rules"
 	"supercluster/xds/ir"
@@ -299,15 +300,15 @@ func (w *pathWorld) install(t *testing.T, rng *rand.Rand, c *pathCase) (written 
 			c.policies[at].resource = in
 		}
 		if written = append(written, ref); rng.IntN(2) == 0 { // most changes are steps of their own
-			eventually(t, "the change is published", func() bool { return w.server.variants.published() == w.View() })
+			wait.For(t, patience, "the change is published", func() bool { return w.server.variants.published() == w.View() })
 		}
 	}
 	for n, way := range c.ways { // policies stop nobody else
 		if way.listener == "" && (way.meant == nil || way.path == strings.TrimSuffix(way.meant.prefix, "/")+"/x") {
-			eventually(t, fmt.Sprintf("an answer for %+v", way), func() bool { return w.send(t, c, n, innocent) })
+			wait.For(t, patience, fmt.Sprintf("an answer for %+v", way), func() bool { return w.send(t, c, n, innocent) })
 		}
 	}
-	eventually(t, "the Envoys have all records", func() bool {
+	wait.For(t, patience, "the Envoys have all records", func() bool {
 		var all []*pb.TrafficStatus
 		for _, ref := range written {
 			all = append(all, &pb.TrafficStatus{Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name})

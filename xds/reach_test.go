@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -103,7 +104,7 @@ func TestReach_ClientsFollow(t *testing.T) {
 	e, c := runEnvoy(t, s.address), grpcClient(t, "greeter", s.address)
 	follow := func(what, body string, port int) {
 		t.Helper()
-		eventually(t, what, func() bool {
+		wait.For(t, patience, what, func() bool {
 			for range 10 {
 				code, got := e.get("shop.example", "/")
 				p, err := call(c)
@@ -143,7 +144,7 @@ func TestEnvoy_PartlyHealthyTierKeepsItsRequests(t *testing.T) {
 	r.route(t, "shop", "shop.example", "/", "web")
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	for range 200 {
 		if code, body := e.get("shop.example", "/"); code != 200 || body != "here /" {
 			t.Fatalf("%d %s", code, body)
@@ -167,7 +168,7 @@ func TestEnvoy_RetriesInAnotherRegion(t *testing.T) {
 	r.route(t, "shop", "shop.example", "/", "web")
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code != 0 && code != 404 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code != 0 && code != 404 })
 	for range 50 {
 		if code, body := e.get("shop.example", "/"); code != 200 || body != "there /" {
 			t.Fatalf("%d %s", code, body)
@@ -185,7 +186,7 @@ func TestGRPC_Weights(t *testing.T) {
 	s := start(t, r)
 	c := grpcClient(t, "greeter", s.address)
 	all := map[int]bool{}
-	eventually(t, "all are used", func() bool {
+	wait.For(t, patience, "all are used", func() bool {
 		port, err := call(c)
 		all[port] = err == nil
 		return len(all) == 3

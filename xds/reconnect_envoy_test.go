@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -68,7 +69,7 @@ func (w *wiretap) option() grpc.ServerOption {
 func (s *running) awaitQuiet(t *testing.T, after time.Time) {
 	t.Helper()
 	s.awaitPublished(t)
-	eventually(t, "the sidecar has everything", func() bool {
+	wait.For(t, patience, "the sidecar has everything", func() bool {
 		return slices.ContainsFunc(s.snapshot(), func(st *stream) bool {
 			session := st.session.Load()
 			return st.connected.After(after) && len(session.types(time.Now())) == int(resources.Secret)+1 && !session.anyDue() && session.oldest().IsZero()
@@ -111,7 +112,7 @@ func testReconnects(t *testing.T) {
 	// The cluster and the listener change, and the stream is cut before the endpoints arrive.
 	tap.loseEndpoints.Store(true)
 	r.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_HTTP2})
-	eventually(t, "the endpoints are lost", func() bool { return tap.lost.Load() > 0 })
+	wait.For(t, patience, "the endpoints are lost", func() bool { return tap.lost.Load() > 0 })
 	cut := time.Now()
 	tap.loseEndpoints.Store(false)
 	for _, st := range second.snapshot() {
@@ -180,7 +181,7 @@ func TestEnvoy_StreamsSpreadWithoutFailedRequests(t *testing.T) {
 		e.awaitStatus("shop.example", "/", 200)
 	}
 	up.Store(true)
-	eventually(t, "the streams have spread", func() bool {
+	wait.For(t, patience, "the streams have spread", func() bool {
 		for _, e := range envoys {
 			if code, body := e.get("shop.example", "/"); code != 200 {
 				t.Fatalf("a request failed: %d %s", code, body)

@@ -2,6 +2,8 @@ package xds
 
 import (
 	"testing"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // An instance of another region serves while this region has none. For a gRPC client each step is complete once it
@@ -23,13 +25,13 @@ func TestGRPC_FailsOverBetweenRegions(t *testing.T) {
 			return true
 		}
 	}
-	eventually(t, "this region alone", only(here))
+	wait.For(t, patience, "this region alone", only(here))
 	r.deregister(t, "greeter", here)
-	eventually(t, "the other region alone", only(there))
+	wait.For(t, patience, "the other region alone", only(there))
 	r.register(t, "greeter", here)
-	eventually(t, "this region again", only(here))
+	wait.For(t, patience, "this region again", only(here))
 	r.unimported("greeter", there)
-	eventually(t, "the other region is gone", only(here))
+	wait.For(t, patience, "the other region is gone", only(here))
 	requireNoNacks(t, s)
 }
 
@@ -52,13 +54,13 @@ func TestEnvoy_FailsOverBetweenRegions(t *testing.T) {
 			return true
 		}
 	}
-	eventually(t, "this region alone", only("here"))
+	wait.For(t, patience, "this region alone", only("here"))
 	r.register(t, "web", here.port, draining)
-	eventually(t, "the other region alone", only("there"))
+	wait.For(t, patience, "the other region alone", only("there"))
 	r.deregister(t, "web", here.port)
-	eventually(t, "the other region still", only("there"))
+	wait.For(t, patience, "the other region still", only("there"))
 	r.register(t, "web", here.port)
-	eventually(t, "this region again", only("here"))
+	wait.For(t, patience, "this region again", only("here"))
 	requireNoNacks(t, s)
 }
 

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -129,7 +130,7 @@ func TestGRPC_Resilience(t *testing.T) {
 	c = serve("bounds", &pb.Resilience{Bounds: &pb.Bounds{Requests: proto.Uint32(1)}}, func(context.Context) error { within.Add(1); <-release; return nil })
 	first := make(chan error, 1)
 	go func() { _, err := call(c); first <- err }()
-	eventually(t, "a call is under way", func() bool { return within.Load() == 1 })
+	wait.For(t, patience, "a call is under way", func() bool { return within.Load() == 1 })
 	if _, err := call(c); status.Code(err) != codes.Unavailable || within.Load() != 1 {
 		t.Errorf("a second call: %v, want unavailable", err)
 	}
@@ -140,8 +141,8 @@ func TestGRPC_Resilience(t *testing.T) {
 
 	c = serve("outliers", &pb.Resilience{Outliers: &pb.Outliers{Ratio: 50, MinRequests: 5, Recovery: durationpb.New(time.Minute)}},
 		good, func(context.Context) error { return unavailable })
-	eventually(t, "a call to the failing instance", func() bool { _, err := call(c); return err != nil })
-	eventually(t, "the failing instance is out", func() bool {
+	wait.For(t, patience, "a call to the failing instance", func() bool { _, err := call(c); return err != nil })
+	wait.For(t, patience, "the failing instance is out", func() bool {
 		for range 20 {
 			if _, err := call(c); err != nil {
 				return false
@@ -163,6 +164,6 @@ func TestGRPC_Resilience(t *testing.T) {
 		}
 	}
 	r.deregister(t, "zones", ports["b"])
-	eventually(t, "calls to the other zone", func() bool { port, err := call(c); return err == nil && port == ports["a"] })
+	wait.For(t, patience, "calls to the other zone", func() bool { port, err := call(c); return err == nil && port == ports["a"] })
 	requireNoNacks(t, s)
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // resilient writes a policy for the service of its name.
@@ -39,7 +40,7 @@ func (s *tester) serve(t *testing.T, name string, instances int, p *pb.Resilienc
 	}
 	s.routing(t, name, &pb.Route{Prefix: "/" + name, Service: name})
 	s.routing(t, name+"-ready", &pb.Route{Prefix: "/" + name + "-ready", Answer: &pb.Answer{Status: 200}})
-	eventually(t, "the route of "+name, func() bool { code, _ := s.get("shop.example", "/"+name+"-ready"); return code == 200 })
+	wait.For(t, patience, "the route of "+name, func() bool { code, _ := s.get("shop.example", "/"+name+"-ready"); return code == 200 })
 }
 
 // together sends n requests at a time and counts the answers by status.
@@ -153,7 +154,7 @@ func testBudget(t *testing.T, s *tester) {
 	for range requests {
 		all.Go(func() { s.together(t, 1, "/budget"); answered.Add(1) })
 	}
-	eventually(t, "each is answered or sent again", func() bool { return answered.Load()+hits.Load() >= 2*requests })
+	wait.For(t, patience, "each is answered or sent again", func() bool { return answered.Load()+hits.Load() >= 2*requests })
 	if got := hits.Load() - requests; got < 1 || got > requests/4 {
 		t.Errorf("%d of %d requests were sent again, want a fifth at most", got, requests)
 	}
@@ -189,7 +190,7 @@ func testLeastRequest(t *testing.T, s *tester) {
 			time.Sleep(time.Duration(n) * 50 * time.Millisecond)
 		})
 	p := s.pressPath("shop.example", "/least", 10)
-	eventually(t, "requests", func() bool { return hits[0].Load()+hits[1].Load() > 200 })
+	wait.For(t, patience, "requests", func() bool { return hits[0].Load()+hits[1].Load() > 200 })
 	p.stop()
 	if fast, slow := hits[0].Load(), hits[1].Load(); fast < slow*2 {
 		t.Errorf("the fast instance got %d requests, the slow one %d", fast, slow)
@@ -244,7 +245,7 @@ func testBounds(t *testing.T, s *tester) {
 	})
 	answered := make(chan map[int]int)
 	go func() { answered <- s.together(t, 2, "/bounds") }()
-	eventually(t, "two requests are under way", func() bool { return hits.Load() == 2 })
+	wait.For(t, patience, "two requests are under way", func() bool { return hits.Load() == 2 })
 	if code, body := s.get("shop.example", "/bounds"); code != 503 || !strings.Contains(body, "overflow") {
 		t.Errorf("the third: %d %s, want 503 for an overflow", code, body)
 	}
@@ -273,18 +274,18 @@ func testBreaker(t *testing.T, s *tester) {
 			t.Fatalf("a closed breaker: %d, want the 500 of the service", got)
 		}
 	}
-	eventually(t, "it opens", func() bool { return status() == 503 })
+	wait.For(t, patience, "it opens", func() bool { return status() == 503 })
 	if before := hits.Load(); status() != 503 || hits.Load() != before {
 		t.Error("the service gets a request when the breaker is open")
 	}
 	broken.Store(false)
-	eventually(t, "it closes", func() bool { return status() == 200 })
+	wait.For(t, patience, "it closes", func() bool { return status() == 200 })
 	if took := time.Since(opened); took < 4*time.Second || took > 12*time.Second {
 		t.Errorf("it closed after %v, want about five seconds", took)
 	}
 	s.imported(t, "breaker", handler(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusAccepted) }))
 	broken.Store(true)
-	eventually(t, "the next region serves", func() bool { return status() == http.StatusAccepted })
+	wait.For(t, patience, "the next region serves", func() bool { return status() == http.StatusAccepted })
 }
 
 // A new instance gets a small share at first, once there is one that is not new. That takes some seconds: the test goes on in what it returns.
@@ -293,12 +294,12 @@ func testSlowStart(t *testing.T, s *tester) func(*testing.T, *tester) {
 	var hits [2]atomic.Int64
 	count := func(n int) http.HandlerFunc { return func(http.ResponseWriter, *http.Request) { hits[n].Add(1) } }
 	s.serve(t, "slow", 1, &pb.Resilience{Balance: &pb.Balance{SlowStart: durationpb.New(window)}}, func(_ int, w http.ResponseWriter, r *http.Request) { count(0)(w, r) })
-	eventually(t, "the first instance", func() bool { s.get("shop.example", "/slow"); return hits[0].Load() > 0 })
+	wait.For(t, patience, "the first instance", func() bool { s.get("shop.example", "/slow"); return hits[0].Load() > 0 })
 	began := time.Now()
 	return func(t *testing.T, s *tester) {
-		eventually(t, "the first instance is not new", func() bool { return time.Since(began) > window })
+		wait.For(t, patience, "the first instance is not new", func() bool { return time.Since(began) > window })
 		s.register(t, "slow", handler(t, count(1)))
-		eventually(t, "the new instance", func() bool { s.get("shop.example", "/slow"); return hits[1].Load() > 0 })
+		wait.For(t, patience, "the new instance", func() bool { s.get("shop.example", "/slow"); return hits[1].Load() > 0 })
 		before := hits[1].Load()
 		for range 100 {
 			s.get("shop.example", "/slow")
@@ -328,9 +329,9 @@ func testGradual(t *testing.T, s *tester) {
 		}
 		return 100 - int(hits.Load()-before)
 	}
-	eventually(t, "most are refused", func() bool { n := refused(); return n > 70 && n < 100 })
+	wait.For(t, patience, "most are refused", func() bool { n := refused(); return n > 70 && n < 100 })
 	broken.Store(false)
-	eventually(t, "none is refused", func() bool { return refused() == 0 })
+	wait.For(t, patience, "none is refused", func() bool { return refused() == 0 })
 }
 
 // A proxy asks the instances of its own zone, then those of others, and forgets about zones when the policy goes.
@@ -355,13 +356,13 @@ func testZones(t *testing.T, s *tester) {
 		t.Errorf("without a policy: %d and %d requests", own, other)
 	}
 	s.resilient(t, "zones", &pb.Resilience{Balance: &pb.Balance{ZoneAware: proto.Bool(true)}})
-	eventually(t, "all to the own zone", func() bool { _, other := among(); return other == 0 })
+	wait.For(t, patience, "all to the own zone", func() bool { _, other := among(); return other == 0 })
 	s.deregister(t, "zones", ports[0])
-	eventually(t, "all to the other zone", func() bool { own, _ := among(); return own == 0 })
+	wait.For(t, patience, "all to the other zone", func() bool { own, _ := among(); return own == 0 })
 	s.register(t, "zones", ports[0], func(in *pb.Instance) { in.Zone = "a" })
-	eventually(t, "all to the own zone again", func() bool { _, other := among(); return other == 0 })
+	wait.For(t, patience, "all to the own zone again", func() bool { _, other := among(); return other == 0 })
 	s.resilient(t, "zones", &pb.Resilience{Balance: &pb.Balance{ZoneAware: proto.Bool(false)}})
-	eventually(t, "both zones share them", func() bool { own, other := among(); return own == other })
+	wait.For(t, patience, "both zones share them", func() bool { own, other := among(); return own == other })
 }
 
 // An instance that fails is out while others work, and all go on when all fail.
@@ -381,7 +382,7 @@ func testOutliers(t *testing.T, s *tester) {
 		}
 		return all
 	}
-	eventually(t, "the failing instance is out", func() bool { return statuses()[200] == 12 })
+	wait.For(t, patience, "the failing instance is out", func() bool { return statuses()[200] == 12 })
 	failing.Store(3)
 	if got := statuses(); got[500] != 12 {
 		t.Errorf("when all fail: %v, want what the service answers", got)

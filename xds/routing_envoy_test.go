@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -77,7 +78,7 @@ func TestEnvoy_MatchesRequests(t *testing.T) {
 	r.routing(t, "query", &pb.Route{Service: "query", Match: &pb.RouteMatch{Query: map[string]string{"v": "2"}, QueryPatterns: map[string]string{"id": "[a-z]+"}}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	for _, tt := range []struct {
 		method, path string
 		headers      []string
@@ -131,7 +132,7 @@ func TestEnvoy_RewritesRedirectsAndAnswers(t *testing.T) {
 	r.routing(t, "json", &pb.Route{Prefix: "/json", Answer: &pb.Answer{Status: 410, Body: `{"gone": true}`, ContentType: "application/json"}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/api"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/api"); return code == 200 })
 	for _, tt := range []struct {
 		path string
 		want reply
@@ -181,7 +182,7 @@ func TestEnvoy_SharesRequests(t *testing.T) {
 	r.routing(t, "split", shares(30, 10))
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	const requests = 2000
 	count := func() (one, two, failed int) {
 		before := [2]int64{web.hits.Load(), next.hits.Load()}
@@ -201,12 +202,12 @@ func TestEnvoy_SharesRequests(t *testing.T) {
 	about("web", one, 0.6)
 	about("next", two, 0.3)
 	about("nobody", failed, 0.1)
-	eventually(t, "copies", func() bool { return copies.hits.Load() > requests*3/8 })
+	wait.For(t, patience, "copies", func() bool { return copies.hits.Load() > requests*3/8 })
 	if n := copies.hits.Load(); n > requests*5/8+10 {
 		t.Errorf("%d copies of %d requests, want half of them", n, requests)
 	}
 	r.routing(t, "split", shares(0, 0))
-	eventually(t, "all to web", func() bool { _, two, failed := count(); return two == 0 && failed == 0 })
+	wait.For(t, patience, "all to web", func() bool { _, two, failed := count(); return two == 0 && failed == 0 })
 	requireNoNacks(t, s)
 }
 
@@ -230,7 +231,7 @@ func TestEnvoy_LimitsTheTimeOfRequests(t *testing.T) {
 	r.routing(t, "try", &pb.Route{Prefix: "/try", Service: "web", Timeouts: &pb.Timeouts{Try: limit}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the routes", func() bool { code, _ := e.get("shop.example", "/total"); return code == 504 })
+	wait.For(t, patience, "the routes", func() bool { code, _ := e.get("shop.example", "/total"); return code == 504 })
 	for _, tt := range []struct {
 		method, path string
 		status       int

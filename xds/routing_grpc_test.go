@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // A route for the name of a service is for the gRPC clients that call it, too.
@@ -46,16 +47,16 @@ func TestGRPC_FollowsRoutes(t *testing.T) {
 		t.Errorf("without a route for calls: %v of %v", got, port)
 	}
 	r.routing(t, "split", &pb.Route{Hosts: []string{"greeter"}, Backends: []*pb.Backend{{Service: "greeter", Weight: proto.Uint32(3)}, {Service: "next"}}})
-	eventually(t, "a quarter for the new version", func() bool {
+	wait.For(t, patience, "a quarter for the new version", func() bool {
 		got := answers()
 		return got[port["next"]] > 20 && got[port["next"]] < 90 && got[port["greeter"]]+got[port["next"]] == 200
 	})
 	r.routing(t, "beta", &pb.Route{Hosts: []string{"greeter"}, Service: "beta", Match: &pb.RouteMatch{Headers: map[string]string{"x-beta": "1"}}})
-	eventually(t, "calls with a header at the beta", func() bool { return answers("x-beta", "1")[port["beta"]] == 200 })
+	wait.For(t, patience, "calls with a header at the beta", func() bool { return answers("x-beta", "1")[port["beta"]] == 200 })
 	if got := answers("x-beta", "2"); got[port["beta"]] != 0 {
 		t.Errorf("calls without it: %v of %v", got, port)
 	}
 	r.deleteRoute(t, "split")
-	eventually(t, "all at the service again", func() bool { return answers()[port["greeter"]] == 200 })
+	wait.For(t, patience, "all at the service again", func() bool { return answers()[port["greeter"]] == 200 })
 	requireNoNacks(t, s)
 }

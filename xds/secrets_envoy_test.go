@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -82,7 +83,7 @@ func TestEnvoy_RenewedCertificates(t *testing.T) {
 				}
 				return res.TLS.PeerCertificates[0].SerialNumber.String(), nil
 			}
-			eventually(t, "the first answer", func() bool { got, _ := serial(fresh); return got == current.Leaf.SerialNumber.String() })
+			wait.For(t, patience, "the first answer", func() bool { got, _ := serial(fresh); return got == current.Leaf.SerialNumber.String() })
 			first, err := serial(kept)
 			if err != nil {
 				t.Fatal(err)
@@ -106,7 +107,7 @@ func TestEnvoy_RenewedCertificates(t *testing.T) {
 			for n := range 3 {
 				current = ca.Issue(testca.Names("shop.example"))
 				rotate(dir, n+1, current)
-				eventually(t, "the renewed certificate", func() bool { got, _ := serial(fresh); return got == current.Leaf.SerialNumber.String() })
+				wait.For(t, patience, "the renewed certificate", func() bool { got, _ := serial(fresh); return got == current.Leaf.SerialNumber.String() })
 			}
 			close(stop)
 			<-done
@@ -155,7 +156,7 @@ func TestEnvoy_MissingCertificate(t *testing.T) {
 		}
 	}
 	for n := range good {
-		eventually(t, "the other certificates", works(mixed, fmt.Sprintf("host%d.example", n)))
+		wait.For(t, patience, "the other certificates", works(mixed, fmt.Sprintf("host%d.example", n)))
 	}
 	t.Logf("ready after %s", time.Since(began))
 	status := func() string {
@@ -168,13 +169,13 @@ func TestEnvoy_MissingCertificate(t *testing.T) {
 		}
 		return ""
 	}
-	eventually(t, "the reason", func() bool { return strings.Contains(status(), "late.example.") })
+	wait.For(t, patience, "the reason", func() bool { return strings.Contains(status(), "late.example.") })
 	t.Log(status())
 	if works(missing, "late.example")() {
 		t.Error("a listener without a certificate answers")
 	}
 	testca.Write(filepath.Join(dir, "late.example"), ca.Issue(testca.Names("late.example")))
-	eventually(t, "the late certificate", works(missing, "late.example"))
-	eventually(t, "the late certificate beside others", works(mixed, "late.example"))
-	eventually(t, "no reason", func() bool { return status() == "" })
+	wait.For(t, patience, "the late certificate", works(missing, "late.example"))
+	wait.For(t, patience, "the late certificate beside others", works(mixed, "late.example"))
+	wait.For(t, patience, "no reason", func() bool { return status() == "" })
 }

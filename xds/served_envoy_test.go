@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -24,7 +25,7 @@ func TestEnvoy_ChangesOfAServedTenant(t *testing.T) {
 	o.Gateway, o.Listen = "edge", ""
 	e := runEnvoyWith(t, o)
 	e.listen = fmt.Sprint("127.0.0.1:", port)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("acme.example", "/"); return code == http.StatusOK })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("acme.example", "/"); return code == http.StatusOK })
 
 	in := resilienceFor("web", serviceWeb(), 100)
 	in.GetResilience().Tenant, in.GetResilience().Rollout = "acme", &pb.Rollout{}
@@ -37,7 +38,7 @@ func TestEnvoy_ChangesOfAServedTenant(t *testing.T) {
 	r.policy(t, in)
 	key := r.View().RunningRollouts()[0].Key()
 	r.decide(t, record.KindResilience, rolloutRuns, registry.ProxyKey(registry.NamespaceOf("", ""), o.ID))
-	eventually(t, "the gateway has the candidate, and reports requests of the tenant", func() bool {
+	wait.For(t, patience, "the gateway has the candidate, and reports requests of the tenant", func() bool {
 		sample, _ := s.Sample(key)
 		return slices.ContainsFunc(sample.GetProxies(), (*pb.RolloutSample_Proxy).GetApplied) &&
 			slices.ContainsFunc(sample.GetReports(), func(m *pb.RolloutSample_Report) bool { return m.GetAnswers().GetSucceeded() > 0 })

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )
@@ -58,12 +59,12 @@ func TestSidecar_AdoptionFailsNoRequest(t *testing.T) {
 	options := resources.EnvoyBootstrapOptions{Service: "db", Instance: fmt.Sprint(one.port)}
 	web, sidecar, port := m.caller("web"), m.sidecar(options), freePort(t)
 	web.awaitStatus("db", "/", http.StatusOK)
-	eventually(t, "the sidecar waits for its port", m.warns("has no sidecar port"))
+	wait.For(t, patience, "the sidecar waits for its port", m.warns("has no sidecar port"))
 	load := web.press("db", 2)
 	grows := func(what string, n *atomic.Int64) {
 		t.Helper()
 		from := n.Load()
-		eventually(t, what, func() bool { return n.Load() > from+20 })
+		wait.For(t, patience, what, func() bool { return n.Load() > from+20 })
 		if load.failed.Load() > 0 {
 			load.stop()
 			t.Fatalf("%s: %d requests failed; the first: %s", what, load.failed.Load(), load.first)
@@ -83,7 +84,7 @@ func TestSidecar_AdoptionFailsNoRequest(t *testing.T) {
 	for range 2 {
 		m.setMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
 		plain.awaitStatus("db", "/", 0)
-		eventually(t, "strict mode skips the instance without a sidecar", func() bool {
+		wait.For(t, patience, "strict mode skips the instance without a sidecar", func() bool {
 			before := two.plain.Load()
 			grows("strict", &one.mutual)
 			return two.plain.Load() == before
@@ -95,7 +96,7 @@ func TestSidecar_AdoptionFailsNoRequest(t *testing.T) {
 
 	for _, st := range m.snapshot() {
 		st.end(errors.New("reconnect"))
-		eventually(t, "a proxy reconnects", func() bool {
+		wait.For(t, patience, "a proxy reconnects", func() bool {
 			now := m.snapshot()
 			return len(now) == 2 && now[0] != st && now[1] != st
 		})
@@ -161,7 +162,7 @@ func TestSidecar_FailsOverWhenTheApplicationIsDown(t *testing.T) {
 	web = m.sidecar(resources.EnvoyBootstrapOptions{ID: "web-2", Service: "web", Listen: localAddress(freePort(t)), Admin: admin})
 	other := runCountingApp(t)
 	m.r.register(t, "db", other.port)
-	eventually(t, "the second instance", func() bool { web.get("db", "/"); return other.plain.Load() > 0 })
+	wait.For(t, patience, "the second instance", func() bool { web.get("db", "/"); return other.plain.Load() > 0 })
 	ejected := func() bool {
 		body := (&envoy{t: t, listen: admin, client: web.client}).awaitStatus("admin", "/clusters", http.StatusOK)
 		return strings.Contains(body, "failed_outlier_check")
@@ -177,7 +178,7 @@ func TestSidecar_FailsOverWhenTheApplicationIsDown(t *testing.T) {
 	}
 
 	m.serve("db", freePort(t))
-	eventually(t, "the instance without an application is ejected", func() bool {
+	wait.For(t, patience, "the instance without an application is ejected", func() bool {
 		if code := post("/"); code != http.StatusOK {
 			t.Fatalf("a POST was not retried: status %d", code)
 		}
@@ -195,7 +196,7 @@ func TestSidecar_RejectedIntentionsDenyEverything(t *testing.T) {
 	m.intend("admin", "*", "db", pb.IntentionAction_INTENTION_ACTION_DENY, &pb.HTTPRule{Regex: "/admin|/[a-z]{700}"})
 	db.awaitStatus("db", "/admin", http.StatusForbidden)
 	db.awaitStatus("db", "/open", http.StatusForbidden)
-	eventually(t, "a warning", m.warns("the sidecar denies all requests"))
+	wait.For(t, patience, "a warning", m.warns("the sidecar denies all requests"))
 	m.intend("admin", "*", "db", pb.IntentionAction_INTENTION_ACTION_DENY, &pb.HTTPRule{Prefix: "/admin"})
 	db.awaitStatus("db", "/open", http.StatusOK)
 	db.awaitStatus("db", "/admin", http.StatusForbidden)

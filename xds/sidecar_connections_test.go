@@ -17,6 +17,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
 	"supercluster/xds/resources"
@@ -88,12 +89,12 @@ func TestSidecar_CallerLeavesADeadApplication(t *testing.T) {
 		_, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{})
 		return err == nil
 	}
-	eventually(t, "a call to the first instance", works)
+	wait.For(t, patience, "a call to the first instance", works)
 	serve()
 	m.awaitPublished(t)
 	first.Stop()
 	failed := -1
-	if eventually(t, "a call to the second instance", func() bool { failed++; return works() }); failed > 10 {
+	if wait.For(t, patience, "a call to the second instance", func() bool { failed++; return works() }); failed > 10 {
 		t.Errorf("%d calls failed", failed)
 	}
 }
@@ -110,7 +111,7 @@ func TestSidecar_PeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 	m.serve("db", app)
 	m.caller("web", "db="+upstream).awaitStatus("other", "/", http.StatusNotFound)
 	c := m.callerAs(t, upstream, workload.Name{})
-	eventually(t, "the greeting", c.greeted)
+	wait.For(t, patience, "the greeting", c.greeted)
 	_ = c.conn.SetDeadline(time.Now().Add(25 * time.Second))
 	sent, err := c.conn.Write(make([]byte, 256<<20))
 	if err == nil {
@@ -133,7 +134,7 @@ func TestSidecar_AllowedConnectionsSurviveChanges(t *testing.T) {
 	applied := func(kind, name string) {
 		t.Helper()
 		m.awaitPublished(t)
-		eventually(t, kind+" "+name+" is applied", func() bool {
+		wait.For(t, patience, kind+" "+name+" is applied", func() bool {
 			x := &pb.TrafficStatus{Kind: kind, Tenant: "default", Namespace: "default", Name: name}
 			return m.Applied(t.Context(), []*pb.TrafficStatus{x}) == nil && x.GetClients() > 0 && x.GetApplied() == x.GetClients()
 		})
@@ -141,12 +142,12 @@ func TestSidecar_AllowedConnectionsSurviveChanges(t *testing.T) {
 	m.intend("web", "web", "db", intention.Allow)
 	m.sidecar(resources.EnvoyBootstrapOptions{Service: "db", Instance: strconv.Itoa(app)}, "--drain-time-s", "0")
 	m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Upstreams: []string{"db=" + upstream}}, "--drain-time-s", "0")
-	eventually(t, "the upstream is open", func() bool {
+	wait.For(t, patience, "the upstream is open", func() bool {
 		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", upstream)
 		return err == nil && conn.Close() == nil
 	})
 	web := m.callerAs(t, upstream, workload.Name{})
-	eventually(t, "the greeting", func() bool { web.dial(); return web.exchange("", "hello\n") })
+	wait.For(t, patience, "the greeting", func() bool { web.dial(); return web.exchange("", "hello\n") })
 
 	var other *meshCaller
 	for n := range 3 {
@@ -155,7 +156,7 @@ func TestSidecar_AllowedConnectionsSurviveChanges(t *testing.T) {
 			for _, st := range old {
 				st.end(errStopping())
 			}
-			eventually(t, "both sidecars have a new stream", func() bool {
+			wait.For(t, patience, "both sidecars have a new stream", func() bool {
 				return len(slices.DeleteFunc(m.snapshot(), func(st *stream) bool { return slices.Contains(old, st) })) == 2
 			})
 			applied("resilience", "db")
@@ -167,14 +168,14 @@ func TestSidecar_AllowedConnectionsSurviveChanges(t *testing.T) {
 		applied("resilience", "db")
 		applied("intention", name)
 		other = m.callerAs(t, localAddress(port), rigName(name))
-		if eventually(t, name+" is allowed", other.greeted); !web.exchange("ping\n", "ping\n") {
+		if wait.For(t, patience, name+" is allowed", other.greeted); !web.exchange("ping\n", "ping\n") {
 			t.Fatalf("change %d closed a connection that is still allowed", n)
 		}
 	}
 	// The rules are now the same as before the last change, which left the filter chain in place.
 	m.intend("other2", "other1", "db", intention.Allow)
-	eventually(t, "the connection that is no longer allowed ends", func() bool { return !other.exchange("ping\n", "ping\n") })
-	if eventually(t, "an allowed caller connects", web.greeted); other.greeted() {
+	wait.For(t, patience, "the connection that is no longer allowed ends", func() bool { return !other.exchange("ping\n", "ping\n") })
+	if wait.For(t, patience, "an allowed caller connects", web.greeted); other.greeted() {
 		t.Error("the denied caller connected again")
 	}
 }
@@ -281,11 +282,11 @@ func TestEnvoy_AllowedClientsKeepTheirConnections(t *testing.T) {
 
 	m.r.resource(t, `resilience {name: "db" target {kind: SERVICE name: "db"} retry {attempts: %d}}`, 1)
 	m.awaitPublished(t)
-	if eventually(t, "the policy is applied", m.isApplied(t, "resilience db")); !stays() {
+	if wait.For(t, patience, "the policy is applied", m.isApplied(t, "resilience db")); !stays() {
 		t.Fatal("a change of retry.attempts closed a connection")
 	}
 	listen(`allow_clients: ["127.0.0.2", "127.0.0.6", "127.0.1.0/24"] deny_clients: "127.0.1.1"`)
-	eventually(t, "the connections that are no longer allowed end", func() bool { return !removed() && !denied() })
+	wait.For(t, patience, "the connections that are no longer allowed end", func() bool { return !removed() && !denied() })
 	if connect("127.0.0.6"); !stays() {
 		t.Error("a change of other clients closed a connection")
 	}
@@ -295,7 +296,7 @@ func TestEnvoy_AllowedClientsKeepTheirConnections(t *testing.T) {
 
 	// A log that cannot be opened does not keep a restriction from the proxy.
 	m.r.telemetry(t, fromText(t, &pb.Telemetry{}, fmt.Sprintf(`name: "log" target {kind: TARGET_KIND_GATEWAY name: "edge"} access_log {to: %q}`, t.TempDir()+"/none/log")))
-	eventually(t, "the rejection", m.isRejected(t, "telemetry log", ""))
+	wait.For(t, patience, "the rejection", m.isRejected(t, "telemetry log", ""))
 	connect("127.0.0.2")
 	listen(`allow_clients: "127.0.0.8"`)
 	connect("127.0.0.8")

@@ -22,6 +22,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )
@@ -184,7 +185,7 @@ func testSidecarGRPC(t *testing.T, web *envoy, checks *health.Server) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	client := healthpb.NewHealthClient(conn)
-	eventually(t, "a unary call", func() bool { _, err := client.Check(ctx, &healthpb.HealthCheckRequest{}); return err == nil })
+	wait.For(t, patience, "a unary call", func() bool { _, err := client.Check(ctx, &healthpb.HealthCheckRequest{}); return err == nil })
 	if _, err := client.Check(ctx, &healthpb.HealthCheckRequest{Service: "other"}); status.Code(err) != codes.NotFound {
 		t.Errorf("the status of a failed call: %v", err)
 	}
@@ -244,11 +245,11 @@ func TestSidecar_TCP(t *testing.T) {
 	m := newMeshRig(t)
 	app, upstream := mailServer(t), localAddress(freePort(t))
 	m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Upstreams: []string{"mail=" + upstream}})
-	eventually(t, "a warning about the missing service", m.warns("upstream mail: there is no such service"))
+	wait.For(t, patience, "a warning about the missing service", m.warns("upstream mail: there is no such service"))
 	m.r.define(t, &pb.Service{Name: "mail", Protocol: pb.Protocol_PROTOCOL_TCP})
 	m.r.register(t, "mail", 1, withSidecarPort(freePort(t))) // its sidecar is down, so connections are retried
 	mail := m.serve("mail", app)
-	eventually(t, "the greeting through the upstream", func() bool { return greeted(upstream) })
+	wait.For(t, patience, "the greeting through the upstream", func() bool { return greeted(upstream) })
 	for range 4 {
 		if !greeted(upstream) {
 			t.Fatal("a connection was not retried")
@@ -272,7 +273,7 @@ func TestSidecar_TCP(t *testing.T) {
 	}
 
 	m.setMode("mail", pb.MutualTLS_MUTUAL_TLS_STRICT)
-	eventually(t, "strict mode closes other TLS", func() bool { return !passes() })
+	wait.For(t, patience, "strict mode closes other TLS", func() bool { return !passes() })
 	if !greeted(upstream) {
 		t.Error("no greeting in strict mode")
 	}
@@ -288,7 +289,7 @@ func TestSidecar_TCP(t *testing.T) {
 	}
 
 	m.r.resource(t, `access {name: "far" target {kind: SERVICE name: "mail"} allow {clients: "10.0.0.0/8"}}`)
-	eventually(t, "an access policy closes the upstream", func() bool { return !greeted(upstream) })
+	wait.For(t, patience, "an access policy closes the upstream", func() bool { return !greeted(upstream) })
 }
 
 // warns returns a condition: a connected proxy has a warning with the text.
@@ -317,19 +318,19 @@ func TestSidecar_Addresses(t *testing.T) {
 		m.r.register(t, "db", app.port, withSidecarPort(sidecar), func(in *pb.Instance) { in.Id, in.Address = "db_1.a", address })
 	}
 	m.sidecar(resources.EnvoyBootstrapOptions{Service: "db", Instance: "db_1.a", SidecarBind: "127.0.0.1", AppAddress: "127.0.0.1"})
-	eventually(t, "a warning without a registration", m.warns(`"db_1.a" of service "db" is not registered`))
+	wait.For(t, patience, "a warning without a registration", m.warns(`"db_1.a" of service "db" is not registered`))
 	register("127.0.0.2", taken.Addr().(*net.TCPAddr).Port)
-	eventually(t, "a warning about the port in use", m.warns("the sidecar cannot bind port"))
+	wait.For(t, patience, "a warning about the port in use", m.warns("the sidecar cannot bind port"))
 
 	register("127.0.0.2", port)
 	client := m.direct(&envoy{listen: localAddress(port)}, m.clientTLS(m.leaf(rigName("web")), "db"))
 	if got := client.awaitStatus("db", "/", http.StatusOK); !strings.Contains(got, `TLS 1.3 "db.internal"`) {
 		t.Errorf("the application saw %q", got)
 	}
-	eventually(t, "no warning remains", func() bool { return !m.warns("sidecar")() })
+	wait.For(t, patience, "no warning remains", func() bool { return !m.warns("sidecar")() })
 	register("127.0.0.2", 0)
-	eventually(t, "a warning without a sidecar port", m.warns("has no sidecar port"))
-	eventually(t, "the port is closed", func() bool {
+	wait.For(t, patience, "a warning without a sidecar port", m.warns("has no sidecar port"))
+	wait.For(t, patience, "the port is closed", func() bool {
 		conn, err := net.Dial("tcp", localAddress(port))
 		if err == nil {
 			conn.Close()

@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/secrets/envelope"
 	"supercluster/xds/resources"
 )
@@ -54,7 +55,7 @@ func servesTLS(ca *testca.Authority, port int, host string) func() bool {
 func holdConnection(t *testing.T, ca *testca.Authority, port int, host string, upgrade bool) func(after string) {
 	t.Helper()
 	var conn *tls.Conn
-	eventually(t, "a connection to "+host, func() bool {
+	wait.For(t, patience, "a connection to "+host, func() bool {
 		var err error
 		conn, err = tls.Dial("tcp", fmt.Sprint("127.0.0.1:", port), &tls.Config{RootCAs: ca.Pool(), ServerName: host})
 		return err == nil
@@ -133,15 +134,15 @@ func TestEnvoy_GatewayChangesKeepConnections(t *testing.T) {
 		change := func(what string, done func() bool) {
 			t.Helper()
 			r.gateway(t, web, stream, a, b)
-			eventually(t, what, done)
-			eventually(t, what+" is applied", s.isApplied(t, "gateway edge"))
+			wait.For(t, patience, what, done)
+			wait.For(t, patience, what+" is applied", s.isApplied(t, "gateway edge"))
 			socket(what)
 			raw(what)
 		}
 		use := func(c certificates) { web.Certificates, stream.Certificates = c, c }
 		use(certificates{shop, blog})
 		change("a further certificate", servesTLS(ca, port, "blog.example"))
-		eventually(t, "the further certificate over HTTP/3", func() bool {
+		wait.For(t, patience, "the further certificate over HTTP/3", func() bool {
 			tr := &http3.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool(), ServerName: "blog.example"}}
 			defer tr.Close()
 			res, err := (&http.Client{Transport: tr}).Get(fmt.Sprint("https://127.0.0.1:", port))
@@ -174,11 +175,11 @@ func TestEnvoy_GatewayChangesKeepConnections(t *testing.T) {
 		change("another protocol", servesTLS(ca, int(b.GetPort()), "shop.example"))
 		b.Clients = &pb.ClientCertificates{Ca: pemOf(ca.Certificate)}
 		r.gateway(t, web, stream, a, b)
-		eventually(t, "client certificates", func() bool { return !servesTLS(ca, int(b.GetPort()), "shop.example")() })
+		wait.For(t, patience, "client certificates", func() bool { return !servesTLS(ca, int(b.GetPort()), "shop.example")() })
 		if version == "1.40" {
-			eventually(t, "HTTP/3 with client certificates", s.isApplied(t, "gateway edge"))
+			wait.For(t, patience, "HTTP/3 with client certificates", s.isApplied(t, "gateway edge"))
 		} else {
-			eventually(t, "the version that HTTP/3 needs", s.isRejected(t, "gateway edge", "`http3` on a listener with `clients` requires Envoy 1.40"))
+			wait.For(t, patience, "the version that HTTP/3 needs", s.isRejected(t, "gateway edge", "`http3` on a listener with `clients` requires Envoy 1.40"))
 		}
 		s.acknowledged(t)
 		requireNoNacks(t, s)
@@ -198,7 +199,7 @@ func TestEnvoy_WrongCertificateHarmsNoOther(t *testing.T) {
 	r.gateway(t, l)
 	s := start(t, r, func(c *Config) { c.Limits.Retry = time.Hour })
 	runGateway(t, s)
-	eventually(t, "the rejection of a missing file", s.isRejected(t, "gateway edge", "missing.example.pem"))
+	wait.For(t, patience, "the rejection of a missing file", s.isRejected(t, "gateway edge", "missing.example.pem"))
 	if _, _, err := fetch(gatewayClient(nil), "http://HOST/", "shop.example", port); err == nil {
 		t.Error("a listener without a certificate serves plain text")
 	}
@@ -210,20 +211,20 @@ func TestEnvoy_WrongCertificateHarmsNoOther(t *testing.T) {
 		l.Certificates, hosts = append(l.Certificates, issuedFiles(t.TempDir(), ca, host)), append(hosts, host)
 		r.gateway(t, l)
 		for _, host := range hosts {
-			eventually(t, "the certificate of "+host, servesTLS(ca, port, host))
+			wait.For(t, patience, "the certificate of "+host, servesTLS(ca, port, host))
 		}
 	}
-	eventually(t, "the good certificate", servesTLS(ca, port, "rots.example"))
-	eventually(t, "traffic status", s.isRejected(t, "gateway edge", "wrong.example.pem"))
+	wait.For(t, patience, "the good certificate", servesTLS(ca, port, "rots.example"))
+	wait.For(t, patience, "traffic status", s.isRejected(t, "gateway edge", "wrong.example.pem"))
 	add("second.example")
 
 	l.Certificates = append(l.Certificates, filesOf(late, "missing.example"))
 	add("third.example")
-	eventually(t, "proxy status", s.mentions("certificate file "+filepath.Join(late, "missing.example.pem")))
+	wait.For(t, patience, "proxy status", s.mentions("certificate file "+filepath.Join(late, "missing.example.pem")))
 
 	mismatchedFiles(watched, ca, "rots.example") // Envoy sees that by itself, and tells no server
 	add("fourth.example")
-	eventually(t, "only the bad files are named", func() bool {
+	wait.For(t, patience, "only the bad files are named", func() bool {
 		said := s.says()
 		return strings.Contains(said, "wrong.example.pem") && strings.Count(said, "certificate file") <= 3 && !strings.Contains(said, "first.example")
 	})
@@ -231,8 +232,8 @@ func TestEnvoy_WrongCertificateHarmsNoOther(t *testing.T) {
 	l.TrustedHops = 1
 	l.Certificates = l.Certificates[1:2]
 	r.gateway(t, l)
-	eventually(t, "the gateway is applied", s.isApplied(t, "gateway edge"))
-	eventually(t, "a removed certificate is gone", func() bool { return !servesTLS(ca, port, "fourth.example")() })
+	wait.For(t, patience, "the gateway is applied", s.isApplied(t, "gateway edge"))
+	wait.For(t, patience, "a removed certificate is gone", func() bool { return !servesTLS(ca, port, "fourth.example")() })
 }
 
 // Another server learns from a proxy which certificates it has, and removes those that are gone.
@@ -250,9 +251,9 @@ func TestEnvoy_CertificatesAfterFailover(t *testing.T) {
 	runGateway(t, first, second)
 	socket := holdConnection(t, ca, port, "blog.example", true)
 	first.stop()
-	eventually(t, "the certificate is gone", func() bool { return !servesTLS(ca, port, "blog.example")() })
-	eventually(t, "the gateway is applied", second.isApplied(t, "gateway edge"))
-	eventually(t, "the other certificate", servesTLS(ca, port, "shop.example"))
+	wait.For(t, patience, "the certificate is gone", func() bool { return !servesTLS(ca, port, "blog.example")() })
+	wait.For(t, patience, "the gateway is applied", second.isApplied(t, "gateway edge"))
+	wait.For(t, patience, "the other certificate", servesTLS(ca, port, "shop.example"))
 	socket("the failover")
 	requireNoNacks(t, second)
 }

@@ -9,6 +9,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -29,7 +30,7 @@ func TestEnvoy_StatsLevels(t *testing.T) {
 		o := envoyOptions(t, s.address)
 		o.ID, o.Stats, o.Admin = tt.level, tt.level, fmt.Sprint("127.0.0.1:", freePort(t))
 		e := runEnvoyWith(t, o)
-		eventually(t, "the first response", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
+		wait.For(t, patience, "the first response", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
 		for range 4 {
 			if code, body := e.get("shop.example", "/"); body != "hello" {
 				t.Errorf("%s: %d %q", tt.level, code, body)

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/resources"
@@ -33,7 +34,7 @@ func TestSample_HidesProxiesOfOtherTenants(t *testing.T) {
 	}
 	for _, rollout := range rollouts {
 		var proxies []*pb.RolloutSample_Proxy
-		eventually(t, "the proxy is in the sample", func() bool {
+		wait.For(t, patience, "the proxy is in the sample", func() bool {
 			sample, _ := s.Sample(rollout.Key())
 			proxies = sample.GetProxies()
 			return len(proxies) == 1

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // instances registers instances of a service that respond with its name and their number.
@@ -115,7 +116,7 @@ func testGatewayHash(t *testing.T, s *edgeSite) {
 	s.sync(t)
 	s.requireSticky(t, "/gated", "x-user: ")
 	tcp := &envoy{t: t, listen: s.forwarding, client: s.client}
-	eventually(t, "TCP connections to one instance", func() bool {
+	wait.For(t, patience, "TCP connections to one instance", func() bool {
 		reached := map[string]bool{}
 		for range 6 {
 			s.client.CloseIdleConnections()
@@ -128,7 +129,7 @@ func testGatewayHash(t *testing.T, s *edgeSite) {
 	})
 	user := 0
 	s.register(t, "gated", handler(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "late") }))
-	eventually(t, "a user on a new instance", func() bool {
+	wait.For(t, patience, "a user on a new instance", func() bool {
 		user++
 		return s.do(t, "GET", "/gated", fmt.Sprint("x-user: ", user)).body == "late"
 	})

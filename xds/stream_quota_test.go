@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestStream_CountsTowardTheTenantQuota(t *testing.T) {
@@ -34,5 +35,5 @@ func TestStream_CountsTowardTheTenantQuota(t *testing.T) {
 	if err := first.CloseSend(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the quota is released", func() bool { return !taken.Load() })
+	wait.For(t, patience, "the quota is released", func() bool { return !taken.Load() })
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -223,7 +224,7 @@ func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the stream is ended", func() bool { return s.stats.stalled.Load() > 0 && len(s.Proxies()) == 0 })
+	wait.For(t, patience, "the stream is ended", func() bool { return s.stats.stalled.Load() > 0 && len(s.Proxies()) == 0 })
 	other := openDelta(t, dial(t, s.address))
 	if err := other.Send(hello(nil)); err != nil {
 		t.Fatal(err)
@@ -268,7 +269,7 @@ func TestStream_ProxiesShowsRejections(t *testing.T) {
 		t.Fatal(err)
 	}
 	var shown *pb.ProxyType
-	eventually(t, "the rejection is shown", func() bool {
+	wait.For(t, patience, "the rejection is shown", func() bool {
 		shown = s.Proxies()[0].GetTypes()[0]
 		return shown.GetNacks() == 1
 	})
@@ -311,9 +312,9 @@ func TestStream_ManyClientsLeaveNothing(t *testing.T) {
 		})
 	}
 	all.Wait()
-	eventually(t, "all are gone", func() bool { return len(s.Proxies()) == 0 })
+	wait.For(t, patience, "all are gone", func() bool { return len(s.Proxies()) == 0 })
 	// A session leaves the cache when its receiving goroutine ends, which is later.
-	eventually(t, "no entry is left with a subscriber or for nobody", func() bool { return s.abandoned() == 0 })
+	wait.For(t, patience, "no entry is left with a subscriber or for nobody", func() bool { return s.abandoned() == 0 })
 }
 
 // abandoned counts the entries that a server without clients should not have: those with subscribers, or without a

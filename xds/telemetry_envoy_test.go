@@ -28,6 +28,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/xds/resources"
 )
@@ -128,7 +129,7 @@ func runObserved(t *testing.T, m *pb.Telemetry, args ...string) *observed {
 	o.running = start(t, r)
 	o.envoy = runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{o.address}, Region: "dc1", Gateway: "edge", Admin: fmt.Sprintf("127.0.0.1:%d", freePort(t))}, args...)
 	o.listen = fmt.Sprintf("127.0.0.1:%d", port)
-	eventually(t, "the first answer", func() bool { code, _ := o.get("shop.example", "/first"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := o.get("shop.example", "/first"); return code == 200 })
 	return o
 }
 
@@ -136,7 +137,7 @@ func runObserved(t *testing.T, m *pb.Telemetry, args ...string) *observed {
 func logged(t testing.TB, path, has string) string {
 	t.Helper()
 	line := ""
-	eventually(t, "a line with "+has, func() bool {
+	wait.For(t, patience, "a line with "+has, func() bool {
 		text, err := os.ReadFile(path)
 		if err != nil && !os.IsNotExist(err) {
 			t.Fatal(err)
@@ -199,7 +200,7 @@ func TestEnvoy_LogsRequests(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "access.log")
 		o.registry.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{To: file, Only: &pb.Logged{Status: 500}}})
 		conn := dial(t, o.listen)
-		eventually(t, "a call that fails with the HTTP status 200", func() bool {
+		wait.For(t, patience, "a call that fails with the HTTP status 200", func() bool {
 			o.client.CloseIdleConnections()
 			o.get("shop.example", "/works")
 			o.get("unknown.example", "/404")
@@ -220,7 +221,7 @@ func TestEnvoy_LogsRequests(t *testing.T) {
 		} {
 			o.registry.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{To: file, Format: format}})
 			got := ""
-			eventually(t, format, func() bool {
+			wait.For(t, patience, format, func() bool {
 				conn, err := net.Dial("tcp", o.listen)
 				if err != nil {
 					return false
@@ -247,7 +248,7 @@ func TestEnvoy_TracesRequests(t *testing.T) {
 	o.registry.define(t, &pb.Service{Name: "collector", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	const trace, parent = "0123456789abcdef0123456789abcdef", "fedcba9876543210"
 	var spans []*tracev1.Span
-	eventually(t, "the spans of a request", func() bool {
+	wait.For(t, patience, "the spans of a request", func() bool {
 		// A collector refuses what is no UTF-8, with all that comes with it.
 		o.exchange("GET", "/a?token=secret", "", "traceparent: 00-"+trace+"-"+parent+"-01", "tracestate: a=\xff", "user-agent: \xff", "x-client-trace-id: \xff")
 		c.mu.Lock()
@@ -257,7 +258,7 @@ func TestEnvoy_TracesRequests(t *testing.T) {
 			return hex.EncodeToString(s.GetTraceId()) == trace && hex.EncodeToString(s.GetParentSpanId()) == parent && s.GetName() == "GET web"
 		})
 	})
-	eventually(t, "a log in the same trace", func() bool {
+	wait.For(t, patience, "a log in the same trace", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return slices.ContainsFunc(c.logs, func(l *logsv1.LogRecord) bool {
@@ -278,7 +279,7 @@ func TestEnvoy_TracesRequests(t *testing.T) {
 	// A route takes a share of its own, which changes no listener.
 	before := o.listenerVersion()
 	o.registry.telemetry(t, &pb.Telemetry{Name: "web", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE, Name: "web"}, Tracing: &pb.Tracing{}})
-	eventually(t, "a request without a trace", func() bool {
+	wait.For(t, patience, "a request without a trace", func() bool {
 		o.exchange("GET", "/", "", "x-client-trace-id: 1")
 		return strings.HasSuffix(<-o.seen, "-00")
 	})
@@ -334,9 +335,9 @@ func TestEnvoy_TracesAsASidecar(t *testing.T) {
 		return <-seen
 	}
 	const id = "0123abcd-0000-4000-8000-000000000000"
-	eventually(t, "no trace without a policy", func() bool { return ask(id) == id+" " })
+	wait.For(t, patience, "no trace without a policy", func() bool { return ask(id) == id+" " })
 	r.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, Tracing: &pb.Tracing{Service: "nobody"}})
-	eventually(t, "a trace", func() bool { got := ask(id); return strings.HasPrefix(got, id+" 00-") && strings.HasSuffix(got, "-01") })
+	wait.For(t, patience, "a trace", func() bool { got := ask(id); return strings.HasPrefix(got, id+" 00-") && strings.HasSuffix(got, "-01") })
 	if got := ask("mine"); !strings.HasPrefix(got, "mine 00-") || !strings.HasSuffix(got, "-00") {
 		t.Errorf("with an id of the program's own: %q", got)
 	}
@@ -357,9 +358,9 @@ func TestEnvoy_NoCollectorHoldsUpRequests(t *testing.T) {
 		o.registry.define(t, &pb.Service{Name: name, Protocol: pb.Protocol_PROTOCOL_GRPC})
 		before := o.listenerVersion()
 		o.registry.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: name}}, Tracing: &pb.Tracing{Service: name}})
-		eventually(t, "the collector "+name, func() bool { return o.listenerVersion() != before })
+		wait.For(t, patience, "the collector "+name, func() bool { return o.listenerVersion() != before })
 		p := o.press("shop.example", 4)
-		eventually(t, "requests", func() bool { return p.sent.Load() > 2000 })
+		wait.For(t, patience, "requests", func() bool { return p.sent.Load() > 2000 })
 		if p.stop(); p.failed.Load() > 0 {
 			t.Errorf("with a collector that is %s %d of %d failed: %s", name, p.failed.Load(), p.sent.Load(), p.first)
 		}
@@ -389,7 +390,7 @@ func TestEnvoy_ServesWithoutALogThatItCannotWrite(t *testing.T) {
 		policy = proto.CloneOf(policy)
 		policy.AccessLog.To = filepath.Join(dir, name+".log")
 		o.registry.telemetry(t, policy)
-		eventually(t, "another log", func() bool { return o.listenerVersion() != before })
+		wait.For(t, patience, "another log", func() bool { return o.listenerVersion() != before })
 	}
 	logged(t, file, `"path":"/"`)
 	if p.stop(); p.failed.Load() > 0 {
@@ -400,16 +401,16 @@ func TestEnvoy_ServesWithoutALogThatItCannotWrite(t *testing.T) {
 	broken := proto.CloneOf(policy)
 	broken.AccessLog.To = filepath.Join(dir, "missing", "access.log")
 	o.registry.telemetry(t, broken)
-	eventually(t, "the log is rejected", func() bool { return strings.Contains(o.nacks(), "unable to open file") })
+	wait.For(t, patience, "the log is rejected", func() bool { return strings.Contains(o.nacks(), "unable to open file") })
 	o.client.CloseIdleConnections() // one that is older than the log goes on with the one before
 	o.get("shop.example", "/still")
 	logged(t, file, "/still")
 	port := freePort(t)
 	o.registry.gateway(t, &pb.GatewayListener{Name: "web", Port: uint32(port), Address: "127.0.0.1"})
 	o.listen = fmt.Sprintf("127.0.0.1:%d", port)
-	eventually(t, "the gateway at its new port", func() bool { code, _ := o.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the gateway at its new port", func() bool { code, _ := o.get("shop.example", "/"); return code == 200 })
 	o.registry.telemetry(t, policy)
-	eventually(t, "the log again", func() bool {
+	wait.For(t, patience, "the log again", func() bool {
 		o.get("shop.example", "/again")
 		text, _ := os.ReadFile(file)
 		return strings.Contains(string(text), "/again")
@@ -421,7 +422,7 @@ func TestEnvoy_ServesWithoutALogThatItCannotWrite(t *testing.T) {
 	if err := o.signal(syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "a new file", func() bool {
+	wait.For(t, patience, "a new file", func() bool {
 		o.get("shop.example", "/after")
 		text, _ := os.ReadFile(file)
 		return strings.Contains(string(text), "/after")

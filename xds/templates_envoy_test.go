@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/policy/pattern"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -466,7 +467,7 @@ func testServerHeader(t *testing.T, s *listenerSite) {
 	wantHeaders(t, s.send(t, "plain", "GET hidden/", "x-reply: server=app"), "server: supercluster")
 	s.attach(t, onGateway, "edge", responseHeaders(&pb.HeaderChange{Set: map[string]string{"server": "shop"}}))
 	s.sync(t)
-	eventually(t, "the new listener", func() bool { return s.send(t, "plain", "GET nowhere/").Get("server") == "shop" })
+	wait.For(t, patience, "the new listener", func() bool { return s.send(t, "plain", "GET nowhere/").Get("server") == "shop" })
 	wantHeaders(t, s.send(t, "plain", "GET hidden/", "x-reply: server=app"), "server: -")
 	wantHeaders(t, s.send(t, "plain", "GET passed/", "x-reply: server=app"), "server: app")
 }

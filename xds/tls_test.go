@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )
@@ -62,7 +63,7 @@ func TestTLS_BootstrapsOfBothClients(t *testing.T) {
 		o := envoyOptions(t, s.address)
 		o.TLS = a.client()
 		e := runEnvoyWith(t, o)
-		eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+		wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	})
 }
 
@@ -81,7 +82,7 @@ func TestEnvoy_FollowsHealth(t *testing.T) {
 	answers := func(code int) func() bool {
 		return func() bool { got, _ := e.get("shop.example", "/"); return got == code }
 	}
-	eventually(t, "503 before the first check", answers(503))
+	wait.For(t, patience, "503 before the first check", answers(503))
 	if one.hits.Load() != 0 {
 		t.Error("an instance that was never checked got a request")
 	}
@@ -97,7 +98,7 @@ func TestEnvoy_FollowsHealth(t *testing.T) {
 		{pb.Health_HEALTH_WARNING, true, 200},
 	} {
 		r.judge(t, "web", step.closed, step.health)
-		eventually(t, step.health.String(), answers(step.code))
+		wait.For(t, patience, step.health.String(), answers(step.code))
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // silence returns the idle time of the tests of slow traffic. XDS_SILENCE=10m is the long run.
@@ -66,7 +67,7 @@ func site(t *testing.T, services map[string][]int) (*registryOf, *envoy) {
 	}
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "Envoy has its routes", func() bool { code, _ := e.get("unknown.example", "/"); return code == http.StatusNotFound })
+	wait.For(t, patience, "Envoy has its routes", func() bool { code, _ := e.get("unknown.example", "/"); return code == http.StatusNotFound })
 	return r, e
 }
 
@@ -101,7 +102,7 @@ func TestTraffic_ReachesTheServiceAsItIs(t *testing.T) {
 	port := handler(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Host, " ", r.RequestURI) })
 	r, e := site(t, map[string][]int{"web": {port}})
 	r.route(t, "all", "*", "/all", "web")
-	eventually(t, "the route for all hosts", func() bool { code, _ := e.get("any.example", "/all"); return code == http.StatusOK })
+	wait.For(t, patience, "the route for all hosts", func() bool { code, _ := e.get("any.example", "/all"); return code == http.StatusOK })
 	const host = "\r\nHost: web.example\r\n"
 	for _, tt := range []struct{ name, request, want string }{
 		{"an escaped slash", "GET /api/queues/%2F/q1 HTTP/1.1" + host, "web.example /api/queues/%2F/q1"},
@@ -139,7 +140,7 @@ func TestTraffic_BehindALoadBalancer(t *testing.T) {
 		o := envoyOptions(t, s.address)
 		o.TrustedHops = uint32(hops)
 		e := runEnvoyWith(t, o)
-		eventually(t, "the first answer", func() bool { code, _ := e.get("web.example", "/"); return code == http.StatusOK })
+		wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("web.example", "/"); return code == http.StatusOK })
 		_, body := e.raw(t, "GET / HTTP/1.1\r\nHost: web.example\r\nX-Forwarded-For: 198.51.100.7\r\nX-Forwarded-Proto: https\r\nConnection: close\r\n\r\n")
 		if body != want {
 			t.Errorf("%d trusted proxies: the service hears %q, want %q", hops, body, want)
@@ -194,7 +195,7 @@ func TestTraffic_Retries(t *testing.T) {
 		t.Errorf("POST to a connection that breaks: %d after %d runs, want 503 after one", code, broken.Load())
 	}
 	r.routing(t, "named", &pb.Route{Hosts: []string{"named.example"}, Match: &pb.RouteMatch{Methods: []string{"GET", "HEAD", "POST", "PUT"}}, Service: "breaks"})
-	eventually(t, "a route that names methods", func() bool {
+	wait.For(t, patience, "a route that names methods", func() bool {
 		return send(http.MethodDelete, "named.example") == http.StatusNotFound && send(http.MethodHead, "named.example") == 503
 	})
 	for method, runs := range map[string]int64{http.MethodGet: 3, http.MethodPut: 1} {
@@ -237,7 +238,7 @@ func TestTraffic_ErrorResponsesDoNotMoveRequests(t *testing.T) {
 	r, e := site(t, map[string][]int{"web": {serveOn(t, near)}})
 	r.imported(t, "web", serveOn(t, &http.Server{Handler: serve("far")}))
 	r.route(t, "later", "later.example", "/", "web") // comes after what the other region changes
-	eventually(t, "all that is written", func() bool { code, _ := e.get("later.example", "/"); return code == http.StatusOK })
+	wait.For(t, patience, "all that is written", func() bool { code, _ := e.get("later.example", "/"); return code == http.StatusOK })
 	for range 20 {
 		if code, body := e.get("web.example", "/broken"); code != http.StatusInternalServerError || body != "near" {
 			t.Fatalf("got %d %s, want 500 near", code, body)
@@ -278,7 +279,7 @@ func calls(t *testing.T, service healthpb.HealthServer) healthpb.HealthClient {
 	r.register(t, "api", l.Addr().(*net.TCPAddr).Port)
 	r.define(t, &pb.Service{Name: "api", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	r.route(t, "api", "api.example", "/", "api")
-	eventually(t, "the route of the service", func() bool { code, _ := e.get("api.example", "/"); return code != http.StatusNotFound })
+	wait.For(t, patience, "the route of the service", func() bool { code, _ := e.get("api.example", "/"); return code != http.StatusNotFound })
 	conn, err := grpc.NewClient(e.listen, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithAuthority("api.example"))
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // odd are parts of names that would mean something in JSON, in Lua or in the path of a field.
@@ -106,7 +107,7 @@ func TestEnvoy_NamesOfFieldsAreText(t *testing.T) {
 	}
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/p0"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/p0"); return code == 200 })
 	changed := 0
 	for seed, b := range all {
 		random := names{rand.New(rand.NewPCG(uint64(seed), 1))}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 func responseHeaders(h *pb.HeaderChange) *pb.Transform {
@@ -117,7 +118,7 @@ func testGatewayHeaders(t *testing.T, s *edgeSite) {
 			t.Errorf("%s%s: %s, want %s", c.host, c.path, show(res), c.want)
 		}
 	}
-	eventually(t, "the headers on redirect_https", func() bool {
+	wait.For(t, patience, "the headers on redirect_https", func() bool {
 		req, _ := http.NewRequestWithContext(t.Context(), "GET", "http://"+s.redirecting, nil)
 		req.Close, req.Header = true, http.Header{"Origin": {"https://a.example"}}
 		res, err := s.client.Do(req)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // everything is a policy with each kind of change.
@@ -59,7 +60,7 @@ func TestEnvoy_ATransformHoldsNoStream(t *testing.T) {
 	r.transform(t, "all", "web", everything())
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the route", func() bool { code, _ := e.get("shop.example", "/"); return code == 404 })
+	wait.For(t, patience, "the route", func() bool { code, _ := e.get("shop.example", "/"); return code == 404 })
 	for _, headers := range []string{
 		"content-type: application/grpc+json", "content-type: text/event-stream", "content-type: application/octet-stream",
 		"content-type: text/plain", "connection: upgrade\r\nupgrade: websocket",

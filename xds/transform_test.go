@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // transform writes a policy for a route of the same name, which leads the paths below it to a service.
@@ -138,7 +139,7 @@ func TestEnvoy_Transforms(t *testing.T) {
 		end`})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 
 	t.Run("headers", func(t *testing.T) {
 		sent := []string{"x-t-debug: 1", "x-t-both: old", "x-t-env: test", "x-t-trail: client"}

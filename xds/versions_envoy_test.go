@@ -23,6 +23,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -65,7 +66,7 @@ func (s *running) statusOf(t *testing.T, record string) *pb.TrafficStatus {
 	t.Helper()
 	kind, name, _ := strings.Cut(record, " ")
 	var x *pb.TrafficStatus
-	eventually(t, "the status", func() bool {
+	wait.For(t, patience, "the status", func() bool {
 		x = &pb.TrafficStatus{Kind: kind, Tenant: "default", Namespace: "default", Name: name}
 		return s.Applied(t.Context(), []*pb.TrafficStatus{x}) == nil
 	})
@@ -160,7 +161,7 @@ func TestEnvoy_EveryVersion(t *testing.T) {
 		s := start(t, r, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) })
 		e := runEnvoy(t, s.address)
 		first := 0
-		eventually(t, "the first response", func() bool { first, _ = e.get("shop.example", "/"); return first != 0 })
+		wait.For(t, patience, "the first response", func() bool { first, _ = e.get("shop.example", "/"); return first != 0 })
 		if first != 200 {
 			t.Errorf("the port opens before the hosts are there: %d", first)
 			e.returns("later", map[string]int{"shop.example/": 200})
@@ -199,7 +200,7 @@ func TestEnvoy_EveryVersion(t *testing.T) {
 			}
 		}
 		for _, record := range []string{"access far", "access key", "waf waf", "limit local", "transform zip", "transform small", "route plain"} {
-			eventually(t, record+" is applied", s.isApplied(t, record))
+			wait.For(t, patience, record+" is applied", s.isApplied(t, record))
 		}
 		for record, feature := range map[string]string{
 			"access token": "`jwt`", "limit global": "scope: global", "limit narrow": "`bandwidth`",
@@ -228,7 +229,7 @@ func TestEnvoy_ReportsFeaturesAddedWhileConnected(t *testing.T) {
 	s := start(t, r)
 	runEnvoy(t, s.address)
 	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-2", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
-	eventually(t, "both proxies have the route", func() bool { return s.statusOf(t, "route plain").GetApplied() == 2 })
+	wait.For(t, patience, "both proxies have the route", func() bool { return s.statusOf(t, "route plain").GetApplied() == 2 })
 	const onRoute = `target {kind: TARGET_KIND_ROUTE name: "plain"} `
 	for _, tt := range []struct{ kind, policy, feature string }{
 		{"limit", onRoute + globally + `rates {requests: 1` + hourly + `}`, "scope: global"},
@@ -241,7 +242,7 @@ func TestEnvoy_ReportsFeaturesAddedWhileConnected(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.policy(t, in)
-		eventually(t, "both proxies lack "+tt.feature, func() bool {
+		wait.For(t, patience, "both proxies lack "+tt.feature, func() bool {
 			x := s.statusOf(t, record)
 			return x.GetApplied() == 0 && len(x.GetRejections()) == 2 && strings.Count(s.says(), record+": ") == 2
 		})
@@ -249,7 +250,7 @@ func TestEnvoy_ReportsFeaturesAddedWhileConnected(t *testing.T) {
 			t.Errorf("%s is not the reason in %v", tt.feature, s.statusOf(t, record))
 		}
 		r.forget(t, tt.kind, "", "late")
-		eventually(t, "no warning about "+tt.feature, func() bool { return s.isApplied(t, "route plain")() && strings.TrimSpace(s.says()) == "" })
+		wait.For(t, patience, "no warning about "+tt.feature, func() bool { return s.isApplied(t, "route plain")() && strings.TrimSpace(s.says()) == "" })
 	}
 	requireNoNacks(t, s)
 }

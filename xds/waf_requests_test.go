@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/waf"
 	"supercluster/waf/rules"
@@ -74,7 +75,7 @@ func TestEnvoy_FirewallSeesRequestsAsTheService(t *testing.T) {
 	o.TrustedHops = 1
 	e := runEnvoyWith(t, o)
 	e.client.Timeout = patiently.AsDuration()
-	eventually(t, "the first response", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first response", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	requireNoNacks(t, s)
 
 	e.wants("the client behind a load balancer", "403", "/net", "x-forwarded-for: 192.0.2.7")

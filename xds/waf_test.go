@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/waf"
 	"supercluster/waf/rules"
 	"supercluster/xds/resources"
@@ -86,7 +87,7 @@ func TestEnvoy_AsksTheFirewall(t *testing.T) {
 	}
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })
 	sql := "q=" + url.QueryEscape("' OR '1'='1")
 	form := "content-type: application/x-www-form-urlencoded"
 	for _, tt := range []struct {
@@ -229,7 +230,7 @@ func TestEnvoy_RulesAndLogsOfTenants(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"}, flush...)
 	e.listen = fmt.Sprintf("127.0.0.1:%d", port)
-	eventually(t, "the first answer", func() bool { code, _ := e.get("other", "/"); return code == 200 })
+	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("other", "/"); return code == 200 })
 	for n, tt := range []struct {
 		host, query, tenant string
 		want                int
@@ -248,7 +249,7 @@ func TestEnvoy_RulesAndLogsOfTenants(t *testing.T) {
 		}
 	}
 	var lines []string
-	eventually(t, "the tenant's log", func() bool {
+	wait.For(t, patience, "the tenant's log", func() bool {
 		collected.mu.Lock()
 		defer collected.mu.Unlock()
 		for _, l := range collected.logs[len(lines):] {

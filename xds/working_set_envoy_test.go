@@ -22,6 +22,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
 
@@ -136,7 +137,7 @@ func TestEnvoy_LoadsOnDemand(t *testing.T) {
 	}
 	d.first(t, "declared", "/last", "200")
 	var lines string
-	eventually(t, "the log", func() bool { b, _ := os.ReadFile(log); lines = string(b); return strings.Contains(lines, "/last") })
+	wait.For(t, patience, "the log", func() bool { b, _ := os.ReadFile(log); lines = string(b); return strings.Contains(lines, "/last") })
 	for _, path := range []string{`"/logged"`, `"/unknown"`} {
 		if n := strings.Count(lines, path); n != 1 {
 			t.Errorf("%s is logged %d times", path, n)
@@ -271,7 +272,7 @@ func demandSpellings(d *demandRig) func(t *testing.T) {
 			d.first(t, host, "/", "200")
 		}
 		d.first(t, "split.example", "/logged", "200")
-		eventually(t, "the copy of the first request", func() bool { return mirror.hits.Load() == 1 })
+		wait.For(t, patience, "the copy of the first request", func() bool { return mirror.hits.Load() == 1 })
 		for _, host := range []string{"private.back", "[::1]:80"} {
 			d.first(t, host, "/", "404")
 		}
@@ -327,7 +328,7 @@ func demandWildcards(d *demandRig) func(t *testing.T) {
 		d.first(t, "x.admin.example.org", "/", "200 narrow")
 		d.first(t, "a.b.example.org:81", "/", "200 wide")
 		answer("www", "www.example.org")
-		eventually(t, "the new exact route", func() bool { _, body := d.get("www.example.org", "/"); return body == "www" })
+		wait.For(t, patience, "the new exact route", func() bool { _, body := d.get("www.example.org", "/"); return body == "www" })
 		answer("any", "*")
 		d.awaitStatus("private.back", "/", http.StatusServiceUnavailable)
 		d.awaitStatus("public.example", "/", http.StatusOK)

@@ -11,6 +11,7 @@ import (
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -164,7 +165,7 @@ func TestAgentAPI_RegionRunsChecks(t *testing.T) {
 	c.put(agentRegister, fmt.Sprintf(`{"Name":"web","Address":"web.invalid","Checks":[
 		{"CheckID":"http","HTTP":%q,"Header":{"X-Probe":["1"]},"Interval":"1s"},{"CheckID":"ttl","TTL":"20ms","Status":"passing"}]}`, backend.URL))
 	defer c.put("/v1/agent/service/deregister/web", nil)
-	c.eventually("the probe passes and the TTL expires", func() bool {
+	wait.For(c.t, patience, "the probe passes and the TTL expires", func() bool {
 		checks := c.agentChecks()
 		return checks["http"].Status == wire.Passing && checks["ttl"].Status == wire.Critical && asked.Load()
 	})
@@ -176,10 +177,10 @@ func TestAgentAPI_ServiceBlocksOnItsHash(t *testing.T) {
 	c.put(agentRegister, `{"Name":"web","Port":1}`)
 	hash := c.get("/v1/agent/service/web").header.Get("X-Consul-ContentHash")
 	c.get("/v1/agent/service/web?wait=5ms&hash="+hash).want(http.StatusOK, hash)
-	wait := c.start("/v1/agent/service/web?hash=" + hash)
+	result := c.start("/v1/agent/service/web?hash=" + hash)
 	c.put(agentRegister, `{"Name":"web","Port":1,"Check":{"TTL":"1h"}}`)
 	c.put(agentRegister, `{"Name":"web","Port":1,"Tags":["changed"]}`)
-	wait().want(http.StatusOK, "changed")
+	result().want(http.StatusOK, "changed")
 }
 
 func TestAgentAPI_SidecarServices(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"supercluster/api/server"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 // catalogChange makes a random change to a few services on a few nodes.
@@ -112,7 +113,7 @@ func TestCatalog_BlockingQueries(t *testing.T) {
 		for range n {
 			waits = append(waits, c.start(fmt.Sprint(path, "?index=", index)))
 		}
-		c.eventually("the queries block", func() bool { return metric("blocked") == before+n })
+		wait.For(c.t, patience, "the queries block", func() bool { return metric("blocked") == before+n })
 		return index, waits
 	}
 
@@ -125,8 +126,8 @@ func TestCatalog_BlockingQueries(t *testing.T) {
 			t.Errorf("other changes moved the index from %d to %d", index, now)
 		}
 		c.put("/v1/catalog/deregister", wire.Deregistration{Node: "a", ServiceID: "w1"})
-		for _, wait := range waits {
-			if r := wait(); r.body != "[]" || r.index() <= index {
+		for _, result := range waits {
+			if r := result(); r.body != "[]" || r.index() <= index {
 				t.Fatalf("got %s at index %d, after %d", r.body, r.index(), index)
 			}
 		}
@@ -179,10 +180,10 @@ func TestCatalog_BlockingQueries(t *testing.T) {
 			_, err = fmt.Fprintf(conn, "GET /v1/health/service/s%d?index=99999999999 HTTP/1.1\r\nHost: %s\r\n\r\n", i/2, host)
 			c.must(err)
 		}
-		c.eventually("all queries block", func() bool { return metric("blocked") == count })
+		wait.For(c.t, patience, "all queries block", func() bool { return metric("blocked") == count })
 		for _, conn := range conns {
 			c.must(conn.Close())
 		}
-		c.eventually("nothing is left", func() bool { return metric("blocked") == 0 && runtime.NumGoroutine() < goroutines+20 })
+		wait.For(c.t, patience, "nothing is left", func() bool { return metric("blocked") == 0 && runtime.NumGoroutine() < goroutines+20 })
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -155,16 +154,6 @@ func (c *client) start(path string) (wait func() *reply) {
 		c.t.Helper()
 		c.must(<-done)
 		return r
-	}
-}
-
-// eventually waits until a condition holds.
-func (c *client) eventually(what string, holds func() bool) {
-	c.t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			c.t.Fatalf("timed out waiting until %s", what)
-		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"supercluster/api/server"
 	"supercluster/dns"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // serverWithDNS starts a server whose DNS listener has other settings.
@@ -117,7 +118,7 @@ func TestDNS_HAProxy(t *testing.T) {
 	usable := trusted.startHAProxy(config.String())
 	defer func() { t.Log(usable()) }()
 	for name, b := range backends {
-		trusted.eventually(name+" has its servers", func() bool { return usable()[name] >= b.atLeast })
+		wait.For(trusted.t, patience, name+" has its servers", func() bool { return usable()[name] >= b.atLeast })
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestFront_DescribesTheServerAndTheCaller(t *testing.T) {
@@ -137,7 +138,7 @@ func TestFront_BlockingQueriesEnd(t *testing.T) {
 	}).newClient(t)
 	waiting := func(n int) {
 		t.Helper()
-		c.eventually(fmt.Sprint(n, " queries wait"), func() bool { return waitingQueries(t, reader) == n })
+		wait.For(c.t, patience, fmt.Sprint(n, " queries wait"), func() bool { return waitingQueries(t, reader) == n })
 	}
 	outlives := c.as("reader").start(fmt.Sprint("/v1/kv/a?index=99999999999&wait=", requestTimeout*11/10))
 	editor := c.as("editor")

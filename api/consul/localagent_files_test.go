@@ -11,6 +11,7 @@ import (
 	"github.com/miekg/dns"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 const passingWeb = "/v1/health/service/web?passing"
@@ -35,7 +36,8 @@ func TestAgentFiles_EveryCheckReachesTheCatalog(t *testing.T) {
 	a := newLocalAgent(t, newClient(t))
 	a.file("a.hcl", define(16, 0)).rejects("the node has 16 checks, the limit is 15")
 	a.file("a.hcl", define(0, 17)).rejects(`service "web" has 17 checks, the limit is 16`)
-	a.file("a.hcl", define(15, 16)).started().eventually("the catalog has all checks", func() bool {
+	a.file("a.hcl", define(15, 16)).started()
+	wait.For(t, patience, "the catalog has all checks", func() bool {
 		return strings.Count(a.server.get("/v1/health/node/host-1").body, `"CheckID"`) == 32
 	})
 	a.file("a.hcl", define(20, 0)).do(http.MethodPut, "/v1/agent/reload", nil).want(http.StatusInternalServerError, "20 checks")
@@ -67,7 +69,7 @@ func TestAgentFiles_ReturningHostChecksAgain(t *testing.T) {
 			a.server.shows(passingWeb, "web")
 			a.must(a.stop())
 			if stopped := time.Now(); name == "absence" {
-				a.eventually("the node's TTL has passed", func() bool { return time.Since(stopped) > tt.ttl })
+				wait.For(a.t, patience, "the node's TTL has passed", func() bool { return time.Since(stopped) > tt.ttl })
 			}
 			var checks map[string]struct{ Status string }
 			a.file("a.hcl", fmt.Sprintf(definition, "sleep 600")).started().get("/v1/agent/checks").into(&checks)
@@ -169,7 +171,8 @@ func TestAgentFiles_RecursorWithAHostName(t *testing.T) {
 	}
 	use(a.settings.DNS).rejects("the address of this agent")
 	use("localhost:port").rejects("host name of another DNS server")
-	use(conn.LocalAddr().String()).started().eventually("the recursor answers", func() bool { return len(a.resolve("udp", "a.test.", dns.TypeTXT).Answer) == 1 })
+	use(conn.LocalAddr().String()).started()
+	wait.For(t, patience, "the recursor answers", func() bool { return len(a.resolve("udp", "a.test.", dns.TypeTXT).Answer) == 1 })
 }
 
 func TestLocalAgent_KeysFromTheCacheMustBeAskedFor(t *testing.T) {
@@ -215,6 +218,6 @@ func TestAgentFiles_FailedCheckStaysCriticalAfterARestart(t *testing.T) {
 	a.server.shows("/v1/health/node/host-1", "critical")
 	a.must(a.stop())
 	stopped := time.Now()
-	a.eventually("the result has expired", func() bool { return time.Since(stopped) > time.Second })
+	wait.For(a.t, patience, "the result has expired", func() bool { return time.Since(stopped) > time.Second })
 	a.file("a.hcl", fmt.Sprintf(definition, "1h")).started().get("/v1/agent/checks").want(http.StatusOK, "critical")
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 func TestLocalAgent_ServicesFollowANewAddress(t *testing.T) {
@@ -17,7 +19,8 @@ func TestLocalAgent_ServicesFollowANewAddress(t *testing.T) {
 	server.put(catalogRegister, `{"Node": "host-1", "SkipNodeUpdate": true, "Check": {"CheckID": "serfHealth", "Status": "critical"}}`)
 
 	a.settings.Advertise = "127.0.0.8"
-	a.started().eventually("proxies get the new address", func() bool {
+	a.started()
+	wait.For(t, patience, "proxies get the new address", func() bool {
 		stored := server.storedInstances("web")
 		return len(stored) == 1 && stored[0].GetAddress() == "127.0.0.8"
 	})

@@ -23,6 +23,7 @@ import (
 	agentconsul "supercluster/agent/consul"
 	"supercluster/agent/consul/upstream"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // localAgent is an agent in this process. Its client sends requests to the agent, and server to the server.
@@ -134,7 +135,7 @@ func (a *localAgent) disconnect() {
 // read of each, so the first one counted can have started earlier, and the third shows that the second has ended.
 func (a *localAgent) compared() {
 	from := a.compare.Load()
-	a.eventually("the agent has compared its state", func() bool { return a.compare.Load() >= from+3 })
+	wait.For(a.t, patience, "the agent has compared its state", func() bool { return a.compare.Load() >= from+3 })
 }
 
 func (a *localAgent) resolve(network, name string, kind uint16) *dns.Msg {
@@ -147,7 +148,7 @@ func (a *localAgent) resolve(network, name string, kind uint16) *dns.Msg {
 // shows waits until the response to a GET contains a text.
 func (c *client) shows(path, text string) {
 	c.t.Helper()
-	c.eventually(path+" has "+text, func() bool { return strings.Contains(c.do(http.MethodGet, path, nil).body, text) })
+	wait.For(c.t, patience, path+" has "+text, func() bool { return strings.Contains(c.do(http.MethodGet, path, nil).body, text) })
 }
 
 // omits requires that the response to a GET does not contain a text.

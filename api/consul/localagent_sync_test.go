@@ -12,13 +12,14 @@ import (
 	"supercluster/api/consul/agents"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/consulname"
 )
 
 // loses waits until the response to a GET no longer contains a text.
 func (c *client) loses(path, text string) {
 	c.t.Helper()
-	c.eventually(path+" has no "+text, func() bool { return !strings.Contains(c.get(path).body, text) })
+	wait.For(c.t, patience, path+" has no "+text, func() bool { return !strings.Contains(c.get(path).body, text) })
 }
 
 func TestLocalAgent_CopiedDataDirectory(t *testing.T) {
@@ -39,7 +40,7 @@ func TestLocalAgent_CopiedDataDirectory(t *testing.T) {
 		clone := newLocalAgent(t, server)
 		clone.settings.Node, clone.settings.DataDir = node, copyOf(first.settings.DataDir)
 		if clone.run() == nil { // a slow server lets it start first
-			clone.eventually("the clone has stopped", func() bool { _, err := clone.send(t.Context(), http.MethodGet, "/", nil); return err != nil })
+			wait.For(clone.t, patience, "the clone has stopped", func() bool { _, err := clone.send(t.Context(), http.MethodGet, "/", nil); return err != nil })
 		}
 		if err := clone.stop(); !fault.Is(err, fault.Exists) || !strings.Contains(err.Error(), "node-id") {
 			t.Errorf("%s: got %v", node, err)
@@ -154,7 +155,8 @@ func TestLocalAgent_WarnsOfTokensAtTheStart(t *testing.T) {
 	a.server.must(err)
 	t.Cleanup(func() { _ = log.Close() })
 	a.options.Log = slog.New(slog.NewTextHandler(log, nil))
-	a.started().eventually("the agent warns about DNS", func() bool { return strings.Contains(string(readFile(t, dir, "log")), "DNS queries will be refused") })
+	a.started()
+	wait.For(t, patience, "the agent warns about DNS", func() bool { return strings.Contains(string(readFile(t, dir, "log")), "DNS queries will be refused") })
 	text := string(readFile(t, dir, "log"))
 	if !strings.Contains(text, "a.hcl:1: this is a Consul token") || !strings.Contains(text, "a.hcl:1: the servers reject") || strings.Contains(text, foreign) {
 		t.Errorf("the log is %s", text)

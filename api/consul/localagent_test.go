@@ -14,6 +14,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 const hostServices = "/v1/catalog/node/host-1"
@@ -140,7 +141,7 @@ func TestLocalAgent_Outage(t *testing.T) {
 	reader := a.with(server.as("reader"))
 	index := a.get("/v1/kv/key?raw").index()
 	a.get("/v1/health/service/web")
-	a.eventually("DNS has the service", func() bool { return len(a.resolve("udp", "web.service.consul.", dns.TypeA).Answer) == 1 })
+	wait.For(a.t, patience, "DNS has the service", func() bool { return len(a.resolve("udp", "web.service.consul.", dns.TypeA).Answer) == 1 })
 
 	a.disconnect()
 	if h := a.get("/v1/kv/key?raw&stale").want(http.StatusOK, "value").header; h.Get("X-Cache") != "HIT" || h.Get("Age") == "" || h.Get("X-Consul-KnownLeader") != "false" {
@@ -247,7 +248,7 @@ func TestLocalAgent_TwoWithOneName(t *testing.T) {
 		second := newLocalAgent(t, server).file("a.hcl", "service { name = \"second\" }\n"+tt.file)
 		second.settings.Node, second.settings.Advertise = tt.node, tt.advertise
 		if second.run() == nil { // a slow server lets it start first
-			second.eventually("the agent has stopped", func() bool { _, err := second.send(t.Context(), http.MethodGet, "/", nil); return err != nil })
+			wait.For(second.t, patience, "the agent has stopped", func() bool { _, err := second.send(t.Context(), http.MethodGet, "/", nil); return err != nil })
 		}
 		if err := second.stop(); !fault.Is(err, fault.Exists) || !strings.Contains(err.Error(), "--node") {
 			t.Errorf("%+v: got %v", tt, err)
@@ -291,7 +292,7 @@ func TestLocalAgent_TruncatesForUDP(t *testing.T) {
 	}
 	server.put("/v1/catalog/register", `{"Node": "other", "Address": "127.0.0.8"}`)
 	server.put("/v1/txn", "["+strings.Join(ops, ",")+"]")
-	a.eventually("TCP has all records", func() bool { return len(a.resolve("tcp", "web.service.consul.", dns.TypeSRV).Answer) == 40 })
+	wait.For(a.t, patience, "TCP has all records", func() bool { return len(a.resolve("tcp", "web.service.consul.", dns.TypeSRV).Answer) == 40 })
 	if reply := a.resolve("udp", "web.service.consul.", dns.TypeSRV); !reply.Truncated || len(reply.Answer) == 0 {
 		t.Errorf("over UDP: %v", reply)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"supercluster/api/consul/convert"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestNative_MetaSetsTheSidecarPort(t *testing.T) {
@@ -30,7 +31,7 @@ func TestNative_MetaSetsTheSidecarPort(t *testing.T) {
 		meta := func(value any) string { return fmt.Sprintf(`"Meta":{"supercluster-sidecar-port":"%v"}`, value) }
 		has := func(service string, port uint32) {
 			t.Helper()
-			c.eventually(fmt.Sprint(service, " has the sidecar port ", port), func() bool {
+			wait.For(c.t, patience, fmt.Sprint(service, " has the sidecar port ", port), func() bool {
 				stored := c.storedInstances(service)
 				return len(stored) == 1 && stored[0].GetSidecarPort() == port
 			})

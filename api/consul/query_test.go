@@ -20,6 +20,7 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/dns"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -198,7 +199,7 @@ func TestQuery_EndsWithItsSession(t *testing.T) {
 		t.Fatalf("the list has changed, and its index went from %d to %d", before, res.index())
 	}
 	c.createQuery(`{"Name":"q","Service":{"Service":"consul"}}`)
-	c.eventually("the query is deleted", func() bool { return c.views.View().Queries(registry.NamespaceOf("", c.namespace)).Len() == 1 })
+	wait.For(c.t, patience, "the query is deleted", func() bool { return c.views.View().Queries(registry.NamespaceOf("", c.namespace)).Len() == 1 })
 	c.wantDNS(map[string]string{id + ".query.consul A": nxdomain, "q.query.consul A": "NOERROR | @ A 127.0.0.1 |"})
 }
 

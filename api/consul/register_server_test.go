@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+
+	"supercluster/internal/testutil/wait"
 )
 
 func TestRegister_DeregisteringAServerRemovesAllItsServices(t *testing.T) {
@@ -22,12 +24,12 @@ func TestRegister_DeregisteringAServerRemovesAllItsServices(t *testing.T) {
 func TestRegister_HashQueryHoldsOneWatch(t *testing.T) {
 	c, metric := catalogMetrics(t)
 	c.put("/v1/agent/service/register", `{"Name": "web", "Check": {"TTL": "1h"}}`)
-	wait := c.start("/v1/agent/service/web?hash=" + c.get("/v1/agent/service/web").header.Get("X-Consul-ContentHash"))
-	c.eventually("the query blocks", func() bool { return metric("blocked") > 0 })
+	result := c.start("/v1/agent/service/web?hash=" + c.get("/v1/agent/service/web").header.Get("X-Consul-ContentHash"))
+	wait.For(c.t, patience, "the query blocks", func() bool { return metric("blocked") > 0 })
 	for i := range 10 {
 		c.put(fmt.Sprint("/v1/agent/check/pass/service:web?note=", i), nil)
 	}
-	c.eventually("earlier watches are released", func() bool { return metric("blocked") == 1 })
+	wait.For(c.t, patience, "earlier watches are released", func() bool { return metric("blocked") == 1 })
 	c.put("/v1/agent/service/register", `{"Name": "web", "Tags": ["new"]}`)
-	wait().want(http.StatusOK, "new")
+	result().want(http.StatusOK, "new")
 }

@@ -12,6 +12,7 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 )
 
@@ -193,7 +194,7 @@ func TestRegister_NodeIDs(t *testing.T) {
 	}
 	// The name of an agent that has died becomes free without an operator (hashicorp/consul#9551).
 	c.put(catalogRegister, node(firstNodeID, "new", "20ms"))
-	c.eventually("the node's TTL expires", func() bool { return c.storedInstances("web")[0].GetHealth() == pb.Health_HEALTH_CRITICAL })
+	wait.For(c.t, patience, "the node's TTL expires", func() bool { return c.storedInstances("web")[0].GetHealth() == pb.Health_HEALTH_CRITICAL })
 	c.put(catalogRegister, node(secondNodeID, "new", "1h"))
 	c.get("/v1/health/service/web?passing").want(http.StatusOK, secondNodeID)
 }

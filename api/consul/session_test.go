@@ -9,6 +9,7 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/kv"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -74,11 +75,11 @@ func TestSession_LeaseHasTwiceTheTTL(t *testing.T) {
 	if forever := lease(c.session("")); time.Duration(l.TTL) != 2*time.Minute || forever.TTL != record.MaxLeaseTTL {
 		t.Errorf("the leases are %+v and %+v", l, forever)
 	}
-	wait := c.start(fmt.Sprint("/v1/session/info/", id, "?index=", c.get("/v1/session/info/"+id).index()))
+	result := c.start(fmt.Sprint("/v1/session/info/", id, "?index=", c.get("/v1/session/info/"+id).index()))
 	_, _, term := c.region.Leadership()
 	_, err := c.region.Propose(t.Context(), record.Op{Type: record.OpRevoke, Revoke: &record.Revoke{Lease: l.LeaseKey, Term: term, Generation: l.Generation}})
 	c.must(err)
-	if r := wait(); r.body != "[]" {
+	if r := result(); r.body != "[]" {
 		t.Errorf("the expired session is %s", r.body)
 	}
 	c.do(http.MethodPut, "/v1/session/renew/"+id, nil).want(http.StatusNotFound, "Session id '"+id+"' not found")
@@ -105,7 +106,7 @@ func TestSession_Locks(t *testing.T) {
 	if e := c.entry("k"); e.Session != "" || e.LockIndex != 2 || string(e.Value) != large {
 		t.Errorf("the released key has session %q, lock index %d and %d bytes", e.Session, e.LockIndex, len(e.Value))
 	}
-	c.eventually("the lock delay has ended", func() bool { return c.put("/v1/kv/k?acquire="+b, nil).body == "true" })
+	wait.For(c.t, patience, "the lock delay has ended", func() bool { return c.put("/v1/kv/k?acquire="+b, nil).body == "true" })
 	if took := time.Since(began); took < delay {
 		t.Errorf("the key was acquired after %v", took)
 	}
@@ -144,13 +145,13 @@ func TestSession_EndsWithItsNodeOrChecks(t *testing.T) {
 			id, unchecked := c.session(body), c.session(`{"Checks":[]}`)
 			register(c, "warning", "warning")
 			c.writeKey(http.MethodPut, "k?acquire="+id, "v", true)
-			wait := c.start(fmt.Sprint("/v1/kv/k?index=", c.keyIndex("k")))
+			result := c.start(fmt.Sprint("/v1/kv/k?index=", c.keyIndex("k")))
 			fail(c)
-			if r := wait(); strings.Contains(r.body, id) {
+			if r := result(); strings.Contains(r.body, id) {
 				t.Errorf("the key is %s", r.body)
 			}
 			if name == "removed node" {
-				c.eventually("no session is left", func() bool { return c.get("/v1/session/list").body == "[]" })
+				wait.For(c.t, patience, "no session is left", func() bool { return c.get("/v1/session/list").body == "[]" })
 			} else if r := c.get("/v1/session/node/db").want(http.StatusOK, unchecked); strings.Contains(r.body, id) {
 				t.Errorf("the sessions are %s", r.body)
 			}

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/api/core"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry/access"
@@ -80,7 +81,7 @@ func startNodes(t *testing.T, n int) []*node {
 		}
 	}
 	for _, n := range nodes {
-		eventually(t, "the feature level", func() bool { return n.region.Status().FeatureLevel == record.FeatureLevel })
+		wait.For(t, time.Minute, "the feature level", func() bool { return n.region.Status().FeatureLevel == record.FeatureLevel })
 	}
 	return nodes
 }
@@ -90,15 +91,6 @@ func must[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
-}
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 // within returns a context that ends a test which would otherwise hang.

@@ -13,10 +13,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -294,7 +296,7 @@ func TestTxn_ResultsAcrossLeaderChanges(t *testing.T) {
 	}
 	for range 2 {
 		before, leader := written.Load(), nodes[0].region.Leader()
-		eventually(t, "another leader", func() bool {
+		wait.For(t, time.Minute, "another leader", func() bool {
 			for _, n := range nodes {
 				if n.name == leader && written.Load() > before+20 {
 					_, _ = n.region.TransferLeadership(ctx, []string{"n0", "n1", "n2"}) // repeated until it has worked

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -144,7 +145,7 @@ func TestWatch_EveryEventOnceAndInOrder(t *testing.T) {
 		}
 		stop()
 		readers.Wait()
-		eventually(t, "a watcher that is behind", func() bool { _, behind := n.hub.count(); return behind > 0 })
+		wait.For(t, time.Minute, "a watcher that is behind", func() bool { _, behind := n.hub.count(); return behind > 0 })
 		for i, f := range followers {
 			f.readTo(t, revision)
 			for _, w := range watches {
@@ -245,7 +246,7 @@ func TestWatch_NoProgressBeforeAFutureStart(t *testing.T) {
 		f.RequestProgress()
 		f.reportProgress()
 	}
-	eventually(t, "the hub", func() bool {
+	wait.For(t, time.Minute, "the hub", func() bool {
 		n.hub.mu.Lock()
 		defer n.hub.mu.Unlock()
 		return n.hub.revision == now+2

@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -88,7 +89,7 @@ func TestAges_AreOfBeforeTheRead(t *testing.T) {
 	}
 	for name, read := range tests {
 		t.Run(name, func(t *testing.T) {
-			eventually(t, func() bool { // the server itself may look at the view between the two
+			wait.For(t, 10*time.Second, "the age of the source", func() bool { // the server itself may look at the view between the two
 				source.age.Store(int64(7 * time.Second))
 				return read().GetAge().AsDuration() == 7*time.Second
 			})

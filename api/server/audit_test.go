@@ -27,6 +27,7 @@ import (
 	"supercluster/audit"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/registry/access"
@@ -224,7 +225,7 @@ func TestAudit_RecordsAStreamThatIsEnded(t *testing.T) {
 	for err == nil {
 		_, err = stream.Recv()
 	}
-	eventually(t, func() bool { // the client may receive the error before the handler returns
+	wait.For(t, 10*time.Second, "the audit entry", func() bool { // the client may receive the error before the handler returns
 		return slices.Contains(auditLines(h.next()), "default/token:ro grpc watch config default/default web/ denied unauthenticated")
 	})
 }

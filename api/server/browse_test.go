@@ -16,6 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestBrowse(t *testing.T) {
@@ -265,7 +266,7 @@ func TestChanges_CountAsWatches(t *testing.T) {
 	_, err := w.openChanges(ctx)
 	_ = wantFault(t, err, fault.Exhausted, "")
 	leave()
-	eventually(t, func() bool { return w.core.Watches.Open() == 0 })
+	wait.For(t, 10*time.Second, "the watches to close", func() bool { return w.core.Watches.Open() == 0 })
 }
 
 func (w *world) watchesAllNamespaces(t *testing.T) {

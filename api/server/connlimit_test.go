@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // So many connections are open at once on each listener; one more is refused, and takes the place of one that ends.
@@ -32,6 +34,6 @@ func TestPlaces(t *testing.T) {
 			}
 		}
 		open[0].Close()
-		eventually(t, func() bool { return !connect() })
+		wait.For(t, 10*time.Second, "a refused connection", func() bool { return !connect() })
 	}
 }

@@ -21,6 +21,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
 )
@@ -184,7 +185,7 @@ func (n *tlsNode) testFlood(t *testing.T) {
 		}
 		flood = append(flood, conn)
 	}
-	eventually(t, func() bool { return flood[0].GetState() != connectivity.Ready })
+	wait.For(t, 10*time.Second, "the oldest connection to close", func() bool { return flood[0].GetState() != connectivity.Ready })
 	if state := before.GetState(); state != connectivity.Ready {
 		t.Errorf("the connection with a token is %s", state)
 	}

@@ -25,6 +25,7 @@ import (
 
 	"supercluster/api/etcd"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 )
@@ -206,7 +207,7 @@ func TestEtcdKeys_WatcherThatStopsReading(t *testing.T) {
 	for range 8 {
 		c.put("k", strings.Repeat("v", 256<<10))
 	}
-	eventually(t, func() bool { return h.core.Watches.Open() == 0 })
+	wait.For(t, 10*time.Second, "the watches to close", func() bool { return h.core.Watches.Open() == 0 })
 	resp, err := stalled.Recv()
 	for ; err == nil; resp, err = stalled.Recv() {
 		if got := resp.GetEvents()[0].Kv.GetModRevision(); got != next {
@@ -272,7 +273,7 @@ func TestEtcdKeys_WithoutLeader(t *testing.T) {
 	locks, waited := v3lockpb.NewLockClient(c.ActiveConnection()), make(chan error, 1)
 	c.ok(errorOf(locks.Lock(c.ctx, &v3lockpb.LockRequest{Name: []byte("l")})))
 	go func() { waited <- errorOf(locks.Lock(c.ctx, &v3lockpb.LockRequest{Name: []byte("l")})) }()
-	eventually(t, func() bool { return c.count("l/") == 2 })
+	wait.For(t, 10*time.Second, "a key count of 2 under l/", func() bool { return c.count("l/") == 2 })
 	h.stopEtcd()
 	for _, err := range []error{errorOf(patient.Recv()), <-waited} {
 		if !errors.Is(rpctypes.Error(err), rpctypes.ErrStopped) {
@@ -291,7 +292,7 @@ func TestEtcdKeys_LocksAndElections(t *testing.T) {
 	defer session.Orphan()
 	recipe := concurrency.NewMutex(session, "n")
 	c.ok(recipe.Lock(c.ctx))
-	for text, wait := range map[string]func(context.Context, int64) error{
+	for text, acquire := range map[string]func(context.Context, int64) error{
 		"mutex: session is expired": func(ctx context.Context, lease int64) error {
 			return errorOf(locks.Lock(ctx, &v3lockpb.LockRequest{Name: name, Lease: lease}))
 		},
@@ -302,15 +303,15 @@ func TestEtcdKeys_LocksAndElections(t *testing.T) {
 	} {
 		lease := c.grant(600)
 		ctx, cancel := context.WithCancel(c.ctx)
-		go func() { outcome <- wait(ctx, lease) }()
-		eventually(t, func() bool { return c.count("n/") == 2 })
+		go func() { outcome <- acquire(ctx, lease) }()
+		wait.For(t, 10*time.Second, "a key count of 2 under n/", func() bool { return c.count("n/") == 2 })
 		cancel()
-		eventually(t, func() bool { return c.count("n/") == 1 })
+		wait.For(t, 10*time.Second, "a key count of 1 under n/", func() bool { return c.count("n/") == 1 })
 		if <-outcome == nil {
 			t.Fatal("a canceled waiter acquired the lock")
 		}
-		go func() { outcome <- wait(c.ctx, lease) }()
-		eventually(t, func() bool { return c.count("n/") == 2 })
+		go func() { outcome <- acquire(c.ctx, lease) }()
+		wait.For(t, 10*time.Second, "a key count of 2 under n/", func() bool { return c.count("n/") == 2 })
 		c.ok(errorOf(c.Revoke(c.ctx, clientv3.LeaseID(lease))))
 		if err := <-outcome; grpcstatus.Convert(err).Message() != text {
 			t.Errorf("the lease has ended: %v, want %s", err, text)
@@ -331,7 +332,7 @@ func TestEtcdKeys_LocksAndElections(t *testing.T) {
 		won, err = elections.Campaign(c.ctx, &v3electionpb.CampaignRequest{Name: name, Value: []byte("first")})
 		outcome <- err
 	}()
-	eventually(t, func() bool { return c.count("n/") == 2 })
+	wait.For(t, 10*time.Second, "a key count of 2 under n/", func() bool { return c.count("n/") == 2 })
 	c.ok(errors.Join(recipe.Unlock(c.ctx), <-outcome))
 	if err := recipe.TryLock(c.ctx); !errors.Is(err, concurrency.ErrLocked) {
 		t.Errorf("the client's own recipe: %v", err)

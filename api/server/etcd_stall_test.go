@@ -5,10 +5,12 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	etcdpb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/lease"
 	"supercluster/region/record"
@@ -61,7 +63,7 @@ func TestEtcdKeys_StalledCalls(t *testing.T) {
 	r.slow.Store(uint64(ids[0]))
 	for _, id := range ids {
 		c.ok(stream.Send(&etcdpb.LeaseKeepAliveRequest{ID: id}))
-		eventually(t, func() bool { return r.renewed.Load() == uint64(id) })
+		wait.For(t, 10*time.Second, "the renewal", func() bool { return r.renewed.Load() == uint64(id) })
 	}
 	c.ok(stream.CloseSend())
 
@@ -71,7 +73,7 @@ func TestEtcdKeys_StalledCalls(t *testing.T) {
 	abandoned := make(chan error)
 	r.holdWrite.Store(true)
 	go func() { abandoned <- errorOf(locks.Lock(ctx, req)) }()
-	eventually(t, func() bool { return !r.holdWrite.Load() })
+	wait.For(t, 10*time.Second, "the write to be held", func() bool { return !r.holdWrite.Load() })
 	abandon()
 	if <-abandoned == nil {
 		t.Fatal("the abandoned call succeeded")

@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/registry/live"
 )
@@ -140,7 +141,7 @@ func TestIntegration_HistoryCompactionDrain(t *testing.T) {
 	if _, err := h.registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{Service: "web", Id: "a", Drain: durationpb.New(200 * time.Millisecond)}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool {
+	wait.For(t, 10*time.Second, "the removal of the service", func() bool {
 		_, err := h.registry.GetService(ctx, &pb.GetServiceRequest{Name: "web"})
 		return fault.Is(fromGRPC(err), fault.NotFound)
 	})

@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/rbac"
 )
 
@@ -49,7 +50,7 @@ func TestNativeKeys(t *testing.T) {
 		{"Fence", n.fence},
 	} {
 		t.Run(c.name, c.run)
-		eventually(t, func() bool { return h.core.Watches.Open() == 0 })
+		wait.For(t, 10*time.Second, "the watches to close", func() bool { return h.core.Watches.Open() == 0 })
 	}
 }
 
@@ -246,7 +247,7 @@ func (n *nativeKeys) large(t *testing.T) {
 	_, err := n.TxnKeys(t.Context(), &pb.TxnKeysRequest{Txn: txn})
 	_ = wantFault(t, err, fault.TooLarge, "")
 
-	eventually(t, func() bool { return n.core.Watches.Open() == 0 })
+	wait.For(t, 10*time.Second, "the watches to close", func() bool { return n.core.Watches.Open() == 0 })
 	for next := first; ; {
 		m, err := stalled.Recv()
 		if err != nil {
@@ -299,7 +300,7 @@ func (n *nativeKeys) watchOverHTTP(t *testing.T) {
 	if a := n.do(t, http.MethodGet, "/api/v1/kv/watch?from_revision=1", ""); a.status != http.StatusGone {
 		t.Errorf("a compacted revision: %d %s", a.status, a.text)
 	}
-	eventually(t, func() bool { return n.core.Watches.Open() == 0 })
+	wait.For(t, 10*time.Second, "the watches to close", func() bool { return n.core.Watches.Open() == 0 })
 	for path, want := range map[string]string{
 		fmt.Sprint("kv/watch?range.key=aA==&from_revision=", revision): `"MQ=="`,
 		"lock-watch?name=a/b": `"a/b"`,

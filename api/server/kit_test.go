@@ -29,17 +29,6 @@ func calledBy(ctx context.Context, name string, role access.Role) context.Contex
 	return core.WithCall(ctx, &core.Call{Caller: &core.Caller{Principal: access.Principal{Name: name, Role: role}, Began: time.Now()}})
 }
 
-// eventually waits until a condition holds.
-func eventually(t testing.TB, cond func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if cond() {
-			return
-		}
-	}
-	t.Fatal("it did not happen within 10 s")
-}
-
 // joined makes a region a peer, past this region's operations.
 func (r *fakeRegion) joined(t testing.TB, name string) {
 	t.Helper()

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 // lease grants a lease that ends with the test.
@@ -28,7 +29,7 @@ func (n *nativeKeys) try(t *testing.T, name string, lease int64, limit uint32) *
 
 func (n *nativeKeys) awaitWaiters(t *testing.T, name string, want uint32) {
 	t.Helper()
-	eventually(t, func() bool {
+	wait.For(t, 10*time.Second, "the number of waiters", func() bool {
 		return succeeded(n.GetLock(t.Context(), &pb.GetLockRequest{Name: name}))(t).GetLock().GetWaiterCount() == want
 	})
 }

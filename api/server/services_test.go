@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestTenants_CreateListDelete(t *testing.T) {
@@ -256,7 +257,7 @@ func TestDeregister_Drain(t *testing.T) {
 	if err != nil || !list.GetInstances()[0].GetDraining() || list.GetInstances()[0].GetDrainUntil() == nil {
 		t.Fatalf("the draining instance: %v, %v", list, err)
 	}
-	eventually(t, func() bool {
+	wait.For(t, 10*time.Second, "the drain to end", func() bool {
 		list, err := h.registry.ListInstances(ctx, &pb.ListInstancesRequest{Service: "web"})
 		return err == nil && len(list.GetInstances()) == 1
 	})
@@ -283,7 +284,7 @@ func TestDrain_AnotherNodeRemoves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool {
+	wait.For(t, 10*time.Second, "the removal of the service", func() bool {
 		_, err := h.registry.GetService(ctx, &pb.GetServiceRequest{Name: "web"})
 		return fault.Is(fromGRPC(err), fault.NotFound)
 	})

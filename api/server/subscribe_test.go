@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -81,7 +82,7 @@ func TestSubscribe(t *testing.T) {
 	t.Run("slow reader", h.slowReader)
 	t.Run("services", h.services)
 	t.Run("HTTP", h.overHTTP)
-	eventually(t, func() bool { return h.core.Watches.Open() == 0 })
+	wait.For(t, 10*time.Second, "the watches to close", func() bool { return h.core.Watches.Open() == 0 })
 }
 
 func (h subscribeNode) emptyRegion(t *testing.T) {
@@ -271,7 +272,7 @@ func (h subscribeNode) behind(t *testing.T) {
 
 	// The replay ends at the start of the stream, even if the feed has not reached it.
 	s.close()
-	eventually(t, func() bool { return h.core.Watches.Open() == 0 })
+	wait.For(t, 10*time.Second, "the watches to close", func() bool { return h.core.Watches.Open() == 0 })
 	old := h.unsteady.Freshness()
 	h.unsteady.freshness.Store(&old)
 	defer h.unsteady.freshness.Store(nil)
@@ -358,7 +359,7 @@ func TestSubscribe_AClientThatNeverReads(t *testing.T) {
 	for range 10 {
 		h.put(t, "a", strings.Repeat("x", 50_000))
 	}
-	eventually(t, func() bool { return h.core.Watches.Open() == 0 })
+	wait.For(t, 10*time.Second, "the watches to close", func() bool { return h.core.Watches.Open() == 0 })
 	var err error
 	for err == nil {
 		_, err = s.apply()

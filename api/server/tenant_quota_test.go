@@ -8,12 +8,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -167,7 +169,7 @@ func TestTenantQuota_Requests(t *testing.T) {
 	if _, err := h.config.Txn(shop, &pb.TxnRequest{Tenant: "shop", Then: []*pb.TxnOp{put("a"), put("b"), put("c")}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, func() bool {
+	wait.For(t, 10*time.Second, "the request quota to apply", func() bool {
 		a := h.do(t, "GET", "/api/v1/config/a?tenant=shop", "", tenantAdminHeader+": shop")
 		return a.status == http.StatusTooManyRequests && a.header.Get("Retry-After") == "1" && strings.Contains(a.text, "max-requests is 1 per second")
 	})
@@ -220,7 +222,7 @@ func TestTenantQuota_Watches(t *testing.T) {
 		t.Errorf("a region-wide administrator: %v", err)
 	}
 	closeWatches()
-	eventually(t, func() bool { return h.shopQuota(t).GetWatches().GetUsed() == 0 })
+	wait.For(t, 10*time.Second, "the watch quota to be released", func() bool { return h.shopQuota(t).GetWatches().GetUsed() == 0 })
 	if err := watch(asTenantAdmin(t.Context(), "shop")); err != nil {
 		t.Errorf("after the others were closed: %v", err)
 	}

@@ -19,6 +19,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -191,7 +192,7 @@ func TestWatch_AClientThatNeverReads(t *testing.T) {
 	for range 40 {
 		h.put(t, "a", big)
 	}
-	eventually(t, func() bool {
+	wait.For(t, 10*time.Second, "the watches to close", func() bool {
 		return h.core.Watches.Open() == 0
 	})
 	// When it reads at last, it gets what was under way, without a gap, and the reason.
@@ -381,7 +382,7 @@ func TestWatch_OverHTTP_AClientThatNeverReads(t *testing.T) {
 	for range 60 {
 		h.put(t, "a", big)
 	}
-	eventually(t, func() bool {
+	wait.For(t, 10*time.Second, "the watches to close", func() bool {
 		return h.core.Watches.Open() == 0
 	})
 }

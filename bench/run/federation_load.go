@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/measure"
 	"supercluster/chaos/fleet"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -294,18 +295,16 @@ func settle(ctx context.Context, own *fedWatch, watches []*fedWatch, acked map[s
 
 // shows waits until a watch has shown changes.
 func (w *fedWatch) shows(ctx context.Context, wanted []string) error {
-	for deadline := time.Now().Add(settleWithin); ; time.Sleep(5 * time.Millisecond) {
+	return wait.Poll(ctx, settleWithin, 5*time.Millisecond, func() error {
 		w.mu.Lock()
+		defer w.mu.Unlock()
 		missing := slices.DeleteFunc(slices.Clone(wanted), func(id string) bool { _, ok := w.seen[id]; return ok })
-		err := w.err
-		w.mu.Unlock()
 		switch {
 		case len(missing) == 0:
 			return nil
-		case err != nil:
-			return fmt.Errorf("the watch of %s ended: %w", w.region, err)
-		case time.Now().After(deadline) || ctx.Err() != nil:
-			return fmt.Errorf("%s did not show %d of %d changes within %v, such as %s", w.region, len(missing), len(wanted), settleWithin, missing[0])
+		case w.err != nil:
+			return wait.Stop(fmt.Errorf("the watch of %s ended: %w", w.region, w.err))
 		}
-	}
+		return fmt.Errorf("%s did not show %d of %d changes within %v, such as %s", w.region, len(missing), len(wanted), settleWithin, missing[0])
+	})
 }

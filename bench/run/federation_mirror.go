@@ -18,6 +18,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // withMirror puts the lag of etcdctl make-mirror beside ours on the line of 40 ms. The mirror runs beside its
@@ -318,9 +319,7 @@ func (w *mirrorWatch) compare(ctx context.Context, acked map[string]time.Time) (
 		}
 		return n
 	}
-	for deadline := time.Now().Add(mirrorMax); missing() > 0 && time.Now().Before(deadline) && ctx.Err() == nil; {
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.Until(mirrorMax, 10*time.Millisecond, func() bool { return missing() == 0 || ctx.Err() != nil })
 	if n := missing(); n > 0 {
 		fmt.Printf("make-mirror: %d of %d changes did not come within %v after the last\n", n, len(acked), mirrorMax)
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // bench is a disk with both of its file systems.
@@ -383,9 +385,7 @@ func TestLeft_OfADatabase(t *testing.T) {
 			}
 			b.must(db.Set([]byte(fmt.Sprintf("%06d", i)), make([]byte, 100), how))
 		}
-		for end := time.Now().Add(10 * time.Second); b.disk.Unsynced() == 0 && time.Now().Before(end); { // it writes on its own time
-			time.Sleep(time.Millisecond)
-		}
+		wait.Until(10*time.Second, time.Millisecond, func() bool { return b.disk.Unsynced() != 0 }) // it writes on its own time
 		Cut(b.disk)
 		to := b.root + "-left"
 		l, err := b.disk.Left(to, Keep(seed%3), rand.New(rand.NewPCG(seed, 2)))

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // The requests to ext4 that x/sys does not name, and the flag of a shutdown that loses the journal, too.
@@ -79,12 +82,7 @@ func (d *Disk) mount() error { return command("mount", "-o", "loop", d.image, d.
 
 // unmount waits for the last files to be closed: a process that was killed takes a moment to end.
 func (d *Disk) unmount() error {
-	for deadline := time.Now().Add(unmountFor); ; time.Sleep(10 * time.Millisecond) {
-		err := unix.Unmount(d.Dir, 0)
-		if err == nil || time.Now().After(deadline) {
-			return err
-		}
-	}
+	return wait.Poll(context.Background(), unmountFor, 10*time.Millisecond, func() error { return unix.Unmount(d.Dir, 0) })
 }
 
 // request is an ioctl on the root of the file system, with a number or none.

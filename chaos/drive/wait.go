@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/chaos/schedule"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -30,19 +31,12 @@ func Pause(ctx context.Context, d time.Duration) bool {
 func Wait(ctx context.Context, within time.Duration, what string, problem func(context.Context) string) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	for last := "nothing"; ; {
-		p := problem(ctx)
-		if p == "" {
-			return nil
-		}
-		if ctx.Err() != nil { // what it says now is only that the time is over
-			return fmt.Errorf("waited %v for %s: %s", within, what, last)
-		}
-		last = p
-		if !Pause(ctx, pollEvery) {
+	return wait.Poll(ctx, wait.NoTimeout, pollEvery, func() error {
+		if p := problem(ctx); p != "" {
 			return fmt.Errorf("waited %v for %s: %s", within, what, p)
 		}
-	}
+		return nil
+	})
 }
 
 // Last waits for the time of a nemesis, and longer until it was seen.

@@ -2,7 +2,6 @@ package federation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/tally"
 	"supercluster/chaos/wan"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -141,10 +141,8 @@ func equalWith(ctx context.Context, r, source *fleet.Region, keys int, within ti
 	if err != nil {
 		return err
 	}
-	for missing := errNothingYet; missing != nil; drive.Pause(ctx, lookEvery) {
-		if missing = caughtUp(ctx, r, source, want); missing != nil && (time.Now().After(deadline) || ctx.Err() != nil) {
-			return fmt.Errorf("after %v %w", within, missing)
-		}
+	if err := wait.Poll(ctx, time.Until(deadline), lookEvery, func() error { return caughtUp(ctx, r, source, want) }); err != nil {
+		return fmt.Errorf("after %v %w", within, err)
 	}
 	answer, err := pb.NewConfigServiceClient(r.Conns[0]).ListConfigs(ctx, &pb.ListConfigsRequest{
 		Prefix: "dc1/keys/", CountOnly: true, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
@@ -154,8 +152,6 @@ func equalWith(ctx context.Context, r, source *fleet.Region, keys int, within ti
 	}
 	return r.Equal(ctx, time.Until(deadline))
 }
-
-var errNothingYet = errors.New("nothing was looked at")
 
 // caughtUp says what a region lacks of the channels of another one; nil: nothing.
 func caughtUp(ctx context.Context, r, source *fleet.Region, want map[string]uint64) error {

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/tally"
+	"supercluster/internal/testutil/wait"
 )
 
 // equal waits until every region is equal to its sources, by digest.
@@ -29,16 +30,15 @@ func (k *killing) caughtUp(ctx context.Context) error {
 		}
 	}
 	for _, r := range k.readers {
-		for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		if err := wait.Poll(ctx, 30*time.Second, 10*time.Millisecond, func() error {
 			r.mu.Lock()
-			missing := slices.DeleteFunc(sites(), func(site string) bool { return r.versions[site+"/last"] > 0 })
-			r.mu.Unlock()
-			if len(missing) == 0 {
-				break
-			}
-			if time.Now().After(deadline) || ctx.Err() != nil {
+			defer r.mu.Unlock()
+			if missing := slices.DeleteFunc(sites(), func(site string) bool { return r.versions[site+"/last"] > 0 }); len(missing) > 0 {
 				return fmt.Errorf("the watch of %s does not show what %v wrote last", r.region.Name, missing)
 			}
+			return nil
+		}); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/wan"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // verifyFor is how long one verification waits for channels to come to where their source is.
@@ -190,7 +191,7 @@ func (f *Fleet) share(ctx context.Context, r *Region, tenant string) error {
 		if other == r {
 			continue
 		}
-		err := again(ctx, func() error {
+		err := wait.Poll(ctx, 10*time.Second, 50*time.Millisecond, func() error {
 			_, err := r.API().LinkTenant(ctx, &pb.LinkTenantRequest{Tenant: tenant, Region: other.Name, Remote: tenant})
 			return err
 		})
@@ -204,7 +205,7 @@ func (f *Fleet) share(ctx context.Context, r *Region, tenant string) error {
 	}
 	for _, p := range placements {
 		p.Tenant, p.Namespace = tenant, "default"
-		err := again(ctx, func() error {
+		err := wait.Poll(ctx, 10*time.Second, 50*time.Millisecond, func() error {
 			_, err := r.API().PutPlacement(ctx, &pb.PutPlacementRequest{Placement: p})
 			return err
 		})
@@ -215,24 +216,13 @@ func (f *Fleet) share(ctx context.Context, r *Region, tenant string) error {
 	return nil
 }
 
-// again repeats what a region may not know yet, for ten seconds.
-func again(ctx context.Context, do func() error) error {
-	for deadline := time.Now().Add(10 * time.Second); ; {
-		err := do()
-		if err == nil || ctx.Err() != nil || time.Now().After(deadline) {
-			return err
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
 // API is the federation service of the first node; the leader answers behind it.
 func (r *Region) API() pb.FederationServiceClient { return pb.NewFederationServiceClient(r.Conns[0]) }
 
 // Equal asks until everything that the region imports is equal to its source, by digest.
 func (r *Region) Equal(ctx context.Context, within time.Duration) error {
 	problem := "nobody answered"
-	for deadline := time.Now().Add(within); time.Now().Before(deadline) && ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+	return wait.Poll(ctx, within, 20*time.Millisecond, func() error {
 		for _, conn := range r.Conns {
 			asking, cancel := context.WithTimeout(ctx, 2*verifyFor)
 			answer, err := pb.NewFederationServiceClient(conn).Verify(asking, &pb.VerifyRequest{Timeout: durationpb.New(verifyFor)})
@@ -251,8 +241,8 @@ func (r *Region) Equal(ctx context.Context, within time.Duration) error {
 			}
 			break
 		}
-	}
-	return fmt.Errorf("region %s is not equal to its sources: %s", r.Name, problem)
+		return fmt.Errorf("region %s is not equal to its sources: %s", r.Name, problem)
+	})
 }
 
 // Standing says, for people, how the links and the imported channels of a region are.

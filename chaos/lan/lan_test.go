@@ -6,6 +6,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // Two servers talk through the network; what goes one way is held back, the other way goes on, and nothing is lost.
@@ -48,10 +50,8 @@ func TestHold(t *testing.T) {
 		t.Fatal(err)
 	}
 	say(t, here, there, "back") // the other way is open
-	for deadline := time.Now().Add(10 * time.Second); l.Held(0, 1) == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("nothing is held back")
-		}
+	if !wait.Until(10*time.Second, time.Millisecond, func() bool { return l.Held(0, 1) != 0 }) {
+		t.Fatal("nothing is held back")
 	}
 	_ = here.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 	if n, err := here.Read(make([]byte, 4)); err == nil {

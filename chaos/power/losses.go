@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/disk"
 	"supercluster/chaos/tally"
+	"supercluster/internal/testutil/wait"
 )
 
 // diskSize leaves more room than a server wants to see free. The files are sparse.
@@ -70,8 +71,7 @@ func (r *runner) loss(ctx context.Context, g *region, disks []*disk.Disk, n int,
 	var under sync.WaitGroup
 	under.Go(func() { g.ledger.write(writing, n, g.conns) })
 	time.Sleep(300*time.Millisecond + time.Duration(random.IntN(400))*time.Millisecond)
-	for deadline := time.Now().Add(startFor); g.ledger.len() == before && time.Now().Before(deadline); time.Sleep(askEvery) {
-	}
+	wait.Until(startFor, askEvery, func() bool { return g.ledger.len() != before })
 	failed := make([]error, len(disks))
 	g.ledger.cut(true)
 	defer g.ledger.cut(false)

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // collector counts the OTLP requests with traces that it receives.
@@ -85,7 +86,7 @@ func (r *region) backups() string { return r.world.path("backups-" + r.Name) }
 // awaitBackup waits until the scheduled backups contain everything that has been written so far.
 func (r *region) awaitBackup(ctx context.Context, _ int) error {
 	var want uint64
-	return until(ctx, time.Second, func() error {
+	return wait.Poll(ctx, wait.NoTimeout, time.Second, func() error {
 		list, err := pb.NewBackupServiceClient(r.admin).ListScheduleStatus(ctx, &pb.ListScheduleStatusRequest{})
 		if err := expect(len(list.GetSchedules()), 1, err); err != nil {
 			return err

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -107,7 +109,7 @@ func (r *run) recovered(ctx context.Context, slowToo bool) error {
 	for _, p := range r.probes {
 		waiting[p] = slowToo || !p.slow
 	}
-	return until(ctx, pollEvery, func() error {
+	return wait.Poll(ctx, wait.NoTimeout, pollEvery, func() error {
 		r.report.NotRecovered = nil
 		for _, p := range r.probes {
 			if waiting[p] = waiting[p] && !p.worksSince(since); waiting[p] {
@@ -127,7 +129,7 @@ func (r *run) recovered(ctx context.Context, slowToo bool) error {
 
 // becomes waits until get returns want.
 func becomes[T comparable](ctx context.Context, want T, get func() (T, error)) error {
-	return until(ctx, pollEvery, func() error {
+	return wait.Poll(ctx, wait.NoTimeout, pollEvery, func() error {
 		got, err := get()
 		return expect(got, want, err)
 	})

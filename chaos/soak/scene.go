@@ -19,6 +19,7 @@ import (
 
 	"supercluster/chaos/tally"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // patience is how long the run waits for anything that must happen. It is generous, because the machine may be busy.
@@ -203,28 +204,11 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// until repeats try until it succeeds or ctx ends. It returns the last error that the end of ctx did not cause.
-func until(ctx context.Context, every time.Duration, try func() error) error {
-	var last error
-	for {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		if sleep(ctx, every) != nil {
-			return last
-		}
-	}
-}
-
-// eventually is until with the run's patience, and with a time limit for each attempt.
+// eventually repeats try for the run's patience, with a time limit for each attempt.
 func eventually(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return until(ctx, 250*time.Millisecond, func() error {
+	return wait.Poll(ctx, wait.NoTimeout, 250*time.Millisecond, func() error {
 		attempt, cancel := context.WithTimeout(ctx, patience/6)
 		defer cancel()
 		return try(attempt)

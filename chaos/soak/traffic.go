@@ -19,6 +19,7 @@ import (
 	"supercluster/chaos/clients/raw"
 	"supercluster/chaos/load"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 const shopHost = "shop.example"
@@ -153,7 +154,7 @@ func (r *run) addRollouts(proxies ...string) {
 			" rollout: {steps: [50], wait: 1s, max_errors: 50, min_requests: 5}}", n)); err != nil {
 			return err
 		}
-		return until(ctx, time.Second, func() error {
+		return wait.Poll(ctx, wait.NoTimeout, time.Second, func() error {
 			list, err := pb.NewRolloutServiceClient(u).ListRollouts(ctx, &pb.ListRolloutsRequest{})
 			if err := expect(len(list.GetRollouts()), 1, err); err != nil {
 				return err
@@ -233,7 +234,7 @@ func (r *run) addMesh(ctx context.Context) error {
 		if err := apply(ctx, dc1.admin, "{kind: intention, name: front-db, source: front, destination: db, action: "+action+"}"); err != nil {
 			return err
 		}
-		return until(ctx, pollEvery, func() error { return r.wants(status, front, "db", "/")(ctx, n) })
+		return wait.Poll(ctx, wait.NoTimeout, pollEvery, func() error { return r.wants(status, front, "db", "/")(ctx, n) })
 	})
 	r.add("service graph", "dc1", 3*time.Second, func(ctx context.Context, _ int) error {
 		graph, err := pb.NewGraphServiceClient(dc1.admin).GetServiceGraph(ctx, &pb.GetServiceGraphRequest{})

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"supercluster/internal/testutil/wait"
 )
 
 func TestMain(m *testing.M) {
@@ -162,12 +164,12 @@ func TestShape_LossIsCounted(t *testing.T) {
 				time.Sleep(time.Millisecond) // not faster than sockets take it: what they drop is not ours
 			}
 		}
-		wait(t, "the fate of every datagram", func() bool { s := w.Stats("a", "b"); return s.Lost+s.Delivered >= sent })
+		wait.For(t, 10*time.Second, "the fate of every datagram", func() bool { s := w.Stats("a", "b"); return s.Lost+s.Delivered >= sent })
 		s := w.Stats("a", "b")
 		if s.Lost < sent/5 || s.Lost > sent*2/5 || s.Delivered != s.Packets-s.Lost {
 			t.Errorf("30 %% of %d: %+v", sent, s)
 		}
-		wait(t, "what was delivered", func() bool { return int64(len(b.answers)) == sent-s.Lost })
+		wait.For(t, 10*time.Second, "what was delivered", func() bool { return int64(len(b.answers)) == sent-s.Lost })
 		if back := w.Stats("b", "a"); back.Lost != 0 {
 			t.Errorf("the other direction lost: %+v", back)
 		}
@@ -181,7 +183,7 @@ func TestShape_CutDropsWhatIsUnderWayAndHeals(t *testing.T) {
 		if _, err := a.conn.WriteToUDP([]byte("#1"), b.public); err != nil {
 			t.Fatal(err)
 		}
-		wait(t, "the datagram on its way", func() bool { return w.Stats("a", "b").Packets == 1 })
+		wait.For(t, 10*time.Second, "the datagram on its way", func() bool { return w.Stats("a", "b").Packets == 1 })
 		w.Shape("a", "b", Line{Delay: 0, Cut: true})
 		if d := a.ask(t, b, 1, 50*time.Millisecond); d != 0 {
 			t.Errorf("a question passed the cut in %v", d)
@@ -200,7 +202,7 @@ func TestShape_CutDropsWhatIsUnderWayAndHeals(t *testing.T) {
 		case <-time.After(5 * time.Second):
 			t.Error("the other direction is cut too")
 		}
-		wait(t, "the end of what was under way", func() bool { return w.Stats("a", "b").CutOff == 2 })
+		wait.For(t, 10*time.Second, "the end of what was under way", func() bool { return w.Stats("a", "b").CutOff == 2 })
 		if len(b.answers) != 0 {
 			t.Errorf("%q arrived after the cut", <-b.answers)
 		}
@@ -299,7 +301,7 @@ func TestNew_NothingIsLeftByAKill(t *testing.T) {
 	}
 	_ = cmd.Process.Signal(syscall.SIGKILL)
 	_ = cmd.Wait()
-	wait(t, "an empty namespace", func() bool { return len(inside(namespace)) == 0 })
+	wait.For(t, 10*time.Second, "an empty namespace", func() bool { return len(inside(namespace)) == 0 })
 }
 
 // inside lists the threads that are in a namespace and the descriptors that hold it.
@@ -336,13 +338,4 @@ func victim() {
 		os.Exit(1)
 	}
 	select {}
-}
-
-func wait(t *testing.T, what string, ready func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ready(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not in time", what)
-		}
-	}
 }

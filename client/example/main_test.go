@@ -10,13 +10,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -87,7 +88,7 @@ func testExample(t *testing.T, c *client.Client) {
 	if lines.Scan() || lines.Err() != nil {
 		t.Fatalf("the example ended with %q and the error %v", lines.Text(), lines.Err())
 	}
-	testregion.Eventually(t, "the deregistration", func() bool {
+	wait.For(t, time.Minute, "the deregistration", func() bool {
 		shop, err := c.Lookup(t.Context(), "shop")
 		return err == nil && len(shop.Endpoints) == 0
 	})
@@ -123,5 +124,5 @@ func testLayers(t *testing.T, c *client.Client) {
 		t.Errorf("value %v from %q, stored as %q", h.Get(), h.Origin("max"), raw.Get())
 	}
 	put(t, c, "regions/dc1", pb.Format_FORMAT_TOML, "max = 3\n")
-	testregion.Eventually(t, "the region layer", func() bool { return h.Get().Max == 3 && h.Origin("max") == "region" })
+	wait.For(t, time.Minute, "the region layer", func() bool { return h.Get().Max == 3 && h.Origin("max") == "region" })
 }

@@ -15,6 +15,7 @@ import (
 	"supercluster/client"
 	"supercluster/client/openfeature"
 	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/wait"
 )
 
 // The SDK starts a goroutine when it is imported, and another after each Shutdown.
@@ -85,7 +86,7 @@ func TestVectors(t *testing.T) {
 	check(t, err)
 	put := func(definition json.RawMessage) {
 		revision := region.Commit("flag", testregion.JSON("f", string(definition)))
-		testregion.Eventually(t, "the flag", func() bool { return set.Status().Revision == revision })
+		wait.For(t, time.Minute, "the flag", func() bool { return set.Status().Revision == revision })
 	}
 	for _, vector := range vectors.Cases {
 		put(vector.Flag)
@@ -113,7 +114,7 @@ func TestVectors(t *testing.T) {
 
 func awaitState(t *testing.T, sdk *of.Client, state of.State) {
 	t.Helper()
-	testregion.Eventually(t, "the state "+string(state), func() bool { return sdk.State() == state })
+	wait.For(t, time.Minute, "the state "+string(state), func() bool { return sdk.State() == state })
 }
 
 func TestProvider_WithTheSDK(t *testing.T) {
@@ -164,7 +165,7 @@ func TestProvider_RecoversAndRestarts(t *testing.T) {
 	awaitState(t, of.NewDefaultClient(), of.ReadyState)
 	follows := func(variant string) {
 		putCheckout(region, variant)
-		testregion.Eventually(t, "the change", func() bool { return p.BooleanEvaluation(t.Context(), "checkout", false, nil).Variant == variant })
+		wait.For(t, time.Minute, "the change", func() bool { return p.BooleanEvaluation(t.Context(), "checkout", false, nil).Variant == variant })
 	}
 	follows("on")
 	follows("off")

@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/internal/testutil/wait"
 )
 
 func instanceID(port int) string { return fmt.Sprint("i", port) }
@@ -51,7 +52,7 @@ func (r *region) removeInstance(t *testing.T, service string, port int) {
 func (r *region) setHealth(t *testing.T, service string, port int, health pb.Health) {
 	t.Helper()
 	target := &pb.HeartbeatTarget{Tenant: tenant, Service: service, Instance: instanceID(port), Health: health}
-	must(t, poll(func() error {
+	must(t, wait.Poll(context.Background(), patience, pollInterval, func() error {
 		response, err := pb.NewRegistryServiceClient(r.admin).Heartbeat(t.Context(), &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{target}})
 		if len(response.GetUnknown()) > 0 {
 			return fmt.Errorf("%s/%s has no TTL check", service, target.Instance)
@@ -79,7 +80,7 @@ func (r *region) instances(ctx context.Context, service string, health pb.Health
 
 func (r *region) awaitPassing(t *testing.T, service string, matches func(ports []int) bool) {
 	t.Helper()
-	must(t, poll(func() error {
+	must(t, wait.Poll(context.Background(), patience, pollInterval, func() error {
 		ports, err := r.instances(t.Context(), service, pb.Health_HEALTH_PASSING)
 		if err == nil && !matches(ports) {
 			return fmt.Errorf("the passing instances of %s have the ports %v", service, ports)

@@ -1,11 +1,14 @@
 package scenario
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"testing"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // fleet is one driver for each library.
@@ -58,7 +61,7 @@ func (f fleet) each(t *testing.T, step func(*driver) error) {
 func (f fleet) eventually(t *testing.T, check func(*driver) error) {
 	t.Helper()
 	f.each(t, func(d *driver) error {
-		if err := poll(func() error { return check(d) }); err != nil {
+		if err := wait.Poll(context.Background(), patience, pollInterval, func() error { return check(d) }); err != nil {
 			return fmt.Errorf("%w; reported errors: %.1000s", err, encode(d.reported()))
 		}
 		return nil

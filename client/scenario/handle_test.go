@@ -1,10 +1,13 @@
 package scenario
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // handle is the same handle in every driver of a fleet. It records what the drivers should see and
@@ -115,7 +118,7 @@ func (h *handle) ages(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return poll(func() error {
+		return wait.Poll(context.Background(), patience, pollInterval, func() error {
 			got, err := h.get(d)
 			if err == nil && (got.Connected || got.AgeMS < before.AgeMS+1000) {
 				return fmt.Errorf("the age was %.0f ms, and the status is now %.400s", before.AgeMS, encode(got))

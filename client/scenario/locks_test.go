@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/internal/testutil/wait"
 )
 
 // longTTL, in milliseconds, exceeds patience, so that no wait of a scenario ends by an expiry.
@@ -21,7 +22,7 @@ func (d *driver) emits(handle string, want ...any) error {
 	for _, value := range want {
 		texts = append(texts, encode(value))
 	}
-	return poll(func() error {
+	return wait.Poll(context.Background(), patience, pollInterval, func() error {
 		if got := d.changesOf(handle); !slices.Equal(got, texts) {
 			return fmt.Errorf("%s has the events %v, want %v; reported errors: %.1000s", handle, got, texts, encode(d.reported()))
 		}
@@ -52,7 +53,7 @@ func (r *region) enqueue(t *testing.T, d *driver, name, handle string, more obje
 	before, err := queue(r.admin, name)
 	must(t, err)
 	must(t, d.call(with(object{"op": "acquire", "name": name, "handle": handle, "ttl_ms": longTTL}, more), nil))
-	must(t, poll(func() error {
+	must(t, wait.Poll(context.Background(), patience, pollInterval, func() error {
 		all, err := queue(r.admin, name)
 		if len(all) <= len(before) {
 			return errors.Join(err, fmt.Errorf("%s: %s has not joined the queue: %v", d.name, handle, d.changesOf(handle)))
@@ -94,7 +95,7 @@ func (s *suite) locks(t *testing.T) {
 		revoked := s.enqueue(t, d, name, "second", nil)
 		_, err := pb.NewLeaseServiceClient(s.admin).RevokeLease(t.Context(), &pb.RevokeLeaseRequest{Tenant: tenant, Id: revoked.GetLease()})
 		must(t, err)
-		must(t, poll(func() error { return s.contenders(name, 2) }))
+		must(t, wait.Poll(context.Background(), patience, pollInterval, func() error { return s.contenders(name, 2) }))
 		all, err := queue(s.admin, name)
 		must(t, errors.Join(err, d.emits("second"), fenced(d, name, first.GetToken(), true), fenced(d, name, all[1].GetToken(), false)))
 
@@ -185,7 +186,7 @@ func (s *suite) lockFailover(t *testing.T) {
 		waiters[d] = healthy.enqueue(t, d, "app/failover/"+d.name, "waiter", nil)
 		must(t, d.emits("holder", holders[d].GetToken()))
 	}
-	must(t, poll(s.nodes[victim].process.Pause))
+	must(t, wait.Poll(context.Background(), patience, pollInterval, s.nodes[victim].process.Pause))
 	frozen := time.Now()
 	clients.eventually(t, func(d *driver) error {
 		asked := time.Now()
@@ -222,7 +223,7 @@ func (s *suite) leaseLoss(t *testing.T) {
 	}
 	clients.eventually(t, seen(1))
 	for _, n := range s.nodes {
-		must(t, poll(n.process.Pause))
+		must(t, wait.Poll(context.Background(), patience, pollInterval, n.process.Pause))
 	}
 	clients.eventually(t, seen(2))
 	s.recoverNodes(t)

@@ -95,20 +95,7 @@ func TestScenarios(t *testing.T) {
 // patience limits every wait. It is far longer than any step takes, even on a busy machine.
 const patience = 90 * time.Second
 
-// poll calls check until it succeeds. After patience, it returns the last error.
-func poll(check func() error) error {
-	deadline := time.Now().Add(patience)
-	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		err := check()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("after %v: %w", patience, err)
-		}
-		time.Sleep(pause)
-	}
-}
+const pollInterval = 20 * time.Millisecond
 
 func must(t *testing.T, err error) {
 	t.Helper()

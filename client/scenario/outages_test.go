@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // killedServers kills the leader, and then each node in turn, while transactions are written. Every
@@ -96,7 +98,7 @@ func (s *suite) lostMajority(t *testing.T) {
 	survivor, third := s.nodes[(leader+1)%3], s.nodes[(leader+2)%3]
 	h := s.connect(t, s.startingWith(leader)).watch(t, name, 0)
 
-	must(t, poll(survivor.process.Pause))
+	must(t, wait.Poll(context.Background(), patience, pollInterval, survivor.process.Pause))
 	healthy := &region{admin: s.nodes[leader].admin}
 	for n := 1; n <= 20; n++ {
 		_, err := healthy.commit(t.Context(), object{name: n})
@@ -127,7 +129,7 @@ func (s *suite) frozenServer(t *testing.T) {
 	s.put(t, name, 1) // arrives on the stream, which proves that it is open
 	h.reaches(t, 1)
 
-	must(t, poll(s.nodes[victim].process.Pause))
+	must(t, wait.Poll(context.Background(), patience, pollInterval, s.nodes[victim].process.Pause))
 	healthy := &region{admin: s.nodes[(victim+1)%len(s.nodes)].admin}
 	for n := 2; n <= 4; n++ {
 		var err error
@@ -281,7 +283,7 @@ func (s *suite) revokedToken(t *testing.T) {
 	})
 	h, unaffected := clients.watch(t, name, "before"), s.clients.watch(t, name, "before")
 	for i := range clients {
-		must(t, poll(func() error { return cacheContains(cacheFile(dir, i), "before") }))
+		must(t, wait.Poll(context.Background(), patience, pollInterval, func() error { return cacheContains(cacheFile(dir, i), "before") }))
 	}
 
 	s.cli(t, "", "token", "revoke", "leaked", "-t", tenant)

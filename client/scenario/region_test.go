@@ -18,6 +18,7 @@ import (
 	"supercluster/client"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -182,7 +183,7 @@ func (r *region) settle(t *testing.T) *pb.GetStatusResponse {
 	t.Helper()
 	var leader *pb.GetStatusResponse
 	var applied uint64
-	must(t, poll(func() error {
+	must(t, wait.Poll(context.Background(), patience, pollInterval, func() error {
 		var all []*pb.GetStatusResponse
 		for _, n := range r.nodes {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

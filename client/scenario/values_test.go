@@ -1,12 +1,14 @@
 package scenario
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // formats changes the stored format of one entry under an open handle.
@@ -202,6 +204,6 @@ func (s *suite) corruptCache(t *testing.T) {
 	clients.watch(t, "app/corrupt", "current")
 	clients.reports(t, "cache")
 	for i := range clients {
-		must(t, poll(func() error { return cacheContains(cacheFile(dir, i), "current") }))
+		must(t, wait.Poll(context.Background(), patience, pollInterval, func() error { return cacheContains(cacheFile(dir, i), "current") }))
 	}
 }

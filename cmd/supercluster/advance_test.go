@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 )
 
 // testAdvance raises the revision, which makes a commit without events and a gap. Every consumer of
@@ -65,7 +66,7 @@ func testAdvance(t *testing.T, d *devRegions, regions []regionClient) {
 	if check(err); services.GetHeader().GetRevision() < far {
 		t.Errorf("the view is at revision %d", services.GetHeader().GetRevision())
 	}
-	testreceiver.Eventually(t, "the other region reaches the revision", func() bool {
+	wait.For(t, time.Minute, "the other region reaches the revision", func() bool {
 		_, err := regions[1].get(ctx, name, &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_SESSION, Session: advanced.GetHeader().GetSessionToken()})
 		return err == nil
 	})
@@ -77,7 +78,7 @@ func testAdvance(t *testing.T, d *devRegions, regions []regionClient) {
 	if got := receiver.Await("advance/b"); !slices.Equal(got[:2], []string{"config.put advance/a", "config.put advance/b"}) {
 		t.Errorf("the receiver accepted %q", got)
 	}
-	testreceiver.Eventually(t, "the other region imports the write", func() bool {
+	wait.For(t, time.Minute, "the other region imports the write", func() bool {
 		got, _ := regions[1].get(ctx, name, nil)
 		return string(got.GetConfig().GetValue()) == "2"
 	})

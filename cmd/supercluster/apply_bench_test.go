@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // BenchmarkApply_ServerCPU applies 300 and 3,000 routes, each with a limit, to new servers. It reports
@@ -46,10 +48,8 @@ func applyCPU(b *testing.B, routes int) time.Duration {
 		_ = server.Process.Kill()
 		_ = server.Wait()
 	}()
-	for end := time.Now().Add(time.Minute); !strings.Contains(out.String(), "\nready in "); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			b.Fatalf("the server is not ready:\n%s", out)
-		}
+	if !wait.Until(time.Minute, 10*time.Millisecond, func() bool { return strings.Contains(out.String(), "\nready in ") }) {
+		b.Fatalf("the server is not ready:\n%s", out)
 	}
 	var file strings.Builder
 	for i := range routes {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // callout is a process of `supercluster auth` or `supercluster waf`.
@@ -35,10 +36,8 @@ func startCallout(t *testing.T, server string, args ...string) callout {
 // awaitLog waits until the log has a text so many times.
 func (c callout) awaitLog(text string, count int) {
 	c.t.Helper()
-	for end := time.Now().Add(time.Minute); strings.Count(c.log.String(), text) < count; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			c.t.Fatalf("the log does not have %q %d times:\n%s", text, count, c.log.String())
-		}
+	if !wait.Until(time.Minute, 10*time.Millisecond, func() bool { return strings.Count(c.log.String(), text) >= count }) {
+		c.t.Fatalf("the log does not have %q %d times:\n%s", text, count, c.log.String())
 	}
 }
 

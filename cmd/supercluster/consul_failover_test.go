@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,23 +16,15 @@ func TestRegions_PreparedQueryFailover(t *testing.T) {
 	d, _ := startRegions(t, 3, map[string][]string{"dns-tenant": {"default"}})
 	dc1, ctx := d.all[0], within(t, 2*time.Minute)
 	side := func(r *devRegion) consulSide { return consulSide{url: "http://" + r.config.Listen.HTTP} }
-	until := func(want string, get func() string) {
-		t.Helper()
-		for got := get(); !strings.Contains(got, want); got = get() {
-			if time.Sleep(50 * time.Millisecond); ctx.Err() != nil {
-				t.Fatalf("want %s in %s", want, got)
-			}
-		}
-	}
 	resolves := func(name string, region int) {
 		t.Helper()
-		until(fmt.Sprint("127.0.9.", region), func() string {
+		awaitText(t, fmt.Sprint("127.0.9.", region), func() string {
 			return fmt.Sprint(mdns.ExchangeContext(ctx, new(mdns.Msg).SetQuestion(name, mdns.TypeA), dc1.config.Listen.DNS))
 		})
 	}
 	selects := func(query string, region int) {
 		t.Helper()
-		until(fmt.Sprintf(`"Datacenter":"dc%d","Failovers"`, region), func() string { return askCatalog(ctx, dc1, "/v1/query/"+query+"/execute", "").body })
+		awaitText(t, fmt.Sprintf(`"Datacenter":"dc%d","Failovers"`, region), func() string { return askCatalog(ctx, dc1, "/v1/query/"+query+"/execute", "").body })
 		resolves(query+".query.consul.", region)
 	}
 	create := func(name, failover string) {
@@ -54,5 +45,5 @@ func TestRegions_PreparedQueryFailover(t *testing.T) {
 	d.all[near-1].end()
 	selects("listed", far)
 	selects("nearest", far)
-	until(`"Failovers":2`, func() string { return askCatalog(ctx, dc1, "/v1/query/listed/execute?consistent", "").body })
+	awaitText(t, `"Failovers":2`, func() string { return askCatalog(ctx, dc1, "/v1/query/listed/execute?consistent", "").body })
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // lockRegion is a region of three processes whose Consul API a test uses.
@@ -159,9 +160,7 @@ func (r lockRegion) checkOutage(leader int, kept, deletedAt string) {
 			r.Errorf("after a restart, %s is %d %s at index %s, want %s", path, status, text, index, want)
 		}
 	}
-	for deadline := time.Now().Add(time.Minute); !r.acquire(leader, "abandoned", kept); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.Fatal("the lock delay does not end")
-		}
+	if !wait.Until(time.Minute, 50*time.Millisecond, func() bool { return r.acquire(leader, "abandoned", kept) }) {
+		r.Fatal("the lock delay does not end")
 	}
 }

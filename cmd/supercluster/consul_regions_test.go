@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // catalogResponse is a response of a region's Consul API.
@@ -62,13 +64,15 @@ func TestRegions_ConsulCatalog(t *testing.T) {
 	}
 	until := func(r *devRegion, path string, holds func(catalogResponse) bool) catalogResponse {
 		t.Helper()
-		for ; ; time.Sleep(20 * time.Millisecond) {
-			if res := askCatalog(ctx, r, path, ""); res.status == http.StatusOK && holds(res) {
-				return res
-			} else if ctx.Err() != nil {
-				t.Fatalf("%s: got %d %v %s", path, res.status, res.header, res.body)
-			}
+		var res catalogResponse
+		done := func() bool {
+			res = askCatalog(ctx, r, path, "")
+			return res.status == http.StatusOK && holds(res)
 		}
+		if !wait.Until(2*time.Minute, 20*time.Millisecond, done) {
+			t.Fatalf("%s: got %d %v %s", path, res.status, res.header, res.body)
+		}
+		return res
 	}
 	register := func(r *devRegion, address string) {
 		want(r, "/v1/catalog/register", `{"Node": "Host_1", "Address": "`+address+`", "Service": {"Service": "Web", "Port": 80}}`, "")

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // demoRun is a running `supercluster dev --demo`.
@@ -75,10 +76,10 @@ func (d *demoRun) end(signal syscall.Signal) error {
 
 func (d *demoRun) until(what string, holds func() bool) {
 	d.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) || strings.Contains(d.out.String(), "\nerror: ") {
-			d.Fatalf("gave up waiting until %s:\n%s", what, d.out.String())
-		}
+	var ok bool
+	wait.Until(time.Minute, 50*time.Millisecond, func() bool { ok = holds(); return ok || strings.Contains(d.out.String(), "\nerror: ") })
+	if !ok {
+		d.Fatalf("gave up waiting until %s:\n%s", what, d.out.String())
 	}
 }
 

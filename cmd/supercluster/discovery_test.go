@@ -13,6 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // serveRecords answers each question for A records with some addresses, and returns its own address.
@@ -52,16 +53,16 @@ func TestDiscovery_LeaderIsKilled(t *testing.T) {
 	c := webhookCLI{t, []string{"--server", strings.Join(d.region.GRPC, ",")}}
 	await := func(pattern, command string) string {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-			var out lockedBuffer
-			run(t.Context(), append(strings.Fields(command), c.flags...), strings.NewReader(""), &out, &out)
-			if regexp.MustCompile(pattern).MatchString(out.String()) {
-				return out.String()
-			}
-			if time.Now().After(end) {
-				t.Fatalf("%s: want %q:\n%s", command, pattern, out.String())
-			}
+		var out *lockedBuffer
+		done := func() bool {
+			out = &lockedBuffer{}
+			run(t.Context(), append(strings.Fields(command), c.flags...), strings.NewReader(""), out, out)
+			return regexp.MustCompile(pattern).MatchString(out.String())
 		}
+		if !wait.Until(time.Minute, 20*time.Millisecond, done) {
+			t.Fatalf("%s: want %q:\n%s", command, pattern, out.String())
+		}
+		return out.String()
 	}
 
 	var records atomic.Int32

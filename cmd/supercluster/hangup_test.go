@@ -27,14 +27,5 @@ func cmdHangup(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	before := len(p.out.String())
 	ts.Check(p.cmd.Process.Signal(syscall.SIGHUP))
-	for end := time.Now().Add(15 * time.Second); !want.MatchString(p.out.String()[before:]); time.Sleep(5 * time.Millisecond) {
-		select {
-		case <-p.done:
-			ts.Fatalf("SIGHUP ended it: %v\n%s", p.err, p.out.String())
-		default:
-		}
-		if time.Now().After(end) {
-			ts.Fatalf("after SIGHUP it did not say %q:\n%s", args[1], p.out.String())
-		}
-	}
+	p.awaitOutput(ts, 15*time.Second, before, want)
 }

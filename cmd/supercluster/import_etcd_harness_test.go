@@ -148,13 +148,6 @@ func (r importRegion) wantOrder(names ...string) {
 	}
 }
 
-func (r importRegion) until(what string, done func() bool) {
-	r.t.Helper()
-	if err := procs.WaitUntil(within(r.t, time.Minute), what, func(context.Context) bool { return done() }); err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 // importLink forwards connections, except while it is cut.
 type importLink struct {
 	address string

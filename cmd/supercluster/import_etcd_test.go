@@ -19,6 +19,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 	"supercluster/internal/tlsfiles"
 	"supercluster/migrate/etcd"
 )
@@ -235,7 +236,7 @@ func testImportFollow(r importRegion, s importSource) {
 	s.fill("/bulk/", 1100, 10)
 	s.put("/leader", "a", clientv3.WithLease(short))
 	finish := r.follows("--etcd-endpoints " + s.endpoint)
-	r.until("the copy", func() bool { return r.key("/leader") != nil })
+	wait.For(r.t, time.Minute, "the copy", func() bool { return r.key("/leader") != nil })
 	// The copy would expire before this lease if it were not renewed.
 	witness := importOK(pb.NewLeaseServiceClient(r.conn).GrantLease(ctx, &pb.GrantLeaseRequest{
 		Namespace: r.namespace, Ttl: importOK(pb.NewLeaseServiceClient(r.conn).GetLease(ctx, &pb.GetLeaseRequest{Namespace: r.namespace, Id: int64(short)})).GetLease().GetTtl(),
@@ -245,12 +246,12 @@ func testImportFollow(r importRegion, s importSource) {
 	queue := s.contend("/lock")
 	importOK(s.Delete(ctx, "/bulk/", clientv3.WithPrefix()))
 	s.put("/big", strings.Repeat("x", 1400_000))
-	r.until("the changes", func() bool { return r.key("/big") != nil })
+	wait.For(r.t, time.Minute, "the changes", func() bool { return r.key("/big") != nil })
 	if r.key("/txn/000000").GetModifyRevision() != r.key("/txn/000099").GetModifyRevision() || len(r.list("/bulk/").GetKvs()) != 0 {
 		t.Error("a transaction was split, or a deletion was lost")
 	}
 	r.wantOrder(queue...)
-	r.until("the witness", func() bool { return r.ttl(clientv3.LeaseID(witness)) == 0 })
+	wait.For(r.t, time.Minute, "the witness", func() bool { return r.ttl(clientv3.LeaseID(witness)) == 0 })
 	if r.key("/leader").GetLease() != int64(short) {
 		t.Error("a lease that is alive in the source has expired")
 	}
@@ -309,19 +310,19 @@ func testImportOutage(r importRegion, s importSource) {
 	t, first, second := r.t, startImportLink(r.t, s.endpoint), startImportLink(r.t, s.endpoint)
 	s.put("/o/gone", "1")
 	finish := r.follows("--prefix /o/ --etcd-endpoints " + first.address + "," + second.address)
-	r.until("the copy", func() bool { return r.key("/o/gone") != nil })
+	wait.For(r.t, time.Minute, "the copy", func() bool { return r.key("/o/gone") != nil })
 	s.put("/o/watched", "1")
-	r.until("the watch", func() bool { return r.key("/o/watched") != nil })
+	wait.For(r.t, time.Minute, "the watch", func() bool { return r.key("/o/watched") != nil })
 	first.cut(true)
 	s.put("/o/failover", "1")
-	r.until("the second endpoint", func() bool { return r.key("/o/failover") != nil })
+	wait.For(r.t, time.Minute, "the second endpoint", func() bool { return r.key("/o/failover") != nil })
 
 	second.cut(true)
 	importOK(s.Delete(t.Context(), "/o/gone"))
 	queue := s.contend("/o/lock")
 	s.compact()
 	first.cut(false)
-	r.until("the resync", func() bool { return r.key(queue[2]) != nil && r.key("/o/gone") == nil })
+	wait.For(r.t, time.Minute, "the resync", func() bool { return r.key(queue[2]) != nil && r.key("/o/gone") == nil })
 	r.wantOrder(queue...)
 
 	r.put("/o/early", "1") // a client that has moved too early
@@ -366,11 +367,11 @@ func testImportAhead(r, source importRegion) {
 	source.t = r.t
 	source.put("/ahead/a", "1")
 	finish := r.follows("--prefix /ahead/ --etcd-endpoints " + source.etcd)
-	r.until("the copy", func() bool { return r.key("/ahead/a") != nil })
+	wait.For(r.t, time.Minute, "the copy", func() bool { return r.key("/ahead/a") != nil })
 	const jump = 5 * etcd.DefaultMargin
 	importOK(pb.NewKVServiceClient(source.conn).AdvanceRevision(r.t.Context(), &pb.AdvanceRevisionRequest{Revision: jump}))
 	source.put("/ahead/b", "1")
-	r.until("the change", func() bool { return r.key("/ahead/b") != nil })
+	wait.For(r.t, time.Minute, "the change", func() bool { return r.key("/ahead/b") != nil })
 	if report, code := finish(); code != 0 || r.key("/ahead/b").GetModifyRevision() <= jump+etcd.DefaultMargin/2 {
 		r.t.Errorf("exit %d: %+v, %v", code, report, r.key("/ahead/b"))
 	}

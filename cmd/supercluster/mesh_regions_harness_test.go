@@ -23,6 +23,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/workload"
 )
 
@@ -69,14 +70,13 @@ func (r meshRegion) shows(line, want string) {
 // awaitText waits until the result of a function contains a text.
 func awaitText(t *testing.T, want string, get func() string) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		got := get()
-		if strings.Contains(got, want) {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("got %q, want %q", got, want)
-		}
+	var got string
+	done := func() bool {
+		got = get()
+		return strings.Contains(got, want)
+	}
+	if !wait.Until(time.Minute, 10*time.Millisecond, done) {
+		t.Fatalf("got %q, want %q", got, want)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"supercluster/internal/testutil/testotlp"
+	"supercluster/internal/testutil/wait"
 )
 
 // exported describes each metric, log record and span that a collector has received in one line.
@@ -52,14 +53,13 @@ func TestOTLP(t *testing.T) {
 	// exported PREFIX waits for a line of the function exported.
 	cmds["exported"] = func(ts *testscript.TestScript, _ bool, args []string) {
 		want := strings.Join(args, " ")
-		for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-			lines := exported(c)
-			if slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, want) }) {
-				return
-			}
-			if time.Now().After(end) {
-				ts.Fatalf("the collector has not received %q:\n%s", want, strings.Join(lines, "\n"))
-			}
+		var lines []string
+		done := func() bool {
+			lines = exported(c)
+			return slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, want) })
+		}
+		if !wait.Until(time.Minute, 20*time.Millisecond, done) {
+			ts.Fatalf("the collector has not received %q:\n%s", want, strings.Join(lines, "\n"))
 		}
 	}
 	// put TRACE URL BODY writes as part of a trace.

@@ -19,6 +19,7 @@ import (
 	"supercluster/chaos/disk"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/tests3"
+	"supercluster/internal/testutil/wait"
 )
 
 // drill is a server that is backed up, lost and restored.
@@ -62,15 +63,17 @@ func (d *drill) run(args ...string) (string, error) {
 // await runs a command until it succeeds with output that matches, and returns the match.
 func (d *drill) await(pattern string, args ...string) string {
 	d.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		out, err := d.run(args...)
-		if found := regexp.MustCompile(pattern).FindString(out); err == nil && found != "" {
-			return found
-		}
-		if time.Now().After(end) || d.region.Servers[0].Exited() {
-			d.Fatalf("%v: %s\n%s", args, out, d.region.Servers[0].Tail())
-		}
+	var out, found string
+	var err error
+	wait.Until(time.Minute, 50*time.Millisecond, func() bool {
+		out, err = d.run(args...)
+		found = regexp.MustCompile(pattern).FindString(out)
+		return err == nil && found != "" || d.region.Servers[0].Exited()
+	})
+	if err != nil || found == "" {
+		d.Fatalf("%v: %s\n%s", args, out, d.region.Servers[0].Tail())
 	}
+	return found
 }
 
 // fill writes config entries of 104 random letters, a hundred in a transaction.

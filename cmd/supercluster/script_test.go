@@ -24,6 +24,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/internal/tlsfiles"
 )
 
@@ -210,18 +211,27 @@ func launch(ts *testscript.TestScript, out io.Writer, args ...string) *proc {
 	return p
 }
 
-// await waits for a text in the output of a process.
-func await(ts *testscript.TestScript, p *proc, text string) {
-	for end := time.Now().Add(20 * time.Second); !strings.Contains(p.out.String(), text); time.Sleep(5 * time.Millisecond) {
+// awaitOutput waits until the output after the offset matches. It fails early if the process ends.
+func (p *proc) awaitOutput(ts *testscript.TestScript, timeout time.Duration, offset int, want *regexp.Regexp) {
+	matches := func() bool { return want.MatchString(p.out.String()[offset:]) }
+	ended := func() bool {
 		select {
 		case <-p.done:
-			ts.Fatalf("ended before it said %q: %v\n%s", text, p.err, p.out.String())
+			return true
 		default:
-		}
-		if time.Now().After(end) {
-			ts.Fatalf("did not say %q in time\n%s", text, p.out.String())
+			return false
 		}
 	}
+	if !wait.Until(timeout, 5*time.Millisecond, func() bool { return matches() || ended() }) {
+		ts.Fatalf("did not say %q in time:\n%s", want, p.out.String())
+	} else if !matches() {
+		ts.Fatalf("ended before it said %q: %v\n%s", want, p.err, p.out.String())
+	}
+}
+
+// await waits for a text in the output of a process.
+func await(ts *testscript.TestScript, p *proc, text string) {
+	p.awaitOutput(ts, 20*time.Second, 0, regexp.MustCompile(regexp.QuoteMeta(text)))
 }
 
 func cmdDev(ts *testscript.TestScript, _ bool, args []string) {
@@ -323,10 +333,8 @@ func cmdSaid(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := regexp.Compile(args[1])
 	ts.Check(err)
 	p := newest(ts, args[0])
-	for end := time.Now().Add(15 * time.Second); !want.MatchString(p.out.String()); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			ts.Fatalf("%s never said %q:\n%s", args[0], args[1], p.out.String())
-		}
+	if !wait.Until(15*time.Second, 5*time.Millisecond, func() bool { return want.MatchString(p.out.String()) }) {
+		ts.Fatalf("%s never said %q:\n%s", args[0], args[1], p.out.String())
 	}
 }
 
@@ -339,17 +347,14 @@ func cmdBackend(ts *testscript.TestScript, _ bool, args []string) {
 func cmdEventually(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := regexp.Compile("(?m)" + args[0])
 	ts.Check(err)
-	end := time.Now().Add(time.Minute)
-	for {
-		p := launch(ts, nil, args[1:]...)
+	var p *proc
+	done := func() bool {
+		p = launch(ts, nil, args[1:]...)
 		<-p.done
-		if want.MatchString(p.out.String()) {
-			return
-		}
-		if time.Now().After(end) {
-			ts.Fatalf("never matched %q; the last output:\n%s\n%s", args[0], p.out.String(), serversSaid(ts))
-		}
-		time.Sleep(20 * time.Millisecond)
+		return want.MatchString(p.out.String())
+	}
+	if !wait.Until(time.Minute, 20*time.Millisecond, done) {
+		ts.Fatalf("never matched %q; the last output:\n%s\n%s", args[0], p.out.String(), serversSaid(ts))
 	}
 }
 
@@ -386,15 +391,14 @@ func cmdWatch(ts *testscript.TestScript, _ bool, args []string) {
 func cmdWaitFor(ts *testscript.TestScript, _ bool, args []string) {
 	want, err := regexp.Compile("(?m)" + args[1])
 	ts.Check(err)
-	for end := time.Now().Add(15 * time.Second); ; time.Sleep(5 * time.Millisecond) {
-		data, err := os.ReadFile(ts.MkAbs(args[0]))
+	var data []byte
+	done := func() bool {
+		data, err = os.ReadFile(ts.MkAbs(args[0]))
 		ts.Check(err)
-		if want.Match(data) {
-			return
-		}
-		if time.Now().After(end) {
-			ts.Fatalf("%s never matched %q:\n%s", args[0], args[1], data)
-		}
+		return want.Match(data)
+	}
+	if !wait.Until(15*time.Second, 5*time.Millisecond, done) {
+		ts.Fatalf("%s never matched %q:\n%s", args[0], args[1], data)
 	}
 }
 
@@ -433,16 +437,15 @@ func cmdAnswers(ts *testscript.TestScript, _ bool, args []string) {
 		req.Header.Set("x-api-key", strings.TrimSpace(ts.ReadFile(args[2])))
 	}
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	for end := time.Now().Add(15 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		r, err := client.Do(req)
+	var r *http.Response
+	done := func() bool {
+		r, err = client.Do(req)
 		ts.Check(err)
 		r.Body.Close()
-		if strconv.Itoa(r.StatusCode) == args[0] {
-			return
-		}
-		if time.Now().After(end) {
-			ts.Fatalf("%s still answers %s", args[1], r.Status)
-		}
+		return strconv.Itoa(r.StatusCode) == args[0]
+	}
+	if !wait.Until(15*time.Second, 10*time.Millisecond, done) {
+		ts.Fatalf("%s still answers %s", args[1], r.Status)
 	}
 }
 

@@ -14,10 +14,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testotlp"
 	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 )
 
 // canaryRun uses secrets in three regions, and collects everything that must not contain their values.
@@ -150,13 +152,13 @@ func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
 	c.cli(0, 0, "", "secret", "rekey")
 	c.cli(0, 0, "", "secret", "rekey", "--master")
 	generated := c.reveal(0, "rotated")
-	testreceiver.Eventually(t, "the copies in dc3", func() bool { return c.reveal(2, "db/main") == c.value && c.reveal(2, "rotated") == generated })
-	testreceiver.Eventually(t, "the webhook", func() bool { return strings.Contains(fmt.Sprint(receiver.Accepted()), "rotated") })
+	wait.For(t, time.Minute, "the copies in dc3", func() bool { return c.reveal(2, "db/main") == c.value && c.reveal(2, "rotated") == generated })
+	wait.For(t, time.Minute, "the webhook", func() bool { return strings.Contains(fmt.Sprint(receiver.Accepted()), "rotated") })
 	c.mistakes()
 	c.cli(0, 0, "", "diff", "secret", "db/main")
 	c.cli(0, 0, "", "secret", "destroy", "by-vault")
 	for region, r := range d.all {
-		testreceiver.Eventually(t, "the control entry in "+r.config.Region, func() bool {
+		wait.For(t, time.Minute, "the control entry in "+r.config.Region, func() bool {
 			var entry lockedBuffer
 			client(t, &entry, r.config.Listen.GRPC, "", "config", "get", "control")
 			return strings.Contains(entry.String(), c.control)
@@ -170,7 +172,7 @@ func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
 		c.cli(region, 0, "", "support-bundle", "--out", filepath.Join(dir, "bundle.tar.gz"))
 		dumpBackups(t, dir)
 	}
-	testreceiver.Eventually(t, "the traces", func() bool { return strings.Contains(strings.Join(exported(collector), "\n"), "RevealSecret") })
+	wait.For(t, time.Minute, "the traces", func() bool { return strings.Contains(strings.Join(exported(collector), "\n"), "RevealSecret") })
 
 	// Each source has a text that it must contain.
 	sources := map[string][2]string{"responses and errors": {c.seen.String(), "reveal"}}

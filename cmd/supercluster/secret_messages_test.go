@@ -3,7 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // says runs a command, and checks its exit code and a part of its output.
@@ -17,15 +16,10 @@ func (s secretCLI) says(t *testing.T, line string, wantCode int, want string) {
 // eventuallySays repeats a command until its output has a part.
 func (s secretCLI) eventuallySays(t *testing.T, line, want string) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	awaitText(t, want, func() string {
 		out, text, _ := s.run(t, "", strings.Fields(line)...)
-		if strings.Contains(out+text, want) {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: %q lacks %q", line, out+text, want)
-		}
-	}
+		return out + text
+	})
 }
 
 func (s secretCLI) testMessages(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -76,10 +77,8 @@ func (s secretSite) run(line string, texts ...string) {
 // until waits until the text that got returns contains want.
 func (s secretSite) until(want string, got func() string) {
 	s.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(got(), want); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("%s: got %.300s, want %.300s", s.config.Region, got(), want)
-		}
+	if !wait.Until(time.Minute, 10*time.Millisecond, func() bool { return strings.Contains(got(), want) }) {
+		s.t.Fatalf("%s: got %.300s, want %.300s", s.config.Region, got(), want)
 	}
 }
 

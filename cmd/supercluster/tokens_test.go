@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/rbac"
 )
 
@@ -74,10 +75,9 @@ func (n *plainNode) whileServing(t *testing.T, fn func()) {
 			t.Errorf("the server failed: %s", n.seen.String())
 		}
 	}()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(out.String(), "ready in"); time.Sleep(5 * time.Millisecond) {
-		if len(code) > 0 || time.Now().After(deadline) {
-			t.Fatalf("the server is not ready: %s", n.seen.String())
-		}
+	ready := func() bool { return strings.Contains(out.String(), "ready in") }
+	if wait.Until(time.Minute, 5*time.Millisecond, func() bool { return ready() || len(code) > 0 }); !ready() {
+		t.Fatalf("the server is not ready: %s", n.seen.String())
 	}
 	fn()
 }

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // collector takes spans as an OTLP collector does and remembers which trace each belongs to.
@@ -134,10 +135,8 @@ func TestTrace_ACallThroughAProxyIsOneTrace(t *testing.T) {
 	c, url := collect(t)
 	cmds := commands()
 	cmds["traced"] = func(ts *testscript.TestScript, _ bool, names []string) {
-		for end := time.Now().Add(20 * time.Second); !c.joined(names...); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(end) {
-				ts.Fatalf("no trace has spans of both: %q", c.traces)
-			}
+		if !wait.Until(20*time.Second, 20*time.Millisecond, func() bool { return c.joined(names...) }) {
+			ts.Fatalf("no trace has spans of both: %q", c.traces)
 		}
 	}
 	t.Run("script", func(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // vaultEndpoint is a server of the Vault API, ours or Vault's.
@@ -117,11 +119,12 @@ func (d *vaultDev) cli(t *testing.T, in, command string) string {
 // audited waits for the audit entries of a request, and returns them.
 func (d *vaultDev) audited(t *testing.T, id string) (entries []map[string]any) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); len(entries) == 0; time.Sleep(10 * time.Millisecond) {
-		if err := json.Unmarshal([]byte(d.cli(t, "", "audit list -o json --call "+id)), &entries); err != nil || time.Now().After(end) {
-			t.Fatalf("no audit entry for %s: %v", id, err)
+	wait.For(t, time.Minute, "the audit entry of "+id, func() bool {
+		if err := json.Unmarshal([]byte(d.cli(t, "", "audit list -o json --call "+id)), &entries); err != nil {
+			t.Fatal(err)
 		}
-	}
+		return len(entries) > 0
+	})
 	return entries
 }
 
@@ -338,10 +341,8 @@ func (d *vaultDev) testGuards(t *testing.T) {
 	}
 	_, port, _ := net.SplitHostPort(d.addresses["vault"])
 	d.cli(t, "", "service register probe --address 127.0.0.1 --port "+port+" --check http:/v1/sys/health")
-	for end := time.Now().Add(time.Minute); !strings.Contains(d.cli(t, "", "service get probe -o json"), "own ports"); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the health check was not refused")
-		}
+	if !wait.Until(time.Minute, 20*time.Millisecond, func() bool { return strings.Contains(d.cli(t, "", "service get probe -o json"), "own ports") }) {
+		t.Fatal("the health check was not refused")
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 )
 
 // useSecretsKey gives the servers that a test starts a secrets.key.
@@ -88,7 +89,7 @@ func leaderOf(d *drill) int {
 func checkOrder(t *testing.T, r *testreceiver.Receiver, count int) {
 	ids := map[string]string{}
 	for seen := 0; len(ids) < count; {
-		testreceiver.Eventually(t, fmt.Sprint("event ", len(ids)), func() bool { return len(r.Accepted()) > seen })
+		wait.For(t, time.Minute, fmt.Sprint("event ", len(ids)), func() bool { return len(r.Accepted()) > seen })
 		for _, e := range r.Accepted()[seen:] {
 			if id, repeated := ids[e.Subject()]; repeated && id != e.ID() || !repeated && e.Subject() != fmt.Sprintf("app/%08d", len(ids)) {
 				t.Fatalf("after %d different events came %v", len(ids), e)

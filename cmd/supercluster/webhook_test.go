@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 )
 
 // webhookCLI runs commands against one server.
@@ -114,7 +116,7 @@ func testWebhookCommands(c webhookCLI, server string) {
 	r.Respond(testreceiver.Status(http.StatusGone))
 	c.expect(false, "410 Gone", "", "webhook test shop")
 	c.ok("", "config put shop/limit 6")
-	testreceiver.Eventually(c.T, "the disabled state", func() bool { return strings.Contains(c.ok("", "webhook status"), "write the webhook again") })
+	wait.For(c.T, time.Minute, "the disabled state", func() bool { return strings.Contains(c.ok("", "webhook status"), "write the webhook again") })
 	c.ok("", "delete webhook shop")
 	c.expect(false, `there is no webhook "shop"`, "", "webhook status shop")
 	c.expect(false, `there is no webhook "shop"`, "", "webhook test shop")
@@ -207,7 +209,7 @@ func testWebhookRegions(dc1, dc2 webhookCLI) {
 	dc1.apply("{kind: instance, service: far, id: one, address: 127.0.0.1, port: 1}")
 	all.Await("far/one")
 	dc1.ok("", "service deregister far one")
-	testreceiver.Eventually(dc1.T, "the imported deletion", func() bool { return len(all.Accepted()) == 2 })
+	wait.For(dc1.T, time.Minute, "the imported deletion", func() bool { return len(all.Accepted()) == 2 })
 	dc2.apply("{kind: instance, service: far, id: two, address: 127.0.0.1, port: 2}")
 	if got := all.Await("far/two"); !slices.Equal(got, []string{"instance.put far/one", "instance.delete far/one", "instance.put far/two"}) {
 		dc1.Errorf("the receiver accepted %q", got)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/wait"
 )
 
 // If the current server does not respond and another one of its region does, the link switches long before the idle
@@ -32,11 +33,8 @@ func TestLink_Failover(t *testing.T) {
 		k.router.set(func(r *router) { r.dead = second })
 		quiet.Store(true)
 		began := time.Now()
-		for k.link.Status().Address != "1.0.0.3:9000" {
-			if time.Since(began) > 3*time.Second {
-				t.Fatalf("after %v: %+v", time.Since(began), k.link.Status())
-			}
-			time.Sleep(10 * time.Millisecond)
+		if !wait.Until(3*time.Second, 10*time.Millisecond, func() bool { return k.link.Status().Address == "1.0.0.3:9000" }) {
+			t.Fatalf("after %v: %+v", time.Since(began), k.link.Status())
 		}
 		quiet.Store(false)
 		if s := k.link.Status(); s.State != Up {

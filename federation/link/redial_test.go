@@ -12,6 +12,7 @@ import (
 	"supercluster/federation/link/protocol"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/wait"
 )
 
 // testLink is a link of the region west to the region east.
@@ -54,11 +55,8 @@ func startLink(t *testing.T, change func(sim *network, server *Config, cfg *Link
 func (k *testLink) waitFor(s State, within time.Duration) time.Duration {
 	k.t.Helper()
 	began := time.Now()
-	for k.link.Status().State != s {
-		if time.Since(began) > within {
-			k.t.Fatalf("not %s within %v: %+v", s, within, k.link.Status())
-		}
-		time.Sleep(10 * time.Millisecond)
+	if !wait.Until(within, 10*time.Millisecond, func() bool { return k.link.Status().State == s }) {
+		k.t.Fatalf("not %s within %v: %+v", s, within, k.link.Status())
 	}
 	return time.Since(began)
 }

@@ -27,6 +27,7 @@ import (
 
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/testotlp"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/rbac"
 )
 
@@ -76,15 +77,6 @@ func export(t *testing.T, variables ...string) *exporting {
 	e.stop = sync.OnceFunc(func() { stops[0](); stops[1]() })
 	t.Cleanup(e.stop)
 	return e
-}
-
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 func (e *exporting) counter(t *testing.T) metric.Int64Counter {
@@ -143,7 +135,7 @@ func TestExport_AllSignals(t *testing.T) {
 					"OTEL_SERVICE_NAME=mesh", "OTEL_RESOURCE_ATTRIBUTES=team=a%2Cb,service.name=other,supercluster.node=other",
 				})...)
 				e.counter(t).Add(t.Context(), 3)
-				eventually(t, "all signals", func() bool {
+				wait.For(t, time.Minute, "all signals", func() bool {
 					_, span := e.Tracer("test").Start(t.Context(), "put")
 					span.End()
 					return len(c.Received().Spans) > 0 && len(points(c)) > 0 && len(logged(c, "exporting telemetry over OTLP")) == 3
@@ -206,7 +198,7 @@ func TestExport_LeavesPrometheusAlone(t *testing.T) {
 		histogram.Record(t.Context(), 1.5)
 		for n := range 2 {
 			e.counter(t).Add(t.Context(), 3)
-			eventually(t, "the counter", func() bool { return endpoint == "" || len(points(c)) > n })
+			wait.For(t, time.Minute, "the counter", func() bool { return endpoint == "" || len(points(c)) > n })
 		}
 		pages = append(pages, regexp.MustCompile(`(?m)^(go|process)_.*\n`).ReplaceAllString(e.scrape(), ""))
 		e.stop()
@@ -231,11 +223,11 @@ func TestExport_SplitsLargeBatches(t *testing.T) {
 	for n := range series {
 		counter.Add(t.Context(), 1, metric.WithAttributes(attribute.Int("n", n), attribute.String("name", long[:600])))
 	}
-	eventually(t, "the log export", func() bool { return len(c.Received().Logs) > 0 })
+	wait.For(t, time.Minute, "the log export", func() bool { return len(c.Received().Logs) > 0 })
 	for range records {
 		e.Log().Info("large", "a", long, "b", long[:7000], "c", long)
 	}
-	eventually(t, "every series and record", func() bool { return len(points(c)) >= series && len(logged(c, "large")) == records })
+	wait.For(t, time.Minute, "every series and record", func() bool { return len(points(c)) >= series && len(logged(c, "large")) == records })
 	if strings.Contains(e.output(), "cannot export") {
 		t.Error("an export failed")
 	}
@@ -257,7 +249,7 @@ func TestExport_LogRecords(t *testing.T) {
 		"struct", struct{ T string }{token}, "valuer", hidden{"bbbbbbbb"}, "nil", (*netip.Addr)(nil), "cut", strings.Repeat(".", 8150)+token,
 		slog.Group("inner", "took", time.Second))
 	e.Log().Error("message " + token)
-	eventually(t, "the records", func() bool { return len(c.Received().Logs) >= 5 })
+	wait.For(t, time.Minute, "the records", func() bool { return len(c.Received().Logs) >= 5 })
 	e.stop()
 	all := c.Received().Logs
 	if text := fmt.Sprint(all); len(all) != 5 || strings.Contains(text, "bbbbbbbb") || strings.Contains(text, "c2lnbmF0dXJl") {
@@ -290,7 +282,7 @@ func TestExport_FailingCollector(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	e := export(t, append(promptly, "~ENDPOINT="+server.URL, "~HEADERS=authorization=Bearer hunter2,hunter3,b=hunter4%zz")...)
-	eventually(t, "repeated failures", func() bool {
+	wait.For(t, time.Minute, "repeated failures", func() bool {
 		_, span := e.Tracer("test").Start(t.Context(), "put")
 		span.End()
 		return requests.Load() > 20 && strings.Count(e.output(), "cannot export telemetry") >= 3
@@ -316,12 +308,12 @@ func TestExport_StalledCollector(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	e := export(t, "~LOGS_ENDPOINT="+server.URL, "~TIMEOUT=0", "OTEL_BLRP_SCHEDULE_DELAY=5", "OTEL_BLRP_MAX_QUEUE_SIZE=100")
-	eventually(t, "the first export", func() bool { return stalled.Load() > 0 })
+	wait.For(t, time.Minute, "the first export", func() bool { return stalled.Load() > 0 })
 	for range 5000 {
 		e.Log().Info("a record")
 	}
 	close(release)
-	eventually(t, "the queued records", func() bool { return kept.Load() >= 100 })
+	wait.For(t, time.Minute, "the queued records", func() bool { return kept.Load() >= 100 })
 	if e.stop(); kept.Load() != 100 {
 		t.Errorf("%d records were kept, want the 100 of the queue", kept.Load())
 	}

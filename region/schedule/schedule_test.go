@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
@@ -105,10 +106,8 @@ func (s *scene) state() string {
 
 func (s *scene) await(what string, ok func() bool) {
 	s.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.Fatalf("waiting for %s: state %s, files %+v", what, s.state(), s.files())
-		}
+	if !wait.Until(time.Minute, 20*time.Millisecond, ok) {
+		s.Fatalf("waiting for %s: state %s, files %+v", what, s.state(), s.files())
 	}
 }
 

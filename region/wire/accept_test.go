@@ -15,6 +15,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestHello_Refuses(t *testing.T) {
@@ -125,7 +126,7 @@ func TestJoin(t *testing.T) {
 		t.Error("a node that waits counts as alive")
 	}
 	waits.Join()
-	eventually(t, "they are connected", 3*time.Second, func() bool { return len(n1.Reachable()) == 1 && len(waits.Reachable()) == 1 })
+	wait.For(t, 3*time.Second, "they are connected", func() bool { return len(n1.Reachable()) == 1 && len(waits.Reachable()) == 1 })
 }
 
 // A node that the region has seen and that does not know its id has lost its disk: neither side keeps a connection.
@@ -155,7 +156,7 @@ func TestLostDisk(t *testing.T) {
 		t.Errorf("it may not even ask: %v", err)
 	}
 	lost.SetRegion([16]byte{1}, nil)
-	eventually(t, "they are connected", 3*time.Second, func() bool { return len(n1.Reachable()) == 1 && len(lost.Reachable()) == 1 })
+	wait.For(t, 3*time.Second, "they are connected", func() bool { return len(n1.Reachable()) == 1 && len(lost.Reachable()) == 1 })
 }
 
 func TestAccept_GarbageAndSilence(t *testing.T) {
@@ -170,7 +171,7 @@ func TestAccept_GarbageAndSilence(t *testing.T) {
 		defer c.Close()
 	}
 	m.run(m.config("n2"), handle(2, echo))
-	eventually(t, "n1 still serves", time.Second, func() bool {
+	wait.For(t, time.Second, "n1 still serves", func() bool {
 		_, err := n1.Call(testContext(t, time.Second), "n2", 2, nil)
 		return err == nil
 	})
@@ -209,7 +210,7 @@ func TestTLS_CertificatesRotateAndStrangersAreRefused(t *testing.T) {
 	m := newMesh(t, "n1", "n2", "n3")
 	n1 := m.run(withTLS(m.config("n1"), server, client), handle(2, echo))
 	m.run(withTLS(m.config("n2"), server, client), handle(2, echo))
-	eventually(t, "n1 hears n2", 2*time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, 2*time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	if _, err := n1.Call(testContext(t, time.Second), "n2", 2, []byte("over TLS")); err != nil {
 		t.Error(err)
 	}

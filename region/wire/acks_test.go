@@ -8,6 +8,8 @@ import (
 	"time"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"supercluster/internal/testutil/wait"
 )
 
 func ack(term, index uint64) pb.Message {
@@ -89,11 +91,11 @@ func TestTransport_AcknowledgesOnceOnAConnection(t *testing.T) {
 	conn.acks.shard, conn.acks.term, conn.acks.index = 1, 3, 7
 	say(ack(3, 7))
 	say(pb.Message{Type: pb.HeartbeatResp, ShardID: 1, Term: 3})
-	eventually(t, "the heartbeat arrives, and nothing before it", 5*time.Second, func() bool { return received() == 1 })
+	wait.For(t, 5*time.Second, "the heartbeat arrives, and nothing before it", func() bool { return received() == 1 })
 	if err := conn.sender.conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "it is noticed", 5*time.Second, conn.sender.broken)
+	wait.For(t, 5*time.Second, "it is noticed", conn.sender.broken)
 	say(ack(3, 7))
-	eventually(t, "it arrives, over a new connection", 5*time.Second, func() bool { return received() == 2 })
+	wait.For(t, 5*time.Second, "it arrives, over a new connection", func() bool { return received() == 2 })
 }

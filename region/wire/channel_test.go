@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 func echo(_ context.Context, from string, payload []byte) ([]byte, error) {
@@ -24,7 +25,7 @@ func TestCall_OverTheNetworkAndToSelf(t *testing.T) {
 	m := newMesh(t, "n1", "n2")
 	n1 := m.run(m.config("n1"), handle(2, echo))
 	m.run(m.config("n2"), handle(2, echo))
-	eventually(t, "n1 hears n2", time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	ctx := testContext(t, 20*time.Second)
 	for _, node := range []string{"n1", "n2"} {
 		got, err := n1.Call(ctx, node, 2, []byte("hi"))
@@ -56,7 +57,7 @@ func TestCall_ErrorsKeepKindAndText(t *testing.T) {
 	m.run(m.config("n2"), handle(3, func(context.Context, string, []byte) ([]byte, error) {
 		return nil, fault.Field("ttl", "must be positive").WithHint("try 10s").WithRevision(42)
 	}))
-	eventually(t, "n1 hears n2", time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	_, err := n1.Call(testContext(t, time.Second), "n2", 3, nil)
 	e, ok := fault.As(err)
 	if !ok || e.Kind != fault.Invalid || e.Field != "ttl" || e.Hint != "try 10s" || e.Revision != 42 {
@@ -75,7 +76,7 @@ func TestCall_InFlightIsBounded(t *testing.T) {
 		}
 		return nil, nil
 	}))
-	eventually(t, "n1 hears n2", time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	var calls sync.WaitGroup
 	var mu sync.Mutex
 	kinds := map[fault.Kind]int{}
@@ -93,7 +94,7 @@ func TestCall_InFlightIsBounded(t *testing.T) {
 			kinds[fault.KindOf(err)]++
 		})
 	}
-	eventually(t, "calls over the bound are refused", 2*time.Second, func() bool {
+	wait.For(t, 2*time.Second, "calls over the bound are refused", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return kinds[fault.Busy] == 40
@@ -118,7 +119,7 @@ func TestCall_CallersTimeReachesTheHandler(t *testing.T) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}))
-	eventually(t, "n1 hears n2", time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	if _, err := n1.Call(testContext(t, 300*time.Millisecond), "n2", 3, nil); !fault.Is(err, fault.Deadline) {
 		t.Errorf("%v", err)
 	}
@@ -136,16 +137,16 @@ func TestLiveness_PartitionAndHeal(t *testing.T) {
 		m.run(cfg, handle(2, echo))
 	}
 	n1 := m.wires["n1"]
-	eventually(t, "all hear all", 2*time.Second, func() bool { return len(n1.Alive()) == 3 && len(m.wires["n3"].Alive()) == 3 })
+	wait.For(t, 2*time.Second, "all hear all", func() bool { return len(n1.Alive()) == 3 && len(m.wires["n3"].Alive()) == 3 })
 	faults.set(func(s *scripted) { s.cut["n1>n3"], s.cut["n3>n1"] = true, true })
 	cut := time.Now()
-	eventually(t, "n1 misses n3", 4*time.Second, func() bool { return slices.Equal(n1.Alive(), []string{"n1", "n2"}) })
+	wait.For(t, 4*time.Second, "n1 misses n3", func() bool { return slices.Equal(n1.Alive(), []string{"n1", "n2"}) })
 	if took := time.Since(cut); took < DeadAfter-pingEvery-200*time.Millisecond || took > DeadAfter+pingEvery {
 		t.Errorf("noticed after %v", took)
 	}
 	faults.set(func(s *scripted) { clear(s.cut) })
-	eventually(t, "n1 hears n3 again", 5*time.Second, func() bool { return len(n1.Alive()) == 3 })
-	eventually(t, "calls work again", 5*time.Second, func() bool {
+	wait.For(t, 5*time.Second, "n1 hears n3 again", func() bool { return len(n1.Alive()) == 3 })
+	wait.For(t, 5*time.Second, "calls work again", func() bool {
 		_, err := n1.Call(testContext(t, time.Second), "n3", 2, nil)
 		return err == nil
 	})
@@ -160,7 +161,7 @@ func TestCall_UnderDelayAndDuplicates(t *testing.T) {
 		m.run(cfg, handle(2, echo))
 	}
 	n1 := m.wires["n1"]
-	eventually(t, "n1 hears n2", 2*time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, 2*time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	var calls sync.WaitGroup
 	for i := range maxServing / 2 {
 		calls.Go(func() {
@@ -184,13 +185,13 @@ func TestCall_PeerRestartsOnTheSameAddress(t *testing.T) {
 	}
 	w.Handle(2, block)
 	stop := runWire(t, w)
-	eventually(t, "n1 hears n2", time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	broken := make(chan error, 1)
 	go func() {
 		_, err := n1.Call(context.Background(), "n2", 2, nil)
 		broken <- err
 	}()
-	eventually(t, "the call was sent", time.Second, func() bool {
+	wait.For(t, time.Second, "the call was sent", func() bool {
 		l := n1.link("n2")
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -205,7 +206,7 @@ func TestCall_PeerRestartsOnTheSameAddress(t *testing.T) {
 		t.Errorf("call that was cut: %v", err)
 	}
 	stop()
-	eventually(t, "calls to nobody fail at once", time.Second, func() bool {
+	wait.For(t, time.Second, "calls to nobody fail at once", func() bool {
 		_, err := n1.Call(testContext(t, time.Second), "n2", 2, nil)
 		return fault.Is(err, fault.Unavailable)
 	})
@@ -215,7 +216,7 @@ func TestCall_PeerRestartsOnTheSameAddress(t *testing.T) {
 	}
 	m.listeners["n2"] = l
 	m.run(m.config("n2"), handle(2, echo))
-	eventually(t, "calls work again", 3*time.Second, func() bool {
+	wait.For(t, 3*time.Second, "calls work again", func() bool {
 		_, err := n1.Call(context.Background(), "n2", 2, nil)
 		return err == nil
 	})
@@ -230,7 +231,7 @@ func TestIPv6(t *testing.T) {
 	m.listeners["n2"], m.members["n2"] = l, l.Addr().String()
 	n1 := m.run(m.config("n1"))
 	m.run(m.config("n2"), handle(2, echo))
-	eventually(t, "n1 hears n2", time.Second, func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	if _, err := n1.Call(testContext(t, time.Second), "n2", 2, nil); err != nil {
 		t.Error(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 )
 
 // namedHistory rejects nodes that tell another history.
@@ -28,7 +29,7 @@ func TestHistories(t *testing.T) {
 		nodes[name] = m.run(m.config(name), func(w *Wire) { w.CompareHistories(history) })
 	}
 	for _, pair := range [][2]string{{"a1", "a2"}, {"a1", "earlier"}, {"earlier", "a1"}} {
-		eventually(t, pair[0]+" calls "+pair[1], 30*time.Second, func() bool {
+		wait.For(t, 30*time.Second, pair[0]+" calls "+pair[1], func() bool {
 			_, err := nodes[pair[0]].Call(testContext(t, time.Second), pair[1], MethodLiveness, nil)
 			return err == nil
 		})

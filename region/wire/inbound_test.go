@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 )
 
 // silent holds many connections to an address on which it says nothing, and opens each again a moment after it was closed.
@@ -59,13 +60,13 @@ func TestInbound_SilentConnectionsKeepNoMemberAway(t *testing.T) {
 	m := newMesh(t, "n1", "n2")
 	n1 := m.run(withTLS(m.config("n1"), server, client))
 	silent(t, m.members["n1"], 400)
-	eventually(t, "n1 has taken the connections", 3*time.Second, func() bool {
+	wait.For(t, 3*time.Second, "n1 has taken the connections", func() bool {
 		n1.inbound.mu.Lock()
 		defer n1.inbound.mu.Unlock()
 		return len(n1.inbound.unidentified) == maxUnidentified
 	})
 	n2 := m.run(withTLS(m.config("n2"), server, client))
-	eventually(t, "both are connected to each other", 3*time.Second, func() bool {
+	wait.For(t, 3*time.Second, "both are connected to each other", func() bool {
 		return len(n1.Reachable()) == 1 && len(n2.Reachable()) == 1
 	})
 }

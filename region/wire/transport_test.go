@@ -11,6 +11,8 @@ import (
 
 	"github.com/lni/dragonboat/v4/config"
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // inbox collects what Dragonboat would be given.
@@ -80,7 +82,7 @@ func TestTransport_BatchesBeyondTheFrameLimitArriveWhole(t *testing.T) {
 	if err := conn.SendMessageBatch(batch); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "everything arrives", 5*time.Second, func() bool { return len(in.entries()) == 40 })
+	wait.For(t, 5*time.Second, "everything arrives", func() bool { return len(in.entries()) == 40 })
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if len(in.batches) < 3 {
@@ -142,7 +144,7 @@ func TestTransport_UnwantedChunkEndsTheConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	eventually(t, "sending fails", 2*time.Second, func() bool { return conn.SendChunk(pb.Chunk{ShardID: 1}) != nil })
+	wait.For(t, 2*time.Second, "sending fails", func() bool { return conn.SendChunk(pb.Chunk{ShardID: 1}) != nil })
 	big := pb.Chunk{Data: make([]byte, maxChunk+1)}
 	if err := conn.SendChunk(big); err == nil {
 		t.Error("a chunk over the limit was sent")
@@ -164,7 +166,7 @@ func TestTransport_FirstMessageAfterAPeersRestartArrives(t *testing.T) {
 	}
 	defer conn.Close()
 	stop()
-	eventually(t, "to nobody, sending fails", time.Second, func() bool { return conn.SendMessageBatch(pb.MessageBatch{}) != nil })
+	wait.For(t, time.Second, "to nobody, sending fails", func() bool { return conn.SendMessageBatch(pb.MessageBatch{}) != nil })
 	if m.listeners["n2"], err = net.Listen("tcp", m.members["n2"]); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +175,7 @@ func TestTransport_FirstMessageAfterAPeersRestartArrives(t *testing.T) {
 	if err := conn.SendMessageBatch(pb.MessageBatch{Requests: []pb.Message{{Entries: []pb.Entry{{Index: 1}}}}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the first message arrives", time.Second, func() bool { return len(in.entries()) == 1 })
+	wait.For(t, time.Second, "the first message arrives", func() bool { return len(in.entries()) == 1 })
 }
 
 func TestTransport_BeforeStartAndAfterCloseMessagesAreLost(t *testing.T) {
@@ -195,7 +197,7 @@ func TestTransport_BeforeStartAndAfterCloseMessagesAreLost(t *testing.T) {
 	}
 	send(1)
 	t2 := startTransport(t, n2, in)
-	eventually(t, "a later one arrives", 2*time.Second, func() bool {
+	wait.For(t, 2*time.Second, "a later one arrives", func() bool {
 		send(2)
 		return len(in.entries()) > 0
 	})

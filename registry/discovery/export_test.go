@@ -3,8 +3,10 @@ package discovery
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -25,7 +27,7 @@ func TestUnregister_SendsNoNewSecretToTheOldSource(t *testing.T) {
 	const spec = `consul {address: %q register: "web" token_secret: "token"}`
 	registered := func(address, token string) {
 		t.Helper()
-		n.await("a registration at "+address, func() bool { return s.tokenAt(address) == token })
+		wait.For(n, 30*time.Second, "a registration at "+address, func() bool { return s.tokenAt(address) == token })
 	}
 	setToken("first")
 	n.put("old", fmt.Sprintf(spec, "http://a.invalid"))
@@ -43,7 +45,7 @@ func TestUnregister_SendsNoNewSecretToTheOldSource(t *testing.T) {
 	setToken("third")
 	s.setDown(false)
 	n.start()
-	n.await("the memo to be deleted", func() bool { return n.memoCount() == 0 })
+	wait.For(n, 30*time.Second, "the memo to be deleted", func() bool { return n.memoCount() == 0 })
 	if a, b := s.tokenAt("http://a.invalid"), s.tokenAt("http://b.invalid"); a != "first" || b != "second" {
 		t.Errorf("the previous sources have received the tokens %q and %q", a, b)
 	}
@@ -55,13 +57,13 @@ func TestUnregister_DeletedResourcesAreLimited(t *testing.T) {
 		name := fmt.Sprint("d", i)
 		n.source(name).setDown(true)
 		n.put(name, `consul {register: "web"}`)
-		n.await("an attempt to register", func() bool {
+		wait.For(n, 30*time.Second, "an attempt to register", func() bool {
 			w := n.runner.term.Load().worker(refTo(home, name))
 			return w != nil && w.exporter.failure.Load() != nil
 		})
 		n.delete(name)
 	}
-	n.await("the surplus to be abandoned", func() bool {
+	wait.For(n, 30*time.Second, "the surplus to be abandoned", func() bool {
 		return len(n.runner.term.Load().allWorkers()) <= maxDeleted && n.memoCount() <= maxDeleted
 	})
 }

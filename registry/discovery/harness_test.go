@@ -20,6 +20,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -75,10 +76,10 @@ func newNode(t *testing.T) *node {
 	})
 	n.check(err)
 	background(t, n.region.Run)
-	n.await("the region", func() bool { return n.region.Status().FeatureLevel >= record.LevelHardened })
+	wait.For(n, 30*time.Second, "the region", func() bool { return n.region.Status().FeatureLevel >= record.LevelHardened })
 	n.views = live.New(live.Config{Source: n.region, Region: "dc1"})
 	background(t, n.views.Run)
-	n.await("the default namespace", func() bool { _, ok := n.views.View().Namespace(home.Tenant, home.Namespace); return ok })
+	wait.For(n, 30*time.Second, "the default namespace", func() bool { _, ok := n.views.View().Namespace(home.Tenant, home.Namespace); return ok })
 	n.start()
 	return n
 }
@@ -87,15 +88,6 @@ func (n *node) check(err error) {
 	n.Helper()
 	if err != nil {
 		n.Fatal(err)
-	}
-}
-
-func (n *node) await(what string, holds func() bool) {
-	n.Helper()
-	for end := time.Now().Add(30 * time.Second); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			n.Fatalf("timed out waiting for %s", what)
-		}
 	}
 }
 
@@ -176,7 +168,7 @@ func (n *node) instance(service, id string) *pb.Instance {
 
 func (n *node) awaitCount(want int) {
 	n.Helper()
-	n.await(fmt.Sprint(want, " instances"), func() bool { return n.views.View().InstanceCount() == want })
+	wait.For(n, 30*time.Second, fmt.Sprint(want, " instances"), func() bool { return n.views.View().InstanceCount() == want })
 }
 
 // awaitStatus waits for a state, and for the fields of the status in compact text format to contain some texts.
@@ -187,7 +179,7 @@ func (n *node) awaitStatus(name, state string, texts ...string) (s *pb.Discovery
 			n.Logf("last status: %v", s)
 		}
 	}()
-	n.await(fmt.Sprintf("the state %s with %q", state, texts), func() bool {
+	wait.For(n, 30*time.Second, fmt.Sprintf("the state %s with %q", state, texts), func() bool {
 		s = n.runner.term.Load().worker(refTo(home, name)).status(time.Now())
 		text := strings.Join(strings.Fields(prototext.MarshalOptions{}.Format(s)), " ") + " "
 		return s.GetState() == state && !slices.ContainsFunc(texts, func(want string) bool { return !strings.Contains(text, want) })
@@ -201,7 +193,7 @@ func (n *node) settle(name string) {
 	n.Helper()
 	for _, reason := range []string{"settling", ""} {
 		n.source(name).with(func(sink Sink) { sink.Problem("marker", reason) })
-		n.await("a step", func() bool {
+		wait.For(n, 30*time.Second, "a step", func() bool {
 			s := n.runner.term.Load().worker(refTo(home, name)).status(time.Now())
 			marked := slices.ContainsFunc(s.GetProblems(), func(p *pb.DiscoveryProblem) bool { return p.GetObject() == "marker" })
 			return marked == (reason != "") && s.GetLag().AsDuration() == 0

@@ -16,6 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -243,7 +244,7 @@ func TestNames_CollisionKeepsTheIncumbent(t *testing.T) {
 		n.restart()
 	}
 	s.remove("web_api", 0, 1)
-	n.await("the other name", func() bool { return n.instance("web-api", "i0") == nil && n.instance("web-api", "i1") != nil })
+	wait.For(n, 30*time.Second, "the other name", func() bool { return n.instance("web-api", "i0") == nil && n.instance("web-api", "i1") != nil })
 }
 
 func TestUsers_EditsAreUndoneAndNativeInstancesKept(t *testing.T) {
@@ -262,7 +263,7 @@ func TestUsers_EditsAreUndoneAndNativeInstancesKept(t *testing.T) {
 	moved := endpoint("web", 3)
 	moved.Port = 81
 	s.set(moved)
-	n.await("the edits to be undone", func() bool {
+	wait.For(n, 30*time.Second, "the edits to be undone", func() bool {
 		return n.instance("web", "i1").GetPort() == 80 && n.instance("web", "i2").GetPort() == 80 && n.instance("web", "i3").GetPort() == 81
 	})
 	if in, _ := n.views.View().Instance(key("i3")); !in.InMaintenance() {
@@ -272,7 +273,7 @@ func TestUsers_EditsAreUndoneAndNativeInstancesKept(t *testing.T) {
 	n.stop() // the resource is deleted while there is no leader
 	n.delete("old")
 	n.start()
-	n.await("the worker to end", func() bool {
+	wait.For(n, 30*time.Second, "the worker to end", func() bool {
 		t := n.runner.term.Load()
 		return n.views.View().InstanceCount() == 2 && t != nil && len(t.allWorkers()) == 0
 	})
@@ -295,7 +296,7 @@ func TestPause_KeepsInstances(t *testing.T) {
 	n.restart()
 	n.awaitStatus("old", statePaused, "instances:2")
 	n.put("old", `service_prefix: "old-"`)
-	n.await("the new name", func() bool { return n.instance("old-web", "i1") != nil && n.views.View().InstanceCount() == 1 })
+	wait.For(n, 30*time.Second, "the new name", func() bool { return n.instance("old-web", "i1") != nil && n.views.View().InstanceCount() == 1 })
 }
 
 func TestKeep_ProtectsUnknownObjects(t *testing.T) {
@@ -322,9 +323,9 @@ func TestQuota_StopsOnlyAdditions(t *testing.T) {
 	service, _ := n.views.View().Service(home.Service("web"))
 	id := service.Instances[0].Key.ID
 	s.set(Endpoint{Service: "web", ID: id, Address: "10.9.9.9", Port: 80})
-	n.await("an update", func() bool { return n.instance("web", id).GetAddress() == "10.9.9.9" })
+	wait.For(n, 30*time.Second, "an update", func() bool { return n.instance("web", id).GetAddress() == "10.9.9.9" })
 	s.setGroup("web/" + id)
-	n.await("another instance to take its place", func() bool { return n.instance("web", id) == nil && n.views.View().InstanceCount() == 5 })
+	wait.For(n, 30*time.Second, "another instance to take its place", func() bool { return n.instance("web", id) == nil && n.views.View().InstanceCount() == 5 })
 }
 
 func TestSecrets_ChangeIsPickedUp(t *testing.T) {
@@ -351,7 +352,7 @@ func TestRegister_OnlyNativeInstances(t *testing.T) {
 	s := n.source("old")
 	registered := func(address, want string) {
 		t.Helper()
-		n.await(fmt.Sprintf("%q at %s", want, address), func() bool { return s.registeredAt(address) == want })
+		wait.For(n, 30*time.Second, fmt.Sprintf("%q at %s", want, address), func() bool { return s.registeredAt(address) == want })
 	}
 	s.add("web", 0, 1)
 	n.put("old", `consul {register: "w*"}`)
@@ -373,7 +374,7 @@ func TestRegister_OnlyNativeInstances(t *testing.T) {
 	n.delete("old")
 	n.start()
 	registered(second, "")
-	n.await("the memos to be deleted", func() bool {
+	wait.For(n, 30*time.Second, "the memos to be deleted", func() bool {
 		memos, err := n.runner.loadMemos(t.Context())
 		return err == nil && len(memos) == 0
 	})
@@ -407,7 +408,7 @@ func TestImport_Converges(t *testing.T) {
 		}
 	}
 	s.setDown(false)
-	n.await("the state of the source", func() bool {
+	wait.For(n, 30*time.Second, "the state of the source", func() bool {
 		return n.views.View().InstanceCount() == len(want) && !slices.ContainsFunc(slices.Collect(maps.Values(want)), func(e Endpoint) bool {
 			in := n.instance(e.Service, e.ID)
 			return in.GetPort() != e.Port || in.GetHealth() != e.Health || in.GetDraining() != e.Draining

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
 func (n *node) awaitNoProblem(name string) {
 	n.Helper()
-	n.await("no problem", func() bool {
+	wait.For(n, 30*time.Second, "no problem", func() bool {
 		s := n.runner.term.Load().worker(refTo(home, name)).status(time.Now())
 		return s.GetState() == stateFollowing && s.GetProblemCount() == 0
 	})
@@ -61,7 +62,7 @@ func TestStatus_FiguresBelongToTheResource(t *testing.T) {
 	// The worker outlives the resource, because it cannot unregister.
 	n.delete("old")
 	n.put("old", "paused: true")
-	n.await("the figures to be reset", func() bool {
+	wait.For(n, 30*time.Second, "the figures to be reset", func() bool {
 		status := n.runner.term.Load().worker(refTo(home, "old")).status(time.Now())
 		return status.GetState() == statePaused && status.GetErrors() < 100 && status.GetLastContact() == nil
 	})

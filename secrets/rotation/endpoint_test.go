@@ -18,6 +18,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
 )
@@ -105,7 +106,7 @@ func TestEndpoint_InstallsAndRetires(t *testing.T) {
 	n.put("api", fields{"user": "third"})
 	s.wantOnlyCurrent()
 	n.rotate("api", 100*time.Millisecond)
-	n.eventually("the retirement", func() bool { return secretspec.Version(n.secret("api"), 2).GetRetired() })
+	wait.For(n, time.Minute, "the retirement", func() bool { return secretspec.Version(n.secret("api"), 2).GetRetired() })
 	if s.wantOnlyCurrent(); len(s.retired) != 2 {
 		t.Fatal(s.retired)
 	}
@@ -260,7 +261,7 @@ func TestEndpoint_ThatHangsDelaysNoOtherSecret(t *testing.T) {
 	for i := range 2 * maxTenantJobs {
 		s.attach(fmt.Sprint("slow/", i), "/", "every {seconds: 3600}")
 	}
-	n.eventually("the requests", func() bool { return waiting.Load() >= maxTenantTargetJobs })
+	wait.For(n, time.Minute, "the requests", func() bool { return waiting.Load() >= maxTenantTargetJobs })
 	n.configure("quick", "password {} every {seconds: 3600}")
 	if n.settle("quick"); most.Load() != maxTenantTargetJobs || n.version("quick") != 1 {
 		t.Fatalf("%d requests waited at once", most.Load())

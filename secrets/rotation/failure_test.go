@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
 )
@@ -26,12 +27,12 @@ func TestRotate_Sealed(t *testing.T) {
 			status, past := d.Secret.Status.Rotation, timestamppb.New(d.Now.Add(-2*time.Hour))
 			status.Last, status.Attempted, status.Failures = past, timestamppb.New(d.Now.Add(-time.Hour/2)), 20
 		})
-		n.eventually("the failure without a backoff", func() bool { return n.status(name).GetError() != "" && n.status(name).GetFailures() == 1 })
+		wait.For(n, time.Minute, "the failure without a backoff", func() bool { return n.status(name).GetError() != "" && n.status(name).GetFailures() == 1 })
 	}
 	n.configure("unscheduled", "password {}")
-	n.eventually("the obsolete error to be cleared", func() bool { return n.status("unscheduled").GetError() == "" })
+	wait.For(n, time.Minute, "the obsolete error to be cleared", func() bool { return n.status("unscheduled").GetError() == "" })
 	n.keys.sealed.Store(nil)
-	n.eventually("the rotation", func() bool { return n.version("due") == 2 && n.status("due").GetError() == "" })
+	wait.For(n, time.Minute, "the rotation", func() bool { return n.version("due") == 2 && n.status("due").GetError() == "" })
 }
 
 func TestRotate_RepeatedRequestFailsOnce(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/procs"
-	"supercluster/internal/testutil/testreceiver"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -88,7 +88,7 @@ func newNode(t *testing.T) *node {
 	})
 	n.check(err)
 	background(t, n.region.Run)
-	n.eventually("the region", func() bool {
+	wait.For(n, time.Minute, "the region", func() bool {
 		return n.region.Status().FeatureLevel >= record.KindSecret.Row().Since && n.region.HistoryID() != ""
 	})
 	n.views = live.New(live.Config{Source: n.region, Region: "dc1"})
@@ -116,7 +116,7 @@ func (n *node) start(tune ...func(*Config)) {
 	n.runner, err = New(cfg)
 	n.check(err)
 	n.crash, n.stop = background(n.T, n.runner.Run)
-	n.eventually("the term", func() bool { return n.runner.term.Load() != nil })
+	wait.For(n, time.Minute, "the term", func() bool { return n.runner.term.Load() != nil })
 }
 
 type hookedStore struct {
@@ -207,11 +207,6 @@ func (n *node) wantError(err error, text string) {
 	if err == nil || !strings.Contains(err.Error(), text) {
 		n.Fatalf("got the error %v, want one with %q", err, text)
 	}
-}
-
-func (n *node) eventually(what string, holds func() bool) {
-	n.Helper()
-	testreceiver.Eventually(n.T, what, holds)
 }
 
 func ref(name string) registry.Ref { return registry.RefTo(record.KindSecret, "", "", name) }
@@ -314,7 +309,7 @@ func (n *node) settle(name string) {
 			n.Log(n.secret(name))
 		}
 	}()
-	n.eventually("the work on "+name, func() bool {
+	wait.For(n, time.Minute, "the work on "+name, func() bool {
 		m := n.secret(name)
 		return !reached(earlier(rotationDue(m), retirementDue(m)), time.Now())
 	})

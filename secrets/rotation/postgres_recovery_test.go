@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
@@ -64,7 +65,7 @@ func restoredLogins(n *pgNode) {
 		backup.Rotation.Cleanup = timestamppb.Now()
 		n.edit("db", func(d *store.Draft) { d.Secret.Status = proto.CloneOf(backup); d.Secret.Rotation.Overlap.Reset() })
 		n.start()
-		n.eventually("the failure", func() bool { return strings.Contains(n.status("db").GetError(), "has been dropped or has expired") })
+		wait.For(n, time.Minute, "the failure", func() bool { return strings.Contains(n.status("db").GetError(), "has been dropped or has expired") })
 		if n.login(working) != nil || n.expires(working) {
 			n.Fatal("the only login that works was retired")
 		}
@@ -87,7 +88,7 @@ func leakDuringAnOutage(n *pgNode) {
 	_, err := n.request(Request{Name: "db", Overlap: new(time.Duration(0))})
 	n.wantError(err, "the rotation will be retried")
 	n.put("admin", fields{"password": adminPassword})
-	n.eventually("the retry", func() bool { return secretspec.Version(n.secret("db"), 3).GetRetired() })
+	wait.For(n, time.Minute, "the retry", func() bool { return secretspec.Version(n.secret("db"), 3).GetRetired() })
 	for _, f := range old {
 		n.wantDead(f)
 	}
@@ -125,7 +126,7 @@ func loginsOfCopies(n *pgNode) {
 	backup.Rotation.Cleanup = timestamppb.Now()
 	n.edit("db", func(d *store.Draft) { d.Secret.Status = proto.CloneOf(backup); d.Secret.Rotation.Overlap.Reset() })
 	n.start(func(c *Config) { c.Copies = newerCopies{obstacle: failed("not sent")} })
-	n.eventually("the failure", func() bool { return strings.Contains(n.status("db").GetError(), "not sent") })
+	wait.For(n, time.Minute, "the failure", func() bool { return strings.Contains(n.status("db").GetError(), "not sent") })
 	n.wantError(n.attempt("db"), "not sent")
 	n.start(func(c *Config) { c.Copies = newerCopies{restored: backup.GetVersion()} })
 	if n.settle("db"); n.login(served) != nil || n.expires(served) {

@@ -19,6 +19,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testpg"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/secretspec"
 	"supercluster/secrets/store"
 )
@@ -88,7 +89,7 @@ func (n *pgNode) logins() []string {
 
 func (n *pgNode) awaitOnlyCurrentLogin() {
 	n.Helper()
-	n.eventually("the old logins to be dropped", func() bool {
+	wait.For(n, time.Minute, "the old logins to be dropped", func() bool {
 		time.Sleep(50 * time.Millisecond) // each query starts a process
 		return slices.Equal(n.logins(), []string{n.read("db", 0)["user"]})
 	})
@@ -151,7 +152,7 @@ func lifeOfALogin(n *pgNode) {
 	n.rotate("db", 0)
 	n.wantDead(second)
 	due := n.status("db").GetCleanup().AsTime().Add(dropDelay)
-	n.eventually("an attempt to drop the login", func() bool { return n.status("db").GetCleanup().AsTime().After(due) })
+	wait.For(n, time.Minute, "an attempt to drop the login", func() bool { return n.status("db").GetCleanup().AsTime().After(due) })
 	_, err = testpg.Column(n.Context(), session, "SELECT session_user; RESET ROLE; SELECT count(*) FROM t")
 	n.check(errors.Join(err, session.Close(n.Context())))
 	n.awaitOnlyCurrentLogin()
@@ -161,7 +162,7 @@ func lifeOfALogin(n *pgNode) {
 	third := n.read("db", 0)
 	fourth := n.rotate("db", 300*time.Millisecond)
 	n.stop()
-	n.eventually("the end of the overlap period", func() bool { return n.login(third) != nil })
+	wait.For(n, time.Minute, "the end of the overlap period", func() bool { return n.login(third) != nil })
 	n.wantDead(third)
 	n.check(n.login(fourth))
 }
@@ -315,7 +316,7 @@ func concurrentWrites(n *pgNode) {
 	_, port, _ := net.SplitHostPort(n.pg.Address)
 	n.wantError(during(func() { n.connectTo("127.0.0.1:0"+port, `sslmode: "require"`) }), "settings changed")
 	n.settle("db")
-	n.eventually("the abandoned login to be dropped", func() bool { return n.version("db") == 5 && len(n.logins()) == 3 })
+	wait.For(n, time.Minute, "the abandoned login to be dropped", func() bool { return n.version("db") == 5 && len(n.logins()) == 3 })
 
 	current := n.read("db", 0)
 	n.wantError(during(func() { n.edit("db", func(d *store.Draft) { d.Secret = nil }) }), "was deleted")
@@ -344,7 +345,7 @@ func foreignRoles(n *pgNode) {
 	n.rotateWarned(0, "is not revoked")
 	n.wantDead(owner)
 	due := n.status("db").GetCleanup().AsTime().Add(dropDelay)
-	n.eventually("an attempt to drop the login", func() bool { return n.status("db").GetCleanup().AsTime().After(due) })
+	wait.For(n, time.Minute, "an attempt to drop the login", func() bool { return n.status("db").GetCleanup().AsTime().After(due) })
 	if n.status("db").GetError() != "" {
 		n.Fatal(n.status("db"))
 	}
@@ -384,7 +385,7 @@ func connectionErrors(n *pgNode) {
 	fails("CREATEROLE")
 	n.check(n.login(n.read("db", 0)))
 	n.sql("ALTER ROLE %s CREATEROLE", n.admin)
-	n.eventually("the retry", func() bool { return n.version("db") == 2 && n.status("db").GetError() == "" })
+	wait.For(n, time.Minute, "the retry", func() bool { return n.version("db") == 2 && n.status("db").GetError() == "" })
 	n.check(n.login(n.read("db", 0)))
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
@@ -99,7 +100,7 @@ func TestSchedule(t *testing.T) {
 	}
 	n.start()
 	n.configure("quick", "password {} every {seconds: 1}")
-	n.eventually("two scheduled rotations", func() bool { return n.version("quick") >= 2 })
+	wait.For(n, time.Minute, "two scheduled rotations", func() bool { return n.version("quick") >= 2 })
 	n.settle("missed")
 	for name, want := range map[string]uint64{"missed": 2, "recent": 1, "deleted": 1, "copy": 1} {
 		if got := n.version(name); got != want {
@@ -112,11 +113,11 @@ func TestSchedule(t *testing.T) {
 	n.wantError(n.attempt("copy"), "read-only copy")
 
 	n.configure("recent", "password {} every {seconds: 7200}")
-	n.eventually("the new schedule", func() bool { return n.status("recent").GetNext().AsTime().Equal(recent.AsTime().Add(time.Hour)) })
+	wait.For(n, time.Minute, "the new schedule", func() bool { return n.status("recent").GetNext().AsTime().Equal(recent.AsTime().Add(time.Hour)) })
 	n.edit("quick", func(d *store.Draft) { d.Secret.Rotation = nil })
 	n.edit("recent", func(d *store.Draft) { d.Secret = nil })
 	term := n.runner.term.Load()
-	n.eventually("only one secret in the queue", func() bool {
+	wait.For(n, time.Minute, "only one secret in the queue", func() bool {
 		term.mu.Lock()
 		defer term.mu.Unlock()
 		return term.queue.byTime.Len() == 1 && len(term.queue.byKey) == 1 && n.status("quick").GetNext() == nil

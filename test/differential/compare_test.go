@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // pair sends each request to both servers.
@@ -104,10 +106,8 @@ func (p *pair) settle(r request) {
 		ids := func(s *side) []string {
 			return slices.Sorted(slices.Values(placeholders.FindAllString(s.do(get(path)).body, -1)))
 		}
-		for deadline := time.Now().Add(patience / 4); !slices.Equal(ids(p.consul), ids(p.ours)); time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				p.t.Fatalf("%s differs after %s\nConsul: %v\n  ours: %v", path, r, ids(p.consul), ids(p.ours))
-			}
+		if !wait.Until(patience/4, time.Millisecond, func() bool { return slices.Equal(ids(p.consul), ids(p.ours)) }) {
+			p.t.Fatalf("%s differs after %s\nConsul: %v\n  ours: %v", path, r, ids(p.consul), ids(p.ours))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // etcdctl runs one version of etcdctl.
@@ -37,7 +38,7 @@ func testEtcdctl(s *session, binary string) {
 			if watch.Exited() {
 				// etcdctl requires a leader, so it exits if it reconnects during the election, as it does with etcd.
 				if !strings.Contains(watch.Tail(), "watch was canceled (etcdserver: no leader)") {
-					return fatal{fmt.Errorf("%s has exited", watch.Name)}
+					return wait.Stop(fmt.Errorf("%s has exited", watch.Name))
 				}
 				watch = e.start(fmt.Sprint("watch-", outage), watchLine...)
 			}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // The tenants of the two Kubernetes clusters. Both store the same keys.
@@ -55,7 +57,7 @@ func (k *apiServer) repeat(what string, step func(context.Context) error) {
 	k.eventually(what, func(ctx context.Context) error {
 		err := step(ctx)
 		if err != nil && hasStatus(err, http.StatusGone) != nil {
-			return fatal{err}
+			return wait.Stop(err)
 		}
 		return err
 	})

@@ -22,6 +22,7 @@ import (
 
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -170,7 +171,7 @@ func (r *region) findLeader() (leader int, err error) {
 		leaders := map[uint64]bool{}
 		for i, server := range r.servers {
 			if server.Exited() {
-				return fatal{fmt.Errorf("%s has exited:\n%s", server.Name, server.Tail())}
+				return wait.Stop(fmt.Errorf("%s has exited:\n%s", server.Name, server.Tail()))
 			}
 			status, err := r.status(ctx, i)
 			if err != nil {

@@ -2,7 +2,6 @@ package programs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // patience limits every wait. It is long because the machine may be busy.
@@ -134,7 +134,7 @@ func (s *session) eventually(what string, condition func(context.Context) error,
 	err := poll(func(ctx context.Context) error {
 		for _, p := range processes {
 			if p.Exited() {
-				return fatal{fmt.Errorf("%s has exited", p.Name)}
+				return wait.Stop(fmt.Errorf("%s has exited", p.Name))
 			}
 		}
 		return condition(ctx)
@@ -165,19 +165,13 @@ func (s *session) awaitKeys(prefix string, count int64) {
 	})
 }
 
-// fatal is an error that ends polling.
-type fatal struct{ error }
-
 // poll returns the last error of a condition that does not succeed in time.
 func poll(condition func(context.Context) error) error {
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	return wait.Poll(context.Background(), patience, 100*time.Millisecond, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), patience/6)
-		err := condition(ctx)
-		cancel()
-		if err == nil || errors.As(err, new(fatal)) || time.Now().After(deadline) {
-			return err
-		}
-	}
+		defer cancel()
+		return condition(ctx)
+	})
 }
 
 func same[T comparable](got, want T) error {

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -123,11 +124,7 @@ func (r *rig) await(region, command, pattern string) {
 
 func (r *rig) eventually(condition func() error) {
 	r.t.Helper()
-	err := condition()
-	for began := time.Now(); err != nil && time.Since(began) < patience; err = condition() {
-		time.Sleep(50*time.Millisecond + time.Since(began)/4)
-	}
-	r.check(err)
+	r.check(wait.Poll(context.Background(), patience, 250*time.Millisecond, condition))
 }
 
 func (r *rig) want(out, pattern string) {

@@ -20,6 +20,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // patience is long enough for a heavily loaded machine.
@@ -130,10 +131,8 @@ func (u *user) read(name string) string {
 
 func (u *user) until(what string, ready func() bool) {
 	u.t.Helper()
-	for deadline := time.Now().Add(patience); !ready(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			u.t.Fatalf("timed out waiting for %s; output:\n%s", what, u.read("output"))
-		}
+	if !wait.Until(patience, 5*time.Millisecond, ready) {
+		u.t.Fatalf("timed out waiting for %s; output:\n%s", what, u.read("output"))
 	}
 }
 

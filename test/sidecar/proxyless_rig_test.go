@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/xds"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // spawn starts a program whose output is appended to the file "output".
@@ -160,13 +161,15 @@ func check(conn *grpc.ClientConn, headers ...string) (r result) {
 // reaches repeats a call until it has a status code.
 func (u *user) reaches(want codes.Code, conn *grpc.ClientConn, headers ...string) result {
 	u.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
-		if r := check(conn, headers...); status.Code(r.err) == want {
-			return r
-		} else if time.Now().After(deadline) {
-			u.t.Fatalf("got %v, want %v; output:\n%s\n%s", r.err, want, u.read("output"), u.expect(0, "", "proxy", "status"))
-		}
+	var r result
+	done := func() bool {
+		r = check(conn, headers...)
+		return status.Code(r.err) == want
 	}
+	if !wait.Until(patience, 5*time.Millisecond, done) {
+		u.t.Fatalf("got %v, want %v; output:\n%s\n%s", r.err, want, u.read("output"), u.expect(0, "", "proxy", "status"))
+	}
+	return r
 }
 
 // load makes calls until the result is called, and fails the test if one fails.

@@ -25,6 +25,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/telemetry"
+	"supercluster/internal/testutil/wait"
 	"supercluster/xds/envoystats"
 )
 
@@ -82,15 +83,6 @@ func counter(name string, n float64, at int64) *dto.MetricFamily {
 	return &dto.MetricFamily{Name: &name, Metric: []*dto.Metric{{Counter: &dto.Counter{Value: &n}, TimestampMs: &at}}}
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
 // services are the rates by service.
 func (h *harness) services() map[string]float64 {
 	all := map[string]float64{}
@@ -105,18 +97,18 @@ func TestFigures_OfSeveralProxies(t *testing.T) {
 	one := h.open(t, "a", counter("cluster.web.upstream_rq_2xx", 50, 1000), counter("cluster.web/prod/admin.upstream_rq_5xx", 5, 1000))
 	h.open(t, "b", counter("cluster.web@dc2.upstream_rq_2xx", 100, 7000), counter("cluster.web.external.upstream_rq_2xx", 9, 7000),
 		counter("cluster.supercluster.upstream_rq_2xx", 9, 7000), counter("cluster.supercluster/default.upstream_rq_2xx", 5, 7000))
-	eventually(t, "the sums", func() bool {
+	wait.For(t, 10*time.Second, "the sums", func() bool {
 		return fmt.Sprint(h.services()) == "map[supercluster.default.:1 web.default.:30 web.prod.admin:1]"
 	})
 	// The next figures cover the time since the last ones. What is not in them is gone.
 	if err := one.Send(&metricsv3.StreamMetricsMessage{EnvoyMetrics: []*dto.MetricFamily{counter("cluster.web.upstream_rq_2xx", 50, 3000)}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the next ones", func() bool { return h.services()["web.default."] == 45 && h.services()["web.prod.admin"] == 0 })
+	wait.For(t, 10*time.Second, "the next ones", func() bool { return h.services()["web.default."] == 45 && h.services()["web.prod.admin"] == 0 })
 	if _, err := one.CloseAndRecv(); err == nil {
 		t.Error("the server answered what Envoy does not read")
 	}
-	eventually(t, "the proxy is gone", func() bool { return h.services()["web.default."] == 20 })
+	wait.For(t, 10*time.Second, "the proxy is gone", func() bool { return h.services()["web.default."] == 20 })
 }
 
 // A proxy that ends sends its last figures and breaks the connection at once.
@@ -137,9 +129,9 @@ func TestFigures_GoWithTheConnection(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		eventually(t, "the first figures", func() bool { return len(h.services()) == 1 })
+		wait.For(t, 10*time.Second, "the first figures", func() bool { return len(h.services()) == 1 })
 		cancel()
-		eventually(t, "they are gone", func() bool { return len(h.services()) == 0 })
+		wait.For(t, 10*time.Second, "they are gone", func() bool { return len(h.services()) == 0 })
 	}
 }
 
@@ -168,9 +160,9 @@ func TestFigures_Metrics(t *testing.T) {
 		`requests_total{code="5xx",` + web + `,tenant="default"} 5`,
 		`route_requests_within_total{le="0.01",` + shop + `} 4`, `route_requests_within_total{le="+Inf",` + shop + `} 9`,
 	}
-	eventually(t, "all metrics", shows(append(counted, "proxies 1", `backends{`+web+`,state="healthy",tenant="default"} 3`)...))
+	wait.For(t, 10*time.Second, "all metrics", shows(append(counted, "proxies 1", `backends{`+web+`,state="healthy",tenant="default"} 3`)...))
 	_ = g.CloseSend()
-	eventually(t, "the counters alone", shows(append(counted, "proxies 0")...))
+	wait.For(t, 10*time.Second, "the counters alone", shows(append(counted, "proxies 0")...))
 }
 
 // What is too much is refused or left out, whoever sends it.
@@ -183,22 +175,22 @@ func TestFigures_Limits(t *testing.T) {
 	}
 	h := serve(t, Limits{Streams: 2, PerProxy: 10, All: 15, Named: 5, Messages: 1, Silent: time.Hour})
 	first := h.open(t, "a", many(20)...)
-	eventually(t, "ten of one proxy", func() bool { return len(h.services()) == 10 })
+	wait.For(t, 10*time.Second, "ten of one proxy", func() bool { return len(h.services()) == 10 })
 	h.open(t, "b", many(20)...)
-	eventually(t, "fifteen of all", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.table.series == 15 && len(h.table.names) == 5 })
+	wait.For(t, 10*time.Second, "fifteen of all", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.table.series == 15 && len(h.table.names) == 5 })
 	if _, err := h.open(t, "c").CloseAndRecv(); err == nil {
 		t.Error("a third stream was taken")
 	}
 	for range 10 {
 		_ = first.Send(&metricsv3.StreamMetricsMessage{EnvoyMetrics: many(1)}) // fails when the server has refused
 	}
-	eventually(t, "who floods is gone", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.table.series == 5 && len(h.table.proxies) == 1 })
+	wait.For(t, 10*time.Second, "who floods is gone", func() bool { h.mu.Lock(); defer h.mu.Unlock(); return h.table.series == 5 && len(h.table.proxies) == 1 })
 
 	quick := serve(t, Limits{Silent: 50 * time.Millisecond})
 	if err := quick.open(t, "silent", many(1)...).RecvMsg(&metricsv3.StreamMetricsResponse{}); err == nil {
 		t.Error("a silent proxy was answered")
 	}
-	eventually(t, "a silent proxy is gone", func() bool { return len(quick.services()) == 0 })
+	wait.For(t, 10*time.Second, "a silent proxy is gone", func() bool { return len(quick.services()) == 0 })
 	if _, err := quick.open(t, "").CloseAndRecv(); err == nil {
 		t.Error("a proxy without a name was taken")
 	}

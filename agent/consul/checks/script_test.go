@@ -9,6 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/api/consul/wire"
+	"supercluster/internal/testutil/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -44,11 +45,10 @@ func TestScript_TimeoutKillsTheGroup(t *testing.T) {
 		if !started {
 			continue
 		}
-		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-			if stat, err := os.ReadFile("/proc/" + pid + "/stat"); err != nil || strings.Contains(string(stat), ") Z ") {
-				return
-			}
-		}
-		t.Fatalf("the child %s is still running", pid)
+		wait.For(t, time.Minute, "the exit of child "+pid, func() bool {
+			stat, err := os.ReadFile("/proc/" + pid + "/stat")
+			return err != nil || strings.Contains(string(stat), ") Z ")
+		})
+		return
 	}
 }

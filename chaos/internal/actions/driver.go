@@ -22,6 +22,7 @@ import (
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/testutil/operator"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
 
@@ -95,11 +96,7 @@ func (d *driver) awaitLevel(r *fleet.Region) error {
 func (d *driver) retry(call func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(d.ctx, time.Minute)
 	defer cancel()
-	for {
-		if err := call(ctx); err == nil || !lifecycle.Sleep(ctx, 200*time.Millisecond) {
-			return err
-		}
-	}
+	return wait.Poll(ctx, wait.NoTimeout, 200*time.Millisecond, func() error { return call(ctx) })
 }
 
 func (d *driver) region(name string) *fleet.Region {

@@ -7,9 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // Group is processes that end together.
@@ -95,10 +98,8 @@ func (p *Process) Pause() error {
 	if err := p.Cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if fields := p.stat(); len(fields) > 0 && fields[0] == "T" {
-			return nil
-		}
+	if wait.Until(time.Second, time.Millisecond, func() bool { return slices.Index(p.stat(), "T") == 0 }) {
+		return nil
 	}
 	return fmt.Errorf("%s did not stop", p.Name)
 }
@@ -175,17 +176,15 @@ func (g *Group) Close() {
 
 // WaitUntil polls a condition until it holds, ctx ends or a process of the list exits.
 func WaitUntil(ctx context.Context, what string, ready func(context.Context) bool, procs ...*Process) error {
-	for !ready(ctx) {
+	return wait.Poll(ctx, wait.NoTimeout, 2*time.Millisecond, func() error {
+		if ready(ctx) {
+			return nil
+		}
 		for _, p := range procs {
 			if p.Exited() {
-				return fmt.Errorf("%s: %s ended while starting:\n%s", what, p.Name, p.Tail())
+				return wait.Stop(fmt.Errorf("%s: %s ended while starting:\n%s", what, p.Name, p.Tail()))
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s: not ready in time", what)
-		case <-time.After(2 * time.Millisecond):
-		}
-	}
-	return nil
+		return fmt.Errorf("%s: not ready in time", what)
+	})
 }

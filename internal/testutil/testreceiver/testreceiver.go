@@ -17,6 +17,8 @@ import (
 
 	"github.com/cloudevents/sdk-go/v2/event"
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // Two valid secrets.
@@ -146,21 +148,11 @@ func (r *Receiver) Accepted() []event.Event {
 // "TYPE SUBJECT", without the prefix of the type.
 func (r *Receiver) Await(subject string) (all []string) {
 	r.t.Helper()
-	Eventually(r.t, "an event about "+subject, func() bool {
+	wait.For(r.t, time.Minute, "an event about "+subject, func() bool {
 		return slices.ContainsFunc(r.Accepted(), func(e event.Event) bool { return e.Subject() == subject })
 	})
 	for _, e := range r.Accepted() {
 		all = append(all, strings.TrimSpace(strings.TrimPrefix(e.Type(), "supercluster.")+" "+e.Subject()))
 	}
 	return all
-}
-
-// Eventually waits up to a minute for a condition.
-func Eventually(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -191,14 +190,4 @@ func (s *Server) Region() *Region { return s.region }
 func (s *Server) Stop() {
 	s.Down.Store(true)
 	s.region.Break()
-}
-
-// Eventually fails the test unless a condition becomes true within a minute.
-func Eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }

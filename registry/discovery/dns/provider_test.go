@@ -1,7 +1,6 @@
 package dns
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"net"
@@ -17,6 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry/discovery"
 )
 
@@ -187,16 +187,13 @@ func (f *follower) endpoints() string {
 
 func (f *follower) await(what string, holds func() bool) {
 	f.Helper()
-	ctx, cancel := context.WithTimeout(f.Context(), 30*time.Second)
-	defer cancel()
-	for ok := false; ; time.Sleep(time.Millisecond) {
-		var state string
-		if f.change(func() { ok, state = holds(), fmt.Sprint(f.endpoints(), f.problems, f.err) }); ok {
-			return
-		}
-		if ctx.Err() != nil {
-			f.Fatalf("timed out waiting for %s; the state is %s", what, state)
-		}
+	ok, state := false, ""
+	done := func() bool {
+		f.change(func() { ok, state = holds(), fmt.Sprint(f.endpoints(), f.problems, f.err) })
+		return ok
+	}
+	if !wait.Until(30*time.Second, time.Millisecond, done) {
+		f.Fatalf("timed out waiting for %s; the state is %s", what, state)
 	}
 }
 
