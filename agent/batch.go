@@ -28,18 +28,17 @@ const (
 // failure is the retry state of a template or command. The zero value means success.
 type failure struct {
 	text    string
-	pause   time.Duration
+	count   int
 	retryAt time.Time
 }
 
 // record schedules the next attempt, and reports whether the error differs from the previous one.
 func (f *failure) record(err error) (isNew bool) {
 	isNew, f.text = f.text != err.Error(), err.Error()
-	f.pause = min(max(2*f.pause, firstRetry), maxRetry)
-	if isNew || fault.Is(err, fault.Unavailable) { // a load waits for the servers with its own backoff
-		f.pause = firstRetry
+	if f.count++; isNew || fault.Is(err, fault.Unavailable) { // a load waits for the servers with its own backoff
+		f.count = 1
 	}
-	f.retryAt = time.Now().Add(retry.Jitter(f.pause))
+	f.retryAt = time.Now().Add(retry.Jitter(retry.Pause(firstRetry, maxRetry, f.count)))
 	return isNew
 }
 

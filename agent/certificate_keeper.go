@@ -108,9 +108,10 @@ func (k *keeper) report(f *failure, err error) time.Duration {
 	default:
 		k.log.Error("cannot update the certificate files; keeping the current ones", "error", err)
 	}
-	f.text, f.pause = err.Error(), min(max(2*f.pause, firstRetry), maxRetry)
+	f.text, f.count = err.Error(), f.count+1
+	pause := retry.Pause(firstRetry, maxRetry, f.count)
 	if p == nil {
-		return retry.Jitter(f.pause)
+		return retry.Jitter(pause)
 	}
 	left, now := time.Until(p.leaf.NotAfter), time.Now()
 	switch due := now.Sub(k.warned) >= warnEvery; {
@@ -125,7 +126,7 @@ func (k *keeper) report(f *failure, err error) time.Duration {
 	if !fault.Is(err, fault.Denied) && !fault.Is(err, fault.Unauthenticated) {
 		limit = min(limit, maxOutagePause, p.leaf.NotAfter.Sub(p.Issued)/20)
 	}
-	return retry.Jitter(min(f.pause, max(limit, firstRetry)))
+	return retry.Jitter(min(pause, max(limit, firstRetry)))
 }
 
 // once updates the files. If no server responds, files that are still valid are good enough.

@@ -28,7 +28,7 @@ func (c *Client) Invoke(ctx context.Context, method string, request, reply any, 
 	if c.config.NoForward {
 		ctx = metadata.AppendToOutgoingContext(ctx, "x-forward", "never")
 	}
-	pause, start, report := retry.FirstPause, time.Now(), c.config.OnRetry
+	backoff, start, report := retry.Backoff{}, time.Now(), c.config.OnRetry
 	var unknown error  // of the first attempt that may have been applied
 	var rejected error // the last error from a server, which is more useful than a connection error
 	var sealed sealedServers
@@ -56,14 +56,13 @@ func (c *Client) Invoke(ctx context.Context, method string, request, reply any, 
 		if at = c.advance(at); failures%len(c.conns) != 0 {
 			continue // pause only after all servers have failed
 		}
-		if !retry.Sleep(ctx, retry.Jitter(pause)) {
+		if !retry.Sleep(ctx, retry.Jitter(backoff.Next())) {
 			return finalError(err, unknown)
 		}
 		if rejected != nil && report != nil && time.Since(start) > retry.ReportAfter {
 			report(rejected)
 			report = nil
 		}
-		pause = min(2*pause, retry.MaxPause)
 	}
 }
 

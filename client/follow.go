@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/retry"
 )
 
 const (
@@ -32,7 +33,6 @@ var errReopen = errors.New("the stream is reopened")
 // rounds counts failed attempts on the servers of a region.
 type rounds struct {
 	servers, failures int
-	backoff           time.Duration
 	// cause is the most useful error of the current round.
 	cause error
 }
@@ -45,8 +45,7 @@ func (r *rounds) fail(err error) (pause time.Duration, complete bool) {
 	if r.failures++; r.failures%r.servers != 0 {
 		return 0, false
 	}
-	r.backoff = min(cmp.Or(2*r.backoff, firstBackoff), maxBackoff)
-	return rand.N(r.backoff), true
+	return rand.N(retry.Pause(firstBackoff, maxBackoff, r.failures/r.servers)), true
 }
 
 // sleep returns after d, or when ctx ends or wake receives a signal.

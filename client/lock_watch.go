@@ -24,7 +24,7 @@ func (c *Client) followLock(ctx context.Context, name string, handle func(*pb.Lo
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.hub.ctx, cancel)()
-	for pause := retry.FirstPause; ; pause = min(2*pause, retry.MaxPause) {
+	for failures := 1; ; failures++ {
 		start := time.Now()
 		err := c.watchLock(ctx, name, handle)
 		switch {
@@ -37,9 +37,9 @@ func (c *Client) followLock(ctx context.Context, name string, handle func(*pb.Lo
 		case !Temporary(err) && !fault.Is(err, fault.Exhausted):
 			return concise(err)
 		case time.Since(start) > time.Second:
-			pause = retry.FirstPause
+			failures = 1
 		default:
-			sleep(ctx, retry.Jitter(pause), nil)
+			sleep(ctx, retry.Jitter(retry.Pause(retry.FirstPause, retry.MaxPause, failures)), nil)
 		}
 	}
 }

@@ -16,7 +16,7 @@ const maxPatience = 2 * time.Second
 func (c *Client) persist(ctx context.Context, patience time.Duration, f func(context.Context) error) error {
 	for failures, slow := 1, 0; ; failures++ {
 		at := c.index()
-		attempt, cancel := context.WithTimeout(ctx, patience<<min(slow/len(c.conns), 3))
+		attempt, cancel := context.WithTimeout(ctx, retry.Pause(patience, 8*patience, 1+slow/len(c.conns)))
 		start := time.Now()
 		err := f(attempt)
 		cancel()
@@ -26,7 +26,7 @@ func (c *Client) persist(ctx context.Context, patience time.Duration, f func(con
 		if time.Since(start) >= patience*9/10 { // the server may end the call just before the deadline
 			slow++
 			c.advance(at)
-		} else if sleep(ctx, retry.Jitter(retry.FirstPause<<min(failures-1, 2)), nil); ctx.Err() != nil {
+		} else if sleep(ctx, retry.Jitter(retry.Pause(retry.FirstPause, 4*retry.FirstPause, failures)), nil); ctx.Err() != nil {
 			return concise(err)
 		}
 	}

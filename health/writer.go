@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"supercluster/internal/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -100,7 +101,7 @@ func (w *writer) holds(k registry.CheckKey) bool {
 
 // run writes transitions until ctx ends.
 func (w *writer) run(ctx context.Context) error {
-	backoff := time.Duration(0)
+	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
 	for {
 		select {
 		case <-ctx.Done():
@@ -108,14 +109,13 @@ func (w *writer) run(ctx context.Context) error {
 		case <-w.wake:
 		}
 		if w.flush(ctx) {
-			backoff = 0
+			backoff.Reset()
 			continue
 		}
-		backoff = min(max(2*backoff, minBackoff), maxBackoff)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(backoff):
+		case <-time.After(backoff.Next()):
 			w.signal()
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"time"
+
+	"supercluster/internal/retry"
 )
 
 const (
@@ -14,10 +16,7 @@ const (
 )
 
 // backoff paces the attempts to send one message.
-type backoff struct {
-	failures int
-	last     time.Duration
-}
+type backoff struct{ failures, pauses int }
 
 // next returns how long to wait after a failure. With a backlog the first retry is immediate, unless
 // the receiver asks for a pause: otherwise a receiver that fails every third request would be
@@ -26,6 +25,7 @@ func (b *backoff) next(res result, backlog bool) time.Duration {
 	if b.failures++; b.failures == 1 && backlog && res.retryAfter == 0 && res.status != http.StatusTooManyRequests {
 		return retryAtOnce
 	}
-	b.last = min(max(2*b.last, firstBackoff), maxBackoff)
-	return min(max(b.last+rand.N(b.last/5), res.retryAfter), maxBackoff)
+	b.pauses++
+	pause := retry.Pause(firstBackoff, maxBackoff, b.pauses)
+	return min(max(pause+rand.N(pause/5), res.retryAfter), maxBackoff)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/internal/retry"
 	"supercluster/registry/workload"
 )
 
@@ -30,8 +31,8 @@ type renewal struct {
 	trust  *workload.Trust
 	// roots stand in for the chain of a certificate from an earlier stream: one of them has signed it.
 	roots string
-	// pause doubles with each request that fails or does not help.
-	pause time.Duration
+	// attempts counts the requests since the last one that helped, including that one.
+	attempts int
 	// failingSince is the time of the first failure after the last success.
 	failingSince time.Time
 }
@@ -44,10 +45,9 @@ func (r *renewal) succeeded(leaf workload.Leaf, now time.Time) {
 	r.leaf, r.issued, r.failingSince, r.roots = leaf, now, time.Time{}, ""
 	wanted := r.wanted(now)
 	if extended && wanted.After(now) && r.fromActiveCA() {
-		r.pause = 0
+		r.attempts = 0
 	}
-	r.backOff()
-	r.due = now.Add(max(wanted.Sub(now), r.pause))
+	r.due = now.Add(max(wanted.Sub(now), r.backOff()))
 }
 
 // kept plans the renewal of a certificate from an earlier stream.
@@ -61,15 +61,17 @@ func (r *renewal) failed(now time.Time) {
 	if r.failingSince.IsZero() {
 		r.failingSince = now
 	}
-	r.backOff()
-	pause := r.pause
+	pause := r.backOff()
 	if left := r.leaf.NotAfter.Sub(now); left > 0 {
 		pause = max(min(pause, left/8), minRenewalPause)
 	}
 	r.due = now.Add(pause + rand.N(pause/4))
 }
 
-func (r *renewal) backOff() { r.pause = min(max(2*r.pause, minRenewalPause), maxRenewalPause) }
+func (r *renewal) backOff() time.Duration {
+	r.attempts++
+	return retry.Pause(minRenewalPause, maxRenewalPause, r.attempts)
+}
 
 // hopeless reports whether the client should try another server, because attempts keep failing and its
 // certificate is in the last quarter of its lifetime or not usable.

@@ -140,10 +140,12 @@ func followConsumers(ctx context.Context, c *cli.Client, server *auth.Server, re
 	req := &pb.FollowConsumersRequest{}
 	var warned time.Time
 	var rejected, dropped bool
-	for pause := retry.FirstPause; ; pause = min(2*pause, retry.MaxPause) {
+	var backoff retry.Backoff
+	for {
 		current := false
 		err := receiveConsumers(ctx, c, req, server, func() {
-			current, req, pause = true, &pb.FollowConsumersRequest{Resume: true}, retry.FirstPause
+			backoff.Reset()
+			current, req = true, &pb.FollowConsumersRequest{Resume: true}
 			warned, rejected, dropped = time.Time{}, false, false
 			log.Info("auth: consumers are up to date", "server", c.Conn.Server())
 			ready()
@@ -162,7 +164,7 @@ func followConsumers(ctx context.Context, c *cli.Client, server *auth.Server, re
 				log.Warn("auth: cannot get consumers from any server; cached consumers remain valid", "error", err)
 			}
 		}
-		if !retry.Sleep(ctx, retry.Jitter(pause)) {
+		if !retry.Sleep(ctx, retry.Jitter(backoff.Next())) {
 			return
 		}
 	}

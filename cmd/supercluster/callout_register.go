@@ -57,14 +57,15 @@ type selfRegistration struct {
 func (r *selfRegistration) keep(ctx context.Context) {
 	var registered, defined bool
 	var defineAt time.Time
-	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, recheckEvery) {
+	backoff := retry.Backoff{First: time.Second, Max: recheckEvery}
+	for ctx.Err() == nil {
 		if !registered || r.missing(ctx) {
 			registered = r.register(ctx)
 		}
 		if registered && !defined && time.Now().After(defineAt) {
 			defined, defineAt = r.define(ctx), time.Now().Add(defineEvery)
 		}
-		retry.Sleep(ctx, pause)
+		retry.Sleep(ctx, backoff.Next())
 	}
 	limit := 5 * time.Second
 	if !registered { // the last attempt may have succeeded, but the servers are probably down

@@ -16,6 +16,7 @@ import (
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -45,7 +46,7 @@ type Healer struct {
 	fencedAt  int64 // identifies the healing that began and wait belong to
 	began     time.Time
 	next      time.Time
-	wait      time.Duration
+	wait      retry.Backoff
 	signed    int64  // the time of the newest head that was recovered
 	published uint64 // the system revision at which the setup was last compared
 }
@@ -110,7 +111,7 @@ func (f *Healer) Heal(ctx context.Context) error {
 		return errors.Join(f.keepLate(ctx), f.publishSetup(ctx))
 	}
 	if f.fencedAt != h.row.FencedAt {
-		f.fencedAt, f.began, f.next, f.wait, f.signed = h.row.FencedAt, time.Now(), time.Time{}, firstWait, 0
+		f.fencedAt, f.began, f.next, f.wait, f.signed = h.row.FencedAt, time.Now(), time.Time{}, retry.Backoff{First: firstWait, Max: lastWait}, 0
 		f.here.Log.Warn("healing from peers", "reason", h.row.Reason)
 	}
 	if time.Now().Before(f.next) {
@@ -121,7 +122,7 @@ func (f *Healer) Heal(ctx context.Context) error {
 	}
 	complete, err := h.round(ctx)
 	// A channel that keeps failing is transferred again in each round, so that takes at most half of the time.
-	f.next, f.wait = time.Now().Add(max(f.wait, h.wasted)), min(2*f.wait, lastWait)
+	f.next = time.Now().Add(max(f.wait.Next(), h.wasted))
 	if err = errors.Join(err, h.save(ctx)); err != nil || !complete {
 		return err
 	}

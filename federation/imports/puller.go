@@ -9,6 +9,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
 	"supercluster/region/state"
 )
 
@@ -75,7 +76,7 @@ const (
 
 // run pulls the channel until ctx ends. After an error it pulls again from the position that is applied by then, so nothing is lost.
 func (p *puller) run(ctx context.Context) error {
-	wait := firstPullWait
+	backoff := retry.Backoff{First: firstPullWait, Max: lastPullWait}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := p.pull(ctx)
@@ -93,12 +94,11 @@ func (p *puller) run(ctx context.Context) error {
 		p.all.here.Log.Debug("pulling a channel again", "region", p.all.peers.Name(p.name.Region), "channel", p.name.Channel,
 			"via", p.all.peers.Name(p.u.Peer.ID), "reason", err)
 		if time.Since(began) > lastPullWait {
-			wait = firstPullWait
+			backoff.Reset()
 		}
-		if !lifecycle.Sleep(ctx, wait) {
+		if !lifecycle.Sleep(ctx, backoff.Next()) {
 			break
 		}
-		wait = min(2*wait, lastPullWait)
 	}
 	if via, ok := p.all.routes.through(p.name); ok && via != p.u.Peer.ID {
 		p.waits() // another peer sends the channel now

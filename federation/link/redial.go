@@ -12,6 +12,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 )
 
 // LinkConfig configures the link to a peer region. Region, Addresses and Handler are required; comments on durations end
@@ -107,7 +108,7 @@ func (l *Link) Run(ctx context.Context) error {
 	l.mu.Lock()
 	l.status.Since = time.Now()
 	l.mu.Unlock()
-	backoff := l.cfg.BackoffMin
+	backoff := retry.Backoff{First: l.cfg.BackoffMin, Max: l.cfg.BackoffMax}
 	for ctx.Err() == nil {
 		var err error
 		conn, address := l.takeReplacement()
@@ -122,7 +123,7 @@ func (l *Link) Run(ctx context.Context) error {
 				l.firstAddress++ // the server stopped responding: try the others first
 			}
 			if time.Since(began) > l.cfg.BackoffMax {
-				backoff = l.cfg.BackoffMin
+				backoff.Reset()
 			}
 		}
 		if ctx.Err() != nil {
@@ -131,8 +132,8 @@ func (l *Link) Run(ctx context.Context) error {
 		if l.hasReplacement() || errors.Is(err, errMoved) {
 			continue
 		}
-		pause := backoff
-		if backoff = min(2*backoff, l.cfg.BackoffMax); l.failed(err) {
+		pause := backoff.Next()
+		if l.failed(err) {
 			pause = l.cfg.RefusedWait
 		}
 		timer := time.NewTimer(time.Duration((1 + l.cfg.Jitter()) / 2 * float64(pause)))

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"strings"
 	"time"
+
+	"supercluster/internal/retry"
 )
 
 // defaultStopWithin is how long a part may take to stop when it names no limit.
@@ -121,8 +123,8 @@ func awaitReady(ctx context.Context, log *slog.Logger, r *running, ended <-chan 
 		return nil
 	}
 	began := time.Now()
-	wait := waitLogFirst
-	tick := time.NewTimer(wait)
+	wait := retry.Backoff{First: waitLogFirst, Max: waitLogLast}
+	tick := time.NewTimer(wait.Next())
 	defer tick.Stop()
 	for {
 		select {
@@ -134,8 +136,7 @@ func awaitReady(ctx context.Context, log *slog.Logger, r *running, ended <-chan 
 			return errAsked
 		case <-tick.C:
 			log.Info("still waiting for a component to become ready", "part", r.Name, "waited", time.Since(began).Round(time.Second))
-			wait = min(2*wait, waitLogLast)
-			tick.Reset(wait)
+			tick.Reset(wait.Next())
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 )
 
 const (
@@ -110,7 +111,8 @@ func (a *API) call(ctx context.Context, method, path string, query url.Values, b
 	maps.Copy(all, query)
 	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+	backoff := retry.Backoff{First: firstPause, Max: maxPause}
+	for {
 		at := a.current.Load()
 		base := a.URLs[int(at)%len(a.URLs)]
 		filtered, err = a.send(limited, method, base+"/v1/"+path+"?"+all.Encode(), data, into)
@@ -128,7 +130,7 @@ func (a *API) call(ctx context.Context, method, path string, query url.Values, b
 				return false, fault.New(fault.Canceled, "the import was interrupted").WithHint("repeating it is safe")
 			}
 			return false, failure
-		case <-time.After(pause):
+		case <-time.After(backoff.Next()):
 		}
 	}
 }

@@ -133,7 +133,7 @@ type response interface {
 
 // call sends a request to one endpoint after another until it is answered, and renews an expired token.
 func (c *Cluster) call(ctx context.Context, method string, request any, reply response) error {
-	start, pause, renewals := time.Now(), retry.FirstPause, 0
+	start, backoff, renewals := time.Now(), retry.Backoff{}, 0
 	for failures := 0; ; {
 		at := c.current.Load()
 		err := c.attempt(ctx, c.conns[at], method, request, reply)
@@ -154,10 +154,9 @@ func (c *Cluster) call(ctx context.Context, method string, request any, reply re
 		if failures++; failures%len(c.conns) != 0 {
 			continue
 		}
-		if time.Since(start) >= c.settings.Timeout || !retry.Sleep(ctx, retry.Jitter(pause)) {
+		if time.Since(start) >= c.settings.Timeout || !retry.Sleep(ctx, retry.Jitter(backoff.Next())) {
 			return err
 		}
-		pause = min(2*pause, retry.MaxPause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/region/roster"
 )
 
@@ -106,7 +107,7 @@ func (f *Folder) replaced() error {
 // probeUntil probes the other members until their answers are enough for a decision or an error.
 func probeUntil(ctx context.Context, cfg FolderConfig, judge func([]probed) (decided bool, err error)) error {
 	began := time.Now()
-	waits := waiting{log: cfg.Log, at: began, remind: firstRemind}
+	waits := waiting{log: cfg.Log, at: began}
 	for {
 		answers := probeMembers(ctx, cfg)
 		if ctx.Err() != nil {
@@ -198,14 +199,14 @@ func probeMembers(ctx context.Context, cfg FolderConfig) []probed {
 type waiting struct {
 	log    *slog.Logger
 	at     time.Time
-	remind time.Duration
+	logged int
 }
 
 func (w *waiting) say(answers []probed, now time.Time) {
-	if now.Sub(w.at) < w.remind {
+	if now.Sub(w.at) < retry.Pause(firstRemind, lastRemind, w.logged+1) {
 		return
 	}
-	w.at, w.remind = now, min(2*w.remind, lastRemind)
+	w.at, w.logged = now, w.logged+1
 	reasons := make([]any, 0, len(answers))
 	for _, a := range answers {
 		reason := "cannot tell yet whether this node is new: the member is starting, or its region has no leader"

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/region/record"
 )
 
@@ -110,8 +111,7 @@ func (p *proposer) commit(ctx context.Context) (back []*pending, why refusal) {
 	default:
 	}
 	started := time.Now()
-	retry := firstRetry
-	for again := true; ; {
+	for again, timeouts := true, 0; ; {
 		if again {
 			refused, err := p.propose()
 			if err != nil {
@@ -124,7 +124,7 @@ func (p *proposer) commit(ctx context.Context) (back []*pending, why refusal) {
 				}
 			}
 		}
-		r, ok := p.await(retry)
+		r, ok := p.await(retry.Pause(firstRetry, lastRetry, timeouts+1))
 		switch {
 		case ok && r.kind == replyDone:
 			p.g.metrics.group(len(p.ops), time.Since(started))
@@ -144,7 +144,7 @@ func (p *proposer) commit(ctx context.Context) (back []*pending, why refusal) {
 			// The leader changed, or there was no answer for a while. Without a leader there is nobody to propose to:
 			// leaderChanged wakes this proposer when there is one.
 			again = p.g.leader.known() && p.attempts < maxAttempts
-			retry = min(2*retry, lastRetry)
+			timeouts++
 		}
 		if ctx.Err() != nil || !time.Now().Before(p.deadline) {
 			p.answerAll(answer{err: p.g.outcomeUnknown(context.DeadlineExceeded)})

@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
 	"supercluster/region/archive"
 )
 
@@ -113,7 +114,8 @@ func (w *worker) repeat(ctx context.Context, t task, do step, due func(progress,
 
 // insist runs a task until it succeeds or ctx ends.
 func (w *worker) insist(ctx context.Context, t task, do step) {
-	for wait := firstRetry; ctx.Err() == nil; wait = min(2*wait, lastRetry) {
+	backoff := retry.Backoff{First: firstRetry, Max: lastRetry}
+	for ctx.Err() == nil {
 		err := w.try(ctx, do)
 		if err == nil || ctx.Err() != nil {
 			w.update(func(p *progress) { p.problems[t] = "" })
@@ -123,7 +125,7 @@ func (w *worker) insist(ctx context.Context, t task, do step) {
 			w.log.Error("scheduled backup failed; retrying", "error", err)
 		}
 		w.update(func(p *progress) { p.problems[t] = err.Error() })
-		lifecycle.Sleep(ctx, wait)
+		lifecycle.Sleep(ctx, backoff.Next())
 	}
 }
 

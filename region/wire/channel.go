@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/retry"
 	"supercluster/region/noderpc"
 )
 
@@ -135,14 +136,14 @@ func (l *link) run(ctx context.Context) {
 	case <-l.w.joined:
 	case <-ctx.Done():
 	}
-	pause := 20 * time.Millisecond
+	backoff := retry.Backoff{First: 20 * time.Millisecond, Max: maxRetry}
 	for ctx.Err() == nil {
 		conn, _, err := l.w.dialAt(ctx, l.member, l.peer, l.at, KindNode)
 		if err == nil {
 			l.refusal.Store(nil)
 			l.hear()
 			err = l.use(ctx, conn)
-			pause = 20 * time.Millisecond
+			backoff.Reset()
 		}
 		if ctx.Err() != nil {
 			return
@@ -150,9 +151,8 @@ func (l *link) run(ctx context.Context) {
 		l.note(err)
 		select {
 		case <-ctx.Done():
-		case <-time.After(pause):
+		case <-time.After(backoff.Next()):
 		}
-		pause = min(2*pause, maxRetry)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
 	"supercluster/registry"
 	"supercluster/registry/discoveryspec"
 )
@@ -74,17 +75,18 @@ func (x *exporter) run(ctx context.Context) {
 	defer func() { x.access.close() }()
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	for pause := backoff(0); ; {
+	backoff := retry.Backoff{First: firstBackoff, Max: maxBackoff}
+	for {
 		err := x.step(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err != nil {
 			x.fail(ctx, err)
-			lifecycle.Sleep(ctx, pause.next())
+			lifecycle.Sleep(ctx, retry.Jitter(backoff.Next()))
 			continue
 		}
-		pause = 0
+		backoff.Reset()
 		x.failure.Store(nil)
 		select {
 		case <-ctx.Done():

@@ -18,13 +18,6 @@ const (
 	maxBackoff   = 5 * time.Second
 )
 
-type backoff time.Duration
-
-func (b *backoff) next() time.Duration {
-	*b = backoff(min(max(2*time.Duration(*b), firstBackoff), maxBackoff))
-	return retry.Jitter(time.Duration(*b))
-}
-
 // session runs the provider of one version of a resource and its secrets.
 type session struct {
 	access *access
@@ -47,7 +40,7 @@ func (w *worker) startSession(ctx context.Context, v *registry.View, d *registry
 
 // follow calls the provider again whenever it loses its source, until ctx ends.
 func (w *worker) follow(ctx context.Context, s *session) {
-	var pause backoff
+	backoff := retry.Backoff{First: firstBackoff, Max: maxBackoff}
 	for {
 		began := time.Now()
 		err := s.access.use(func(p Provider) error { return p.Follow(ctx, s.inbox) })
@@ -62,9 +55,9 @@ func (w *worker) follow(ctx context.Context, s *session) {
 			w.log.Warn("cannot follow the source; its instances are kept", "error", reason)
 		}
 		if time.Since(began) > maxBackoff {
-			pause = 0
+			backoff.Reset()
 		}
-		if !lifecycle.Sleep(ctx, pause.next()) {
+		if !lifecycle.Sleep(ctx, retry.Jitter(backoff.Next())) {
 			return
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -29,9 +30,10 @@ func (r *Runner) Run(ctx context.Context) error {
 		return err
 	}
 	defer m.stop()
-	wait := firstRetry
+	failures := 0
 	for ctx.Err() == nil {
-		err := r.loadAndFollow(ctx, m, func() { wait = firstRetry })
+		err := r.loadAndFollow(ctx, m, func() { failures = 0 })
+		wait := retry.Pause(firstRetry, lastRetry, failures+1)
 		switch kind := fault.KindOf(err); {
 		case ctx.Err() != nil:
 			return nil
@@ -45,7 +47,7 @@ func (r *Runner) Run(ctx context.Context) error {
 			return err
 		}
 		lifecycle.Sleep(ctx, wait)
-		wait = min(2*wait, lastRetry)
+		failures++
 	}
 	return nil
 }

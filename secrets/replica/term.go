@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -42,8 +43,8 @@ type outcome struct {
 
 // attempt schedules the next attempt for a secret that has failed.
 type attempt struct {
-	at    time.Time
-	pause time.Duration
+	at       time.Time
+	failures int
 }
 
 // term is the work of one leader. It scans the secrets once, and then follows the commits.
@@ -259,8 +260,8 @@ func (t *term) step(ctx context.Context, id secretID) {
 	before := t.tracked[id]
 	if err != nil {
 		now.problem = cmp.Or(now.problem, before.problem)
-		pause := min(max(2*t.failed[id].pause, firstPause), maxPause)
-		t.failed[id] = attempt{time.Now().Add(pause), pause}
+		failures := t.failed[id].failures + 1
+		t.failed[id] = attempt{time.Now().Add(retry.Pause(firstPause, maxPause, failures)), failures}
 	} else {
 		delete(t.failed, id)
 	}

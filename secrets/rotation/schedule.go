@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/retry"
 	"supercluster/registry/secretspec"
 )
 
@@ -93,7 +94,7 @@ func obsoleteFailure(m *pb.Secret) bool {
 
 // backoff returns the pause after at least one failure.
 func backoff(failures uint32) time.Duration {
-	return min(firstBackoff<<min(failures-1, 16), maxBackoff)
+	return retry.Pause(firstBackoff, maxBackoff, int(failures))
 }
 
 // nextTime returns the value for `status.rotation.next`.

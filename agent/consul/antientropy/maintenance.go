@@ -78,18 +78,18 @@ func reasons(checks []*wire.Check) map[string]string {
 // watchMaintenance requests a comparison when maintenance mode changes in the catalog, until ctx ends.
 func (s *Syncer) watchMaintenance(ctx context.Context) {
 	var last map[string]string
-	for index, pause := "", watchPause; ; {
+	for index, failures := "", 0; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(retry.Jitter(pause)):
+		case <-time.After(retry.Jitter(retry.Pause(watchPause, retry.MaxPause, failures+1))):
 		}
 		if !s.Member() {
 			continue
 		}
 		checks, next, err := s.awaitChecks(ctx, index)
 		if index = next; err != nil || index == "" {
-			pause = min(2*pause, retry.MaxPause)
+			failures++
 			continue
 		}
 		var mine []*wire.Check
@@ -103,7 +103,7 @@ func (s *Syncer) watchMaintenance(ctx context.Context) {
 			s.mu.Unlock()
 			signal(s.wake)
 		}
-		last, pause = remote, watchPause
+		last, failures = remote, 0
 	}
 }
 

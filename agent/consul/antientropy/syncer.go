@@ -155,7 +155,8 @@ func (s *Syncer) runHeartbeats(ctx context.Context) error {
 	var discovered, failingSince, lockedSince time.Time
 	var logged string
 	attempted := sync.OnceFunc(func() { close(s.attempted) })
-	for pause, joined := retry.FirstPause, false; ; {
+	var backoff retry.Backoff
+	for joined := false; ; {
 		var err error = fault.New(fault.Unavailable, "no server is known yet")
 		if s.cfg.Servers.Known() {
 			err = s.heartbeat(ctx)
@@ -181,7 +182,8 @@ func (s *Syncer) runHeartbeats(ctx context.Context) error {
 		case e != nil && e.Status == http.StatusBadRequest && !joined:
 			return fault.New(fault.Invalid, "the servers reject the node: %s", e.Text)
 		case err == nil:
-			pause, failingSince, logged, joined = retry.FirstPause, time.Time{}, "", true
+			backoff.Reset()
+			failingSince, logged, joined = time.Time{}, "", true
 			attempted()
 		default:
 			if attempted(); failingSince.IsZero() {
@@ -191,7 +193,7 @@ func (s *Syncer) runHeartbeats(ctx context.Context) error {
 				logged = kind
 				s.cfg.Log.Warn("cannot register the node; retrying", "error", err)
 			}
-			next, pause = min(next, retry.Jitter(pause)), min(2*pause, retry.MaxPause)
+			next = min(next, retry.Jitter(backoff.Next()))
 		}
 		select {
 		case <-ctx.Done():
@@ -260,14 +262,14 @@ func (s *Syncer) runPasses(ctx context.Context) {
 	period, again := time.NewTimer(retry.Jitter(s.cfg.ComparePeriod)), time.NewTimer(time.Hour)
 	defer period.Stop()
 	defer again.Stop()
-	for pause, due, retrying := retry.FirstPause, false, false; ; {
+	backoff := retry.Backoff{Max: maxPause}
+	for due, retrying := false, false; ; {
 		changed, complete := s.attempt(ctx, due)
 		if due = false; complete {
-			pause = retry.FirstPause
+			backoff.Reset()
 		} else if !retrying {
 			retrying = true
-			again.Reset(retry.Jitter(pause))
-			pause = min(2*pause, maxPause)
+			again.Reset(retry.Jitter(backoff.Next()))
 		}
 		select {
 		case <-ctx.Done():

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+
+	"supercluster/internal/retry"
 )
 
 // Config describes one sidecar.
@@ -110,7 +112,7 @@ func (s *Sidecar) Endpoints(cluster string) []Endpoint {
 func (s *Sidecar) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx) // so that connections do not contend for the lock of a shared context
 	defer cancel()
-	limit := s.cfg.BackoffBase
+	backoff := retry.Backoff{First: s.cfg.BackoffBase, Max: s.cfg.BackoffMax}
 	for next := s.cfg.First; ; next++ {
 		answered, err := s.stream(ctx, next%len(s.cfg.Servers))
 		if errors.Is(err, errInvalid) {
@@ -118,14 +120,13 @@ func (s *Sidecar) Run(ctx context.Context) error {
 		}
 		s.cfg.Counters.LastError.Store(&err)
 		if answered {
-			limit = s.cfg.BackoffBase
+			backoff.Reset()
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(rand.N(limit)):
+		case <-time.After(rand.N(backoff.Next())):
 		}
-		limit = min(2*limit, s.cfg.BackoffMax)
 	}
 }
 

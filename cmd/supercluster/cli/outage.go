@@ -19,8 +19,8 @@ type Outage struct {
 	app *App
 	c   *Client
 	// since is the time of the first failure in a row; zero while all is well.
-	since time.Time
-	pause time.Duration
+	since   time.Time
+	backoff retry.Backoff
 	// reported and missing are true once the outage, or the deletion, was reported.
 	reported, missing bool
 }
@@ -45,14 +45,14 @@ func (o *Outage) Wait(ctx context.Context, err error) error {
 		o.missing = true
 	} else {
 		if o.since.IsZero() {
-			o.since, o.pause = time.Now(), retry.FirstPause
+			o.since, o.backoff = time.Now(), retry.Backoff{Max: retry.MaxPause / 2}
 		}
 		if !o.reported && time.Since(o.since) > retry.ReportAfter {
 			o.reported = true
 			o.app.Remark("warning: %s; retrying", text)
 		}
 		o.c.Conn.Next()
-		pause, o.pause = retry.Jitter(o.pause), min(2*o.pause, retry.MaxPause/2)
+		pause = retry.Jitter(o.backoff.Next())
 	}
 	lifecycle.Sleep(ctx, pause)
 	return ctx.Err()

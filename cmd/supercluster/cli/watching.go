@@ -197,12 +197,13 @@ var agesShown = regexp.MustCompile(`"?age"?: "?[0-9.]+s"?`)
 // catchUp draws until the answer shows a revision: an event may arrive before the view that lists are answered
 // from, and another server may be behind.
 func (r *redraw) catchUp(ctx context.Context, c *Client, want uint64) error {
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, pollEvery) {
+	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: pollEvery}
+	for {
 		got, err := r.draw(ctx, c)
 		if err != nil || got.GetRevision() >= want {
 			return err
 		}
-		if !retry.Sleep(ctx, pause) {
+		if !retry.Sleep(ctx, backoff.Next()) {
 			return ctx.Err()
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"supercluster/internal/retry"
 )
 
 // runner is one run of a plan. After the first failure, its methods do nothing.
@@ -81,8 +83,8 @@ func (r *runner) step(a Action) {
 		r.log("sleep %g", a.Pause.Seconds())
 	}
 	// Checks during the pause catch violations that the regions correct by themselves.
-	before := r.states
-	for left, interval := a.Pause, 400*time.Millisecond; r.failure == nil; interval = min(2*interval, 4*time.Second) {
+	before, backoff := r.states, retry.Backoff{First: 400 * time.Millisecond, Max: 4 * time.Second}
+	for left, interval := a.Pause, backoff.Next(); r.failure == nil; interval = backoff.Next() {
 		r.driver.Sleep(min(left, interval))
 		if states := r.observe(); r.failure == nil {
 			r.fail(r.check(states))

@@ -94,6 +94,6 @@ func (p *provider) followMember(ctx context.Context, sink discovery.Sink) error 
 			return err
 		}
 		p.env.Log.Debug("listing the keys again", "reason", err)
-		retry.Sleep(ctx, retry.FirstPause<<relists)
+		retry.Sleep(ctx, retry.Pause(retry.FirstPause, retry.MaxPause, relists+1))
 	}
 }

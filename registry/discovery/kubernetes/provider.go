@@ -82,7 +82,7 @@ func (p *provider) Follow(ctx context.Context, sink discovery.Sink) error {
 			return err
 		}
 		p.env.Log.Debug("listing the EndpointSlices again", "reason", err)
-		retry.Sleep(ctx, retry.FirstPause<<expirations)
+		retry.Sleep(ctx, retry.Pause(retry.FirstPause, retry.MaxPause, expirations+1))
 	}
 }
 
