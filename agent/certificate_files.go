@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/certdir"
 	"supercluster/internal/fault"
 )
@@ -105,8 +106,7 @@ func writePair(dir string, chain, key []byte, keyMode fs.FileMode, state pairSta
 	if err != nil {
 		return err
 	}
-	syncDir(next)
-	defer syncDir(dir)
+	_ = atomicfile.Sync(next) // not all file systems support this
 	if err := link(dir, currentPair, name); err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func link(dir, name, target string) error {
 	if err := os.Symlink(target, candidate); err != nil {
 		return err
 	}
-	return os.Rename(candidate, path)
+	return atomicfile.IgnoreDirSync(atomicfile.Rename(candidate, path))
 }
 
 // removePairs removes older pairs, and what an interrupted write has left.

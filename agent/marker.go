@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"supercluster/internal/atomicfile"
 )
 
 // markerOf returns the path of the empty file that exists from just before a destination is replaced
@@ -31,7 +33,7 @@ func markPending(destination string) error {
 		return nil
 	} else if err == nil {
 		err = f.Close()
-		syncDir(filepath.Dir(path))
+		_ = atomicfile.Sync(filepath.Dir(path)) // not all file systems support this
 	}
 	return fileError(err, "cannot write %s", path)
 }

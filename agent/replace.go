@@ -3,13 +3,13 @@ package agent
 import (
 	"bytes"
 	"cmp"
-	"crypto/rand"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 	"supercluster/internal/fileowner"
 )
@@ -17,7 +17,7 @@ import (
 // maxLinks is the number of symbolic links after which a chain counts as a loop.
 const maxLinks = 40
 
-// maxStem is the length of a file name that leaves room for the suffix of a candidate or a marker.
+// maxStem is the length of a file name that leaves room for the suffix of a marker.
 const maxStem = 200
 
 // resolve follows symbolic links to a file, which need not exist.
@@ -82,12 +82,11 @@ func replace(destination string, content []byte, mode fs.FileMode, check func(ca
 	case same:
 		return false, nil
 	}
-	dir, name := filepath.Split(path)
+	dir, _ := filepath.Split(path)
 	if err := os.MkdirAll(cmp.Or(dir, "."), 0o755); err != nil {
 		return false, failed(err)
 	}
-	// Neither * nor *.conf matches this name, so no program includes the candidate by accident.
-	candidate, err := filepath.Abs(dir + "." + name[:min(len(name), maxStem)] + "." + rand.Text()[:8] + ".tmp")
+	candidate, err := filepath.Abs(atomicfile.TempName(path))
 	if err != nil {
 		return false, failed(err)
 	}
@@ -98,18 +97,10 @@ func replace(destination string, content []byte, mode fs.FileMode, check func(ca
 	if err := check(candidate); err != nil {
 		return false, err
 	}
-	if err := os.Rename(candidate, path); err != nil {
+	if err := atomicfile.IgnoreDirSync(atomicfile.Rename(candidate, path)); err != nil {
 		return false, failed(err)
 	}
-	syncDir(filepath.Dir(candidate))
 	return true, nil
-}
-
-func syncDir(path string) {
-	if d, err := os.Open(path); err == nil {
-		_ = d.Sync() // not all file systems support this, and the file is already in place
-		_ = d.Close()
-	}
 }
 
 // inspect returns the status of a file, or nil if it does not exist, and whether it has the content.
@@ -130,30 +121,18 @@ func inspect(path string, content []byte) (info fs.FileInfo, same bool, err erro
 }
 
 // writeCandidate creates a file that is at no time more accessible than the final one.
-func writeCandidate(path string, content []byte, mode fs.FileMode, old fs.FileInfo) (err error) {
-	initial := fs.FileMode(0o600)
-	if old == nil && mode == 0 {
-		initial = 0o644 // the umask applies
-	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, initial)
-	if err != nil {
-		return err
-	}
-	defer func() { err = cmp.Or(err, f.Close()) }()
+func writeCandidate(path string, content []byte, mode fs.FileMode, old fs.FileInfo) error {
 	if old != nil {
-		if mode = cmp.Or(mode, old.Mode().Perm()); keepOwner(f, old) != nil {
+		mode = cmp.Or(mode, old.Mode().Perm())
+	} else if mode == 0 {
+		return atomicfile.Create(path, content, 0o644, nil) // the umask applies
+	}
+	return atomicfile.Create(path, content, 0o600, func(f *os.File) error {
+		if old != nil && keepOwner(f, old) != nil {
 			return errors.New("this user cannot preserve its owner and group; run the agent as the owner, or delete the file")
 		}
-	}
-	if mode != 0 {
-		if err := f.Chmod(mode); err != nil {
-			return err
-		}
-	}
-	if _, err := f.Write(content); err != nil {
-		return err
-	}
-	return f.Sync()
+		return f.Chmod(cmp.Or(mode, 0o600))
+	})
 }
 
 func keepOwner(f *os.File, old fs.FileInfo) error {

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"supercluster/internal/atomicfile"
 )
 
 const (
@@ -99,7 +101,7 @@ func (e *exporter) catchUp(ctx context.Context) error {
 	if e.sent != before {
 		data, _ := json.Marshal(e.sent) // two numbers
 		// If this fails, entries are delivered again after a restart.
-		_ = replaceFile(e.log.cfg.Dir, e.positionFile(), data)
+		_ = atomicfile.Write(filepath.Join(e.log.cfg.Dir, e.positionFile()), data)
 	}
 	return err
 }

@@ -139,20 +139,9 @@ func (l lines) around(at int64) (lines, error) {
 	return l, nil
 }
 
-// replaceFile atomically replaces a file, and makes the change durable.
-func replaceFile(dir, name string, data []byte) error {
-	path := filepath.Join(dir, name)
-	if err := writeSynced(path+".new", os.O_CREATE|os.O_TRUNC, data); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return err
-	}
-	return syncPath(dir)
-}
-
-func writeSynced(path string, flags int, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
+// overwrite writes to the start of an existing file, and syncs it.
+func overwrite(path string, data []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
@@ -160,12 +149,4 @@ func writeSynced(path string, flags int, data []byte) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
-}
-
-func syncPath(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

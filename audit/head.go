@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"supercluster/internal/atomicfile"
 )
 
 const (
@@ -114,15 +116,15 @@ func (s *signer) update(change func(*head)) error {
 		return err
 	}
 	if key, _ := readKey(s.dir); !s.key.Equal(key) {
-		if err := replaceFile(s.dir, keyName, fmt.Appendf(nil, "%x\n", s.key.Seed())); err != nil {
+		if err := atomicfile.Write(filepath.Join(s.dir, keyName), fmt.Appendf(nil, "%x\n", s.key.Seed())); err != nil {
 			return err
 		}
 	}
 	path := filepath.Join(s.dir, headName)
 	if info, statErr := os.Stat(path); statErr == nil && info.Size() == int64(len(data)) {
-		err = writeSynced(path, 0, data)
+		err = overwrite(path, data)
 	} else {
-		err = replaceFile(s.dir, headName, data)
+		err = atomicfile.Write(path, data)
 	}
 	if err == nil {
 		s.head, s.saved = next, true

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"syscall"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
@@ -178,7 +179,7 @@ func (r *recovery) cutTornWrite(s *segment) error {
 		r.note(methodRecovered, "the node did not shut down cleanly: %d bytes of an incomplete write were removed from %s", s.size-size, s.name())
 		s.size, err = size, os.Truncate(path, size)
 	}
-	return cmp.Or(err, syncPath(path))
+	return cmp.Or(err, atomicfile.Sync(path))
 }
 
 // compare checks the files against a head. If they end before it, the chain continues from the

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"supercluster/internal/atomicfile"
 )
 
 // writer chains the queued entries and appends them to the current file. One goroutine owns it.
@@ -126,7 +128,7 @@ func (w *writer) createFile() error {
 		return err
 	}
 	info, err := f.Stat()
-	if err = errors.Join(err, syncPath(l.cfg.Dir)); err != nil {
+	if err = errors.Join(err, atomicfile.Sync(l.cfg.Dir)); err != nil {
 		return errors.Join(err, f.Close())
 	}
 	s.size = info.Size()

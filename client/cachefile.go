@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
@@ -115,23 +116,12 @@ func replaceFile(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
+	temp := atomicfile.TempName(path)
+	defer func() { _ = os.Remove(temp) }() // it is gone after the rename
+	if err := atomicfile.Create(temp, data, 0o600, nil); err != nil {
 		return err
 	}
-	if _, err = temp.Write(data); err == nil {
-		err = temp.Sync()
-	}
-	if closeErr := temp.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(temp.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(temp.Name()) // the first error is the useful one
-	}
-	return err
+	return atomicfile.IgnoreDirSync(atomicfile.Rename(temp, path))
 }
 
 // withoutPath removes the file name from an error of package os. The name of a temporary file would

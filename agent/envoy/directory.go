@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
@@ -47,12 +48,7 @@ func (d Dir) file(name string) string { return filepath.Join(string(d), name) }
 
 // write replaces a file by renaming, which is the only change that Envoy watches for.
 func (d Dir) write(name string, data []byte) error {
-	next := d.file(name + ".new")
-	err := os.WriteFile(next, data, 0o600)
-	if err == nil {
-		err = os.Rename(next, d.file(name))
-	}
-	if err != nil {
+	if err := atomicfile.IgnoreDirSync(atomicfile.Write(d.file(name), data)); err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot write a file for Envoy")
 	}
 	return nil

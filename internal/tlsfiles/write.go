@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 	"supercluster/internal/fileowner"
 )
@@ -36,8 +37,9 @@ func (p Pair) Write(certPath, keyPath string, replace bool) (err error) {
 	}()
 	for i := range files {
 		f := &files[i]
-		if f.part, err = writePart(f.path, f.data, f.mode); err != nil {
-			return err
+		f.part = atomicfile.TempName(f.path)
+		if err := atomicfile.Create(f.part, f.data, 0o600, func(file *os.File) error { return file.Chmod(f.mode) }); err != nil {
+			return writeFault(f.path, err)
 		}
 		if replace {
 			inherit(f.part, f.path, f.mode)
@@ -59,21 +61,10 @@ func (p Pair) Write(certPath, keyPath string, replace bool) (err error) {
 			return writeFault(f.path, err)
 		}
 	}
+	for _, f := range files { // only now, to keep the time short in which the key and the certificate differ
+		_ = atomicfile.Sync(filepath.Dir(f.path)) // not all file systems support this
+	}
 	return nil
-}
-
-// writePart writes what becomes a file beside it, and makes it durable.
-func writePart(path string, data []byte, mode fs.FileMode) (string, error) {
-	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return "", writeFault(path, err)
-	}
-	_, err = file.Write(data)
-	if err = errors.Join(err, file.Chmod(mode), file.Sync(), file.Close()); err != nil {
-		_ = os.Remove(file.Name())
-		return "", writeFault(path, err)
-	}
-	return file.Name(), nil
 }
 
 // inherit gives a new file the owner and the group of the one that it replaces, and the group's leave to read it: root renews

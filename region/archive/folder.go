@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
@@ -48,14 +49,7 @@ func (d folder) readAt(_ context.Context, name string, p []byte, offset int64) (
 }
 
 func (d folder) rename(_ context.Context, from, to string) error {
-	if err := os.Rename(d.path(from), d.path(to)); err != nil {
-		return d.fault(err)
-	}
-	dir, err := os.Open(string(d))
-	if err != nil {
-		return d.fault(err)
-	}
-	return d.fault(cmp.Or(dir.Sync(), dir.Close()))
+	return d.fault(atomicfile.Rename(d.path(from), d.path(to)))
 }
 
 func (d folder) remove(_ context.Context, name string) error {

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 	"supercluster/region/roster"
 )
@@ -280,28 +281,10 @@ func (f *Folder) save() error {
 	if err = errors.Join(err, marshal); err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot encode the node identity")
 	}
-	if err := writeDurably(f.dir, identityName, append(data, '\n')); err != nil {
+	if err := atomicfile.Write(filepath.Join(f.dir, identityName), append(data, '\n')); err != nil {
 		return folderFault(f.dir, err)
 	}
 	return nil
-}
-
-// writeDurably replaces a file: after it returns, the new content survives a power loss; before, the old one does.
-func writeDurably(dir, name string, data []byte) error {
-	path := filepath.Join(dir, name)
-	file, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(data)
-	err = errors.Join(err, file.Sync(), file.Close())
-	if err != nil {
-		return err
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return err
-	}
-	return syncFolder(dir)
 }
 
 // Replica is the id of this node in the Raft group.

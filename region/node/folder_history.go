@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 	"supercluster/region/roster"
 )
@@ -123,7 +124,7 @@ func (h *HistoryFile) load(id *identity) (*storedHistory, error) {
 func (h *HistoryFile) write(stored *storedHistory) error {
 	content, _ := json.Marshal(stored) // only strings and numbers
 	data, _ := json.Marshal(checkedHistory{History: content, Checksum: historySum(content)})
-	if err := writeDurably(h.dir, historyName, append(data, '\n')); err != nil {
+	if err := atomicfile.Write(filepath.Join(h.dir, historyName), append(data, '\n')); err != nil {
 		return folderFault(h.dir, err)
 	}
 	h.stored.Store(stored)

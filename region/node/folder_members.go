@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 	"supercluster/region/roster"
 )
@@ -85,7 +86,7 @@ func Join(dir string, t *roster.Token, admit func(claim string) (*roster.Roster,
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, folderFault(dir, err)
 	}
-	_ = syncFolder(filepath.Dir(filepath.Clean(dir))) // a parent that can not be read has had the folder before
+	_ = atomicfile.Sync(filepath.Dir(filepath.Clean(dir))) // a parent that can not be read has had the folder before
 	lock, err := lockFolder(dir)
 	if err != nil {
 		return 0, err
@@ -140,7 +141,7 @@ func claimOf(dir string) (string, error) {
 	claim, err := os.ReadFile(filepath.Join(dir, claimName))
 	if errors.Is(err, fs.ErrNotExist) {
 		claim = []byte(rand.Text())
-		err = writeDurably(dir, claimName, claim)
+		err = atomicfile.Write(filepath.Join(dir, claimName), claim)
 	}
 	if err != nil {
 		return "", folderFault(dir, err)

@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"supercluster/internal/atomicfile"
 )
 
 // hostFlag is the file in which Dragonboat stores the host and the settings that a log was made with. It writes a missing one.
@@ -33,16 +35,5 @@ func adoptHost(dir, host string) error {
 	if err := os.Remove(filepath.Join(dir, hostFlag)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.Rename(filepath.Join(dir, hosts[0]), filepath.Join(dir, host)); err != nil {
-		return err
-	}
-	return syncFolder(dir)
-}
-
-func syncFolder(dir string) error {
-	folder, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
+	return atomicfile.Rename(filepath.Join(dir, hosts[0]), filepath.Join(dir, host))
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
@@ -34,7 +35,7 @@ func beginRestore(dir string) error {
 	if err := unused(dir); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Mkdir(filepath.Join(dir, restoreName), 0o700), syncFolder(dir)); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, restoreName), 0o700), atomicfile.Sync(dir)); err != nil {
 		return folderFault(dir, err)
 	}
 	return nil
@@ -98,7 +99,7 @@ func (f *Folder) dropRestore() error {
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err := errors.Join(os.RemoveAll(path), syncFolder(f.dir)); err != nil {
+	if err := errors.Join(os.RemoveAll(path), atomicfile.Sync(f.dir)); err != nil {
 		return folderFault(f.dir, err)
 	}
 	return nil
@@ -116,6 +117,6 @@ func syncAll(dir string) error {
 		if err != nil {
 			return err
 		}
-		return syncFolder(path)
+		return atomicfile.Sync(path)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 	"supercluster/internal/fileowner"
 )
@@ -127,16 +128,18 @@ func writeNew(files []newFile) (err error) {
 // file.
 func (f newFile) write() (err error) {
 	part := f.path + ".new"
-	file, err := os.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, f.mode)
+	created := false
+	err = atomicfile.Create(part, f.data, f.mode, func(file *os.File) error {
+		created = true
+		return file.Chmod(f.mode) // the umask may have removed bits that others need to read a certificate
+	})
 	if errors.Is(err, fs.ErrExist) {
 		return existsFault(part)
-	} else if err != nil {
+	} else if !created {
 		return writeFault(part, err)
 	}
 	defer func() { _ = os.Remove(part) }()
-	// The mode once more: the umask may have taken bits that others need to read a certificate.
-	_, err = file.Write(f.data)
-	if err = errors.Join(err, file.Chmod(f.mode), file.Sync(), file.Close()); err != nil {
+	if err != nil {
 		return writeFault(f.path, err)
 	}
 	if err := os.Link(part, f.path); errors.Is(err, fs.ErrExist) {
@@ -144,16 +147,8 @@ func (f newFile) write() (err error) {
 	} else if err != nil {
 		return writeFault(f.path, err)
 	}
-	return syncFolder(filepath.Dir(f.path))
-}
-
-func syncFolder(dir string) error {
-	folder, err := os.Open(dir)
-	if err != nil {
-		return writeFault(dir, err)
-	}
-	if err := errors.Join(folder.Sync(), folder.Close()); err != nil {
-		return writeFault(dir, err)
+	if err := atomicfile.Sync(filepath.Dir(f.path)); err != nil {
+		return writeFault(filepath.Dir(f.path), err)
 	}
 	return nil
 }

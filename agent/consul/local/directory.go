@@ -14,6 +14,7 @@ import (
 	"supercluster/agent/consul/checks"
 	"supercluster/api/consul/agentapi"
 	"supercluster/api/consul/wire"
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
@@ -80,17 +81,7 @@ func (d *Directory) Write(name string, content []byte) error {
 	if d == nil {
 		return nil
 	}
-	next := d.Path(name + ".new")
-	_ = os.Remove(next) // a crash may have left one
-	f, err := os.OpenFile(next, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err == nil {
-		_, err = f.Write(content)
-		err = errors.Join(err, f.Sync(), f.Close())
-	}
-	if err == nil {
-		err = errors.Join(os.Rename(next, d.Path(name)), d.handle.Sync())
-	}
-	if err != nil {
+	if err := atomicfile.Write(d.Path(name), content); err != nil {
 		return fault.New(fault.Unavailable, "cannot write to the data directory: %v", err)
 	}
 	return nil

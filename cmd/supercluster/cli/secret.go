@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
@@ -56,7 +57,7 @@ func (s *SecretFile) WriteAs(path, text string) error {
 	if err := s.Write([]byte(text), nil); err != nil {
 		return err
 	}
-	if err := os.Rename(s.file.Name(), path); err != nil {
+	if err := atomicfile.IgnoreDirSync(atomicfile.Rename(s.file.Name(), path)); err != nil {
 		s.kept = false
 		return fault.Wrap(fault.Unavailable, err, "cannot write %s", path)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/atomicfile"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 )
@@ -91,26 +92,13 @@ func backupToFolder(ctx context.Context, a *cli.App, from backupProducer, dir st
 		return made, err
 	}
 	made.File = filepath.Join(dir, backupName(made.Backup))
-	if err := renameDurably(file, made.File); err != nil {
+	if err = errors.Join(file.Sync(), file.Close()); err == nil {
+		err = atomicfile.Rename(file.Name(), made.File)
+	}
+	if err != nil {
 		return made, backupFault(dir, err)
 	}
 	return made, nil
-}
-
-// renameDurably syncs and closes a file, and gives it another name in its directory.
-func renameDurably(file *os.File, path string) error {
-	if err := errors.Join(file.Sync(), file.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(file.Name(), path); err != nil {
-		return err
-	}
-	folder, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer folder.Close()
-	return folder.Sync()
 }
 
 // backupToBucket goes through a temporary file, because the server drops a client that pauses for
