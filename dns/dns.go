@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )
@@ -103,7 +104,7 @@ type Server struct {
 	cfg     Config
 	log     *slog.Logger
 	metrics *metrics
-	limiter *limiter
+	limiter *sourcelimit.Limiter[[8]byte]
 	epoch   time.Time
 	trusted networks
 	catalog atomic.Pointer[Catalog]

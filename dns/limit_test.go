@@ -4,14 +4,20 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"supercluster/internal/sourcelimit"
+	"supercluster/internal/testutil/bubble"
 )
 
-func TestLimiter(t *testing.T) {
-	l := newLimiter(100)
+func TestLimiter(t *testing.T) { bubble.Test(t, testLimiter) }
+
+func testLimiter(t *testing.T) {
+	l, start := newLimiter(100), time.Now()
 	one, two := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
 	allowed := func(a netip.Addr, from, to time.Duration) (n int) {
 		for now := from; now < to; now += time.Millisecond {
-			if l.allow(a, int64(now)) {
+			time.Sleep(now - time.Since(start))
+			if l.Allow(sourcelimit.Compact(a)) {
 				n++
 			}
 		}
@@ -35,26 +41,8 @@ func TestLimiter(t *testing.T) {
 func TestLimiter_Off(t *testing.T) {
 	l := newLimiter(-1)
 	for range 100000 {
-		if !l.allow(netip.MustParseAddr("192.0.2.1"), 0) {
+		if !l.Allow(sourcelimit.Compact(netip.MustParseAddr("192.0.2.1"))) {
 			t.Fatal("a query was refused without a limit")
-		}
-	}
-}
-
-func TestNetwork(t *testing.T) {
-	tests := []struct {
-		a, b string
-		same bool
-	}{
-		{"192.0.2.1", "::ffff:192.0.2.1", true},
-		{"192.0.2.1", "192.0.2.2", false},
-		{"2001:db8::1", "2001:db8::ffff:1", true},
-		{"2001:db8::1", "2001:db8:0:1::1", false},
-		{"fe80::1%eth0", "fe80::2%eth1", true},
-	}
-	for _, tt := range tests {
-		if got := sourcePrefix(netip.MustParseAddr(tt.a)) == sourcePrefix(netip.MustParseAddr(tt.b)); got != tt.same {
-			t.Errorf("sourcePrefix(%s) == sourcePrefix(%s): %v", tt.a, tt.b, got)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/sourcelimit"
 )
 
 // Limits of TCP connections, in total and for one source.
@@ -47,7 +48,7 @@ func (t *tcpServer) serve(ctx context.Context) error {
 			continue
 		}
 		from, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
-		source := sourcePrefix(from.Addr())
+		source := sourcelimit.Compact(from.Addr())
 		if !t.admit(conn, source, t.trusted.contain(from.Addr())) {
 			t.connectionLog.note(from.Addr(), time.Since(t.epoch))
 			t.metrics.refusedConns.Add(1)

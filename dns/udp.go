@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/sourcelimit"
 )
 
 // slip is the share of queries over the rate limit that get a truncated response: every second one. A client whose address
@@ -38,7 +39,7 @@ func (s *Server) serveUDP(ctx context.Context, conn *net.UDPConn) error {
 		var out []byte
 		work.client.Addr = from.Addr().Unmap()
 		work.remote = !s.trusted.contain(from.Addr())
-		if !work.remote || s.limiter.allow(from.Addr(), int64(time.Since(s.epoch))) {
+		if !work.remote || s.limiter.Allow(sourcelimit.Compact(from.Addr())) {
 			out = s.respond.answer(work, in[:n], viaUDP)
 			if work.remote && out != nil && work.reply.shortened {
 				s.sizeLog.note(from.Addr(), time.Since(s.epoch))

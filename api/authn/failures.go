@@ -2,7 +2,6 @@ package authn
 
 import (
 	"context"
-	"hash/maphash"
 	"net"
 	"net/netip"
 	"sync"
@@ -10,9 +9,9 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
-	"golang.org/x/time/rate"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/sourcelimit"
 )
 
 // Reason says why an authentication failed.
@@ -65,23 +64,16 @@ const (
 	FailureBurst      = 500
 )
 
-// failureLimits has a fixed number of token buckets, so that many sources can use neither unbounded
-// memory nor an unbounded total rate. Sources with the same hash share a bucket.
+// failureLimits creates its limiter on first use, because Tokens has no constructor.
 type failureLimits struct {
 	once    sync.Once
-	seed    maphash.Seed
-	buckets [256]*rate.Limiter
+	limiter *sourcelimit.Limiter[netip.Prefix]
 }
 
 // allow charges one failure to a source, and reports whether the source is within its limit.
 func (l *failureLimits) allow(source netip.Prefix) bool {
-	l.once.Do(func() {
-		l.seed = maphash.MakeSeed()
-		for i := range l.buckets {
-			l.buckets[i] = rate.NewLimiter(FailuresPerSecond, FailureBurst)
-		}
-	})
-	return l.buckets[maphash.Comparable(l.seed, source)%uint64(len(l.buckets))].Allow()
+	l.once.Do(func() { l.limiter = sourcelimit.New[netip.Prefix](256, FailuresPerSecond, FailureBurst) })
+	return l.limiter.Allow(source)
 }
 
 // tooManyFailures replaces the error of a failed authentication. It can be retried, because a new
@@ -104,8 +96,4 @@ func addressOf(addr net.Addr) netip.Addr {
 }
 
 // sourceOf returns the unit by which clients are limited: an IPv4 address or an IPv6 /64 network.
-func sourceOf(addr net.Addr) netip.Prefix {
-	ip := addressOf(addr)
-	source, _ := ip.Prefix(min(ip.BitLen(), 64)) // the length is always in range
-	return source
-}
+func sourceOf(addr net.Addr) netip.Prefix { return sourcelimit.Source(addressOf(addr)) }

@@ -18,6 +18,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/internal/fairqueue"
 	"supercluster/internal/fault"
+	"supercluster/internal/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -43,7 +44,7 @@ type Authenticator struct {
 	// passwordKey is the key of account.password.
 	passwordKey []byte
 	// logins limits failed logins, and rereads the waits for the leader that unknown tokens cause.
-	logins, rereads *limiter
+	logins, rereads *sourcelimit.Limiter[limitKey]
 }
 
 // maxWaiting is the number of a tenant's passwords that can wait for a processor.
@@ -224,7 +225,7 @@ func (a *Authenticator) byUserToken(ctx context.Context, in registry.NamespaceKe
 				return caller, nil
 			}
 		}
-		if reread || !a.rereads.bucket(authn.Source(ctx), "").Allow() {
+		if reread || !a.rereads.Allow(limitKey{source: authn.Source(ctx)}) {
 			return a.reject(ctx, authn.ReasonUnknown, errInvalidToken)
 		}
 		waitCtx, cancel := context.WithTimeout(ctx, rereadTimeout)

@@ -30,8 +30,8 @@ var errTooManyFailures = fault.New(fault.Busy, "too many failed logins for this 
 // verify checks the password of an account, which is nil if the user does not exist. Beyond the limit on
 // failures it also rejects the right password, or else the limit would not slow down guessing.
 func (a *Authenticator) verify(ctx context.Context, r *realm, name string, found *account, password string) error {
-	failures := a.logins.bucket(authn.Source(ctx), join(r.name, name))
-	if failures.Tokens() < 1 {
+	key := limitKey{authn.Source(ctx), join(r.name, name)}
+	if a.logins.Exhausted(key) {
 		a.cfg.Failures.Count(ctx, authn.ReasonLimited)
 		return errTooManyFailures
 	}
@@ -47,7 +47,7 @@ func (a *Authenticator) verify(ctx context.Context, r *realm, name string, found
 	}
 	err := a.hash(ctx, queue, func() error {
 		switch {
-		case failures.Tokens() < 1:
+		case a.logins.Exhausted(key):
 			return errTooManyFailures
 		case found.knows(sum):
 			return nil
@@ -60,7 +60,7 @@ func (a *Authenticator) verify(ctx context.Context, r *realm, name string, found
 		return errLoginFailed
 	})
 	if err != nil { // an attempt that gives up waiting has also learned that its password is not the known one
-		failures.Allow()
+		a.logins.Allow(key)
 		a.cfg.Failures.Count(ctx, authn.ReasonPassword)
 	}
 	return err

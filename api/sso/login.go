@@ -2,7 +2,6 @@ package sso
 
 import (
 	"context"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -45,12 +45,11 @@ func addressOf(ctx context.Context) string {
 	if !ok || p.Addr == nil {
 		return "unknown address"
 	}
-	from, _ := netip.ParseAddrPort(p.Addr.String())
-	if address := from.Addr().Unmap(); !address.Is6() {
-		return address.String()
+	source := sourcelimit.Remote(p.Addr)
+	if !source.Addr().Is6() {
+		return source.Addr().String()
 	}
-	network, _ := from.Addr().Prefix(64) // 64 is valid for IPv6
-	return network.String()
+	return source.String()
 }
 
 func (s *service) ListLoginProviders(ctx context.Context, _ *pb.ListLoginProvidersRequest) (*pb.ListLoginProvidersResponse, error) {

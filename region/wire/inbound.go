@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/sourcelimit"
 )
 
 // Limits of the connections that others opened. Those that this node dials are bounded by Dragonboat and the links.
@@ -40,7 +41,7 @@ type inbound struct {
 
 // add counts a connection that was just accepted.
 func (in *inbound) add(conn net.Conn) *inboundConn {
-	c := &inboundConn{conn: conn, source: sourceOf(conn.RemoteAddr())}
+	c := &inboundConn{conn: conn, source: sourcelimit.Remote(conn.RemoteAddr())}
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if len(in.unidentified) >= maxUnidentified {
@@ -120,15 +121,4 @@ func without(all []*inboundConn, c *inboundConn) []*inboundConn {
 		}
 	}
 	return all
-}
-
-// sourceOf is what counts as one source: an IPv4 address, or the /64 of an IPv6 address, which is what one machine may have.
-func sourceOf(remote net.Addr) netip.Prefix {
-	at, err := netip.ParseAddrPort(remote.String())
-	if err != nil {
-		return netip.Prefix{}
-	}
-	address := at.Addr().Unmap().WithZone("")
-	source, _ := address.Prefix(min(address.BitLen(), 64))
-	return source
 }
