@@ -5,13 +5,17 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode"
 
+	"supercluster/migrate/internal/overlap"
 	"supercluster/registry/valid"
 )
 
 const (
 	// maxPattern is the length up to which alternatives are joined into one expression.
 	maxPattern = 900
+	// maxStates bounds the states that one comparison of expressions discovers.
+	maxStates = 500
 	// maxCompared is the number of alternatives up to which sets are compared with an automaton.
 	maxCompared = 40
 )
@@ -139,17 +143,15 @@ func hasAlternatives(pattern string) bool {
 	return false
 }
 
-func (t *text) machine(accept bool) (machine, bool) {
+func (t *text) machine(accept bool) (overlap.Machine, bool) {
 	if t.program == nil && t.size() <= maxCompared && t.size() > 0 {
 		parts := quoted(t.exact)
 		for _, prefix := range quoted(t.prefixes) {
 			parts = append(parts, prefix+".*")
 		}
-		if parsed, err := syntax.Parse("(?:"+strings.Join(append(parts, t.patterns...), ")|(?:")+")", syntax.Perl); err == nil {
-			t.program, _ = syntax.Compile(parsed.Simplify()) // never fails
-		}
+		t.program = overlap.Compile("(?:" + strings.Join(append(parts, t.patterns...), ")|(?:") + ")")
 	}
-	return machine{t.program, accept}, t.program != nil
+	return overlap.Machine{Program: t.program, Accept: accept}, t.program != nil
 }
 
 // possible reports whether a string can be in all sets of `in` and in none of `out`. In doubt it is true.
@@ -182,15 +184,17 @@ func (c *converter) possible(in, out []*text) bool {
 			return slices.ContainsFunc(t.exact, fits) || slices.ContainsFunc(t.prefixes, func(p string) bool { return c.exhausted() || fits(p+"\x01") })
 		})
 	}
-	var machines []machine
+	var machines []overlap.Machine
 	for i, t := range slices.Concat(in, out) {
 		if m, ok := t.machine(i < len(in)); ok {
 			machines = append(machines, m)
 		}
 	}
-	exists, work := someText(machines)
-	c.spend(work)
-	return exists
+	exists, decided := overlap.Search(machines, unicode.MaxRune, func(_, discovered, work int) bool {
+		c.spend(work)
+		return discovered <= maxStates
+	})
+	return exists || !decided
 }
 
 func (c *converter) includes(outer, inner *text) bool {

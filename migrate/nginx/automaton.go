@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/overlap"
 )
 
 // An answer is the result of a test that cannot always be decided.
@@ -42,17 +42,17 @@ func (c *converter) possible(all, none []*pattern) answer {
 	}
 	c.spend(4 * (len(all) + len(none)))
 	var key strings.Builder
-	var programs []*syntax.Prog
+	var machines []overlap.Machine
 	for i, p := range slices.Concat(all, none) {
 		if i == len(all) {
 			key.WriteByte(1)
 		}
 		key.WriteString(p.whole + "\x00")
-		programs = append(programs, p.program())
+		machines = append(machines, overlap.Machine{Program: p.program(), Accept: i < len(all)})
 	}
 	got, known := c.overlaps[key.String()]
 	if !known {
-		got = c.search(programs, len(all))
+		got = c.search(machines)
 		c.overlaps[key.String()] = got
 	}
 	return got
@@ -61,58 +61,18 @@ func (c *converter) possible(all, none []*pattern) answer {
 // program returns the automaton of a pattern, or nil if it has assertions that search cannot follow.
 func (p *pattern) program() *syntax.Prog {
 	if p.prog == nil && !strings.Contains(p.whole, `\b`) && !strings.Contains(p.whole, `\B`) {
-		if tree, err := syntax.Parse(p.whole, syntax.Perl); err == nil {
-			p.prog, _ = syntax.Compile(tree.Simplify()) // it has compiled before
-		}
+		p.prog = overlap.Compile(p.whole)
 	}
 	return p.prog
 }
 
-// search runs the programs side by side on all printable texts, and looks for one that exactly the first
-// few of them accept.
-func (c *converter) search(programs []*syntax.Prog, accepting int) answer {
-	if slices.Contains(programs, nil) {
+// search looks for a text of printable ASCII characters that satisfies all machines.
+func (c *converter) search(machines []overlap.Machine) answer {
+	exists, decided := overlap.Search(machines, '~', func(visited, _, _ int) bool { return visited <= maxStates && c.spend(30*len(machines)) })
+	if !decided {
 		return undecided
 	}
-	start := make([][]uint32, len(programs))
-	for i, p := range programs {
-		start[i] = []uint32{uint32(p.Start)}
-	}
-	queue, seen := [][][]uint32{start}, map[string]bool{}
-	next := make([][]uint32, len(programs))
-	var key []byte
-	for n := 0; n < len(queue); n++ {
-		if n > maxStates || !c.spend(30*len(programs)) {
-			return undecided
-		}
-		context, found := syntax.EmptyOp(0), true
-		if n == 0 {
-			context = syntax.EmptyBeginText | syntax.EmptyBeginLine
-		}
-		ready := make([][]uint32, len(programs))
-		for i, p := range programs {
-			ready[i], _ = conversion.Follow(p, queue[n][i], context)
-			_, matched := conversion.Follow(p, queue[n][i], context|syntax.EmptyEndText|syntax.EmptyEndLine)
-			found = found && matched == (i < accepting)
-		}
-		if found {
-			return yes
-		}
-		for r := ' '; r <= '~'; r++ {
-			alive := true
-			key = key[:0]
-			for i := 0; i < len(programs) && alive; i++ {
-				next[i] = conversion.Advance(programs[i], ready[i], r, next[i])
-				alive = len(next[i]) > 0 || i >= accepting
-				key = conversion.AppendState(key, next[i])
-			}
-			if alive && !seen[string(key)] {
-				seen[string(key)] = true
-				queue, next = append(queue, next), make([][]uint32, len(programs))
-			}
-		}
-	}
-	return no
+	return answerOf(exists)
 }
 
 // sameAs reports whether a pattern is known to match exactly the values that all of some others match.
