@@ -29,7 +29,7 @@ var actionKeywords = tableOf(
 // actionRule converts an action of `http-request`, `tcp-request` and their relatives.
 func (c *converter) actionRule(p *proxy, l *line, key string, words []string) *rule {
 	action, args := parseSample(wordAt(words, 0)), words[min(1, len(words)):]
-	if f := actionKeywords.find(action.name); f != nil {
+	if f := actionKeywords().find(action.name); f != nil {
 		f.judge(l, f.note)
 		return nil
 	}

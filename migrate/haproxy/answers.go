@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // replyRule converts an action that answers or drops a request.
@@ -232,7 +232,7 @@ func (sc *scope) redirect(r redirection) (*pb.Redirect, error) {
 	return &pb.Redirect{Url: url, Status: r.status}, err
 }
 
-var origin = regexp.MustCompile(`^(?:(https?)://(?:%\[(?:req\.)?hdr\([Hh]ost\)\]|([a-zA-Z0-9.-]+)(?::(\d{1,5}))?))?$`)
+var origin = lazy.Regexp(`^(?:(https?)://(?:%\[(?:req\.)?hdr\([Hh]ost\)\]|([a-zA-Z0-9.-]+)(?::(\d{1,5}))?))?$`)
 
 // rewritingRedirect converts a location that ends with the result of `regsub` on the path.
 func (sc *scope) rewritingRedirect(r redirection) (*pb.Redirect, bool) {
@@ -241,7 +241,7 @@ func (sc *scope) rewritingRedirect(r redirection) (*pb.Redirect, bool) {
 		return nil, false
 	}
 	last := pieces[len(pieces)-1]
-	x, start := parseSample(last.sample), origin.FindStringSubmatch(strings.TrimSuffix(r.target, last.source))
+	x, start := parseSample(last.sample), origin().FindStringSubmatch(strings.TrimSuffix(r.target, last.source))
 	if start == nil || !slices.Contains([]string{"path", "url", "capture.req.uri"}, x.name) || len(x.converters) != 1 || x.converters[0].name != "regsub" {
 		return nil, false
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/internal/lazy"
 )
 
 // storedCertificate is a `load` line of a `crt-store` section.
@@ -53,7 +53,7 @@ func (c *converter) storedAs(name string) (storedCertificate, bool) {
 }
 
 var (
-	requiresClients      = regexp.MustCompile(`\bverify\s+required\b`)
+	requiresClients      = lazy.Regexp(`\bverify\s+required\b`)
 	errMixedVerification = errors.New("a listener verifies the clients of all its certificates or of none; use separate listeners")
 )
 
@@ -71,7 +71,7 @@ func (w *walk) terminateTLS(own *listener, o options) {
 				l.Manual("%s.", sentence(err))
 			}
 			for _, entry := range entries {
-				if files = append(files, strings.Fields(entry)[0]); requiresClients.MatchString(entry) {
+				if files = append(files, strings.Fields(entry)[0]); requiresClients().MatchString(entry) {
 					own.closed = errMixedVerification
 				} else if strings.ContainsAny(entry, " \t") {
 					l.Differs("The gateway selects a certificate by the names in it, and ignores the options in the list.")

@@ -1,10 +1,11 @@
 package haproxy
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"supercluster/migrate/internal/lazy"
 )
 
 // trackedBy returns the server whose check a server follows, and its backend.
@@ -71,7 +72,7 @@ func (c *converter) withCheckPorts(p *proxy, servers []*server) []*server {
 	return all
 }
 
-var roleWords = regexp.MustCompile(`(?i)master|primary|leader|replica|slave|standby|secondary|role|writ|read.?only|active|recovery|(?:\b|_)r[ow](?:\b|_)`)
+var roleWords = lazy.Regexp(`(?i)master|primary|leader|replica|slave|standby|secondary|role|writ|read.?only|active|recovery|(?:\b|_)r[ow](?:\b|_)`)
 
 // selectsRole reports whether a check might tell servers apart by their role instead of their health:
 // its words say so, or it belongs to a TCP service, such as a database.
@@ -79,7 +80,7 @@ func selectsRole(p *proxy, servers []*server, lines []*line) bool {
 	if len(servers) == 1 && servers[0].line.word(0) == "server" {
 		return false
 	}
-	return !p.isHTTP() || roleWords.MatchString(p.name) || slices.ContainsFunc(slices.Concat(lines, p.own), func(l *line) bool {
-		return l != nil && (strings.HasSuffix(l.word(0), "-check") || l.word(1) == "httpchk") && slices.ContainsFunc(l.words, roleWords.MatchString)
+	return !p.isHTTP() || roleWords().MatchString(p.name) || slices.ContainsFunc(slices.Concat(lines, p.own), func(l *line) bool {
+		return l != nil && (strings.HasSuffix(l.word(0), "-check") || l.word(1) == "httpchk") && slices.ContainsFunc(l.words, roleWords().MatchString)
 	})
 }

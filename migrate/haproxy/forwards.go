@@ -3,17 +3,17 @@ package haproxy
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
 	"go4.org/netipx"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/internal/lazy"
 )
 
 // domainPattern matches an expression for a name, for the names under it, or for both.
-var domainPattern = regexp.MustCompile(`^(?:\^|\^\(\.[+*]\\\.\)\?|\(\^\|\\\.\)|(?:\^?\.[+*])?\\\.)((?:[\w-]+\\\.)*[\w-]+)\$$`)
+var domainPattern = lazy.Regexp(`^(?:\^|\^\(\.[+*]\\\.\)\?|\(\^\|\\\.\)|(?:\^?\.[+*])?\\\.)((?:[\w-]+\\\.)*[\w-]+)\$$`)
 
 // serverNameTerms converts the tests of a TLS handshake.
 func (w *walk) serverNameTerms(k criterion) ([]match, bool, error) {
@@ -45,9 +45,9 @@ func (w *walk) serverNameTerms(k criterion) ([]match, bool, error) {
 				k.differs("Only the name itself and the names under it match.")
 			}
 		}
-	case k.method == "reg" && !slices.ContainsFunc(k.values, func(value string) bool { return !domainPattern.MatchString(value) }):
+	case k.method == "reg" && !slices.ContainsFunc(k.values, func(value string) bool { return !domainPattern().MatchString(value) }):
 		for _, value := range k.values {
-			w.domains = append(w.domains, strings.ToLower(strings.ReplaceAll(domainPattern.FindStringSubmatch(value)[1], `\`, "")))
+			w.domains = append(w.domains, strings.ToLower(strings.ReplaceAll(domainPattern().FindStringSubmatch(value)[1], `\`, "")))
 		}
 	case k.method != "" && k.method != "str":
 		return nil, true, errors.New("a listener selects a service by a whole server name or by its domain; list the names")

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -71,16 +72,18 @@ type fixedTable struct {
 	prefixes []string
 }
 
-func tableOf(all ...fixed) fixedTable {
-	t := fixedTable{exact: map[string]*fixed{}}
-	for _, f := range all {
-		for keyword := range strings.SplitSeq(f.keywords, ",") {
-			if t.exact[keyword] = &f; strings.HasSuffix(keyword, "*") {
-				t.prefixes = append(t.prefixes, keyword)
+func tableOf(all ...fixed) func() fixedTable {
+	return sync.OnceValue(func() fixedTable {
+		t := fixedTable{exact: map[string]*fixed{}}
+		for _, f := range all {
+			for keyword := range strings.SplitSeq(f.keywords, ",") {
+				if t.exact[keyword] = &f; strings.HasSuffix(keyword, "*") {
+					t.prefixes = append(t.prefixes, keyword)
+				}
 			}
 		}
-	}
-	return t
+		return t
+	})
 }
 
 func (t fixedTable) find(keywords ...string) *fixed {
@@ -159,7 +162,7 @@ func judgeProxyKeyword(l *line) bool {
 	if off {
 		words = words[1:]
 	}
-	f := proxyKeywords.find(wordAt(words, 0)+" "+wordAt(words, 1), wordAt(words, 0))
+	f := proxyKeywords().find(wordAt(words, 0)+" "+wordAt(words, 1), wordAt(words, 0))
 	switch {
 	case f == nil:
 		return false
@@ -202,7 +205,7 @@ func (c *converter) parseGlobal(head *line, body []*line) {
 			keyword = l.word(1)
 		}
 		c.global[l.word(0)] = l
-		if f := globalKeywords.find(keyword); f != nil {
+		if f := globalKeywords().find(keyword); f != nil {
 			f.judge(l, f.note)
 		} else {
 			l.Manual("The importer does not know this global directive. Check its spelling, and whether the gateway needs an equivalent.")

@@ -2,9 +2,10 @@ package haproxy
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
+
+	"supercluster/migrate/internal/lazy"
 )
 
 // legacyFilter splits a directive that HAProxy 2.1 removed, such as `reqirep`, into `req` or `rsp`
@@ -22,16 +23,16 @@ func legacyFilter(keyword string) (side, action string) {
 
 var (
 	// headerLine matches an expression for a header line: the name, and what follows the colon and its spaces.
-	headerLine = regexp.MustCompile(`^\^?([A-Za-z0-9_-]+)(?::(?: \*?|\\s[*+]?)?(.*)|(\.\*)?)$`)
+	headerLine = lazy.Regexp(`^\^?([A-Za-z0-9_-]+)(?::(?: \*?|\\s[*+]?)?(.*)|(\.\*)?)$`)
 	// requestLine matches an expression for the request line: the part for the method, and the rest.
-	requestLine = regexp.MustCompile(`^\^?(\(?)(?:\[\^ :?\][*+]|\[\^: \][*+]|\.[*+]|\\S[*+]|\[A-Z\][*+])(\)?) (.*)$`)
+	requestLine = lazy.Regexp(`^\^?(\(?)(?:\[\^ :?\][*+]|\[\^: \][*+]|\.[*+]|\\S[*+]|\[A-Z\][*+])(\)?) (.*)$`)
 )
 
 // legacyRule converts the directives that apply an expression to the lines of a message.
 func (c *converter) legacyRule(p *proxy, l *line, words []string) *rule {
 	side, action := legacyFilter(words[0])
 	response, fold, expression := side == "rsp", words[0][3] == 'i', wordAt(words, 1)
-	header := headerLine.FindStringSubmatch(expression)
+	header := headerLine().FindStringSubmatch(expression)
 	switch {
 	case action == "add":
 		name, value, _ := strings.Cut(expression, ":")
@@ -69,7 +70,7 @@ func (c *converter) legacyRule(p *proxy, l *line, words []string) *rule {
 
 // requestLineRewrite turns a replacement in the request line into one in the URL.
 func requestLineRewrite(expression, replacement string) (path, substitution string, ok bool) {
-	parts := requestLine.FindStringSubmatch(expression)
+	parts := requestLine().FindStringSubmatch(expression)
 	if parts == nil || parts[1] == "" {
 		return "", "", false
 	}
@@ -90,9 +91,9 @@ func requestLineRewrite(expression, replacement string) (path, substitution stri
 // legacyTest converts an expression for a header line or for the request line.
 func legacyTest(l *line, expression string, fold bool) *test {
 	t := &test{lines: []*line{l}, method: "reg", fold: fold}
-	if header := headerLine.FindStringSubmatch(expression); header != nil && strings.Contains(expression, ":") {
+	if header := headerLine().FindStringSubmatch(expression); header != nil && strings.Contains(expression, ":") {
 		t.sample, t.values = parseSample("req.fhdr("+header[1]+")"), []string{"^" + header[2]}
-	} else if parts := requestLine.FindStringSubmatch(expression); parts != nil && len(parts[1]) == len(parts[2]) && !strings.Contains(parts[3], " ") {
+	} else if parts := requestLine().FindStringSubmatch(expression); parts != nil && len(parts[1]) == len(parts[2]) && !strings.Contains(parts[3], " ") {
 		t.sample, t.values = parseSample("url"), []string{"^" + parts[3]}
 	} else {
 		return nil

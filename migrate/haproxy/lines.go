@@ -1,13 +1,13 @@
 package haproxy
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"supercluster/internal/fault"
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // maxDirectives bounds the directives of all files together.
@@ -162,11 +162,11 @@ const redacted = "<redacted>"
 
 var (
 	// beforeSecret matches the words that a secret follows.
-	beforeSecret = regexp.MustCompile(`(?i)^(?:(?:insecure-)?password|ca-sign-pass|tcp-md5sig|dynamic-cookie-key|cluster-secret)$` +
+	beforeSecret = lazy.Regexp(`(?i)^(?:(?:insecure-)?password|ca-sign-pass|tcp-md5sig|dynamic-cookie-key|cluster-secret)$` +
 		`|^[\w.-]*\(?[\w.-]*(?:(?:authorization|passw|secret|token|credential|signature|api[-_]?key|auth[-_]?key)[\w.-]*|-(?:key|auth|pass))(?:\)\S*)?$` +
 		`|^[\w.-]*\([\w.-]*_(?:key|pass|pwd)\)\S*$`)
 	// withSecret matches the words that contain one.
-	withSecret = regexp.MustCompile(`(?i)authorization:|\bauth\s|\b(?:basic|bearer)\s\S|://[^/\s]*:[^/\s]*@|(?:passw\w*|secret|token|api_?key)=` +
+	withSecret = lazy.Regexp(`(?i)authorization:|\bauth\s|\b(?:basic|bearer)\s\S|://[^/\s]*:[^/\s]*@|(?:passw\w*|secret|token|api_?key)=` +
 		`|\b(?:hmac|jwt_verify|aes_gcm_enc|aes_gcm_dec)\(`)
 )
 
@@ -197,9 +197,9 @@ func firstSecret(words []string) int {
 				return i + 1
 			}
 		case !mentionsSecret(word):
-		case withSecret.MatchString(word):
+		case withSecret().MatchString(word):
 			return i
-		case beforeSecret.MatchString(word):
+		case beforeSecret().MatchString(word):
 			return i + 1
 		}
 	}

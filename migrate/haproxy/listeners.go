@@ -51,7 +51,7 @@ func (w *walk) bind(lines []*line) {
 	var later []func()
 	for _, l := range lines {
 		l.Converted()
-		o := readOptions(bindWords, options{}, l, l.words[min(2, len(l.words)):])
+		o := readOptions(bindWords(), options{}, l, l.words[min(2, len(l.words)):])
 		for text := range strings.SplitSeq(l.word(1), ",") {
 			a, err := parseAddress(text)
 			if err == nil && a.socket == "" && (a.relative || a.port == 0) {

@@ -1,12 +1,12 @@
 package haproxy
 
 import (
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // misspelledRule returns the key of the rules that an unknown directive seems to belong to, if it
@@ -27,13 +27,13 @@ func misspelledRule(l *line) string {
 	return ""
 }
 
-var lastPort = regexp.MustCompile(`:(?:\d+-)?(\d+)$`)
+var lastPort = lazy.Regexp(`:(?:\d+-)?(\d+)$`)
 
 // checkPorts rejects a port number that is too high.
 func checkPorts(l *line) error {
 	addresses := map[string]string{"bind": l.word(1), "server": l.word(2)}[l.word(0)]
 	for text := range strings.SplitSeq(addresses, ",") {
-		if found := lastPort.FindStringSubmatch(text); found != nil && !strings.Contains(text, "/") {
+		if found := lastPort().FindStringSubmatch(text); found != nil && !strings.Contains(text, "/") {
 			if _, err := strconv.ParseUint(found[1], 10, 16); err != nil {
 				return conversion.Invalid(l.Position, "%s is not a port; use a number from 1 to 65535", found[1])
 			}

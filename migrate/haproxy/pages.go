@@ -3,13 +3,13 @@ package haproxy
 import (
 	"cmp"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // page is a response of the proxy itself.
@@ -23,8 +23,8 @@ type page struct {
 }
 
 var (
-	stockFile = regexp.MustCompile(`/(?:errors|errorfiles)/\d{3}\.http$`)
-	stockBody = regexp.MustCompile(`^<html><body><h1>\d{3} [^<]*</h1>\s[^<]{0,120}</body></html>\s*$`)
+	stockFile = lazy.Regexp(`/(?:errors|errorfiles)/\d{3}\.http$`)
+	stockBody = lazy.Regexp(`^<html><body><h1>\d{3} [^<]*</h1>\s[^<]{0,120}</body></html>\s*$`)
 )
 
 // errorFile reads a file with a whole HTTP response. It returns nil if the gateway's own page applies.
@@ -43,7 +43,7 @@ func (c *converter) errorFile(l *line, status uint32, name string, essential boo
 	lines := strings.Split(strings.ReplaceAll(head, "\r", ""), "\n")
 	code, _ := strconv.ParseUint(wordAt(strings.Fields(lines[0]), 1), 10, 32) // 0 after an error
 	switch {
-	case err != nil && stockFile.MatchString(name) || stockBody.MatchString(body) && uint32(code) == status:
+	case err != nil && stockFile().MatchString(name) || stockBody().MatchString(body) && uint32(code) == status:
 		l.Differs("The gateway sends its own page instead of HAProxy's stock page.")
 		return nil
 	case err != nil && !essential:

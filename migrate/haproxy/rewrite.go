@@ -46,7 +46,7 @@ func newRewrite(expression, substitution string) (*rewrite, error) {
 		return nil, err
 	}
 	// HAProxy inserts nothing for a group that does not exist, whereas a route rejects it.
-	substitution = backReference.ReplaceAllStringFunc(substitution, func(reference string) string {
+	substitution = backReference().ReplaceAllStringFunc(substitution, func(reference string) string {
 		if reference[1] != '\\' && int(reference[1]-'0') > compiled.NumSubexp() {
 			return ""
 		}
@@ -87,7 +87,7 @@ func regsub(c call) (*rewrite, error) {
 }
 
 func renumbered(substitution string, by int) string {
-	return backReference.ReplaceAllStringFunc(substitution, func(reference string) string {
+	return backReference().ReplaceAllStringFunc(substitution, func(reference string) string {
 		if reference[1] == '\\' {
 			return reference
 		}
@@ -232,7 +232,7 @@ func (sc *scope) rewritePath(r *rewrite) {
 		r.line.Differs("If nothing is left of the path, the service receives the original path. HAProxy sends a malformed request.")
 	}
 	switch {
-	case r.expression.String() == "^.*$" && !backReference.MatchString(r.substitution):
+	case r.expression.String() == "^.*$" && !backReference().MatchString(r.substitution):
 		s.path, s.pending = view{kind: constantPath, to: r.substitution}, nil
 	case s.pending != nil:
 		s.push(always(func(sc *scope) { sc.rewritePath(r) })...)

@@ -88,7 +88,7 @@ func readOptions(table fixedTable, into options, l *line, words []string) option
 
 func (c *converter) serverOptions(inherited options, l *line, words []string) options {
 	c.spend(len(inherited))
-	return readOptions(serverWords, maps.Clone(inherited), l, words)
+	return readOptions(serverWords(), maps.Clone(inherited), l, words)
 }
 
 // server is a `server` or `server-template` line.

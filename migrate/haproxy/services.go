@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // serviceKey identifies a service: a backend, or one of its servers, for one port and mode.
@@ -105,7 +105,7 @@ func (c *converter) connectTo(out *pb.Service, p *proxy, servers []*server) (kep
 	return kept
 }
 
-var systemCAs = regexp.MustCompile(`^@system-ca$|(?:^|/)(?:ca-certificates\.crt|ca-bundle\.(?:crt|pem|trust\.crt)|tls-ca-bundle\.pem)$|^/etc/ssl/(?:cert\.pem|certs/?)$`)
+var systemCAs = lazy.Regexp(`^@system-ca$|(?:^|/)(?:ca-certificates\.crt|ca-bundle\.(?:crt|pem|trust\.crt)|tls-ca-bundle\.pem)$|^/etc/ssl/(?:cert\.pem|certs/?)$`)
 
 // constantHost returns the Host header that a backend gives to all its requests, or "".
 func (p *proxy) constantHost() (host string) {
@@ -145,7 +145,7 @@ func (c *converter) backendTLS(s *server, host string) *pb.BackendTLS {
 		out.Name = s.address.host
 		s.line.Differs("The certificate must also be valid for %s. If it has another name, set `tls.name` in the service.", out.GetName())
 	}
-	if file := o["ca-file"]; o.has("ca-file") && !systemCAs.MatchString(file.value) {
+	if file := o["ca-file"]; o.has("ca-file") && !systemCAs().MatchString(file.value) {
 		var err error
 		if out.Ca, err = c.files.read(file.line, c.based("ca-base", file.value)); err != nil {
 			file.line.Manual("%s. Until then the system's CAs are trusted.", sentence(err))
@@ -161,7 +161,7 @@ func (c *converter) addInstances(name string, key serviceKey, servers []*server,
 	backups, seen := uint32(0), map[string]bool{}
 	for i, s := range servers {
 		s.line.Converted()
-		out := &pb.Instance{Service: name, Id: instanceID.ReplaceAllString(s.name, "-"), Address: s.address.host, Port: uint32(s.address.port)}
+		out := &pb.Instance{Service: name, Id: instanceID().ReplaceAllString(s.name, "-"), Address: s.address.host, Port: uint32(s.address.port)}
 		if s.address.relative {
 			out.Port += key.port
 		}
@@ -191,7 +191,7 @@ func (c *converter) addInstances(name string, key serviceKey, servers []*server,
 	}
 }
 
-var instanceID = regexp.MustCompile(`[^A-Za-z0-9._:@+~-]`)
+var instanceID = lazy.Regexp(`[^A-Za-z0-9._:@+~-]`)
 
 // placeInstance completes the address of an instance. It reports false if the server is no instance.
 func (c *converter) placeInstance(out *pb.Instance, s *server) bool {

@@ -2,8 +2,9 @@ package haproxy
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"supercluster/migrate/internal/lazy"
 )
 
 // tags maps the tags of log-format strings to the samples with the same value.
@@ -190,11 +191,11 @@ func (sc *scope) convert(value string, c call) (string, bool) {
 	return "", false
 }
 
-var backReference = regexp.MustCompile(`\\(\d|\\)`)
+var backReference = lazy.Regexp(`\\(\d|\\)`)
 
 // expand replaces the back-references of a substitution with the groups of a match.
 func expand(substitution string, groups []string) string {
-	return backReference.ReplaceAllStringFunc(substitution, func(reference string) string {
+	return backReference().ReplaceAllStringFunc(substitution, func(reference string) string {
 		if reference[1] == '\\' {
 			return `\`
 		}

@@ -213,7 +213,7 @@ func (r *request) unconvertedInCheck() *node {
 	}
 	r.spend(len(applied))
 	for _, n := range applied {
-		if n.Verdict == conversion.Manual && !manualOnlyForClients[n.name] {
+		if n.Verdict == conversion.Manual && !manualOnlyForClients()[n.name] {
 			return n
 		}
 	}

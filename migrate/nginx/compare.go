@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"supercluster/migrate/internal/lazy"
 )
 
 // A comparison is a test of a value: against a regular expression, or for equality with one of some texts.
@@ -50,7 +52,7 @@ func (v value) isRequestURI() bool {
 }
 
 var (
-	methodWord   = regexp.MustCompile(`[A-Z]{3,}`)
+	methodWord   = lazy.Regexp(`[A-Z]{3,}`)
 	knownMethods = strings.Fields("GET HEAD POST PUT PATCH DELETE OPTIONS CONNECT TRACE COPY MOVE MKCOL PROPFIND PROPPATCH LOCK UNLOCK")
 )
 
@@ -103,7 +105,7 @@ func (c *converter) fork(w condition, n *node, v value, t comparison) []branch {
 
 // forkMethod tests $request_method. If the pattern matches methods that nobody has named, the routes list the others.
 func forkMethod(w condition, p *pattern, t comparison) []branch {
-	methods := slices.Concat(knownMethods, methodWord.FindAllString(strings.ToUpper(t.source()), maxMatched))
+	methods := slices.Concat(knownMethods, methodWord().FindAllString(strings.ToUpper(t.source()), maxMatched))
 	slices.Sort(methods)
 	matching, others := partition(slices.Compact(methods), p.matches)
 	if !p.matches("UNNAMED") {

@@ -1,10 +1,10 @@
 package nginx
 
 import (
-	"regexp"
 	"strings"
 
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 const (
@@ -13,9 +13,9 @@ const (
 )
 
 var (
-	secretName   = regexp.MustCompile(`(?i)authorization|passw|secret|token|credential|api[-_]?key|[-_]key$|[-_]auth$|cookie$|cookie_|signature|secure_link_md5`)
-	secretValue  = regexp.MustCompile(`(?i)(://[^/@:\s]*:)[^/\s]+(@)|((?:passw\w*|_pass|pwd|secret|token|key)=)[^&\s$]+()|(\b(?:basic|bearer) )[^\s$]{8,}()`)
-	onlyVariable = regexp.MustCompile(`^\$\{?\w+\}?\)?$`)
+	secretName   = lazy.Regexp(`(?i)authorization|passw|secret|token|credential|api[-_]?key|[-_]key$|[-_]auth$|cookie$|cookie_|signature|secure_link_md5`)
+	secretValue  = lazy.Regexp(`(?i)(://[^/@:\s]*:)[^/\s]+(@)|((?:passw\w*|_pass|pwd|secret|token|key)=)[^&\s$]+()|(\b(?:basic|bearer) )[^\s$]{8,}()`)
+	onlyVariable = lazy.Regexp(`^\$\{?\w+\}?\)?$`)
 )
 
 // describe returns a directive as the report shows it, and whether a password or a key was removed from it.
@@ -30,12 +30,12 @@ func describe(words []string) (text string, secret bool) {
 		word = word[:min(len(word), maxValue)]
 		shown := word
 		switch name, _, isHeader := strings.Cut(word, ": "); {
-		case hide && !onlyVariable.MatchString(word) && strings.Trim(word, "!=~*)") != "" && word != "always":
+		case hide && !onlyVariable().MatchString(word) && strings.Trim(word, "!=~*)") != "" && word != "always":
 			shown = hidden
-		case i > 0 && isHeader && secretName.MatchString(name):
+		case i > 0 && isHeader && secretName().MatchString(name):
 			shown = name + ": " + hidden
 		case strings.ContainsAny(word, "@= "):
-			shown = secretValue.ReplaceAllString(word, "${1}${3}${5}"+hidden+"${2}")
+			shown = secretValue().ReplaceAllString(word, "${1}${3}${5}"+hidden+"${2}")
 		}
 		if words[0] == "if" && i == len(words)-1 && strings.HasSuffix(word, ")") && !strings.HasSuffix(shown, ")") {
 			shown += ")"
@@ -63,12 +63,12 @@ func namesSecret(words []string, i int) bool {
 	name := words[0]
 	switch {
 	case i == 0:
-		_, fixed := fixedVerdicts[name]
-		_, known := converted[name]
-		return !fixed && !known && (secretName.MatchString(name) && !strings.HasPrefix(name, "proxy_cookie") || strings.HasSuffix(name, "_by_lua"))
+		_, fixed := fixedVerdicts()[name]
+		_, known := converted()[name]
+		return !fixed && !known && (secretName().MatchString(name) && !strings.HasPrefix(name, "proxy_cookie") || strings.HasSuffix(name, "_by_lua"))
 	case name == "if":
-		return i <= 2 && (secretName.MatchString(words[i]) || strings.HasSuffix(words[i], "_key"))
+		return i <= 2 && (secretName().MatchString(words[i]) || strings.HasSuffix(words[i], "_key"))
 	}
 	return i == 1 && (name == "set" || strings.HasSuffix(name, "_header") || strings.HasSuffix(name, "_param")) &&
-		(secretName.MatchString(words[i]) || conversion.IsSecretName(words[i]))
+		(secretName().MatchString(words[i]) || conversion.IsSecretName(words[i]))
 }

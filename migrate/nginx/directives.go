@@ -1,10 +1,11 @@
 package nginx
 
 import (
-	"regexp"
 	"strings"
+	"sync"
 
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // A shape is the number of arguments that a directive takes.
@@ -43,24 +44,26 @@ var keywords = byName(map[bool]string{true: `ssi autoindex merge_slashes satisfy
 	proxy_ssl_verify proxy_ssl_server_name grpc_ssl_verify grpc_ssl_server_name`})
 
 // byName turns lists of directive names into a table.
-func byName[T comparable](lists map[T]string) map[string]T {
-	table := map[string]T{}
-	for value, names := range lists {
-		for name := range strings.FieldsSeq(names) {
-			table[name] = value
+func byName[T comparable](lists map[T]string) func() map[string]T {
+	return sync.OnceValue(func() map[string]T {
+		table := map[string]T{}
+		for value, names := range lists {
+			for name := range strings.FieldsSeq(names) {
+				table[name] = value
+			}
 		}
-	}
-	return table
+		return table
+	})
 }
 
 // checkShape rejects a directive that NGINX would reject too, typically because a semicolon is missing.
 func checkShape(n, parent *node) error {
-	want, known := converted[n.name]
-	wantsBlock := blocks[n.name]
+	want, known := converted()[n.name]
+	wantsBlock := blocks()[n.name]
 	if n.name == "server" && (parent.name == "upstream" || parent.name == "main" && !n.isBlock) {
 		want, wantsBlock = shape{1, many}, false
 	}
-	_, fixed := fixedVerdicts[n.name]
+	_, fixed := fixedVerdicts()[n.name]
 	switch {
 	case fixed && n.isBlock && n.name != "events" && !n.holdsData(), known && n.isBlock && !wantsBlock:
 		return conversion.Invalid(n.Position, "%q cannot have a block", n.name).WithHint("check for a missing semicolon")
@@ -182,17 +185,17 @@ var effects = byName(map[effect]string{
 })
 
 // obsoleteBrowsers matches the usual ways to name Internet Explorer up to version 6.
-var obsoleteBrowsers = regexp.MustCompile(`^msie(6| \[[1-5]-6\][^ |]*)$`)
+var obsoleteBrowsers = lazy.Regexp(`^msie(6| \[[1-5]-6\][^ |]*)$`)
 
 // effectOf returns the difference that a directive with a fixed verdict makes in its place, or "".
 func effectOf(n *node) string {
 	switch argument := strings.ToLower(strings.Join(n.args, " ")); {
-	case n.name == "gzip_disable" && !obsoleteBrowsers.MatchString(argument):
+	case n.name == "gzip_disable" && !obsoleteBrowsers().MatchString(argument):
 		return "The gateway compresses responses for these clients too."
 	case n.name == "ssl_trusted_certificate" && (n.parent.holder("ssl_verify_client") != nil || n.parent.contains(func(o *node) bool { return o.name == "ssl_verify_client" })):
 		return "NGINX also accepts the client certificates of these CAs. Add them to `clients.ca` of the listener if clients use them."
-	case argument != effects[n.name].harmless:
-		return effects[n.name].note
+	case argument != effects()[n.name].harmless:
+		return effects()[n.name].note
 	}
 	return ""
 }

@@ -3,18 +3,18 @@ package nginx
 import (
 	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 var (
-	dumpMarker = regexp.MustCompile(`(?m)^# configuration file (.+):\r?$\n?`)
+	dumpMarker = lazy.Regexp(`(?m)^# configuration file (.+):\r?$\n?`)
 	// dumpPreamble matches the comments and the messages of NGINX before the first file.
-	dumpPreamble = regexp.MustCompile(`^(?:\s|(?:#|nginx: |\d{4}/\d\d/\d\d ).*\n)*$`)
-	mainBlock    = regexp.MustCompile(`(?m)^[^#\n]*\b(?:events|http|stream)\s*\{`)
+	dumpPreamble = lazy.Regexp(`^(?:\s|(?:#|nginx: |\d{4}/\d\d/\d\d ).*\n)*$`)
+	mainBlock    = lazy.Regexp(`(?m)^[^#\n]*\b(?:events|http|stream)\s*\{`)
 )
 
 // A dump is the output of `nginx -T`: nginx.conf, followed by each file that it includes.
@@ -26,14 +26,14 @@ type dump struct {
 
 // split returns the text of nginx.conf if a text is a dump, and otherwise the text itself.
 func (d *dump) split(text string) string {
-	markers := dumpMarker.FindAllStringSubmatchIndex(text, -1)
-	if len(markers) == 0 || !dumpPreamble.MatchString(text[:markers[0][0]]) {
+	markers := dumpMarker().FindAllStringSubmatchIndex(text, -1)
+	if len(markers) == 0 || !dumpPreamble().MatchString(text[:markers[0][0]]) {
 		return text
 	}
 	markers = append(markers, []int{len(text)})
 	name := func(i int) string { return path.Clean(text[markers[i][2]:markers[i][3]]) }
 	content := func(i int) string { return text[markers[i][1]:markers[i+1][0]] }
-	if !mainBlock.MatchString(content(0)) {
+	if !mainBlock().MatchString(content(0)) {
 		return text // fragments that were cut from a dump
 	}
 	*d = dump{path.Dir(name(0)), map[string]string{}, map[string]bool{}}

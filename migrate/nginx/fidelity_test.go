@@ -36,7 +36,7 @@ func TestBuiltInExtensions_AreThoseOfTheGateway(t *testing.T) {
 	}
 	var want []string
 	for line := range strings.Lines(string(script)) {
-		if words := strings.Fields(line); len(words) > 1 && mediaType.MatchString(words[0]) {
+		if words := strings.Fields(line); len(words) > 1 && mediaType().MatchString(words[0]) {
 			want = append(want, words[1:]...)
 		}
 	}

@@ -46,7 +46,7 @@ func (r *request) rewritten(directory string) string {
 // firstIndex returns the name of the index file that is assumed to exist.
 func (r *request) firstIndex() string {
 	for _, n := range r.block.inherited("index") {
-		if i := slices.IndexFunc(n.args, func(name string) bool { return !scriptName.MatchString(name) }); i >= 0 {
+		if i := slices.IndexFunc(n.args, func(name string) bool { return !scriptName().MatchString(name) }); i >= 0 {
 			return n.args[i]
 		}
 	}

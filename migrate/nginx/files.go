@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/internal/lazy"
 )
 
 // prefixDirectory is assumed for the relative paths of documents.
@@ -56,7 +56,7 @@ func (r *request) filesAt(uri value) (*pb.Files, error) {
 }
 
 // fileName matches the names that are taken to be files, not directories.
-var fileName = regexp.MustCompile(`(?i)\.(?:html?|txt|json|ya?ml|xml|ico|png|jpe?g|gif|svg|pdf|js|css|webmanifest)$`)
+var fileName = lazy.Regexp(`(?i)\.(?:html?|txt|json|ya?ml|xml|ico|png|jpe?g|gif|svg|pdf|js|css|webmanifest)$`)
 
 // filesAtAlias maps the rest of a path after the prefix of its location. The root is the alias itself, not a
 // parent of it, so that the proxy need not be allowed to read more.
@@ -66,7 +66,7 @@ func (r *request) filesAtAlias(n *node, alias, rest value) (*pb.Files, error) {
 		return r.filesIn(alias, rest)
 	}
 	switch prefix := rest[0].of.lead; {
-	case !fileName.MatchString(name):
+	case !fileName().MatchString(name):
 		if !strings.HasSuffix(name, "/") && !strings.HasSuffix(prefix, "/") {
 			r.result.Default("An `alias` without a final slash is taken to be a directory, and serves no files beside it whose names start the same.")
 		}
@@ -153,7 +153,7 @@ func (r *request) indexes() []string {
 			case !r.spend(10) || slices.Contains(names, name):
 			case strings.ContainsAny(name, "$/") || len(names) == 8:
 				n.Manual("Only 8 plain file names can be indexes. Use `fallback` in the route for the others.")
-			case scriptName.MatchString(name) && r.hasScripts():
+			case scriptName().MatchString(name) && r.hasScripts():
 				n.Manual("%s is left out, because the gateway would send it as a plain file. Route requests for directories to the application.", name)
 			default:
 				r.checkIndex(n, name)
@@ -215,7 +215,7 @@ func (r *request) matchesDirectories() bool {
 	return p == nil || p.prefix || r.possible([]*pattern{p, slash}, nil) != no
 }
 
-var scriptName = regexp.MustCompile(`(?i)\.(?:php\d?|phtml|py|pl|cgi|fcgi|lua|rb|jsp|aspx?|shtml)$`)
+var scriptName = lazy.Regexp(`(?i)\.(?:php\d?|phtml|py|pl|cgi|fcgi|lua|rb|jsp|aspx?|shtml)$`)
 
 // hasScripts reports whether the server runs files as programs anywhere.
 func (r *request) hasScripts() bool {
@@ -247,15 +247,15 @@ func (r *request) describeFiles(files *pb.Files, hasIndex bool) {
 	if t := commonType(uri); t != "" && files.GetFile() != "" && r.path.name() == "path" && rootOf(r.block) != nil && rootOf(r.block).name == "alias" {
 		if extension := strings.TrimPrefix(path.Ext(files.GetFile()), "."); extension == "" {
 			files.DefaultContentType = r.withCharset(t)
-		} else if "."+extension != path.Ext(uri) && extensionName.MatchString(extension) {
+		} else if "."+extension != path.Ext(uri) && extensionName().MatchString(extension) {
 			put(&files.ContentTypes, strings.ToLower(extension), r.withCharset(t))
 		}
 	}
 }
 
 var (
-	mediaType     = regexp.MustCompile(`^[\w.+-]+/[\w.+-]+$`)
-	extensionName = regexp.MustCompile(`^[\w-]+$`)
+	mediaType     = lazy.Regexp(`^[\w.+-]+/[\w.+-]+$`)
+	extensionName = lazy.Regexp(`^[\w-]+$`)
 	// textTypes are the types to which NGINX adds the charset.
 	textTypes = map[string]string{
 		"html": "text/html", "htm": "text/html", "txt": "text/plain", "xml": "text/xml", "js": "application/javascript", "rss": "application/rss+xml",
@@ -271,7 +271,7 @@ func commonType(name string) string {
 func (r *request) withCharset(contentType string) string {
 	charset := r.block.setting("charset").arg(0)
 	for _, t := range textTypes {
-		if t == contentType && charset != "off" && extensionName.MatchString(charset) {
+		if t == contentType && charset != "off" && extensionName().MatchString(charset) {
 			return contentType + "; charset=" + charset
 		}
 	}

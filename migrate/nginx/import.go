@@ -1,7 +1,6 @@
 package nginx
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
@@ -9,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // The limits of an import.
@@ -119,7 +119,7 @@ func complete(root *node) *node {
 	hasServers := slices.ContainsFunc(root.byName["server"], func(n *node) bool { return n.isBlock })
 	needsServer := root.own("location") != nil || !hasServers && (root.own("listen") != nil || root.own("root") != nil || root.own("return") != nil)
 	for _, n := range root.children {
-		_, isPlaced := places[n.name]
+		_, isPlaced := places()[n.name]
 		switch {
 		case n.name == "http" || n.name == "stream" || n.name == "events":
 			main.adopt(n)
@@ -150,7 +150,7 @@ func (c *converter) definition(block *node, kind, name string) *node {
 	return c.named[definitionKey{block, kind, strings.ToLower(name)}]
 }
 
-var groupName = regexp.MustCompile(`\(\?P?[<'](\w+)[>']`)
+var groupName = lazy.Regexp(`\(\?P?[<'](\w+)[>']`)
 
 // define collects the names that directives define.
 func (c *converter) define(root *node) {
@@ -175,7 +175,7 @@ func (c *converter) define(root *node) {
 		}
 		text := n.name + " " + strings.Join(n.args, " ")
 		if strings.Contains(text, "(?") {
-			for _, m := range groupName.FindAllStringSubmatch(text, -1) {
+			for _, m := range groupName().FindAllStringSubmatch(text, -1) {
 				c.defined[strings.ToLower(m[1])] = true
 			}
 		}

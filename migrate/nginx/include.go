@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // stockFiles are the contents that are assumed for well-known files that are absent.
@@ -22,7 +22,7 @@ var stockFiles = map[string]string{
 }
 
 // accessRules matches the paths of included files that probably restrict access.
-var accessRules = regexp.MustCompile(`(?i)(?:\b|_)(?:(?:allow|deny|block|black|white)-?(?:list|ips?)s?|allow(?:ed)?|deny|blocked|acls?|auth|access|security|waf)(?:\b|_)`)
+var accessRules = lazy.Regexp(`(?i)(?:\b|_)(?:(?:allow|deny|block|black|white)-?(?:list|ips?)s?|allow(?:ed)?|deny|blocked|acls?|auth|access|security|waf)(?:\b|_)`)
 
 // missing is the name of the node that stands for directives that could not be read.
 const missing = "(missing)"
@@ -100,7 +100,7 @@ func (l *loader) add(into *node, statements []*statement, depth int) error {
 			return conversion.Invalid(s.at, "blocks and includes are nested more than %d levels deep", maxDepth)
 		}
 		n := &node{name: s.words[0], args: s.words[1:], isBlock: s.isBlock}
-		if keywords[n.name] && len(n.args) == 1 && !into.holdsData() {
+		if keywords()[n.name] && len(n.args) == 1 && !into.holdsData() {
 			n.args = []string{strings.ToLower(n.args[0])}
 		}
 		if into.holdsData() && n.name != "include" {
@@ -116,7 +116,7 @@ func (l *loader) add(into *node, statements []*statement, depth int) error {
 			s.entry = l.result.Directive(s.at, text)
 		}
 		n.Directive, n.secret = s.entry, s.secret
-		if n.secret || n.name == "map" && slices.ContainsFunc(n.args, secretName.MatchString) {
+		if n.secret || n.name == "map" && slices.ContainsFunc(n.args, secretName().MatchString) {
 			l.result.HasSecrets = true
 		}
 		if err := checkShape(n, into); err != nil {
@@ -146,15 +146,15 @@ func (l *loader) include(into, n *node, depth int) error {
 	switch {
 	case len(files) > 0:
 		n.Converted()
-	case environmentName.MatchString(name):
+	case environmentName().MatchString(name):
 		lack(into, n, "The path contains an environment variable that is not set. Pass its value with --env.")
-	case isGlob(name) && len(l.dump.files) > 0 && !accessRules.MatchString(name):
+	case isGlob(name) && len(l.dump.files) > 0 && !accessRules().MatchString(name):
 		n.NotNeeded("No file of the dump matches the pattern.")
 		into.adopt(n)
-	case isGlob(name) && into.within("server") != nil && !accessRules.MatchString(name) && len(l.find(filepath.Dir(name))) == 0:
+	case isGlob(name) && into.within("server") != nil && !accessRules().MatchString(name) && len(l.find(filepath.Dir(name))) == 0:
 		n.Differs("The directory does not exist here, so any rules in its files are missing. If it has files on the NGINX host, import the output of `nginx -T`.")
 		into.adopt(n)
-	case isGlob(name) && accessRules.MatchString(name):
+	case isGlob(name) && accessRules().MatchString(name):
 		lack(into, n, "No file matches the pattern, whose name suggests access rules. Import again with --root, or remove the directive.")
 	case isGlob(name):
 		n.NotNeeded("No file matches the pattern. If files do on the NGINX host, import again with --root.")

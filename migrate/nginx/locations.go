@@ -88,10 +88,10 @@ func (c *converter) addLocation(l *level, n *node, static []location) []location
 			l.named[path] = n
 			return static
 		}
-		if !strings.HasPrefix(path, "/") && path != "" && !environmentName.MatchString(path) {
+		if !strings.HasPrefix(path, "/") && path != "" && !environmentName().MatchString(path) {
 			return static // it matches no path
 		}
-		if loc.pattern, err = c.literal(path, modifier == "=", true); err == nil && !environmentName.MatchString(path) {
+		if loc.pattern, err = c.literal(path, modifier == "=", true); err == nil && !environmentName().MatchString(path) {
 			return append(static, loc)
 		}
 		path = ""

@@ -137,14 +137,14 @@ func tooManyDirectives(at conversion.Position) error {
 
 // isPlaceholder reports whether the statement is an unset environment variable that stands for directives.
 func (s *statement) isPlaceholder() bool {
-	return len(s.words) == 1 && environmentName.FindString(s.words[0]) == s.words[0] && s.words[0] != ""
+	return len(s.words) == 1 && environmentName().FindString(s.words[0]) == s.words[0] && s.words[0] != ""
 }
 
 // cannotContinueWith reports whether a word at the start of a line shows that a semicolon is missing.
 // The arguments of directives with a fixed verdict are not checked, so they could swallow an access rule.
 func (s *statement) cannotContinueWith(word string) bool {
-	_, fixed := fixedVerdicts[s.words[0]]
-	_, isDirective := converted[word]
+	_, fixed := fixedVerdicts()[s.words[0]]
+	_, isDirective := converted()[word]
 	return fixed && isDirective
 }
 

@@ -44,7 +44,7 @@ const (
 
 func (g generator) directive(names []string) string {
 	name := names[g.IntN(len(names))]
-	for range converted[name].least + g.IntN(min(converted[name].most-converted[name].least, 2)+1) {
+	for range converted()[name].least + g.IntN(min(converted()[name].most-converted()[name].least, 2)+1) {
 		name += " " + g.one(someValues)
 	}
 	return name + ";"
@@ -67,8 +67,8 @@ func (g generator) block(names []string, depth int) string {
 
 func TestImport_RandomConfigurationsGetVerdictsAndApply(t *testing.T) {
 	names := []string{"listen", "listen", "listen", "server_name", "server_name"}
-	for name := range converted {
-		if !blocks[name] && name != "include" {
+	for name := range converted() {
+		if !blocks()[name] && name != "include" {
 			names = append(names, name)
 		}
 	}

@@ -66,7 +66,7 @@ func (r *request) compression() *pb.Compress {
 				switch t = strings.ToLower(t); {
 				case t == "*":
 					out.Types = []string{"*/*"}
-				case !mediaType.MatchString(t) || slices.Contains(out.GetTypes(), t):
+				case !mediaType().MatchString(t) || slices.Contains(out.GetTypes(), t):
 				case len(out.GetTypes()) == 64:
 					n.Differs("Only the first 64 types are compressed.")
 				default:
@@ -136,7 +136,7 @@ func bypass(cache *pb.Cache, rule *node) bool {
 	if isKey {
 		rule.Differs("The key is the scheme, host, path and query. Requests with a header or cookie of this key bypass the cache.")
 	}
-	for _, found := range variableName.FindAllString(strings.Join(rule.args, " "), -1) {
+	for _, found := range variableName().FindAllString(strings.Join(rule.args, " "), -1) {
 		name := strings.ToLower(strings.Trim(found, "${}"))
 		header, isHeader := strings.CutPrefix(name, "http_")
 		switch {

@@ -125,7 +125,7 @@ func (c *converter) readName(n *node, name string) ([]string, *site) {
 	host := valid.CanonicalHost(strings.TrimPrefix(name, "."))
 	source, rank := "", 0
 	switch {
-	case environmentName.MatchString(name) && !strings.HasPrefix(name, "~"):
+	case environmentName().MatchString(name) && !strings.HasPrefix(name, "~"):
 		return nil, nil // reported as an unset variable
 	case strings.HasPrefix(name, "~"):
 		source = name[1:]

@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -13,6 +12,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/migrate/conversion"
+	"supercluster/migrate/internal/lazy"
 )
 
 // A source finds and reads the files of a configuration.
@@ -125,7 +125,7 @@ func (s *source) data(name string) (string, bool) {
 
 var (
 	// environmentName matches what is an environment variable by convention.
-	environmentName = regexp.MustCompile(`\$\{[A-Z][A-Z0-9_]*\}|\$[A-Z][A-Z0-9_]*\b`)
+	environmentName = lazy.Regexp(`\$\{[A-Z][A-Z0-9_]*\}|\$[A-Z][A-Z0-9_]*\b`)
 	oneLine         = strings.NewReplacer("\r", "", "\n", " ")
 )
 

@@ -2,20 +2,20 @@ package nginx
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/migrate/internal/lazy"
 	"supercluster/registry/policy"
 )
 
 // noFile matches the first argument of `try_files /nonexistent @name`, which is written to jump to a location.
-var noFile = regexp.MustCompile(`(?i)^(?:/dev/null|/?_*(?:non-?existent|does_?not_?exist|dummy|nofile|null).*|_|)$`)
+var noFile = lazy.Regexp(`(?i)^(?:/dev/null|/?_*(?:non-?existent|does_?not_?exist|dummy|nofile|null).*|_|)$`)
 
-var indexName = regexp.MustCompile(`^\w[\w.-]{0,254}$`)
+var indexName = lazy.Regexp(`^\w[\w.-]{0,254}$`)
 
 func (r *request) tryFiles(n *node) {
 	r.use(n)
@@ -28,7 +28,7 @@ func (r *request) tryFiles(n *node) {
 	isStatus = isStatus && strings.HasPrefix(n.last(), "=")
 	index, isBelow := strings.CutPrefix(n.last(), "$uri/")
 	switch {
-	case isBelow && indexName.MatchString(index) && !scriptName.MatchString(index) && r.tried == nil && r.path.name() == "path" &&
+	case isBelow && indexName().MatchString(index) && !scriptName().MatchString(index) && r.tried == nil && r.path.name() == "path" &&
 		files != nil && files.GetFile()+files.GetFallback() == "" && len(files.GetIndex()) < 8:
 		// NGINX would append the name again and again to the path of a missing file.
 		n.Differs("A missing file receives status 404, not 500, and a directory without a final slash is redirected.")
@@ -64,7 +64,7 @@ func (r *request) candidates(n *node) (*pb.Files, error) {
 	var index, suffixes []string
 	hasIndex := false
 	for _, candidate := range n.args[:len(n.args)-1] {
-		if noFile.MatchString(candidate) {
+		if noFile().MatchString(candidate) {
 			continue
 		}
 		if suffix, ok := strings.CutPrefix(candidate, "$uri"); ok && files.GetFile()+files.GetFallback() == "" && r.takesSuffixes(n, append(suffixes, suffix)) {
@@ -77,14 +77,14 @@ func (r *request) candidates(n *node) (*pb.Files, error) {
 		_, isConstant := v.constant()
 		suffix, isBelow := strings.CutPrefix(candidate, "$uri/")
 		if isBelow && !strings.ContainsAny(suffix, "/$") {
-			if v, hasIndex = r.path, hasIndex || suffix == ""; suffix != "" && !scriptName.MatchString(suffix) {
+			if v, hasIndex = r.path, hasIndex || suffix == ""; suffix != "" && !scriptName().MatchString(suffix) {
 				index = append(index, suffix)
 			}
 		}
 		if base != nil && slices.Equal(v, base) || r.tried != nil && files.GetFile() != "" {
 			continue
 		}
-		if scriptName.MatchString(candidate) && r.hasScripts() {
+		if scriptName().MatchString(candidate) && r.hasScripts() {
 			n.Manual("A script is left out, because the gateway would send it as a plain file. Route these requests to the application.")
 			continue
 		}

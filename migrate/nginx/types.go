@@ -46,7 +46,7 @@ func (r *request) contentTypes(files *pb.Files) {
 		r.spend(len(types.children))
 		for _, entry := range types.children {
 			for _, extension := range entry.args {
-				if mediaType.MatchString(entry.name) && extensionName.MatchString(extension) {
+				if mediaType().MatchString(entry.name) && extensionName().MatchString(extension) {
 					table[strings.ToLower(extension)] = entry.name
 				}
 			}
@@ -57,7 +57,7 @@ func (r *request) contentTypes(files *pb.Files) {
 	types := map[string]string{}
 	switch {
 	case len(table) > maxTypes:
-		for extension, builtIn := range activeTypes {
+		for extension, builtIn := range activeTypes() {
 			if t := cmp.Or(table[extension], r.defaultType()); t != builtIn && (!extends || table[extension] != "") {
 				types[extension] = t
 			}

@@ -190,7 +190,7 @@ func balanceOf(upstream *node) (*pb.Balance, *node) {
 }
 
 func hashOf(key string) *pb.Hash {
-	if variableName.FindString(key) != key {
+	if variableName().FindString(key) != key {
 		return nil
 	}
 	switch name := strings.Trim(key, "${}"); {

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"supercluster/migrate/internal/lazy"
 )
 
 // A binding is the value of a variable that the configuration has set.
@@ -37,16 +39,16 @@ var diagnostics = strings.Fields(`msec request_time time_local date_gmt date_loc
 	upstream_response_time upstream_connect_time upstream_header_time upstream_status request_length ssl_session_id ssl_early_data
 	status http2 http3 ssl_session_reused`)
 
-var builtIn = regexp.MustCompile(`^(?:(?:http|arg|cookie|sent_http|upstream|ssl|proxy_protocol|fastcgi|request|server|remote|document)_[a-z0-9_]+|` +
+var builtIn = lazy.Regexp(`^(?:(?:http|arg|cookie|sent_http|upstream|ssl|proxy_protocol|fastcgi|request|server|remote|document)_[a-z0-9_]+|` +
 	`uri|args|is_args|query_string|scheme|https|http2|http3|request|status|proxy_host|proxy_port|realpath_root|invalid_referer|` +
 	`body_bytes_sent|bytes_sent|limit_rate|pipe|gzip_ratio)$`)
 
 // isBuiltIn reports whether NGINX defines a variable.
 func isBuiltIn(name string) bool {
-	return templateNames[name] != "" || slices.Contains(diagnostics, name) || builtIn.MatchString(name)
+	return templateNames[name] != "" || slices.Contains(diagnostics, name) || builtIn().MatchString(name)
 }
 
-var variableName = regexp.MustCompile(`\$(?:\{(\w+)\}|(\d)|(\w+))`)
+var variableName = lazy.Regexp(`\$(?:\{(\w+)\}|(\d)|(\w+))`)
 
 // expand returns the value of an argument of the directive n.
 func (r *request) expand(n *node, arg string) value { return r.expandAt(n, arg, 0) }
@@ -57,7 +59,7 @@ func (r *request) expandAt(n *node, arg string, depth int) value {
 	}
 	var v value
 	for strings.Contains(arg, "$") && r.spend(10) {
-		at := variableName.FindStringIndex(arg)
+		at := variableName().FindStringIndex(arg)
 		if at == nil {
 			break
 		}
@@ -158,7 +160,7 @@ func (r *request) requestVariable(name string) (value, bool) {
 func (r *request) headerVariable(n *node, name, written string) (value, bool) {
 	header := func(prefix string) string { return strings.ReplaceAll(name[len(prefix):], "_", "-") }
 	switch {
-	case templateNames[name] != "" || strings.HasSuffix(name, "_") || environmentName.MatchString("$"+written):
+	case templateNames[name] != "" || strings.HasSuffix(name, "_") || environmentName().MatchString("$"+written):
 		return nil, false
 	case name == "http_x_forwarded_for":
 		n.Differs("The gateway has already appended the address of its peer to X-Forwarded-For.")

@@ -10,8 +10,8 @@ import (
 // survey gives the verdicts that do not depend on requests, and finds the barriers of each block.
 func (c *converter) survey(block *node) {
 	for _, n := range block.children {
-		_, isConverted := converted[n.name]
-		fixed, isFixed := fixedVerdicts[n.name]
+		_, isConverted := converted()[n.name]
+		fixed, isFixed := fixedVerdicts()[n.name]
 		switch {
 		case n.name == missing:
 			block.barrier = n
@@ -70,7 +70,7 @@ func (c *converter) checkEnvironment(n *node) {
 		if !strings.Contains(a, "$") || len(a) > maxValue {
 			continue
 		}
-		for _, found := range environmentName.FindAllString(a, 8) {
+		for _, found := range environmentName().FindAllString(a, 8) {
 			if name := strings.Trim(found, "${}"); !c.defined[strings.ToLower(name)] && !isBuiltIn(strings.ToLower(name)) {
 				n.Manual("The environment variable %s is not set. Import again with --env %s=VALUE.", name, name)
 			}
@@ -91,7 +91,7 @@ var places = byName(map[string]string{
 // enclosing block that was not converted.
 func (c *converter) judgeRest(block, skipped *node) {
 	for _, n := range block.children {
-		where, isPlaced := places[n.name]
+		where, isPlaced := places()[n.name]
 		switch {
 		case n.Verdict != "" || n.Line == 0:
 		case skipped != nil:
@@ -118,7 +118,7 @@ func reject(n *node, err error) {
 		n.Manual("The gateway does not accept the value. Write this setting by hand.")
 		return
 	}
-	n.Manual("The gateway does not accept the result (%s). Write this setting by hand.", secretValue.ReplaceAllString(err.Error(), hidden))
+	n.Manual("The gateway does not accept the result (%s). Write this setting by hand.", secretValue().ReplaceAllString(err.Error(), hidden))
 }
 
 // ruleNames are the directives without which a route could be more open.
@@ -127,7 +127,7 @@ var ruleNames = strings.Fields(`allow deny internal satisfy limit_except limit_r
 
 // misspelledRule returns the rule that an unknown name differs from by its case or by one typo, or "".
 func misspelledRule(name string) string {
-	if _, known := converted[name]; known {
+	if _, known := converted()[name]; known {
 		return ""
 	}
 	for _, rule := range ruleNames {

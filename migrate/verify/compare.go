@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"supercluster/internal/fault"
+	"supercluster/migrate/internal/lazy"
 )
 
 // maxShown bounds the length of a value in a report.
@@ -23,12 +23,12 @@ var volatile = []string{
 }
 
 var (
-	stockPage = regexp.MustCompile(`<hr><center>(nginx|openresty)[^<]*</center>|^<html><body><h1>\d{3} [^<]*</h1>\n`)
+	stockPage = lazy.Regexp(`<hr><center>(nginx|openresty)[^<]*</center>|^<html><body><h1>\d{3} [^<]*</h1>\n`)
 	// cookieValue matches the value of a cookie and its expiry time.
-	cookieValue  = regexp.MustCompile(`^([^=;]*=)?[^;]*|(?i:(; *expires=)[^;]*)`)
-	secretHeader = regexp.MustCompile(`authorization|token|secret|key|session|password|jwt|cookie2?$`)
-	userInfo     = regexp.MustCompile(`//[^/?#@]*@`)
-	queryValue   = regexp.MustCompile(`([?&#;][^=&#;]*=)[^&#]+|([?&#])[^=&#]+`)
+	cookieValue  = lazy.Regexp(`^([^=;]*=)?[^;]*|(?i:(; *expires=)[^;]*)`)
+	secretHeader = lazy.Regexp(`authorization|token|secret|key|session|password|jwt|cookie2?$`)
+	userInfo     = lazy.Regexp(`//[^/?#@]*@`)
+	queryValue   = lazy.Regexp(`([?&#;][^=&#;]*=)[^&#]+|([?&#])[^=&#]+`)
 )
 
 // Difference is a part of the response that is not the same on both sides.
@@ -57,7 +57,7 @@ func (o *Options) fields(r response) map[string]string {
 		for i, value := range values {
 			switch name {
 			case "set-cookie":
-				values[i] = cookieValue.ReplaceAllString(value, "$1$2*")
+				values[i] = cookieValue().ReplaceAllString(value, "$1$2*")
 			case "expires":
 				values[i] = "(a time)"
 			}
@@ -150,7 +150,7 @@ func distinct(responses []map[string]string, name string) (values []string) {
 func (o *Options) show(name string, values []string) (shown []string) {
 	for _, value := range values {
 		text := o.hide(value)
-		if value != "" && name != "header set-cookie" && secretHeader.MatchString(name) {
+		if value != "" && name != "header set-cookie" && secretHeader().MatchString(name) {
 			text = "*"
 		}
 		if text != value {
@@ -166,9 +166,9 @@ func (o *Options) show(name string, values []string) (shown []string) {
 // characters, and shortens it.
 func (o *Options) hide(text string) string {
 	if at := strings.IndexAny(text, "?#"); at >= 0 && !o.ShowQueries {
-		text = text[:at] + queryValue.ReplaceAllString(text[at:], "$1$2*")
+		text = text[:at] + queryValue().ReplaceAllString(text[at:], "$1$2*")
 	}
-	if text = fault.Visible(userInfo.ReplaceAllString(text, "//*@")); len(text) > maxShown {
+	if text = fault.Visible(userInfo().ReplaceAllString(text, "//*@")); len(text) > maxShown {
 		return text[:maxShown] + "..."
 	}
 	return text

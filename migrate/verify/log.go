@@ -9,26 +9,26 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"supercluster/internal/fault"
+	"supercluster/migrate/internal/lazy"
 )
 
 // maxLine bounds the length of a log line. A longer one is unreadable.
 const maxLine = 64 << 10
 
 var (
-	requestLine = regexp.MustCompile(`"([A-Z][A-Z_-]*) (\S+) HTTP/[0-9.]+"`)
-	absoluteURL = regexp.MustCompile(`^(?i:https?)://(?:[^/?]*@)?([^/?]+)(.*)$`)
+	requestLine = lazy.Regexp(`"([A-Z][A-Z_-]*) (\S+) HTTP/[0-9.]+"`)
+	absoluteURL = lazy.Regexp(`^(?i:https?)://(?:[^/?]*@)?([^/?]+)(.*)$`)
 	// envoyEnd is the end of Envoy's default format: the request ID, the authority and the upstream host.
-	envoyEnd = regexp.MustCompile(`"[^"]*" "([^"]*)" "[^"]*"[^"]*$`)
+	envoyEnd = lazy.Regexp(`"[^"]*" "([^"]*)" "[^"]*"[^"]*$`)
 	// haproxyCounts are the connection and queue counts, followed by the captured request headers.
-	haproxyCounts = regexp.MustCompile(` \d+/\d+/\d+/\d+/\+?\d+ \d+/\d+ (?:\{([^}]*)\})?`)
-	domainName    = regexp.MustCompile(`^([\w-]+\.)+[A-Za-z][\w-]*(:\d+)?$`)
-	nginxEscape   = regexp.MustCompile(`\\(x[0-9A-Fa-f]{2}|["\\])`)
-	haproxyEscape = regexp.MustCompile(`#[0-9A-F]{2}`)
+	haproxyCounts = lazy.Regexp(` \d+/\d+/\d+/\d+/\+?\d+ \d+/\d+ (?:\{([^}]*)\})?`)
+	domainName    = lazy.Regexp(`^([\w-]+\.)+[A-Za-z][\w-]*(:\d+)?$`)
+	nginxEscape   = lazy.Regexp(`\\(x[0-9A-Fa-f]{2}|["\\])`)
+	haproxyEscape = lazy.Regexp(`#[0-9A-F]{2}`)
 )
 
 // ReadLog adds the requests of an access log, which can be compressed with gzip. Each line can have
@@ -73,7 +73,7 @@ func parseLine(line string) (r Request, ok bool) {
 		r, ok = parseText(line)
 	}
 	// HAProxy logs HTTP/2 requests as URLs. A URL is never sent, because a proxy might fetch it.
-	if m := absoluteURL.FindStringSubmatch(r.Target); m != nil {
+	if m := absoluteURL().FindStringSubmatch(r.Target); m != nil {
 		r.Host, r.Target = m[1], "/"+strings.TrimPrefix(m[2], "/")
 	}
 	if r.Host == "-" || r.Host == "_" {
@@ -83,23 +83,23 @@ func parseLine(line string) (r Request, ok bool) {
 }
 
 func parseText(line string) (Request, bool) {
-	at := requestLine.FindStringSubmatchIndex(line)
+	at := requestLine().FindStringSubmatchIndex(line)
 	if at == nil {
 		return Request{}, false
 	}
 	r, before := Request{Method: line[at[2]:at[3]], Target: line[at[4]:at[5]]}, line[:at[0]]
-	if m := haproxyCounts.FindStringSubmatch(before); m != nil {
-		if first, _, _ := strings.Cut(m[1], "|"); domainName.MatchString(first) {
+	if m := haproxyCounts().FindStringSubmatch(before); m != nil {
+		if first, _, _ := strings.Cut(m[1], "|"); domainName().MatchString(first) {
 			r.Host = first
 		}
-		r.Target = haproxyEscape.ReplaceAllStringFunc(r.Target, unescape)
+		r.Target = haproxyEscape().ReplaceAllStringFunc(r.Target, unescape)
 		return r, true
 	}
 	if strings.Contains(before, `"`) { // the match is inside another field, such as the user agent
 		return Request{}, false
 	}
 	if strings.HasSuffix(before, "Z] ") {
-		if m := envoyEnd.FindStringSubmatch(line[at[1]:]); m != nil {
+		if m := envoyEnd().FindStringSubmatch(line[at[1]:]); m != nil {
 			r.Host = m[1]
 		}
 		return r, true
@@ -110,7 +110,7 @@ func parseText(line string) (Request, bool) {
 			r.Host = strings.TrimSuffix(strings.TrimSuffix(fields[0], ":80"), ":443")
 		}
 	}
-	r.Target = nginxEscape.ReplaceAllStringFunc(r.Target, unescape)
+	r.Target = nginxEscape().ReplaceAllStringFunc(r.Target, unescape)
 	return r, true
 }
 

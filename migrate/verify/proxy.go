@@ -136,7 +136,7 @@ func receive(ctx context.Context, conn io.Reader, method string, maxBody int64) 
 			out.body += ", incomplete"
 		}
 		out.stock = res.StatusCode >= http.StatusMultipleChoices && size < maxStockPage &&
-			(method == http.MethodHead || size == 0 && res.StatusCode < http.StatusBadRequest || stockPage.Match(start.Bytes()))
+			(method == http.MethodHead || size == 0 && res.StatusCode < http.StatusBadRequest || stockPage().Match(start.Bytes()))
 		return out
 	}
 }

@@ -2,9 +2,10 @@ package verify
 
 import (
 	"crypto/sha256"
-	"regexp"
 	"slices"
 	"strings"
+
+	"supercluster/migrate/internal/lazy"
 )
 
 // maxTarget bounds the length of a request target. Proxies accept about half of it by default.
@@ -14,8 +15,8 @@ const maxTarget = 16 << 10
 const maxPlanSize = 256 << 20
 
 var (
-	tokenPattern = regexp.MustCompile("^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,128}$")
-	hostPattern  = regexp.MustCompile(`^([\w.-]{1,253}|\[[0-9a-fA-F:.]{2,45}\])(:\d{1,5})?$`)
+	tokenPattern = lazy.Regexp("^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,128}$")
+	hostPattern  = lazy.Regexp(`^([\w.-]{1,253}|\[[0-9a-fA-F:.]{2,45}\])(:\d{1,5})?$`)
 )
 
 // Request is a request without a body.
@@ -30,7 +31,7 @@ type Request struct {
 }
 
 // ValidHost reports whether text can be a Host header.
-func ValidHost(text string) bool { return hostPattern.MatchString(text) }
+func ValidHost(text string) bool { return hostPattern().MatchString(text) }
 
 // ValidHeader reports whether a line of the form "Name: value" can be added to a request without a body.
 func ValidHeader(line string) bool {
@@ -40,7 +41,7 @@ func ValidHeader(line string) bool {
 }
 
 // ValidName reports whether text can be the name of a method or a header.
-func ValidName(text string) bool { return tokenPattern.MatchString(text) }
+func ValidName(text string) bool { return tokenPattern().MatchString(text) }
 
 // valid reports whether a request is exactly one request for a path when it is written.
 func (r Request) valid() bool {
