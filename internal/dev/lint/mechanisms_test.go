@@ -1,0 +1,84 @@
+package lint
+
+import (
+	"go/ast"
+	"go/constant"
+	"go/token"
+	"go/types"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// mechanisms recognizes the calls that a second version of a shared mechanism would make. Each rule must
+// match in every file that it allows, so neither its pattern nor its list can go out of date.
+var mechanisms = []struct {
+	use     string
+	call    *regexp.Regexp
+	allowed []string
+}{
+	{"internal/atomicfile", regexp.MustCompile(`^os\.Rename\(`), []string{
+		"internal/atomicfile/atomicfile.go",
+		"internal/tlsfiles/write.go", // renames two files before it syncs
+		"api/adminsocket/socket.go",  // moves a socket
+	}},
+	{"retry.Backoff", regexp.MustCompile(`(?i)^min\((max\(|cmp\.Or\()?(2 \* \S*(pause|wait|delay|backoff|retry|limit),|\S*(pause|wait|delay|backoff|retry) (\* 2,|<<))`), []string{
+		"registry/discovery/write.go", // doubles the size of a batch
+	}},
+	{"sourcelimit.Source", regexp.MustCompile(`\.Prefix\((64|min\(.*, 64\))\)$`), []string{"internal/sourcelimit/sourcelimit.go"}},
+	{"overlap.Search", regexp.MustCompile(`^conversion\.Advance\(`), []string{"migrate/internal/overlap/overlap.go"}},
+}
+
+// eachCall visits the calls of functions with some names in the code of the product.
+func eachCall(t *testing.T, names string, visit func(path string, call *ast.CallExpr)) {
+	tr, fl := loadAll(t)
+	wanted := strings.Fields(names)
+	for _, f := range tr.files {
+		if row, _ := fl.of(f.pkg); f.test || f.generated() || row.floor == "side" {
+			continue
+		}
+		for n := range ast.Preorder(f.ast) {
+			if call, ok := n.(*ast.CallExpr); ok && slices.Contains(wanted, lastName(call.Fun)) {
+				visit(f.path, call)
+			}
+		}
+	}
+}
+
+func TestMechanisms_HaveOneVersion(t *testing.T) {
+	matched := map[[2]string]bool{}
+	eachCall(t, "Rename min Prefix Advance", func(path string, call *ast.CallExpr) {
+		text := types.ExprString(call)
+		for _, m := range mechanisms {
+			if m.call.MatchString(text) {
+				if matched[[2]string{m.use, path}] = true; !slices.Contains(m.allowed, path) {
+					t.Errorf("%s: use %s instead of %s", path, m.use, text)
+				}
+			}
+		}
+	})
+	for _, m := range mechanisms {
+		for _, path := range m.allowed {
+			if !matched[[2]string{m.use, path}] {
+				t.Errorf("%s no longer needs its exception from %s", path, m.use)
+			}
+		}
+	}
+}
+
+// An invalid pattern would otherwise panic only when an import first uses it.
+func TestLazyPatterns_Compile(t *testing.T) {
+	eachCall(t, "Regexp", func(path string, call *ast.CallExpr) {
+		if types.ExprString(call.Fun) != "lazy.Regexp" {
+			return
+		}
+		pattern, err := types.Eval(token.NewFileSet(), nil, token.NoPos, types.ExprString(call.Args[0]))
+		if err == nil {
+			_, err = regexp.Compile(constant.StringVal(pattern.Value))
+		}
+		if err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
+	})
+}
