@@ -3,6 +3,7 @@ package httpfilters
 import (
 	_ "embed"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,7 +23,10 @@ var externalScript string
 
 // externalFilters returns the filters that ask the external service of the policy at position n.
 func externalFilters(x *pb.ExternalAuthorization, cluster string, n int) []proto.Message {
-	if !x.GetAccept_2Xx() && !policy.IsSubrequest(x) && x.GetLoginUrl() == "" {
+	// If a check has the content type of gRPC, Envoy reports its failure with status 200, which ext_authz
+	// takes for an approval.
+	mayLookLikeGRPC := x.GetPath() != "" && (slices.Contains(x.GetSend(), "content-type") || x.GetHeaders()["content-type"] != "")
+	if !x.GetAccept_2Xx() && !policy.IsSubrequest(x) && x.GetLoginUrl() == "" && !mayLookLikeGRPC {
 		return []proto.Message{authorizing(x, cluster)}
 	}
 	// A script cannot evaluate templates, so it receives their values in request headers.

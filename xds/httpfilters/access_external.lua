@@ -7,12 +7,29 @@ local function values(value)
   return type(value) == "table" and value or {value}
 end
 
+local function hyphenated(name)
+  return (name:gsub("_", "-"))
+end
+
+-- CGI and WSGI do not distinguish `_` from `-`, so a client must not add another spelling of a header
+-- that the policy or the proxy controls.
+local controlled, listed = {}, {}
+for name in pairs(settings.headers) do controlled[hyphenated(name)] = true end
+for _, name in ipairs(settings.take) do controlled[hyphenated(name)] = true end
+for _, name in ipairs(settings.send) do controlled[hyphenated(name)], listed[name] = true, true end
+
+local function is_withheld(name)
+  local plain = hyphenated(name)
+  if hop_by_hop[plain] or plain:find("^:") or plain:find("^x%-supercluster%-scratch%-") then return true end
+  return not listed[name] and (controlled[plain] or plain:find("^x%-envoy%-") or plain ~= name and plain:find("^x%-forwarded%-"))
+end
+
 -- sent_names returns the names of the request headers that the service receives.
 local function sent_names(headers)
   if not settings.send_all then return settings.send end
   local names, seen = {}, {expect = true, te = true}
   for name in pairs(headers) do
-    if not (seen[name] or hop_by_hop[name] or name:find("^:") or name:find("^x%-envoy%-") or name:find("^x%-supercluster%-scratch%-")) then
+    if not (seen[name] or is_withheld(name)) then
       names[#names + 1], seen[name] = name, true
     end
   end
@@ -57,6 +74,10 @@ local function allow(handle, response)
   end
 end
 
+-- If a check has the content type of gRPC, this proxy and those on the way report errors with status 200
+-- and a gRPC status. Those that are not listed count as a refusal.
+local grpc_statuses = {["4"] = "504", ["14"] = "503", ["16"] = "401"}
+
 -- ask returns the headers and the body of a refusal, or nothing.
 local function ask(handle)
   local headers = handle:headers()
@@ -64,6 +85,10 @@ local function ask(handle)
   headers:remove(settings.login)
   local options = {timeout_ms = settings.timeout, return_duplicate_headers = true, send_xff = false}
   local response, body = handle:httpCall(settings.cluster, check_headers(headers), nil, options)
+  local code = response["grpc-status"]
+  if response[":status"] == "200" and code and code ~= "0" then
+    response, body = {[":status"] = grpc_statuses[code] or "403"}, nil
+  end
   local status = tonumber(response[":status"])
   if status == 200 or settings.accept_2xx and status > 200 and status < 300 then
     return allow(handle, response)
