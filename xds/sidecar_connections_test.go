@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,6 +100,11 @@ func TestSidecar_CallerLeavesADeadApplication(t *testing.T) {
 	}
 }
 
+func kernelCapsBackoff() bool {
+	_, err := os.Stat(resources.BackoffSysctl)
+	return err == nil
+}
+
 // A database does not read a COPY while it waits for a lock.
 func TestSidecar_PeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 	if testing.Short() {
@@ -109,7 +115,8 @@ func TestSidecar_PeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 	app, _ := greeter(t) // it stops reading while nobody reads its echo
 	m.r.define(t, &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP})
 	m.serve("db", app)
-	m.caller("web", "db="+upstream).awaitStatus("other", "/", http.StatusNotFound)
+	web := m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Listen: localAddress(freePort(t)), Upstreams: []string{"db=" + upstream}, CapBackoff: kernelCapsBackoff()})
+	web.awaitStatus("other", "/", http.StatusNotFound)
 	c := m.callerAs(t, upstream, workload.Name{})
 	wait.For(t, patience, "the greeting", c.greeted)
 	_ = c.conn.SetDeadline(time.Now().Add(25 * time.Second))
@@ -192,7 +199,7 @@ func TestSidecar_HTTPPeerThatDoesNotReadKeepsItsConnection(t *testing.T) {
 		}
 		_, _ = io.Copy(io.Discard, r.Body)
 	}))
-	web := m.caller("web")
+	web := m.sidecar(resources.EnvoyBootstrapOptions{Service: "web", Listen: localAddress(freePort(t)), CapBackoff: kernelCapsBackoff()})
 	web.awaitStatus("db", "/", http.StatusOK)
 	c, body := m.callerAs(t, web.listen, workload.Name{}), make([]byte, 128<<20)
 	c.dial()
@@ -212,14 +219,15 @@ func TestSidecar_Methods(t *testing.T) {
 	m := newMeshRig(t)
 	m.intend("keep", "*", "db", intention.Deny, &pb.HTTPRule{Methods: []string{"DELETE"}})
 	db, web := m.serve("db", rigApp(t)), m.caller("web")
-	m.r.register(t, "plain", rigApp(t))
+	m.r.resource(t, `access {name: "guarded" target {kind: SERVICE name: "guarded"} deny {methods: %q}}`, "DELETE")
+	m.r.register(t, "guarded", rigApp(t))
 	web.awaitStatus("db", "/", http.StatusOK)
-	web.awaitStatus("plain", "/", http.StatusOK)
+	web.awaitStatus("guarded", "/", http.StatusOK)
 	for _, http2 := range []bool{false, true} {
 		transport := &http.Transport{Protocols: new(http.Protocols), DisableKeepAlives: true}
 		transport.Protocols.SetHTTP1(!http2)
 		transport.Protocols.SetUnencryptedHTTP2(http2)
-		for _, to := range [][2]string{{db.listen, "db"}, {web.listen, "db"}, {web.listen, "plain"}} {
+		for _, to := range [][2]string{{db.listen, "db"}, {web.listen, "db"}, {web.listen, "guarded"}} {
 			for method, want := range map[string]int{"LIST": 200, "X_Y-Z": 200, "delete": 400, "Delete": 400, "DELETE1": 400} {
 				req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+to[0], nil)
 				req.Host = to[1]
@@ -301,4 +309,30 @@ func TestEnvoy_AllowedClientsKeepTheirConnections(t *testing.T) {
 	listen(`allow_clients: "127.0.0.8"`)
 	connect("127.0.0.8")
 	visitor{from: "127.0.0.2"}.gets(t, hungUp, localAddress(port), "db/")
+}
+
+func TestEnvoy_EachDeniedClientLosesItsHTTPConnection(t *testing.T) {
+	m, port := newMeshRig(t), freePort(t)
+	m.r.register(t, "web", handler(t, saying("web")))
+	m.r.route(t, "web", "web", "/", "web")
+	denied := []string{"127.0.0.9"}
+	listen := func() {
+		m.r.gateway(t, &pb.GatewayListener{Name: "web", Address: "127.0.0.1", Port: uint32(port), DenyClients: denied, TrustedNetworks: []string{"127.0.1.0/24"}})
+	}
+	listen()
+	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{m.address}, Region: "dc1", Gateway: "edge"}, "--drain-time-s", "0")
+	for _, client := range []visitor{{from: "127.0.0.2"}, {from: "127.0.1.2"}} { // trusted proxies have their own chain
+		client.awaits(t, "web", localAddress(port), "web/")
+		conn, err := client.dial(localAddress(port))
+		if err != nil || requestOn(conn, "web/") != "web" {
+			t.Fatalf("%s cannot connect: %v", client.from, err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		denied = append(denied, client.from)
+		listen()
+		client.awaits(t, hungUp, localAddress(port), "web/")
+		wait.For(t, patience, "the open connection of "+client.from+" ends", func() bool { return requestOn(conn, "web/") == hungUp })
+	}
+	visitor{}.gets(t, "web", localAddress(port), "web/")
+	requireNoNacks(t, m.running)
 }

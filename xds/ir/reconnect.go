@@ -25,13 +25,19 @@ func (f Forwarding) Groups(l *pb.GatewayListener) (all []Forwarding) {
 		hosts += max(1, len(to.GetHosts()))
 	}
 	if len(f.Clients) == 0 || len(f.Clients)*max(1, hosts) > maxClientChains {
-		return []Forwarding{{Restricted: f.Restricted, Clients: f.Clients, Denied: f.Denied}}
+		return []Forwarding{{Restricted: f.Restricted, Clients: f.Clients, Denied: f.Exceptions()}}
 	}
 	for _, network := range f.Clients {
-		denied := slices.DeleteFunc(slices.Clone(f.Denied), func(d netip.Prefix) bool { return !d.Overlaps(network) })
-		all = append(all, Forwarding{Restricted: true, Clients: []netip.Prefix{network}, Denied: denied})
+		group := Forwarding{Restricted: true, Clients: []netip.Prefix{network}, Denied: f.Denied}
+		group.Denied = group.Exceptions()
+		all = append(all, group)
 	}
 	return all
+}
+
+// Exceptions returns the denied networks that lie within Clients.
+func (f Forwarding) Exceptions() []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(f.Denied), func(d netip.Prefix) bool { return !slices.ContainsFunc(f.Clients, d.Overlaps) })
 }
 
 // interrupts reports whether it admits a client of an earlier group that it does not keep.
@@ -88,7 +94,9 @@ func listenerReconnects(before, after *registry.View, g *pb.Gateway) (all []stri
 		}
 		was := old.Message.GetListeners()[at]
 		// The clients of an HTTP listener share one chain.
-		closes := len(l.GetForward()) == 0 && !slices.Equal(Forwarding{}.On(was).Clients, Forwarding{}.On(l).Clients)
+		admitted, admits := Forwarding{}.On(was), Forwarding{}.On(l)
+		same := slices.Equal(admitted.Clients, admits.Clients) && slices.Equal(admitted.Exceptions(), admits.Exceptions())
+		closes := len(l.GetForward()) == 0 && !same
 		earlier, now := ForwardingOf(before, old.Message, l.GetName()), ForwardingOf(after, g, l.GetName())
 		for _, to := range l.GetForward() {
 			had, ok := earlier[to.GetService()]

@@ -54,6 +54,9 @@ type EnvoyBootstrapOptions struct {
 	AllowPaths []string
 	// Stats is the name of the StatsLevel of an edge; empty for the default.
 	Stats string
+	// CapBackoff makes Envoy notice a vanished host sooner; see cappedBackoff. It requires that Envoy's
+	// machine has BackoffSysctl. On any other, connections fail.
+	CapBackoff bool
 }
 
 // object is a JSON object. The bootstrap is written as plain data, as in Envoy's documentation, and then validated
@@ -120,8 +123,25 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if err := o.workingSet(role, bootstrap, metadata); err != nil {
 		return nil, err
 	}
+	if o.CapBackoff {
+		bootstrap["cluster_manager"] = object{"upstream_bind_config": object{"socket_options": []any{cappedBackoff()}}}
+	}
 	sendFigures(bootstrap, stats)
 	return bootstrapYAML(bootstrap)
+}
+
+// BackoffSysctl exists if the kernel has the socket option TCP_RTO_MAX_MS, which Linux 6.15 added.
+const BackoffSysctl = "/proc/sys/net/ipv4/tcp_rto_max_ms"
+
+// cappedBackoff sets TCP_RTO_MAX_MS for the clusters without socket options of their own; see
+// unacknowledged. The kernel's 15 retransmissions then take about 20 s instead of 15 minutes. A peer
+// that is alive but does not read answers the kernel's probes, and keeps its connection.
+//
+// It is in the bootstrap because Envoy has no optional socket options, and a server does not know the
+// kernels of its proxies.
+func cappedBackoff() object {
+	const levelTCP, rtoMax, milliseconds = 6, 44, 1500
+	return object{"description": "TCP_RTO_MAX_MS", "level": levelTCP, "name": rtoMax, "int_value": milliseconds, "type": object{"stream": object{}}}
 }
 
 // maxMeshConnections bounds the incoming connections of a sidecar or a mesh gateway.

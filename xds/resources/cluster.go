@@ -166,7 +166,7 @@ func endpointKeepalive() *corev3.TcpKeepalive { return keepalive(8, 3, 4) }
 // The option also closes a connection whose peer is alive but does not read. TCP services do not get
 // it: a database stops reading while it waits for a lock, and its connections cannot be retried.
 // Neither do HTTP/1 services with sidecars, which stop reading when their application does. With
-// HTTP/2, a sidecar pauses the stream and keeps reading the connection.
+// HTTP/2, a sidecar pauses the stream and keeps reading the connection. See cappedBackoff for the others.
 func unacknowledged() *corev3.SocketOption {
 	const levelTCP, userTimeout = 6, 18
 	return &corev3.SocketOption{

@@ -63,20 +63,27 @@ func Refusing(f ir.Forwarding, serverNames []string) []*listenerv3.FilterChain {
 }
 
 // ChainPerGroup returns a copy of a TCP chain for each group of its clients, so that a change to one
-// group leaves the connections of the others open. The name of a copy depends on the group's
-// exceptions, because a newly denied client must lose its connections.
+// group leaves the connections of the others open.
 func ChainPerGroup(chain *listenerv3.FilterChain, groups []ir.Forwarding) (all []*listenerv3.FilterChain) {
 	for _, g := range groups {
 		own := proto.CloneOf(chain)
 		if len(g.Clients) > 0 {
 			own.FilterChainMatch.SourcePrefixRanges = clientRanges(g)
 		}
-		if len(g.Denied) > 0 {
-			own.Name = "except-" + VersionText(digest([]string{fmt.Sprint(g.Denied)}))
-		}
+		own.Name = chainName(g)
 		all = append(all, own)
 	}
 	return all
+}
+
+// chainName returns a name that changes with the denied addresses among a chain's clients. Envoy closes
+// only the connections of a chain that changes, and a newly denied client must lose its own.
+func chainName(f ir.Forwarding) string {
+	denied := f.Exceptions()
+	if len(denied) == 0 {
+		return ""
+	}
+	return "except-" + VersionText(digest([]string{fmt.Sprint(denied)}))
 }
 
 // httpChains returns the chains of a listener for requests: one for trusted proxies, and one for other clients.
@@ -106,7 +113,7 @@ func (w gatewayListener) httpChains(codec hcmv3.HttpConnectionManager_CodecType,
 		if err != nil {
 			return nil, err
 		}
-		chain := &listenerv3.FilterChain{Filters: []*listenerv3.Filter{filter}, TransportSocket: socket}
+		chain := &listenerv3.FilterChain{Name: chainName(clients), Filters: []*listenerv3.Filter{filter}, TransportSocket: socket}
 		if clients.Restricted {
 			chain.FilterChainMatch = &listenerv3.FilterChainMatch{SourcePrefixRanges: clientRanges(clients)}
 		}

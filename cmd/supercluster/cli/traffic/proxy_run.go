@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -101,6 +103,11 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	var slow bool
+	if r.envoy.CapBackoff, slow = inspectKernel(os.ReadFile); slow {
+		r.app.Remark("warning: on this kernel, a call to a TCP service or a sidecar whose host has vanished can wait for minutes: " +
+			"set the sysctl net.ipv4.tcp_retries2 to 6, or use Linux 6.15 or later")
+	}
 	if c.Bootstrap, err = r.awaitBootstrap(ctx); err != nil {
 		return err
 	}
@@ -124,6 +131,18 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 		return cli.ExitCode{Code: code}
 	}
 	return err
+}
+
+// inspectKernel reports whether Envoy can cap the backoff of TCP retransmissions, or else whether the
+// kernel is known to retransmit for minutes.
+func inspectKernel(read func(path string) ([]byte, error)) (canCap, slow bool) {
+	const tolerable = 8 // about 100 s
+	if _, err := read(resources.BackoffSysctl); err == nil {
+		return true, false
+	}
+	text, _ := read("/proc/sys/net/ipv4/tcp_retries2") // only Linux has it
+	retries, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	return false, err == nil && retries > tolerable
 }
 
 // tokenSource returns the token that Envoy sends, or nil if it has none. The token of
