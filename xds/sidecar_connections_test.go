@@ -228,7 +228,10 @@ func TestSidecar_Methods(t *testing.T) {
 		transport.Protocols.SetHTTP1(!http2)
 		transport.Protocols.SetUnencryptedHTTP2(http2)
 		for _, to := range [][2]string{{db.listen, "db"}, {web.listen, "db"}, {web.listen, "guarded"}} {
-			for method, want := range map[string]int{"LIST": 200, "X_Y-Z": 200, "delete": 400, "Delete": 400, "DELETE1": 400} {
+			for method, want := range map[string]int{"LIST": 200, "X_Y-Z": 200, "delete": 400, "Delete": 400, "put": 400, "DELETE1": 400} {
+				if to[1] == "db" && strings.EqualFold(method, "DELETE") { // the intention is checked first, and ignores the case
+					want = http.StatusForbidden
+				}
 				req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+to[0], nil)
 				req.Host = to[1]
 				res, err := transport.RoundTrip(req)

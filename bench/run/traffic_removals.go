@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 
 	"supercluster/internal/testutil/procs"
 )
@@ -60,7 +61,10 @@ func removals() []removal {
 			delete(host(c), "retry_policy")
 			delete(objectAt(host(c), "routes", 0, "route"), "retry_policy")
 		}},
-		{"feature: disabled filters", func(c object) { keepLast(manager(c), "http_filters") }},
+		{"feature: disabled filters", func(c object) {
+			filters, _ := manager(c)["http_filters"].([]any)
+			manager(c)["http_filters"] = slices.DeleteFunc(filters, func(f any) bool { return objectAt(f)["disabled"] == true })
+		}},
 		{"feature: name of the listener", func(c object) { keepLast(c, "filters") }},
 	}
 }

@@ -72,6 +72,7 @@ upstream half { server 127.0.0.1:@DEAD@ max_fails=0; server 127.0.0.1:@B1@; }
 server {
     listen 127.0.0.1:@P1@;
     location / { proxy_pass http://127.0.0.1:@B1@; }
+    location /kept { if ($request_method = DELETE) { return 403; } proxy_pass http://127.0.0.1:@B1@; }
     location /role { set $args $args&role=guest; proxy_pass http://127.0.0.1:@B1@; }
     location /away { return 302 http://b.test/?$args&role=guest; }
     location /tag/ { rewrite ^/tag/(.*)$ /search?q=$1 break; proxy_pass http://127.0.0.1:@B1@; }
@@ -96,7 +97,7 @@ func (p *pair) ordinaryTraffic() {
 		request{want: observation{"backend": "B1", "user": ""}})
 	p.cases("a custom method", request{method: "LIST", want: observation{"backend": "B1", "method": "LIST"}})
 	// It would pass a rule that denies DELETE.
-	if got := p.gateway.observe(p.t.Context(), request{method: "delete"}); got["status"] != "400" {
+	if got := p.gateway.observe(p.t.Context(), request{path: "/kept", method: "delete"}); got["status"] != "400" {
 		p.t.Errorf("a method in lower case: %v", got)
 	}
 	p.cases("204 with a length", request{headers: []string{"Echo-Raw: Content-Length: 2"}, differs: []difference{{"status", "204", "502", "status 204"}}})
@@ -168,6 +169,7 @@ frontend web
     http-request deny if { path_sub | }
     http-request deny if { path_reg [<>] }
     http-request deny if { url_sub ^ }
+    http-request deny if { path /kept } { method DELETE }
     use_backend role if { path /role }
     use_backend origin if { path /origin }
     use_backend pair if { path /pair }

@@ -110,9 +110,6 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 	m.ServerName = envoyconf.ServerName
 	m.AddProxyProtocolConnectionState = wrapperspb.Bool(false) // costs each request 1 %, for endpoints that want the PROXY protocol
 	m.UpgradeConfigs = []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}}
-	if err := checkMethods(m); err != nil {
-		return nil, err
-	}
 	if role == ir.RoleSidecar {
 		m.ServerHeaderTransformation = hcmv3.HttpConnectionManager_PASS_THROUGH
 		return m, nil
@@ -131,6 +128,7 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 func http1Options() *corev3.Http1ProtocolOptions {
 	return &corev3.Http1ProtocolOptions{
 		AcceptHttp_10:         true,
+		AllowCustomMethods:    true, // see InvalidMethods
 		EnableTrailers:        true,
 		DefaultHostForHttp_10: hostlessName,
 		IgnoreHttp_11Upgrade: []*matcherv3.StringMatcher{{

@@ -81,15 +81,14 @@ func InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
 	return out.naming(r.Secrets), err
 }
 
-// InboundManager returns the HTTP settings of a sidecar's inbound listener. Its only filter checks
-// the method.
+// InboundManager returns the HTTP settings of a sidecar's inbound listener, without filters.
 func InboundManager(route string) (*hcmv3.HttpConnectionManager, error) {
 	m, err := connectionManager(ir.RoleSidecar, route)
 	if err != nil {
 		return nil, err
 	}
 	m.StatPrefix, m.HttpFilters, m.LocalReplyConfig = "inbound", nil, markFailures()
-	return m, checkMethods(m)
+	return m, nil
 }
 
 // TCPListener returns a listener without filters, with the limits that all listeners have.

@@ -168,7 +168,7 @@ func retryPolicy(on string, tiered bool) (*routev3.RetryPolicy, error) {
 // unmatchedEntries returns the entries before and after the routes of a host. They respond to
 // requests that no route handles, so that a transform for all requests applies to them.
 func unmatchedEntries(host ir.Host) (first, last []*routev3.Route, err error) {
-	guards := append(reservedNames(host), pathGuard(host)...)
+	guards := slices.Concat(reservedNames(host), pathGuard(host), methodGuard(host))
 	if host.Unmatched == nil {
 		return guards, nil, nil
 	}

@@ -217,7 +217,7 @@ func (i *Instance) filters(p Port, mutual bool) ([]*listenerv3.Filter, []string,
 
 // routes returns the route configuration of an HTTP port. The caller's proxy has the timeouts.
 func (i *Instance) routes(p Port) (*resources.Resource, error) {
-	host := &routev3.VirtualHost{Name: "inbound", Domains: []string{"*"}, Routes: []*routev3.Route{{
+	host := &routev3.VirtualHost{Name: "inbound", Domains: []string{"*"}, Routes: []*routev3.Route{resources.InvalidMethods(), {
 		Match: &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: "/"}},
 		Action: &routev3.Route_Route{Route: &routev3.RouteAction{
 			ClusterSpecifier: &routev3.RouteAction_Cluster{Cluster: i.clusterName(p)}, Timeout: durationpb.New(0),

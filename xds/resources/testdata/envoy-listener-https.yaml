@@ -20,32 +20,6 @@ filter_chains:
       common_http_protocol_options:
         idle_timeout: 600s
       http_filters:
-      - name: methods
-        typed_config:
-          '@type': type.googleapis.com/envoy.extensions.filters.http.fault.v3.HTTPFault
-          abort:
-            http_status: 400
-            percentage:
-              numerator: 100
-          abort_percent_runtime: supercluster.methods.percent
-          disable_downstream_cluster_stats: true
-          headers:
-          - invert_match: true
-            name: :method
-            string_match:
-              exact: GET
-            treat_missing_header_as_empty: true
-          - invert_match: true
-            name: :method
-            string_match:
-              exact: POST
-            treat_missing_header_as_empty: true
-          - invert_match: true
-            name: :method
-            string_match:
-              safe_regex:
-                regex: '[A-Z_-]+'
-          max_active_faults_runtime: supercluster.methods.max_active
       - disabled: true
         name: compress.type
         typed_config:
@@ -265,19 +239,6 @@ filter_chains:
         initial_connection_window_size: 4194304
         initial_stream_window_size: 262144
         max_concurrent_streams: 1000
-      local_reply_config:
-        mappers:
-        - body:
-            inline_string: |
-              invalid method
-          filter:
-            header_filter:
-              header:
-                invert_match: true
-                name: :method
-                string_match:
-                  safe_regex:
-                    regex: '[A-Z_-]+'
       normalize_path: true
       path_with_escaped_slashes_action: KEEP_UNCHANGED
       rds:

@@ -22,6 +22,31 @@ virtual_hosts:
         '@type': type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate
     retry_on: connect-failure,refused-stream,reset-before-request
   routes:
+  - direct_response:
+      body:
+        inline_string: |
+          invalid method
+      status: 400
+    match:
+      headers:
+      - invert_match: true
+        name: :method
+        string_match:
+          exact: GET
+        treat_missing_header_as_empty: true
+      - invert_match: true
+        name: :method
+        string_match:
+          exact: POST
+        treat_missing_header_as_empty: true
+      - invert_match: true
+        name: :method
+        string_match:
+          safe_regex:
+            regex: '[A-Z_-]+'
+        treat_missing_header_as_empty: true
+      prefix: /
+    name: (invalid method)
   - match:
       prefix: /
     name: all
