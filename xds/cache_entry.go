@@ -79,8 +79,8 @@ type sentEntry struct {
 	version *encoded
 }
 
-// versionOf returns the version of a resource that the client gets.
-func (s *session) versionOf(e *entry) *encoded {
+// served returns the version of a resource that clients get.
+func (e *entry) served() *encoded {
 	if e.held != nil {
 		return e.held
 	}

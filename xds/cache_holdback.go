@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -52,38 +51,38 @@ func (e *entry) isRefused() bool {
 }
 
 // took notes that a client acknowledged a version. The caller holds the read lock of the cache.
-func (s *session) took(sub *subscription, e sentEntry) {
-	if f := s.fallbackOf(sub.typ, e.entry); f != nil {
+func (a *acceptance) took(sub *subscription, e sentEntry) {
+	if f := a.enforced.fallbackOf(sub.typ, e.entry); f != nil {
 		if sub.typ == resources.VirtualHost && f.step == resources.CloseChanged {
-			s.judgements = append(s.judgements, judgement{sub: sub, entry: e.entry, security: true})
+			a.judgements = append(a.judgements, judgement{sub: sub, entry: e.entry, security: true})
 		}
 		return
 	}
-	if _, partial := s.omitted[e.entry]; partial {
+	if _, partial := a.omitted[e.entry]; partial {
 		return
 	}
 	for before := e.good.Load(); before != e.version && before != e.res && e.exists; before = e.good.Load() {
 		if e.good.CompareAndSwap(before, e.version) {
-			s.consider(sub, e.entry)
+			a.consider(sub, e.entry)
 			return
 		}
 	}
 }
 
 // refuse notes that the client rejected a version.
-func (s *session) refuse(sub *subscription, e sentEntry, why *rejection) {
-	if e.version != e.res || s.fallbackOf(sub.typ, e.entry) != nil {
+func (a *acceptance) refuse(sub *subscription, e sentEntry, why *rejection) {
+	if e.version != e.res || a.enforced.fallbackOf(sub.typ, e.entry) != nil {
 		return
 	}
 	if sub.typ == resources.Secret && resources.IsMeshSecret(e.name) {
 		return // each client has its own content
 	}
-	e.refused.Store(&refusedVersion{why, e.version, s.client.id})
+	e.refused.Store(&refusedVersion{why, e.version, sub.owner.client.id})
 	e.goPlain()
 	if b := e.blame.Load(); b == nil || b.version != e.res.version {
-		s.judgements = append(s.judgements, judgement{sub: sub, entry: e.entry})
+		a.judgements = append(a.judgements, judgement{sub: sub, entry: e.entry})
 	} else {
-		s.consider(sub, e.entry)
+		a.consider(sub, e.entry)
 	}
 }
 
@@ -97,15 +96,15 @@ func (e sentEntry) goPlain() {
 	e.good.CompareAndSwap(good, plain)
 }
 
-func (s *session) consider(sub *subscription, e *entry) {
-	if s.holds(sub.typ, e) != (e.held != nil) {
-		s.judgements = append(s.judgements, judgement{sub: sub, entry: e})
+func (a *acceptance) consider(sub *subscription, e *entry) {
+	if sub.owner.holds(sub.typ, e) != (e.held != nil) {
+		a.judgements = append(a.judgements, judgement{sub: sub, entry: e})
 	}
 }
 
 // holds reports whether the newest version of an entry has to be held back. An earlier version must have the same protection. That of a
 // virtual host must not have a domain that is another's by now, nor lead to a cluster that is gone.
-func (s *session) holds(t resources.Type, e *entry) bool {
+func (a *audience) holds(t resources.Type, e *entry) bool {
 	good := e.good.Load()
 	if good == nil || good == e.res || !e.exists || !e.isRefused() {
 		return false
@@ -117,8 +116,8 @@ func (s *session) holds(t resources.Type, e *entry) bool {
 		return true
 	}
 	return slices.Equal(good.host.host.Domains, e.res.host.host.Domains) && !slices.ContainsFunc(good.host.clusters, func(name string) bool {
-		c := s.tenant.tables[resources.Cluster].entries[name]
-		return c == nil || !c.exists || !s.wildcards[resources.Cluster].has(c)
+		c := a.tenant.tables[resources.Cluster].entries[name]
+		return c == nil || !c.exists || !a.wildcards[resources.Cluster].has(c)
 	})
 }
 
@@ -127,8 +126,8 @@ func (s *session) judge() {
 	s.placeMu.RLock()
 	defer s.placeMu.RUnlock()
 	s.mu.Lock()
-	all := s.judgements
-	s.judgements = nil
+	all := s.acceptance.judgements
+	s.acceptance.judgements = nil
 	s.mu.Unlock()
 	if len(all) == 0 {
 		return
@@ -147,16 +146,14 @@ func (s *session) judge() {
 			h := &heldBack{j.entry.refused.Load(), s.tenant, j.sub.typ, j.entry, j.from}
 			p.hold(h)
 			held = append(held, printable(h.entry.name, s.limits.NameBytes)+" from "+recordText(h.from))
-			if j.sub.lacked(j.entry) || s.enforced.marks(resourceKey{j.sub.typ, j.entry.name}).Security != j.entry.held.marks.Security || j.entry.held == j.entry.res.plain {
-				s.force(j.sub, j.entry)
+			if j.sub.lacked(j.entry) || s.acceptance.enforced.marks(resourceKey{j.sub.typ, j.entry.name}).Security != j.entry.held.marks.Security || j.entry.held == j.entry.res.plain {
+				j.sub.force(j.entry)
 			}
 		case !holds && j.entry.held != nil:
 			p.giveOut(j.entry, j.sub)
 		}
 	}
-	if s.pendingLog != nil && len(held) > 0 {
-		s.pendingLog = append(s.pendingLog, slog.Any("held_back", held[:min(len(held), namesShown)]))
-	}
+	s.reporter.noteHeld(held)
 	s.cache.mu.Unlock()
 	s.mu.Unlock()
 	sendDue(p.touched)
@@ -215,7 +212,7 @@ func (p *publication) giveOut(e *entry, by *subscription) {
 func (c *cache) tryHeld(now time.Time, after time.Duration) {
 	c.mu.Lock()
 	c.seq++
-	var touched []*session
+	var touched []*subscriber
 	for e, h := range c.held {
 		if now.Sub(h.at) >= after {
 			p := publication{cache: c, tenant: h.tenant}
@@ -255,8 +252,8 @@ func (h *heldBack) rejectionOn(node string) *pb.TrafficRejection {
 
 // eachHeld visits what is held back of the resources that the client wants.
 func (sub *subscription) eachHeld(visit func(h *heldBack)) {
-	for e, h := range sub.session.cache.held {
-		if h.tenant == sub.session.tenant && h.typ == sub.typ && sub.wants(e) {
+	for e, h := range sub.owner.cache.held {
+		if h.tenant == sub.owner.tenant && h.typ == sub.typ && sub.wants(e) {
 			visit(h)
 		}
 	}

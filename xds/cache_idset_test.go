@@ -94,7 +94,7 @@ func TestSubscription_NamesAndSubscribersAgree(t *testing.T) {
 		table := &tenant.tables[resources.Cluster]
 		subs := make([]*subscription, 5)
 		for n := range subs {
-			subs[n] = &subscription{typ: resources.Cluster, session: &session{audience: audience{tenant: tenant}}}
+			subs[n] = &subscription{typ: resources.Cluster, owner: &subscriber{audience: audience{tenant: tenant}}}
 		}
 		want := map[pair]bool{}
 		for _, step := range rapid.SliceOfN(rapid.IntRange(0, 4*len(subs)-1), 0, 60).Draw(t, "steps") {

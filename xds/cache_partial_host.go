@@ -149,14 +149,14 @@ func (p *partialHosts) done(now time.Time, took time.Duration) {
 func (s *session) startBuild() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	wants := len(s.needed) > 0 && !s.building
-	s.building = s.building || wants
+	wants := len(s.hostForms.needed) > 0 && !s.hostForms.building
+	s.hostForms.building = s.hostForms.building || wants
 	return wants
 }
 
 func (s *session) buildDone() {
 	s.mu.Lock()
-	s.building = false
+	s.hostForms.building = false
 	s.mu.Unlock()
 	s.wake()
 }
@@ -167,5 +167,5 @@ func (s *session) hostsNeeded() []partialHost {
 	defer s.mu.Unlock()
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
-	return slices.DeleteFunc(slices.Clone(s.needed), func(h partialHost) bool { return s.cache.partial.find(h) != nil })
+	return slices.DeleteFunc(slices.Clone(s.hostForms.needed), func(h partialHost) bool { return s.cache.partial.find(h) != nil })
 }

@@ -127,7 +127,7 @@ func (s *wildcardSet) has(e *entry) bool {
 type publication struct {
 	cache   *cache
 	tenant  *tenantResources
-	touched []*session
+	touched []*subscriber
 	push    *pushtrace.Push // nil if the changes are not traced
 }
 
@@ -173,10 +173,10 @@ func (c *cache) publish(tr *tenantResources, b batch) int {
 // minParallelSends is the number of streams from which sending uses several goroutines.
 const minParallelSends = 64
 
-// sendDue makes every session send what is due. The publisher does this itself, on all cores, since waking a
+// sendDue makes every stream send what is due. The publisher does this itself, on all cores, since waking a
 // goroutine per stream would cost as much as composing the response. It never blocks on a client.
-func sendDue(sessions []*session) {
-	parallel(len(sessions), minParallelSends, func(n int) { sessions[n].push() })
+func sendDue(streams []*subscriber) {
+	parallel(len(streams), minParallelSends, func(n int) { streams[n].push() })
 }
 
 // parallel calls do for 0 to n-1, on all cores if n is at least threshold.
@@ -278,7 +278,7 @@ func (p *publication) removeMember(t resources.Type, s *wildcardSet, e *entry) {
 		p.lostCluster(e.name)
 	}
 	for sub := range s.subscribers {
-		if sub.session.own[t] == nil || !sub.session.covers(t, e) { // a sidecar may have it in its other set
+		if sub.owner.own[t] == nil || !sub.owner.covers(t, e) { // a sidecar may have it in its other set
 			p.markRemoved(sub, e)
 		}
 	}
@@ -326,7 +326,7 @@ func (p *publication) mark(sub *subscription, e *entry) {
 	sub.dirty.add(e)
 	sub.dirtySeq = p.cache.seq
 	p.trace(sub)
-	p.touch(sub.session)
+	p.touch(sub.owner)
 }
 
 func (p *publication) markRemoved(sub *subscription, e *entry) {
@@ -336,10 +336,10 @@ func (p *publication) markRemoved(sub *subscription, e *entry) {
 	if tracesRemoval(sub.typ) {
 		p.trace(sub)
 	}
-	p.touch(sub.session)
+	p.touch(sub.owner)
 }
 
-func (p *publication) touch(s *session) {
+func (p *publication) touch(s *subscriber) {
 	if s.touched != p.cache.seq {
 		s.touched = p.cache.seq
 		p.touched = append(p.touched, s)

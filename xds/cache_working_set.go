@@ -25,7 +25,7 @@ type workingSet struct {
 	dir *directory
 	// sets are what the sidecar's wildcard subscriptions cover. They are those of its group until it starts to load on demand.
 	sets    [resources.Types]*wildcardSet
-	session *session // nil before the first request
+	owner   *subscriber // nil before the first request
 	started bool
 	// grown is when a connected sidecar started to load on demand; zero if it has from the beginning.
 	grown time.Time
@@ -48,7 +48,7 @@ func (w *workingSet) start(p *publication, hosts, clusters []*entry) {
 	}
 	w.started = true
 	delete(w.dir.waiting, w)
-	if w.session != nil && w.session.subscriptions[resources.VirtualHost].answered() {
+	if w.owner != nil && w.owner.subscriptions[resources.VirtualHost].answered() {
 		w.grown = time.Now()
 	}
 	own, names := w.sets, w.dir.names
@@ -75,10 +75,10 @@ func (w *workingSet) start(p *publication, hosts, clusters []*entry) {
 func (w *workingSet) use(p *publication, t resources.Type, to *wildcardSet) {
 	from := w.sets[t]
 	w.sets[t] = to
-	if w.session == nil || !w.session.subscriptions[t].wildcard {
+	if w.owner == nil || !w.owner.subscriptions[t].wildcard {
 		return
 	}
-	sub := &w.session.subscriptions[t]
+	sub := &w.owner.subscriptions[t]
 	delete(from.subscribers, sub)
 	to.subscribers[sub] = struct{}{}
 	for _, e := range to.members {
@@ -87,7 +87,7 @@ func (w *workingSet) use(p *publication, t resources.Type, to *wildcardSet) {
 		}
 	}
 	for _, e := range from.members {
-		if !w.session.covers(t, e) {
+		if !w.owner.covers(t, e) {
 			p.markRemoved(sub, e)
 		}
 	}

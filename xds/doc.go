@@ -62,7 +62,7 @@
 // (stream_trace.go).
 //
 // Files are prefixed by their job: publish_ builds resources from views, cache_ stores them,
-// stream_ serves one client, and status_ reports on clients.
+// stream_ serves one client, and status_ reports on clients. docs/internals/xds-streams.md lists the parts of a session.
 //
 // Invariants:
 //

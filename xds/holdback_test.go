@@ -21,7 +21,7 @@ func TestHoldBack(t *testing.T) {
 			var out bytes.Buffer
 			b := newBench(t, shop(t))
 			first, second := settledEdge(b, protocol), settledEdge(b, protocol)
-			first.s.rejectionLog = newRejectionLog(slog.New(slog.NewTextHandler(&out, nil)))
+			first.s.reporter.shared = newRejectionLog(slog.New(slog.NewTextHandler(&out, nil)))
 			before := first.clusters["web"]
 
 			b.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})

@@ -50,7 +50,7 @@ func leadsTo(hosts []*routev3.VirtualHost) string {
 func (d *driver) refuse(t resources.Type, text string) {
 	d.t.Helper()
 	d.reply(t, &statuspb.Status{Code: 13, Message: text})
-	d.s.writeRejection()
+	d.s.reporter.flush()
 }
 
 // A client that rejected a cluster gets no route to it until it accepts it, and everything else at once.
@@ -193,7 +193,7 @@ func TestRejection_ReconnectingClientKeepsRoutes(t *testing.T) {
 func TestRejection_Log(t *testing.T) {
 	var out bytes.Buffer
 	d := settled(t)
-	d.s.rejectionLog = newRejectionLog(slog.New(slog.NewTextHandler(&out, nil)))
+	d.s.reporter.shared = newRejectionLog(slog.New(slog.NewTextHandler(&out, nil)))
 	for n := range 100 {
 		d.registry.register(t, "web", 9100+n)
 		d.publish()

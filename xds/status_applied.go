@@ -108,7 +108,7 @@ func (q *tally) count(s *session) *variant {
 			}
 		}
 	}
-	q.buffer = s.lacks(q.buffer[:0])
+	q.buffer = s.list(inventory.lacks, q.buffer[:0])
 	for _, p := range q.buffer {
 		rows := c[p.typ]
 		if p.entry != nil {
@@ -175,7 +175,7 @@ func (q *tally) concernedOf(s *session) *concerned {
 		}
 	}
 	c, seen := &concerned{}, map[[2]int]bool{}
-	q.buffer = s.gets(q.buffer[:0])
+	q.buffer = s.list(inventory.gets, q.buffer[:0])
 	for _, p := range q.buffer {
 		for _, n := range q.rowsOf(s, p) {
 			if at := [2]int{int(p.typ), n}; !seen[at] {
@@ -196,7 +196,7 @@ func (q *tally) rowsOf(s *session, p piece) []int {
 		return rows
 	}
 	var rows []int
-	s.eachShaper(q.shapers, p, func(ref registry.Ref) {
+	p.eachShaper(&s.subscriber, q.shapers, func(ref registry.Ref) {
 		if n, asked := q.rows[ref]; asked {
 			rows = append(rows, n)
 		}

@@ -90,7 +90,7 @@ func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
 		v = q.view
 	}
 	unmet := map[registry.Ref]resources.Features{}
-	for _, p := range s.gets(nil) {
+	for _, p := range s.list(inventory.gets, nil) {
 		if p.missing == 0 {
 			continue
 		}
@@ -98,7 +98,7 @@ func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
 			if q.shapers[tenant] == nil {
 				q.shapers[tenant] = ir.NewShapers(v, tenant, q.now)
 			}
-			s.eachShaper(q.shapers[tenant], p, func(ref registry.Ref) {
+			p.eachShaper(&s.subscriber, q.shapers[tenant], func(ref registry.Ref) {
 				if lacking := (q.featuresOf(ref) | q.deniedFiles(ref, s.client.dialect)) & p.missing; lacking != 0 {
 					unmet[ref] |= lacking
 				}
@@ -185,11 +185,11 @@ func (s *session) rejectionWarnings() (all []string) {
 	defer s.cache.mu.RUnlock()
 	for _, t := range []resources.Type{resources.Listener, resources.Route, resources.VirtualHost, resources.Cluster} {
 		sub := &s.subscriptions[t]
-		s.eachFallback(t, func(e *entry, f *fallback) {
+		s.acceptance.enforced.eachFallback(s.tenant, t, func(e *entry, f *fallback) {
 			all = append(all, fmt.Sprintf("%s %s is rejected%s: %s", t, e.name, probably(e), f.effect(t)))
 		})
 		for _, e := range slices.SortedFunc(maps.Keys(sub.rejected), compareEntries) {
-			if t != resources.Route && sub.rejects(e) && e.held == nil && s.fallbackOf(t, e) == nil {
+			if t != resources.Route && sub.rejects(e) && e.held == nil && s.acceptance.enforced.fallbackOf(t, e) == nil {
 				all = append(all, fmt.Sprintf("%s %s is rejected%s", t, e.name, probably(e)))
 			}
 		}

@@ -99,7 +99,7 @@ func (s *session) types(now time.Time) []*pb.ProxyType {
 		}
 		if last := len(sub.rejections) - 1; last >= 0 {
 			r := sub.rejections[last]
-			if open := sub.openRejection(); open != nil {
+			if open := s.acceptance.openRejection(sub); open != nil {
 				r, pt.Nack = open, open.text
 			}
 			pt.NackTime = timestamppb.New(r.at)
@@ -110,7 +110,7 @@ func (s *session) types(now time.Time) []*pb.ProxyType {
 		if sub.typ == resources.Filter {
 			pt.Subscribed = uint32(len(s.filters.subscribed))
 		}
-		sub.eachHeld(func(h *heldBack) { pt.HeldBack = append(pt.HeldBack, h.rejectionOn(sub.session.node)) })
+		sub.eachHeld(func(h *heldBack) { pt.HeldBack = append(pt.HeldBack, h.rejectionOn(s.node)) })
 		types = append(types, pt)
 	}
 	return types

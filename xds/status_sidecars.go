@@ -72,7 +72,7 @@ func (s *session) inboundListener() (exists bool, rejection string) {
 
 // eachSidecarShaper visits the records that shape a resource that only a sidecar has. It returns false for
 // any other resource.
-func (s *session) eachSidecarShaper(shapers *ir.Shapers, p piece, visit func(registry.Ref)) bool {
+func (p piece) eachSidecarShaper(s *subscriber, shapers *ir.Shapers, visit func(registry.Ref)) bool {
 	if s.own[resources.Listener] == nil {
 		return false
 	}

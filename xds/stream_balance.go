@@ -146,7 +146,7 @@ func (s *session) accepting() bool {
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
 	for t := range s.subscriptions {
-		if sub := &s.subscriptions[t]; sub.pending && sub.typ != resources.Endpoint || sub.openRejection() != nil {
+		if sub := &s.subscriptions[t]; sub.pending && sub.typ != resources.Endpoint || s.acceptance.openRejection(sub) != nil {
 			return false
 		}
 	}

@@ -37,7 +37,7 @@ func (s *session) origin(j judgement) registry.Ref {
 		v = s.variant.publisher.latest.Load()
 	}
 	s.cache.mu.RLock()
-	p, version := s.pieceOf(j.sub.typ, j.entry, nil), j.entry.res.version
+	p, version := s.tenant.pieceOf(j.sub.typ, j.entry, nil), j.entry.res.version
 	s.cache.mu.RUnlock()
 	before, refused := j.entry.blame.Load(), j.entry.refused.Load()
 	if v == nil || refused == nil {
@@ -48,7 +48,7 @@ func (s *session) origin(j judgement) registry.Ref {
 	}
 	b := &blame{version: version, reason: refused.text}
 	var shapers []registry.Ref
-	s.eachShaper(ir.NewShapers(v, s.client.namespace.Tenant, time.Now()), p, func(ref registry.Ref) { shapers = append(shapers, ref) })
+	p.eachShaper(&s.subscriber, ir.NewShapers(v, s.client.namespace.Tenant, time.Now()), func(ref registry.Ref) { shapers = append(shapers, ref) })
 	for _, ref := range shapers {
 		at := v.WrittenAt(ref)
 		if before != nil && before.version != version && before.from == ref && before.writtenAt == at && before.reason == b.reason {

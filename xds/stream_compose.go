@@ -16,7 +16,7 @@ func (s *session) next(now time.Time) (*response, time.Time) {
 	s.refreshPrincipal()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.needed = nil
+	s.hostForms.needed = nil
 	if r := s.nextUnknownType(); r != nil {
 		return r, time.Time{}
 	}
@@ -44,11 +44,11 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 			continue
 		}
 		if s.inside && sub.typ == resources.VirtualHost {
-			idle = idle && !s.moveHosts(sub)
+			idle = idle && !sub.moveInside(&s.acceptance.enforced)
 			continue
 		}
-		if r := s.answerLoader(sub, now); r != nil {
-			return r, time.Time{}, true
+		if answers := s.loading.answer(sub, now); answers != nil {
+			return s.sent(sub, content{slot: answers}, now), time.Time{}, true
 		}
 		upserts, removals, at := s.due(sub, now)
 		if !at.IsZero() && (again.IsZero() || at.Before(again)) {
@@ -60,8 +60,8 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 			}
 			idle = false
 		}
-		if r := sub.nextWithoutEntry(now); r != nil {
-			return r, time.Time{}, true
+		if c, due := s.nextWithoutEntry(sub, now); due {
+			return s.sent(sub, c, now), time.Time{}, true
 		}
 	}
 	return nil, again, idle
@@ -71,7 +71,7 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 // removals when nothing refers to the removed resources. at is when a wait for earlier resources times out.
 func (s *session) due(sub *subscription, now time.Time) (upserts, removals bool, at time.Time) {
 	if upserts = sub.upserts(); upserts && sub.typ == s.carrier() {
-		upserts, at = s.hostsDue(sub, now)
+		upserts, at = s.hostForms.due(sub, &s.acceptance.enforced, &s.loading, now)
 	}
 	if removals = !sub.gone.empty(); removals {
 		var after time.Time
@@ -164,15 +164,15 @@ func (s *session) compose(sub *subscription, upserts, removals bool, now time.Ti
 		sub.forced.clear()
 		sub.sendAll, sub.mustAnswer = false, false
 	}
-	c.entries = s.withoutKeptCertificate(sub, c.entries)
-	s.holdBack(sub, &c)
+	c.entries = sub.withoutKeptCertificate(c.entries)
+	sub.holdBack(&c)
 	if sub.typ == resources.Listener && s.client.role != ir.RoleGRPC {
 		s.withdrawListeners(sub, &c)
 	}
 	if removals {
 		for _, e := range sub.gone.list {
 			if s.mustRemove(sub, e) {
-				s.enforced.forget(resourceKey{sub.typ, e.name})
+				s.acceptance.enforced.forget(resourceKey{sub.typ, e.name})
 			}
 		}
 		sub.gone.clear()
@@ -205,30 +205,24 @@ func (s *session) resendDependents(sub *subscription, sent []*entry) {
 	}
 	switch sub.typ {
 	case resources.Cluster:
-		s.noteWarming(sent)
+		s.resumption.noteWarming(&s.subscriber, sent)
 		endpoints := &s.subscriptions[resources.Endpoint]
 		for _, c := range sent {
 			if e := s.tenant.tables[resources.Endpoint].entries[c.name]; e != nil && endpoints.names(e) {
-				s.force(endpoints, e)
+				endpoints.force(e)
 			}
 		}
 	case resources.Listener:
 		if routes := &s.subscriptions[resources.Route]; len(sent) > 0 {
-			routes.eachNamed(func(e *entry) { s.force(routes, e) })
+			routes.eachNamed(routes.force)
 		}
 	case resources.Route:
-		s.warmLoader(sent)
+		s.loading.warm(s.working, sent)
 		outbound := slices.ContainsFunc(sent, func(e *entry) bool { return !sidecar.IsInbound(e.name) })
 		if hosts := &s.subscriptions[resources.VirtualHost]; outbound && !s.inside && hosts.wildcard {
 			hosts.sendAll, hosts.mustAnswer, hosts.dirtySeq = true, true, s.cache.seq
 		}
 	}
-}
-
-// force sends an entry even if the client has it.
-func (s *session) force(sub *subscription, e *entry) {
-	sub.forced.add(e)
-	sub.dirtySeq = s.cache.seq
 }
 
 // sent records a response as in flight and encodes it.
@@ -246,12 +240,12 @@ func (s *session) sent(sub *subscription, c content, now time.Time) *response {
 	}
 	sub.sentEntries = make([]sentEntry, len(c.entries))
 	for n, e := range c.entries {
-		sub.sentEntries[n] = sentEntry{e, s.versionOf(e)}
+		sub.sentEntries[n] = sentEntry{e, e.served()}
 	}
 	if sub.typ == resources.VirtualHost {
 		sub.sentRemoved = c.removed
 	}
-	s.noteClusters(sub, c.entries)
+	sub.noteClusters(c.entries)
 	r := s.encode(sub, c)
 	sub.pendingBytes = r.bytes
 	s.inFlight += r.bytes
@@ -267,7 +261,7 @@ func (s *session) deltaContent(sub *subscription, upserts, removals bool) conten
 	if removals {
 		sub.gone.list = distinct(sub.gone.list)
 		for _, e := range sub.gone.list {
-			delete(s.omitted, e)
+			delete(s.acceptance.omitted, e)
 			if s.mustRemove(sub, e) && !slices.Contains(c.removed, e.name) {
 				c.removed = append(c.removed, e.name)
 			}
@@ -353,7 +347,7 @@ func (s *session) fullContent(sub *subscription, upserts, removals bool) (conten
 		}
 	})
 	if len(sub.rejected) > 0 {
-		c.entries = slices.DeleteFunc(c.entries, func(e *entry) bool { return s.leavesOut(sub, e) })
+		c.entries = slices.DeleteFunc(c.entries, func(e *entry) bool { return sub.leavesOut(e) })
 	}
 	if !removals {
 		c.entries = append(c.entries, s.pendingRemovals(sub)...)

@@ -1,10 +1,14 @@
 package xds
 
 import (
+	"time"
+
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"supercluster/xds/ir"
 	"supercluster/xds/resources"
+	"supercluster/xds/sidecar"
 )
 
 // The fields of the responses. A DeltaDiscoveryResponse and a DiscoveryResponse share the first five.
@@ -79,4 +83,41 @@ func controlField(delta bool, identifier string) []byte {
 func appendField(b []byte, field protowire.Number, value string) []byte {
 	b = protowire.AppendTag(b, field, protowire.BytesType)
 	return protowire.AppendString(b, value)
+}
+
+// busy reports whether resources without an entry may be due: certificate slots and filters.
+func (s *session) busy(t resources.Type) bool {
+	return t == resources.Secret && s.slots.busy() || t == resources.Filter && s.filters.unsettled
+}
+
+// nextWithoutEntry returns the content of the next response with such resources, if one is due.
+func (s *session) nextWithoutEntry(sub *subscription, now time.Time) (content, bool) {
+	switch sub.typ {
+	case resources.Secret:
+		return s.slots.next(sub, now)
+	case resources.Filter:
+		return s.filters.next()
+	default:
+		return content{}, false
+	}
+}
+
+// formOf returns the resource to send to this client for an entry.
+func (s *session) formOf(t resources.Type, e *entry) *encoded {
+	switch {
+	case t == resources.VirtualHost:
+		return s.working.narrow(e, s.acceptance.enforced.send(resourceKey{t, e.name}, s.hostForms.form(e, &s.acceptance)))
+	case t == resources.Listener && s.client.role != ir.RoleGRPC:
+		return s.listenerFor(e)
+	case t == resources.Route && sidecar.IsInbound(e.name):
+		return s.inboundRoutesFor(e)
+	case t == resources.Route && s.inside && s.wildcards[t].has(e):
+		return s.acceptance.enforced.sendInside(s.hostForms.routesInside(&s.audience, &s.acceptance))
+	case t == resources.Route && s.resumption.unconfirmed:
+		return unconfirmedRoutes(e.name, e.served())
+	case t == resources.Secret:
+		return s.secretFor(e)
+	default:
+		return e.served().in(s.client.zone)
+	}
 }

@@ -75,6 +75,12 @@ func (f *enforcement) send(k resourceKey, form *encoded) *encoded {
 	return form
 }
 
+// sendInside does so for all hosts of a route configuration.
+func (f *enforcement) sendInside(routes *encoded) *encoded {
+	f.sendingInside, f.awaitsInside = routes.hosts, routes.marks.Security != 0
+	return routes
+}
+
 // accept notes that the proxy acknowledged the form in flight.
 func (f *enforcement) accept(k resourceKey) {
 	if form := f.sending[k]; form != nil {
@@ -103,9 +109,9 @@ func (f *enforcement) forget(k resourceKey) {
 
 // fallbackOf returns the fallback for the version of an entry that the proxy is due; nil if it
 // gets that version itself.
-func (s *session) fallbackOf(t resources.Type, e *entry) *fallback {
-	if f := s.enforced.fallbacks[resourceKey{t, e.name}]; f != nil && e.exists && f.version == s.versionOf(e).version {
-		return f
+func (f *enforcement) fallbackOf(t resources.Type, e *entry) *fallback {
+	if x := f.fallbacks[resourceKey{t, e.name}]; x != nil && e.exists && x.version == e.served().version {
+		return x
 	}
 	return nil
 }
@@ -132,38 +138,37 @@ func (f *enforcement) stepBack(t resources.Type, e sentEntry, first resources.Fa
 }
 
 // failClosed makes the next fallback due after a proxy rejected a resource, if it needs one.
-func (s *session) failClosed(sub *subscription, e sentEntry, why *rejection) {
+func (f *enforcement) failClosed(sub *subscription, e sentEntry, why *rejection) {
 	again := false
-	switch f := &s.enforced; {
+	switch {
 	case sub.typ == resources.Route && sidecar.IsInbound(e.name):
 		again = f.stepBack(sub.typ, e, resources.CloseHost, why)
-	case sub.typ == resources.Route && s.inside:
-		again = s.failClosedInside(why)
+	case sub.typ == resources.Route && sub.owner.inside:
+		again = f.failClosedInside(sub.owner.wildcards[resources.VirtualHost].members, why)
 		f.awaitsInside = again
 	case !f.exposes(sub.typ, e):
 	case sub.typ == resources.VirtualHost:
 		again = f.stepBack(sub.typ, e, resources.SkipExpressions, why)
 	case !sub.has(e.entry): // a listener that was never opened
-	case e.version.plain != nil && s.fallbackOf(sub.typ, e.entry) == nil:
+	case e.version.plain != nil && f.fallbackOf(sub.typ, e.entry) == nil:
 		again = f.stepBack(sub.typ, e, withoutLogs, why)
 	default:
 		again = f.stepBack(sub.typ, e, withdrawn, why)
 	}
 	if again {
-		s.force(sub, e.entry)
+		sub.force(e.entry)
 		sub.retries = 0
 	}
 }
 
 // failClosedInside does so for a route configuration that contains its hosts. Any of them may be the
 // cause, so the other hosts go back to what the proxy accepted, too.
-func (s *session) failClosedInside(why *rejection) (again bool) {
+func (f *enforcement) failClosedInside(hosts []*entry, why *rejection) (again bool) {
 	const t = resources.VirtualHost
-	f := &s.enforced
 	var others []sentEntry
-	for _, host := range s.wildcards[t].members {
-		e, k := sentEntry{host, s.versionOf(host)}, resourceKey{t, host.name}
-		now, had := s.fallbackOf(t, host), f.form(k)
+	for _, host := range hosts {
+		e, k := sentEntry{host, host.served()}, resourceKey{t, host.name}
+		now, had := f.fallbackOf(t, host), f.form(k)
 		switch settled, ok := f.settled[k]; {
 		case ok && settled.version == e.version.version: // it needs no further step
 			f.fallbacks[k], again = &settled, again || now == nil && f.exposes(t, e)
@@ -182,8 +187,8 @@ func (s *session) failClosedInside(why *rejection) (again bool) {
 }
 
 // acceptedHost returns an earlier version of a host that this or another proxy accepted, or nil.
-func (s *session) acceptedHost(e *entry) *encoded {
-	if had := s.enforced.form(resourceKey{resources.VirtualHost, e.name}); had != nil && had.host != nil {
+func (f *enforcement) acceptedHost(e *entry) *encoded {
+	if had := f.form(resourceKey{resources.VirtualHost, e.name}); had != nil && had.host != nil {
 		return had
 	}
 	return e.earlier
@@ -191,23 +196,23 @@ func (s *session) acceptedHost(e *entry) *encoded {
 
 // listenerFor returns the form of a listener to send to this proxy.
 func (s *session) listenerFor(e *entry) *encoded {
-	k, form := resourceKey{resources.Listener, e.name}, s.versionOf(e)
-	if f := s.fallbackOf(k.typ, e); f == nil {
-		delete(s.enforced.fallbacks, k)
+	k, form := resourceKey{resources.Listener, e.name}, e.served()
+	if f := s.acceptance.enforced.fallbackOf(k.typ, e); f == nil {
+		delete(s.acceptance.enforced.fallbacks, k)
 	} else if form.plain != nil {
 		form = form.plain
 	}
-	return s.filters.split(e.name, s.enforced.send(k, form))
+	return s.filters.split(e.name, s.acceptance.enforced.send(k, form))
 }
 
 // inboundRoutesFor returns the form of a sidecar's inbound route configuration to send.
 func (s *session) inboundRoutesFor(e *entry) *encoded {
-	if s.fallbackOf(resources.Route, e) == nil {
-		delete(s.enforced.fallbacks, resourceKey{resources.Route, e.name})
+	if s.acceptance.enforced.fallbackOf(resources.Route, e) == nil {
+		delete(s.acceptance.enforced.fallbacks, resourceKey{resources.Route, e.name})
 	} else if closed, err := sidecar.ClosedRoutes(e.name); err == nil {
 		return encodedOf(closed)
 	}
-	return s.versionOf(e)
+	return e.served()
 }
 
 // withdrawListeners turns listeners of a response into removals: those whose fallback that is, and
@@ -216,22 +221,22 @@ func (s *session) inboundRoutesFor(e *entry) *encoded {
 func (s *session) withdrawListeners(sub *subscription, c *content) {
 	takers := map[uint64]*entry{}
 	for _, e := range c.entries {
-		if socket := s.versionOf(e).marks.Holds; socket != 0 {
+		if socket := e.served().marks.Holds; socket != 0 {
 			takers[socket] = e
 		}
 	}
 	c.entries = slices.DeleteFunc(c.entries, func(e *entry) bool {
 		k := resourceKey{sub.typ, e.name}
-		f, taker := s.fallbackOf(k.typ, e), takers[s.enforced.marks(k).Holds]
+		f, taker := s.acceptance.enforced.fallbackOf(k.typ, e), takers[s.acceptance.enforced.marks(k).Holds]
 		switch {
 		case f != nil && f.step == withdrawn:
 		case taker != nil && taker != e:
-			s.force(sub, e)
+			sub.force(e)
 		default:
 			return false
 		}
 		sub.have.clear(e.id)
-		delete(s.enforced.has, k)
+		delete(s.acceptance.enforced.has, k)
 		c.withdrawn = append(c.withdrawn, e.name)
 		return true
 	})
@@ -244,15 +249,15 @@ func (s *session) withdrawListeners(sub *subscription, c *content) {
 }
 
 // eachFallback visits the resources of a type of which the proxy gets a fallback, by name.
-func (s *session) eachFallback(t resources.Type, visit func(e *entry, f *fallback)) {
+func (f *enforcement) eachFallback(tenant *tenantResources, t resources.Type, visit func(*entry, *fallback)) {
 	var all []*entry
-	for k := range s.enforced.fallbacks {
-		if e := s.tenant.tables[t].entries[k.name]; k.typ == t && e != nil && s.fallbackOf(t, e) != nil {
+	for k := range f.fallbacks {
+		if e := tenant.tables[t].entries[k.name]; k.typ == t && e != nil && f.fallbackOf(t, e) != nil {
 			all = append(all, e)
 		}
 	}
 	slices.SortFunc(all, compareEntries)
 	for _, e := range all {
-		visit(e, s.fallbackOf(t, e))
+		visit(e, f.fallbackOf(t, e))
 	}
 }

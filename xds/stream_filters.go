@@ -105,44 +105,44 @@ func (st *filterStream) subscribe(add, remove []string, limit int) error {
 	return nil
 }
 
-// next returns the next response, or nil. It has one filter, so that a rejection affects no other.
-func (st *filterStream) next(sub *subscription, now time.Time) *response {
+// next returns the content of the next response, if any. It has one filter, so that a rejection affects no other.
+func (st *filterStream) next() (content, bool) {
 	if !st.unsettled {
-		return nil
+		return content{}, false
 	}
 	for _, l := range st.listeners {
 		for name, filter := range l.filters {
 			if state := st.subscribed[name]; state != nil && state.sent != filter.Version {
 				*state, st.inFlight = filterState{sent: filter.Version}, state
-				return sub.session.sent(sub, content{slot: &encoded{delta: mem.SliceBuffer(filter.Delta)}}, now)
+				return content{slot: &encoded{delta: mem.SliceBuffer(filter.Delta)}}, true
 			}
 		}
 	}
 	st.unsettled = false
-	return nil
+	return content{}, false
 }
 
 // answer processes the answer to the response in flight.
-func (st *filterStream) answer(sub *subscription, rejected bool, text string, now time.Time) {
+func (st *filterStream) answer(sub *subscription, a *acceptance, log *rejectionReporter, rejected bool, text string, now time.Time) {
 	if st.inFlight.accepted = !rejected; !rejected {
-		sub.accept(now)
+		a.accept(sub, now)
 		return
 	}
 	sub.pending, sub.nacked, st.inFlight.rejected = false, true, sub.record(text, now)
-	sub.session.logRejection(sub, []sentEntry{{entry: &entry{name: "a TCP filter"}}})
+	log.prepare(sub, []sentEntry{{entry: &entry{name: "a TCP filter"}}})
 }
 
 // lacks appends the listeners whose filters the proxy has not acknowledged.
-func (st *filterStream) lacks(s *session, to []piece) []piece {
+func (st *filterStream) lacks(tenant *tenantResources, to []piece) []piece {
 	for listener, l := range st.listeners {
-		e := s.tenant.tables[resources.Listener].entries[listener]
+		e := tenant.tables[resources.Listener].entries[listener]
 		for name, filter := range l.filters {
 			switch state := st.subscribed[name]; {
 			case e == nil || !e.exists:
 			case state == nil || state.sent != filter.Version:
-				to = append(to, s.pieceOf(resources.Listener, e, nil))
+				to = append(to, tenant.pieceOf(resources.Listener, e, nil))
 			case !state.accepted:
-				to = append(to, s.pieceOf(resources.Listener, e, state.rejected))
+				to = append(to, tenant.pieceOf(resources.Listener, e, state.rejected))
 			}
 		}
 	}

@@ -5,76 +5,74 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/xds/ir"
 	"supercluster/xds/resources"
-	"supercluster/xds/sidecar"
 )
 
 // separateHosts is the first version of Envoy, major and minor, that subscribes to virtual hosts on the stream of all other
 // resources.
 var separateHosts = [2]uint32{1, 37}
 
-// carrier returns the type of resources that contain the routes of hosts: the virtual hosts themselves, or the route
-// configuration for an Envoy that cannot subscribe to them.
-func (s *session) carrier() resources.Type {
-	if s.inside {
-		return resources.Route
-	}
-	return resources.VirtualHost
+// hostForms decides when one client gets its virtual hosts, and in which form. The lock of the session guards it.
+type hostForms struct {
+	substitutes map[*entry]partialHost // partial virtual hosts that are due, instead of the full ones
+	needed      []partialHost          // partial virtual hosts that have to be built before hosts can be sent
+	building    bool                   // some are being built
 }
 
-// followHosts makes a client that gets its virtual hosts inside the route configuration follow their changes.
-func (s *session) followHosts() {
-	if hosts := &s.subscriptions[resources.VirtualHost]; s.inside && !hosts.requested {
-		s.joinWildcard(hosts)
-		hosts.requested, hosts.sendAll, hosts.mustAnswer = true, false, false
+// reset forgets the forms that were chosen.
+func (h *hostForms) reset() { h.substitutes, h.needed = nil, nil }
+
+// followInside makes a client that gets its virtual hosts inside the route configuration follow their changes.
+func (sub *subscription) followInside() {
+	if sub.owner.inside && !sub.requested {
+		sub.joinWildcard()
+		sub.requested, sub.sendAll, sub.mustAnswer = true, false, false
 	}
 }
 
-// moveHosts replaces the marks of virtual hosts by one for the route configuration that contains them. It reports whether
+// moveInside replaces the marks of virtual hosts by one for the route configuration that contains them. It reports whether
 // there were any.
-func (s *session) moveHosts(hosts *subscription) bool {
-	if !hosts.upserts() && hosts.gone.empty() {
+func (sub *subscription) moveInside(enforced *enforcement) bool {
+	if !sub.upserts() && sub.gone.empty() {
 		return false
 	}
-	if routes := &s.subscriptions[resources.Route]; s.enforced.awaitsInside && (routes.pending || routes.upserts()) {
+	if routes := &sub.owner.subscriptions[resources.Route]; enforced.awaitsInside && (routes.pending || routes.upserts()) {
 		return false // fallbacks are chosen by the answer, and the change must be tried in full after them
 	}
-	hosts.dirty.clear()
-	hosts.forced.clear()
-	hosts.gone.clear()
-	hosts.sendAll, hosts.mustAnswer = false, false
-	maps.DeleteFunc(s.enforced.fallbacks, func(k resourceKey, _ *fallback) bool { return k.typ == hosts.typ }) // the change may be the fix
-	routes := &s.subscriptions[resources.Route]
-	routes.eachNamed(func(e *entry) { s.force(routes, e) })
+	sub.dirty.clear()
+	sub.forced.clear()
+	sub.gone.clear()
+	sub.sendAll, sub.mustAnswer = false, false
+	maps.DeleteFunc(enforced.fallbacks, func(k resourceKey, _ *fallback) bool { return k.typ == sub.typ }) // the change may be the fix
+	routes := &sub.owner.subscriptions[resources.Route]
+	routes.eachNamed(routes.force)
 	return true
 }
 
-// lacking returns the clusters that the client does not have, by name: true if it rejected the cluster, false if that is in
+// lackingClusters returns the clusters that the client does not have, by name: true if it rejected the cluster, false if that is in
 // flight or due. Clusters that the client never subscribed to do not count.
-func (s *session) lacking() map[string]bool {
-	clusters := &s.subscriptions[resources.Cluster]
-	if !clusters.requested {
+func (sub *subscription) lackingClusters() map[string]bool {
+	if !sub.requested {
 		return nil
 	}
 	names := map[string]bool{}
-	lacks := func(e *entry) bool { return e.exists && !clusters.has(e) }
-	for e := range clusters.rejected {
+	lacks := func(e *entry) bool { return e.exists && !sub.has(e) }
+	for e := range sub.rejected {
 		if lacks(e) {
 			names[e.name] = true
 		}
 	}
 	due := func(e *entry) {
-		if lacks(e) && !clusters.rejects(e) {
+		if lacks(e) && !sub.rejects(e) {
 			names[e.name] = false
 		}
 	}
-	for _, e := range clusters.sentEntries {
+	for _, e := range sub.sentEntries {
 		due(e.entry)
 	}
-	lists := [][]*entry{clusters.dirty.list, clusters.forced.list, nil}
-	if clusters.sendAll {
-		lists[2] = s.covered(resources.Cluster)
+	lists := [][]*entry{sub.dirty.list, sub.forced.list, nil}
+	if sub.sendAll {
+		lists[2] = sub.owner.covered(resources.Cluster)
 	}
 	for _, list := range lists {
 		for _, e := range list {
@@ -84,24 +82,25 @@ func (s *session) lacking() map[string]bool {
 	return names
 }
 
-// missing returns the clusters of a virtual host that the client does not have, sorted.
-func (s *session) missing(h *hostSource) []string {
-	clusters, table := &s.subscriptions[resources.Cluster], &s.tenant.tables[resources.Cluster]
+// missingClusters returns the clusters of a virtual host that the client does not have, sorted.
+func (sub *subscription) missingClusters(h *hostSource) []string {
+	table := &sub.owner.tenant.tables[resources.Cluster]
 	var names []string
 	for _, name := range h.clusters {
-		if c := table.entries[name]; c == nil || !c.exists || !clusters.has(c) {
+		if c := table.entries[name]; c == nil || !c.exists || !sub.has(c) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// hostsDue reports whether the virtual hosts of a subscription may be sent now, and sets the partial ones to send instead
+// due reports whether the virtual hosts of a subscription may be sent now, and sets the partial ones to send instead
 // of full ones. They are sent together, since a domain may move from one to another. at is when the wait for clusters or
 // endpoints in flight times out.
-func (s *session) hostsDue(sub *subscription, now time.Time) (due bool, at time.Time) {
-	s.substitutes, s.needed = nil, nil
-	if end := s.awaitsLoader(now); !end.IsZero() {
+func (h *hostForms) due(sub *subscription, enforced *enforcement, loader *loading, now time.Time) (due bool, at time.Time) {
+	s := sub.owner
+	h.reset()
+	if end := loader.awaitedUntil(s, now); !end.IsZero() {
 		return false, end
 	}
 	endpoints, clusters := &s.subscriptions[resources.Endpoint], &s.subscriptions[resources.Cluster]
@@ -113,18 +112,18 @@ func (s *session) hostsDue(sub *subscription, now time.Time) (due bool, at time.
 	if end := s.started.Add(s.limits.Gate); s.client.returning && !clusters.requested && now.Before(end) {
 		return false, end // Envoy asks for clusters only when none is warming
 	}
-	lacking := s.lacking()
-	if len(lacking) == 0 && len(s.enforced.fallbacks) == 0 {
+	lacking := clusters.lackingClusters()
+	if len(lacking) == 0 && len(enforced.fallbacks) == 0 {
 		return true, time.Time{}
 	}
-	for _, e := range s.dueHosts(sub) {
+	for _, e := range sub.dueHosts() {
 		coming, affected := false, false
-		given := s.versionOf(e)
+		given := e.served()
 		for _, name := range given.host.clusters {
 			rejected, lacks := lacking[name]
 			coming, affected = coming || lacks && !rejected, affected || lacks
 		}
-		f := s.fallbackOf(resources.VirtualHost, e)
+		f := enforced.fallbackOf(resources.VirtualHost, e)
 		if !affected && f == nil {
 			continue
 		}
@@ -136,25 +135,26 @@ func (s *session) hostsDue(sub *subscription, now time.Time) (due bool, at time.
 		}
 		p := partialHost{base: given, host: given.host}
 		if affected {
-			p.without = s.missing(given.host)
+			p.without = clusters.missingClusters(given.host)
 		}
 		if f != nil {
-			p.fallback, p.accepted = f.step, s.acceptedHost(e)
+			p.fallback, p.accepted = f.step, enforced.acceptedHost(e)
 		}
 		if made := s.cache.partial.find(p); made == nil {
-			s.needed = append(s.needed, p)
+			h.needed = append(h.needed, p)
 		} else {
-			if s.substitutes == nil {
-				s.substitutes = map[*entry]partialHost{}
+			if h.substitutes == nil {
+				h.substitutes = map[*entry]partialHost{}
 			}
-			s.substitutes[e] = *made
+			h.substitutes[e] = *made
 		}
 	}
-	return len(s.needed) == 0, time.Time{}
+	return len(h.needed) == 0, time.Time{}
 }
 
 // dueHosts returns the virtual hosts that have to be sent.
-func (s *session) dueHosts(sub *subscription) []*entry {
+func (sub *subscription) dueHosts() []*entry {
+	s := sub.owner
 	hosts := &s.subscriptions[resources.VirtualHost]
 	if s.inside {
 		return s.wildcards[resources.VirtualHost].members
@@ -164,82 +164,47 @@ func (s *session) dueHosts(sub *subscription) []*entry {
 	if hosts.sendAll {
 		all = append(all, s.base(resources.VirtualHost).members...)
 	}
-	return distinct(slices.DeleteFunc(all, func(e *entry) bool { return !e.exists || s.versionOf(e).host == nil || !sub.wants(e) }))
+	return distinct(slices.DeleteFunc(all, func(e *entry) bool { return !e.exists || e.served().host == nil || !sub.wants(e) }))
 }
 
-// formOf returns the resource to send to this client for an entry.
-func (s *session) formOf(t resources.Type, e *entry) *encoded {
-	switch {
-	case t == resources.VirtualHost:
-		return s.narrow(e, s.enforced.send(resourceKey{t, e.name}, s.hostFor(e)))
-	case t == resources.Listener && s.client.role != ir.RoleGRPC:
-		return s.listenerFor(e)
-	case t == resources.Route && sidecar.IsInbound(e.name):
-		return s.inboundRoutesFor(e)
-	case t == resources.Route && s.inside && s.wildcards[t].has(e):
-		routes := s.routesInside()
-		s.enforced.sendingInside, s.enforced.awaitsInside = routes.hosts, routes.marks.Security != 0
-		return routes
-	case t == resources.Route && s.resumption.unconfirmed:
-		return unconfirmedRoutes(e.name, s.versionOf(e))
-	case t == resources.Secret:
-		return s.secretFor(e)
-	default:
-		return s.versionOf(e).in(s.client.zone)
-	}
-}
-
-// hostFor returns the virtual host to send to this client: without the clusters that it lacks, or a fallback.
-func (s *session) hostFor(e *entry) *encoded {
+// form returns the virtual host to send to this client: without the clusters that it lacks, or a fallback.
+func (h *hostForms) form(e *entry, a *acceptance) *encoded {
 	k := resourceKey{resources.VirtualHost, e.name}
-	p, ok := s.substitutes[e]
+	p, ok := h.substitutes[e]
 	if p.fallback == resources.NoFallback {
-		delete(s.enforced.fallbacks, k)
-	} else if f := s.enforced.fallbacks[k]; f != nil {
+		delete(a.enforced.fallbacks, k)
+	} else if f := a.enforced.fallbacks[k]; f != nil {
 		f.step = max(f.step, p.reached)
 	}
 	if !ok {
-		delete(s.omitted, e)
-		return s.versionOf(e)
+		delete(a.omitted, e)
+		return e.served()
 	}
-	if s.omitted == nil {
-		s.omitted = map[*entry][]string{}
+	if a.omitted == nil {
+		a.omitted = map[*entry][]string{}
 	}
-	s.omitted[e] = p.without
+	a.omitted[e] = p.without
 	return p.res
 }
 
 // routesInside returns the route configuration that contains its virtual hosts. Clients that lack no cluster share one.
-func (s *session) routesInside() *encoded {
-	set := s.wildcards[resources.VirtualHost]
-	clear(s.omitted)
-	whole := len(s.substitutes) == 0
+func (h *hostForms) routesInside(of *audience, a *acceptance) *encoded {
+	set := of.wildcards[resources.VirtualHost]
+	clear(a.omitted)
+	whole := len(h.substitutes) == 0
 	if shared := set.inside.Load(); whole && shared != nil {
 		return shared
 	}
 	messages, hosts := make([][]byte, len(set.members)), make(map[string]*encoded, len(set.members))
 	security := uint64(0)
 	for n, host := range set.members {
-		form := s.hostFor(host)
+		form := h.form(host, a)
 		messages[n], hosts[host.name], security = form.message, form, security|form.marks.Security
 	}
-	made := encodedOf(s.hosts.RoutesWith(messages))
+	made := encodedOf(of.hosts.RoutesWith(messages))
 	made.hosts, made.marks.Security = hosts, security
 	if whole {
 		set.inside.Store(made)
 	}
 	return made
-}
-
-// resendCompleted sends virtual hosts again that were sent without a cluster that the client has by now.
-func (s *session) resendCompleted(clusters []*entry) {
-	if len(clusters) == 0 {
-		return
-	}
-	hosts := &s.subscriptions[resources.VirtualHost]
-	for e, without := range s.omitted {
-		if slices.ContainsFunc(clusters, func(c *entry) bool { return slices.Contains(without, c.name) }) {
-			s.force(hosts, e)
-		}
-	}
 }

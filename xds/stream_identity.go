@@ -183,7 +183,7 @@ func (s *session) resendMeshSecret(name string) {
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
 	if e := s.subscribedSecret(name); e != nil {
-		s.force(&s.subscriptions[resources.Secret], e)
+		s.subscriptions[resources.Secret].force(e)
 	}
 }
 

@@ -27,51 +27,62 @@ type piece struct {
 }
 
 // pieceOf returns the piece of an entry. The caller holds the lock of the cache.
-func (s *session) pieceOf(t resources.Type, e *entry, why *rejection) piece {
+func (tr *tenantResources) pieceOf(t resources.Type, e *entry, why *rejection) piece {
 	p := piece{typ: t, entry: e, host: e.res.host, missing: e.res.missing, why: why}
 	if t == resources.Secret {
-		p.users = slices.Clone(s.tenant.secretUsers[e.name])
+		p.users = slices.Clone(tr.secretUsers[e.name])
 	}
 	return p
 }
 
-// needsHosts reports whether an Envoy has listeners that want routes, or may have them soon. A gateway may only forward connections.
-func (s *session) needsHosts() bool {
-	listeners := &s.subscriptions[resources.Listener]
-	return s.subscriptions[resources.Route].requested || !listeners.requested || listeners.pending || listeners.upserts()
+// inventory lists what a client gets and lacks. It only reads, under the locks of the session and the cache.
+type inventory struct {
+	*subscriber
+	acceptance *acceptance
+	slots      *slotStream
+	filters    *filterStream
 }
 
-// lacks appends what the client wants and has not acknowledged in its newest version.
-func (s *session) lacks(to []piece) []piece {
+func (s *session) inventory() inventory {
+	return inventory{&s.subscriber, &s.acceptance, &s.slots, &s.filters}
+}
+
+// list calls inventory.lacks or inventory.gets with the locks held.
+func (s *session) list(what func(inventory, []piece) []piece, to []piece) []piece {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
-	for t := range s.subscriptions {
-		switch sub := &s.subscriptions[t]; {
+	return what(s.inventory(), to)
+}
+
+// lacks appends what the client wants and has not acknowledged in its newest version.
+func (v inventory) lacks(to []piece) []piece {
+	for t := range v.subscriptions {
+		switch sub := &v.subscriptions[t]; {
 		case sub.typ == resources.Filter:
-			to = s.filters.lacks(s, to)
+			to = v.filters.lacks(v.tenant, to)
 		case sub.typ != resources.VirtualHost:
-			to = sub.lacks(to)
-		case s.client.role != ir.RoleGRPC && s.needsHosts():
-			to = s.lacksHosts(to)
+			to = v.lacksOf(sub, to)
+		case v.client.role != ir.RoleGRPC && v.needsHosts():
+			to = v.lacksHosts(to)
 		}
 	}
 	return to
 }
 
-func (sub *subscription) lacks(to []piece) []piece {
+func (v inventory) lacksOf(sub *subscription, to []piece) []piece {
 	add := func(e *entry, why *rejection) {
 		if e.exists && sub.wants(e) {
-			to = append(to, sub.session.pieceOf(sub.typ, e, why))
+			to = append(to, v.tenant.pieceOf(sub.typ, e, why))
 		}
 	}
 	sub.eachHeld(func(h *heldBack) {
-		p := sub.session.pieceOf(sub.typ, h.entry, h.rejection)
+		p := v.tenant.pieceOf(sub.typ, h.entry, h.rejection)
 		p.held = h
 		to = append(to, p)
 	})
-	sub.session.eachFallback(sub.typ, func(e *entry, f *fallback) { add(e, f.why) })
+	v.acceptance.enforced.eachFallback(v.tenant, sub.typ, func(e *entry, f *fallback) { add(e, f.why) })
 	for e, r := range sub.rejected {
 		if sub.rejects(e) {
 			add(e, r.rejection)
@@ -80,15 +91,15 @@ func (sub *subscription) lacks(to []piece) []piece {
 	switch {
 	case sub.typ == resources.Endpoint:
 		return to // they change all the time, and records shape only their form
-	case sub.typ == resources.Secret && !sub.session.client.dialect.NamedSecrets:
-		to = sub.session.slots.lacks(to)
+	case sub.typ == resources.Secret && !v.client.dialect.NamedSecrets:
+		to = v.slots.lacks(to)
 	case sub.typ == resources.Secret:
-		sub.session.eachServed(func(e *entry) {
+		v.eachServed(func(e *entry) {
 			if !sub.names(e) { // its listener is new
-				to = append(to, sub.session.pieceOf(sub.typ, e, nil))
+				to = append(to, v.tenant.pieceOf(sub.typ, e, nil))
 			}
 		})
-	case sub.session.client.role != ir.RoleGRPC && (!sub.requested || sub.sendAll):
+	case v.client.role != ir.RoleGRPC && (!sub.requested || sub.sendAll):
 		return append(to, piece{typ: sub.typ})
 	}
 	for _, e := range sub.sentEntries {
@@ -104,24 +115,24 @@ func (sub *subscription) lacks(to []piece) []piece {
 
 // lacksHosts is lacks for the virtual hosts of an Envoy. One that has them inside its route configuration rejects all or none. One that
 // rejected a cluster has them without the routes to it.
-func (s *session) lacksHosts(to []piece) []piece {
-	routes := &s.subscriptions[resources.Route]
-	if s.inside && (routes.pending || routes.upserts() || len(routes.rejected) > 0) {
-		return append(to, piece{typ: resources.VirtualHost, why: routes.openRejection()})
+func (v inventory) lacksHosts(to []piece) []piece {
+	routes := &v.subscriptions[resources.Route]
+	if v.inside && (routes.pending || routes.upserts() || len(routes.rejected) > 0) {
+		return append(to, piece{typ: resources.VirtualHost, why: v.acceptance.openRejection(routes)})
 	}
-	for _, e := range s.base(resources.VirtualHost).invalid() {
-		to = append(to, s.pieceOf(resources.VirtualHost, e, e.res.host.invalid))
+	for _, e := range v.base(resources.VirtualHost).invalid() {
+		to = append(to, v.tenant.pieceOf(resources.VirtualHost, e, e.res.host.invalid))
 	}
-	for e, without := range s.omitted {
+	for e, without := range v.acceptance.omitted {
 		p := piece{typ: resources.VirtualHost, entry: e, host: e.res.host}
-		for c, r := range s.subscriptions[resources.Cluster].rejected {
+		for c, r := range v.subscriptions[resources.Cluster].rejected {
 			if slices.Contains(without, c.name) {
 				p.why = r.rejection
 			}
 		}
 		to = append(to, p)
 	}
-	return s.subscriptions[resources.VirtualHost].lacks(to)
+	return v.lacksOf(&v.subscriptions[resources.VirtualHost], to)
 }
 
 // invalid returns the virtual hosts that could not be built.
@@ -140,25 +151,21 @@ func (s *wildcardSet) invalid() []*entry {
 }
 
 // gets appends what the client gets, whether it has it already or not.
-func (s *session) gets(to []piece) []piece {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.cache.mu.RLock()
-	defer s.cache.mu.RUnlock()
-	for t := range s.subscriptions {
-		sub := &s.subscriptions[t]
+func (v inventory) gets(to []piece) []piece {
+	for t := range v.subscriptions {
+		sub := &v.subscriptions[t]
 		add := func(e *entry) {
 			if e.exists {
-				to = append(to, s.pieceOf(sub.typ, e, nil))
+				to = append(to, v.tenant.pieceOf(sub.typ, e, nil))
 			}
 		}
 		switch {
-		case s.client.role == ir.RoleGRPC:
+		case v.client.role == ir.RoleGRPC:
 			sub.eachNamed(add)
 		case sub.typ == resources.Secret:
-			s.eachServed(add)
-		case sub.typ == resources.Cluster, sub.typ == resources.Listener, sub.typ == resources.VirtualHost && s.needsHosts():
-			for _, e := range s.covered(sub.typ) {
+			v.eachServed(add)
+		case sub.typ == resources.Cluster, sub.typ == resources.Listener, sub.typ == resources.VirtualHost && v.needsHosts():
+			for _, e := range v.covered(sub.typ) {
 				add(e)
 			}
 		}
@@ -167,10 +174,10 @@ func (s *session) gets(to []piece) []piece {
 }
 
 // eachServed visits the secrets that the client's listeners name.
-func (s *session) eachServed(visit func(e *entry)) {
-	for _, l := range s.wildcards[resources.Listener].members {
+func (v inventory) eachServed(visit func(e *entry)) {
+	for _, l := range v.wildcards[resources.Listener].members {
 		for _, name := range l.secrets {
-			if e := s.tenant.tables[resources.Secret].entries[name]; e != nil && e.exists {
+			if e := v.tenant.tables[resources.Secret].entries[name]; e != nil && e.exists {
 				visit(e)
 			}
 		}
@@ -178,8 +185,8 @@ func (s *session) eachServed(visit func(e *entry)) {
 }
 
 // eachShaper visits the records that shape a resource of the client, some several times.
-func (s *session) eachShaper(shapers *ir.Shapers, p piece, visit func(registry.Ref)) {
-	if s.eachSidecarShaper(shapers, p, visit) {
+func (p piece) eachShaper(s *subscriber, shapers *ir.Shapers, visit func(registry.Ref)) {
+	if p.eachSidecarShaper(s, shapers, visit) {
 		return
 	}
 	name := p.entry.name
@@ -220,7 +227,7 @@ func (s *session) eachShaper(shapers *ir.Shapers, p piece, visit func(registry.R
 		}
 		for _, u := range p.users {
 			if u.typ == resources.Cluster {
-				s.eachShaper(shapers, piece{typ: u.typ, entry: u.entry}, visit)
+				piece{typ: u.typ, entry: u.entry}.eachShaper(s, shapers, visit)
 			} else if s.gateway != nil {
 				visit(registry.RefTo(record.KindGateway, s.gateway.key.Tenant, s.gateway.key.Namespace, s.gateway.key.Name))
 			}

@@ -278,7 +278,7 @@ func (st *stream) receiveDelta() error {
 		return err
 	}
 	if req.GetErrorDetail() != nil {
-		s.writeRejection()
+		s.reporter.flush()
 	}
 	if s.anyDue() {
 		st.tryFlush()
@@ -306,7 +306,7 @@ func (st *stream) receiveSotW() error {
 		return err
 	}
 	if req.nack != nil {
-		s.writeRejection()
+		s.reporter.flush()
 	}
 	if s.anyDue() {
 		st.tryFlush()

@@ -20,15 +20,16 @@ func (s *session) move(to *audience) (release func(), err error) {
 	}
 	release, working := s.release, s.working
 	s.audience = *to
-	s.substitutes, s.needed, s.judgements = nil, nil, nil
-	s.slots.unsettled = true
+	s.hostForms.reset()
+	s.acceptance.judgements = nil
+	s.slotsUnsettled = true
 	s.cache.seq++
-	s.moveWorkingSet(working)
-	omitted := s.omitted
-	s.omitted = map[*entry][]string{}
+	s.working.takeOver(&s.subscriber, working)
+	omitted := s.acceptance.omitted
+	s.acceptance.omitted = map[*entry][]string{}
 	for e, without := range omitted {
 		if now := transfers[resources.VirtualHost].twin(e); now.exists {
-			s.omitted[now] = without
+			s.acceptance.omitted[now] = without
 		}
 	}
 	for t := range transfers {
@@ -36,7 +37,7 @@ func (s *session) move(to *audience) (release func(), err error) {
 			return release, err
 		}
 		transfers[t].translate()
-		transfers[t].markDifferences()
+		transfers[t].markDifferences(s.inventory().lacksOf(&s.subscriptions[t], nil), &s.acceptance)
 	}
 	return release, nil
 }
@@ -58,7 +59,7 @@ type formerEntry struct {
 // eachWanted visits the existing resources that the client subscribes to, some of them twice.
 func (sub *subscription) eachWanted(visit func(e *entry)) {
 	if sub.wildcard {
-		for _, e := range sub.session.covered(sub.typ) {
+		for _, e := range sub.owner.covered(sub.typ) {
 			visit(e)
 		}
 	}
@@ -71,8 +72,8 @@ func (sub *subscription) eachWanted(visit func(e *entry)) {
 
 // detach takes a subscription out of its table.
 func (sub *subscription) detach() transfer {
-	s, t := sub.session, transfer{subscription: sub, before: map[string]formerEntry{}}
-	sub.eachWanted(func(e *entry) { t.before[e.name] = formerEntry{sentEntry{e, s.versionOf(e)}, sub.has(e)} })
+	s, t := sub.owner, transfer{subscription: sub, before: map[string]formerEntry{}}
+	sub.eachWanted(func(e *entry) { t.before[e.name] = formerEntry{sentEntry{e, e.served()}, sub.has(e)} })
 	s.unfollow(sub)
 	sub.eachNamed(func(e *entry) {
 		t.byName = append(t.byName, e.name)
@@ -86,10 +87,10 @@ func (sub *subscription) detach() transfer {
 // subscribe subscribes to the same in the new table.
 func (t *transfer) subscribe() error {
 	if t.wildcard {
-		t.session.follow(t.subscription)
+		t.owner.follow(t.subscription)
 	}
 	for _, name := range t.byName {
-		e, err := t.session.tenant.entryFor(t.typ, name)
+		e, err := t.owner.tenant.entryFor(t.typ, name)
 		if err != nil {
 			return err
 		}
@@ -100,7 +101,7 @@ func (t *transfer) subscribe() error {
 
 // twin returns the entry of the same name in the new table, or else one that is in no table, like an entry that was removed.
 func (t *transfer) twin(e *entry) *entry {
-	if now := t.session.tenant.tables[t.typ].entries[e.name]; now != nil {
+	if now := t.owner.tenant.tables[t.typ].entries[e.name]; now != nil {
 		return now
 	}
 	return &entry{name: e.name, res: e.res}
@@ -127,10 +128,10 @@ func (t *transfer) translate() {
 }
 
 // markDifferences marks what the new table has in another version, or lacks. Endpoints and secrets go with what names them.
-func (t *transfer) markDifferences() {
-	s := t.session
+func (t *transfer) markDifferences(lacking []piece, a *acceptance) {
+	s := t.owner
 	unsettled := map[*entry]bool{}
-	for _, p := range t.lacks(nil) {
+	for _, p := range lacking {
 		unsettled[p.entry] = true // nil stands for all
 	}
 	t.eachWanted(func(e *entry) {
@@ -142,11 +143,11 @@ func (t *transfer) markDifferences() {
 			e.earlier = was.good.Load()
 		}
 		switch {
-		case !had || was.version.version != s.versionOf(e).version:
+		case !had || was.version.version != e.served().version:
 			t.dirty.add(e)
 			t.dirtySeq = s.cache.seq
 		case was.acked && !unsettled[e] && !unsettled[nil]:
-			s.took(t.subscription, sentEntry{e, s.versionOf(e)}) // a table that is new needs a version to hold back to
+			a.took(t.subscription, sentEntry{e, e.served()}) // a table that is new needs a version to hold back to
 		}
 	})
 	if t.typ == resources.Endpoint || t.typ == resources.Secret {

@@ -94,8 +94,8 @@ func (c *client) mayNotDiscover(p *access.Principal, reason string) error {
 
 // hidden reports whether the client must be treated as if it had not subscribed to an entry.
 func (sub *subscription) hidden(e *entry) bool {
-	c := sub.session.client
-	if c == nil || c.filter == nil || sub.typ == resources.Secret || sub.session.covers(sub.typ, e) {
+	c := sub.owner.client
+	if c == nil || c.filter == nil || sub.typ == resources.Secret || sub.owner.covers(sub.typ, e) {
 		return false // a secret is visible only through a listener or cluster that is
 	}
 	if proxyless.IsServerName(e.name) {
@@ -113,13 +113,13 @@ func (sub *subscription) hidden(e *entry) bool {
 }
 
 // noteClusters records the clusters of a response that the client gets because of its own routes.
-func (s *session) noteClusters(sub *subscription, sent []*entry) {
-	c := s.client
+func (sub *subscription) noteClusters(sent []*entry) {
+	c := sub.owner.client
 	if c.filter == nil || sub.typ != resources.Cluster {
 		return
 	}
 	for _, e := range sent {
-		if s.covers(sub.typ, e) && c.namespaceOf(sub.typ, e.name) != c.namespace.Namespace {
+		if sub.owner.covers(sub.typ, e) && c.namespaceOf(sub.typ, e.name) != c.namespace.Namespace {
 			c.filter.sent.Store(e.name, time.Time{})
 		}
 	}

@@ -92,12 +92,12 @@ func (l *loading) await(name string, seq uint64) {
 
 // demand adds to the working set what a request asks for, and what a reconnecting sidecar has. It returns the other
 // names. The caller holds the lock of the cache.
-func (s *session) demand(t resources.Type, names []string, has map[string]string) ([]string, error) {
-	w := s.working
+func (l *loading) demand(sub *subscription, names []string, has map[string]string) ([]string, error) {
+	s, t, w := sub.owner, sub.typ, sub.owner.working
 	if w == nil {
 		return names, nil
 	}
-	if w.session = s; t != resources.Cluster && t != resources.Listener && t != resources.VirtualHost {
+	if w.owner = s; t != resources.Cluster && t != resources.Listener && t != resources.VirtualHost {
 		return names, nil
 	}
 	s.cache.seq++
@@ -122,7 +122,7 @@ func (s *session) demand(t resources.Type, names []string, has map[string]string
 			return false
 		}
 		if has[name] == "" { // Envoy lists no version of a name that a request waits for
-			s.loading.await(name, s.cache.seq)
+			l.await(name, s.cache.seq)
 		}
 		if w.ask(host) {
 			changed = true
@@ -130,7 +130,7 @@ func (s *session) demand(t resources.Type, names []string, has map[string]string
 		}
 		return true
 	})
-	if len(s.loading.asked) > s.limits.Names {
+	if len(l.asked) > s.limits.Names {
 		return nil, fault.New(fault.TooLarge, "the stream subscribes to more than %d names", s.limits.Names)
 	}
 	if changed {
@@ -139,26 +139,26 @@ func (s *session) demand(t resources.Type, names []string, has map[string]string
 	return names, nil
 }
 
-// isAnswer reports whether a resource is an answer to the loader, which stays valid on later streams.
-func (s *session) isAnswer(t resources.Type, name string) bool {
-	if s.working == nil || t != resources.VirtualHost {
+// isAnswer reports whether a resource is an answer to the loader, which stays valid on later streams. w may be nil.
+func (w *workingSet) isAnswer(t resources.Type, name string) bool {
+	if w == nil || t != resources.VirtualHost {
 		return false
 	}
-	_, is := s.working.dir.names.Asked(name)
+	_, is := w.dir.names.Asked(name)
 	return is
 }
 
-// warmLoader makes the first response for the loader due, if some route configurations that are sent include its own.
-func (s *session) warmLoader(routes []*entry) {
-	if w := s.working; w != nil && slices.ContainsFunc(routes, func(e *entry) bool { return e.name == w.dir.names.Routes }) {
-		s.loading.warming = true
+// warm makes the first response for the loader due, if some route configurations that are sent include its own.
+func (l *loading) warm(w *workingSet, routes []*entry) {
+	if w != nil && slices.ContainsFunc(routes, func(e *entry) bool { return e.name == w.dir.names.Routes }) {
+		l.warming = true
 	}
 }
 
-// awaitsLoader returns until when the hosts of a sidecar that has just begun to load on demand wait for its loader,
+// awaitedUntil returns until when the hosts of a sidecar that has just begun to load on demand wait for its loader,
 // since the catch-all host needs that. It is zero if they do not.
-func (s *session) awaitsLoader(now time.Time) time.Time {
-	if w := s.working; w != nil && !s.loading.ready && !w.grown.IsZero() {
+func (l *loading) awaitedUntil(s *subscriber, now time.Time) time.Time {
+	if w := s.working; w != nil && !l.ready && !w.grown.IsZero() {
 		if end := w.grown.Add(s.limits.Gate); now.Before(end) {
 			return end
 		}
@@ -166,21 +166,21 @@ func (s *session) awaitsLoader(now time.Time) time.Time {
 	return time.Time{}
 }
 
-// answerLoader returns a response for the subscriptions whose hosts the sidecar has by now; nil if there are none.
-func (s *session) answerLoader(sub *subscription, now time.Time) *response {
-	if sub.typ != resources.VirtualHost || !s.loading.due() {
+// answer returns the answers to the subscriptions whose hosts the sidecar has by now; nil if there are none.
+func (l *loading) answer(sub *subscription, now time.Time) *encoded {
+	if sub.typ != resources.VirtualHost || !l.due() {
 		return nil
 	}
-	w := s.working
+	w := sub.owner.working
 	var names []string
-	if s.loading.warming {
-		names, s.loading.warming, s.loading.ready = append(names, w.dir.names.Ready()), false, true
+	if l.warming {
+		names, l.warming, l.ready = append(names, w.dir.names.Ready()), false, true
 	}
 	settled := !sub.upserts() && sub.gone.empty()
-	for name, seq := range s.loading.asked {
+	for name, seq := range l.asked {
 		if host, _ := w.dir.names.Asked(name); settled || sub.ackedSeq >= seq || w.dir.resolve(host) == nil && host != ondemand.Unusual {
 			names = append(names, name)
-			delete(s.loading.asked, name)
+			delete(l.asked, name)
 		}
 	}
 	if len(names) == 0 {
@@ -188,40 +188,40 @@ func (s *session) answerLoader(sub *subscription, now time.Time) *response {
 	}
 	slices.Sort(names)
 	version := resources.VersionText(uint64(now.UnixNano()) + sub.nonce)
-	return s.sent(sub, content{slot: &encoded{delta: mem.SliceBuffer(ondemand.Answers(names, version))}}, now)
+	return &encoded{delta: mem.SliceBuffer(ondemand.Answers(names, version))}
 }
 
-// narrow returns the form of a virtual host that a working set has.
-func (s *session) narrow(e *entry, form *encoded) *encoded {
-	if s.working == nil || s.working.narrowed[e] == nil {
+// narrow returns the form of a virtual host that a working set has. w may be nil.
+func (w *workingSet) narrow(e *entry, form *encoded) *encoded {
+	if w == nil || w.narrowed[e] == nil {
 		return form
 	}
-	return encodedOf(resources.NarrowHost(e.name, form.message, form.marks, s.working.narrowed[e]))
+	return encodedOf(resources.NarrowHost(e.name, form.message, form.marks, w.narrowed[e]))
 }
 
-// moveWorkingSet fills the working set of a session that has just moved to another variant. Its subscriptions are
-// detached.
-func (s *session) moveWorkingSet(from *workingSet) {
+// takeOver fills the working set of a session that has just moved to another variant. Its subscriptions are
+// detached. Both sets are nil for a client that cannot load on demand.
+func (w *workingSet) takeOver(s *subscriber, from *workingSet) {
 	if from == nil {
 		return
 	}
-	from.session = nil
+	from.owner = nil
 	p := &publication{cache: s.cache, tenant: s.tenant}
-	if !from.started && s.working.started { // the namespace is large in the new variant
-		s.working.grown = time.Now()
-		s.working.adopt(p, resources.VirtualHost, namesOf(from.sets[resources.VirtualHost].members))
-		s.working.refresh(p)
+	if !from.started && w.started { // the namespace is large in the new variant
+		w.grown = time.Now()
+		w.adopt(p, resources.VirtualHost, namesOf(from.sets[resources.VirtualHost].members))
+		w.refresh(p)
 	}
-	s.working.inherit(p, from)
-	s.working.session = s
-	for e, domains := range s.working.narrowed {
+	w.inherit(p, from)
+	w.owner = s
+	for e, domains := range w.narrowed {
 		if !slices.Equal(domains, from.narrowed[from.dir.listed[e.name].entry]) {
-			s.force(&s.subscriptions[resources.VirtualHost], e)
+			s.subscriptions[resources.VirtualHost].force(e)
 		}
 	}
 	for e := range from.narrowed {
-		if now := s.working.dir.listed[e.name].entry; now != nil && !s.working.onDemand() { // it gets its wildcard back
-			s.force(&s.subscriptions[resources.VirtualHost], now)
+		if now := w.dir.listed[e.name].entry; now != nil && !w.onDemand() { // it gets its wildcard back
+			s.subscriptions[resources.VirtualHost].force(now)
 		}
 	}
 }

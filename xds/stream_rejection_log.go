@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/time/rate"
+
+	"supercluster/xds/pushtrace"
 )
 
 // The log has one line per rejection, up to a rate: 10 at once and one more every 10 s for each stream, 100 at once
@@ -29,14 +31,23 @@ func newRejectionLog(log *slog.Logger) *rejectionLog {
 	return &rejectionLog{log: log, limiter: rate.NewLimiter(10, serverBurst)}
 }
 
-// logRejection prepares the log line of a rejection. writeRejection writes it after the locks are released, since the
+// rejectionReporter logs the rejections of one stream. Only the goroutine that receives its requests uses it.
+type rejectionReporter struct {
+	shared  *rejectionLog
+	limiter *rate.Limiter   // nil before the first rejection
+	line    []slog.Attr     // of the last rejection, not yet written
+	push    *pushtrace.Push // the traced push that it rejects, if any
+}
+
+// prepare builds the log line of a rejection. flush writes it after the locks are released, since the
 // log may be slow.
-func (s *session) logRejection(sub *subscription, bad []sentEntry) {
-	if s.logLimiter == nil {
-		s.logLimiter = rate.NewLimiter(0.1, streamBurst)
+func (r *rejectionReporter) prepare(sub *subscription, bad []sentEntry) {
+	s := sub.owner
+	if r.limiter == nil {
+		r.limiter = rate.NewLimiter(0.1, streamBurst)
 	}
-	if !s.logLimiter.Allow() || !s.rejectionLog.limiter.Allow() {
-		s.rejectionLog.skipped.Add(1)
+	if !r.limiter.Allow() || !r.shared.limiter.Allow() {
+		r.shared.skipped.Add(1)
 		return
 	}
 	names := make([]string, 0, namesShown)
@@ -50,19 +61,30 @@ func (s *session) logRejection(sub *subscription, bad []sentEntry) {
 	if more := len(bad) - len(names); more > 0 {
 		attrs = append(attrs, slog.Int("more", more))
 	}
-	if skipped := s.rejectionLog.skipped.Swap(0); skipped > 0 {
+	if skipped := r.shared.skipped.Swap(0); skipped > 0 {
 		attrs = append(attrs, slog.Uint64("lines_left_out", skipped))
 	}
-	s.pendingLog = attrs
+	r.line = attrs
 }
 
-// writeRejection writes the prepared log line, if there is one.
-func (s *session) writeRejection() {
-	s.mu.Lock()
-	pendingLog, push := s.pendingLog, s.pendingPush
-	s.pendingLog, s.pendingPush = nil, nil
-	s.mu.Unlock()
-	if pendingLog != nil {
-		s.rejectionLog.log.LogAttrs(push.Context(), slog.LevelWarn, "xds: a client rejected its configuration", pendingLog...)
+// noteHeld adds to the prepared line the resources that its rejection holds back.
+func (r *rejectionReporter) noteHeld(names []string) {
+	if r.line != nil && len(names) > 0 {
+		r.line = append(r.line, slog.Any("held_back", names[:min(len(names), namesShown)]))
 	}
+}
+
+// notePush links the prepared line to the first traced push that it rejects.
+func (r *rejectionReporter) notePush(push *pushtrace.Push) {
+	if r.line != nil && r.push == nil {
+		r.push = push
+	}
+}
+
+// flush writes the prepared line, if there is one.
+func (r *rejectionReporter) flush() {
+	if r.line != nil {
+		r.shared.log.LogAttrs(r.push.Context(), slog.LevelWarn, "xds: a client rejected its configuration", r.line...)
+	}
+	r.line, r.push = nil, nil
 }

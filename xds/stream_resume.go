@@ -16,7 +16,7 @@ import (
 //   - Envoy drops the virtual hosts of a route configuration with its last listener, but keeps their versions. So a route
 //     configuration that it loads again has version 0 until it has acknowledged the hosts, and hosts are skipped only
 //     together with their route configuration.
-//   - The loader of a sidecar warms until it gets a first response (warmLoader), which precedes the catch-all host. So a sidecar
+//   - The loader of a sidecar warms until it gets a first response (loading.warm), which precedes the catch-all host. So a sidecar
 //     that has the route configuration of its loader, but not that host, is sent the response again.
 //
 // Listeners and clusters share the routes and secrets that Envoy has, so they never wait for those.
@@ -37,11 +37,12 @@ type resumption struct {
 func (c *client) resumes() bool { return c.version != "" && c.dialect.Supported() }
 
 // resume skips the resources of a wildcard that a reconnecting client has already, and removes those that are gone.
-func (s *session) resume(sub *subscription, versions map[string]string, now time.Time) {
+func (r *resumption) resume(sub *subscription, a *acceptance, filters *filterStream, versions map[string]string, now time.Time) {
+	s := sub.owner
 	if len(versions) == 0 {
 		return
 	}
-	skips := sub.typ != resources.VirtualHost || s.resumption.keepsRoutes
+	skips := sub.typ != resources.VirtualHost || r.keepsRoutes
 	sub.sendAll = !skips
 	sub.dirtySeq, sub.goneSeq = s.cache.seq, s.cache.seq
 	have := make(map[string]bool, len(versions))
@@ -54,33 +55,33 @@ func (s *session) resume(sub *subscription, versions map[string]string, now time
 		}
 		version, marks := resources.ParseMarks(text)
 		form := &encoded{version: version, marks: marks}
-		switch given := s.versionOf(e); {
+		switch given := e.served(); {
 		case skips && s.working != nil && s.working.narrowed[e] != nil: // its version depends on its domains
-			if version == s.narrow(e, given).version {
+			if version == s.working.narrow(e, given).version {
 				form, kept = given, append(kept, e)
-				s.took(sub, sentEntry{e, given})
+				a.took(sub, sentEntry{e, given})
 			} else {
 				sub.dirty.add(e)
 			}
 		case version == e.res.version:
 			form, kept = e.res, append(kept, e)
-			s.took(sub, sentEntry{e, e.res})
+			a.took(sub, sentEntry{e, e.res})
 		case version == given.version:
 			form, kept = given, append(kept, e)
 		case skips:
 			sub.dirty.add(e)
 		}
 		if sub.typ == resources.Listener {
-			s.filters.resume(e.name, marks, form)
+			filters.resume(e.name, marks, form)
 		}
 		if form.marks != (resources.Marks{}) {
-			s.enforced.has[resourceKey{sub.typ, e.name}] = form
+			a.enforced.has[resourceKey{sub.typ, e.name}] = form
 		}
 	}
 	sub.eachNamed(func(e *entry) { have[e.name] = true })
 	var lost []string
 	for name := range versions {
-		if !have[name] && !s.isAnswer(sub.typ, name) {
+		if !have[name] && !s.working.isAnswer(sub.typ, name) {
 			lost = append(lost, name)
 		}
 	}
@@ -91,21 +92,24 @@ func (s *session) resume(sub *subscription, versions map[string]string, now time
 	if skips {
 		// Clusters and listeners are answered even if nothing has changed: any response resets Envoy's back-off.
 		sub.mustAnswer = sub.typ != resources.VirtualHost
-		s.noteClusters(sub, kept)
-		s.noteKept(sub, len(kept), now)
+		sub.noteClusters(kept)
+		sub.noteKept(len(kept), now)
 	}
 }
 
+// loaderWarms reports whether the first request of a type shows that the client's loader still waits for its first response.
+func (r *resumption) loaderWarms(sub *subscription, versions map[string]string) bool {
+	return sub.typ == resources.VirtualHost && r.keepsLoader && versions[sub.owner.working.dir.names.CatchAll] == ""
+}
+
 // resumeNamed skips the endpoints, routes and secrets that an Envoy has already, after it has subscribed to names.
-func (s *session) resumeNamed(sub *subscription, first bool, names []string, versions map[string]string, now time.Time) {
-	if first && sub.typ == resources.VirtualHost && s.resumption.keepsLoader && versions[s.working.dir.names.CatchAll] == "" {
-		s.loading.warming = true
-	}
+func (r *resumption) resumeNamed(sub *subscription, a *acceptance, first bool, names []string, versions map[string]string, now time.Time) {
+	s := sub.owner
 	if !s.client.resumes() || sub.typ != resources.Endpoint && sub.typ != resources.Route && sub.typ != resources.Secret {
 		return
 	}
 	if sub.typ == resources.Route {
-		s.noteRoutes(names, versions)
+		r.noteRoutes(s, names, versions)
 	}
 	if !first || len(versions) == 0 {
 		return
@@ -117,35 +121,36 @@ func (s *session) resumeNamed(sub *subscription, first bool, names []string, ver
 	var kept []sentEntry
 	sub.forced.list = slices.DeleteFunc(sub.forced.list, func(e *entry) bool {
 		text, had := versions[e.name]
-		if !had || !s.keeps(sub, e, text) {
+		if !had || !r.keeps(sub, e, text) {
 			return false
 		}
-		kept = append(kept, sentEntry{e, s.versionOf(e)})
+		kept = append(kept, sentEntry{e, e.served()})
 		return true
 	})
 	for _, e := range kept {
-		s.took(sub, e)
-		s.resumption.keepsRoutes = s.resumption.keepsRoutes || sub.typ == resources.Route && s.covers(sub.typ, e.entry)
+		a.took(sub, e)
+		r.keepsRoutes = r.keepsRoutes || sub.typ == resources.Route && s.covers(sub.typ, e.entry)
 		if sub.typ == resources.Route && s.working != nil && e.name == s.working.dir.names.Routes {
-			s.resumption.keepsLoader = true
+			r.keepsLoader = true
 		}
 	}
 	if sub.forced.empty() {
 		sub.forced.clear()
 	}
-	sub.markAccepted(kept)
-	s.noteKept(sub, len(kept), now)
+	a.markAccepted(sub, kept)
+	sub.noteKept(len(kept), now)
 }
 
 // keeps reports whether a client that has a version of a named resource needs no other.
-func (s *session) keeps(sub *subscription, e *entry, text string) bool {
+func (r *resumption) keeps(sub *subscription, e *entry, text string) bool {
+	s := sub.owner
 	if !sub.wants(e) || sub.typ != resources.Endpoint && !sub.available(e) {
 		return false
 	}
 	version, _ := resources.ParseMarks(text)
 	switch {
 	case sub.typ == resources.Endpoint:
-		if c := s.tenant.tables[resources.Cluster].entries[e.name]; c != nil && s.resumption.warming.has(c.id) {
+		if c := s.tenant.tables[resources.Cluster].entries[e.name]; c != nil && r.warming.has(c.id) {
 			return false
 		}
 	case sub.typ == resources.Secret && resources.IsMeshSecret(e.name):
@@ -153,36 +158,36 @@ func (s *session) keeps(sub *subscription, e *entry, text string) bool {
 	case sub.typ == resources.Secret && resources.HasFiles(e.name):
 		return false // the files may have changed
 	}
-	return version == s.versionOf(e).in(s.client.zone).version
+	return version == e.served().in(s.client.zone).version
 }
 
 // noteKept records that a client has some resources, as if it had acknowledged them.
-func (s *session) noteKept(sub *subscription, count int, now time.Time) {
-	s.stats.resumed.Add(uint64(count))
+func (sub *subscription) noteKept(count int, now time.Time) {
+	sub.owner.stats.resumed.Add(uint64(count))
 	if !sub.upserts() {
-		sub.sentHash = s.tenant.tables[sub.typ].hash
+		sub.sentHash = sub.owner.tenant.tables[sub.typ].hash
 		sub.ackedHash, sub.ackedAt = sub.sentHash, now
 	}
 }
 
 // noteWarming records the clusters of a response, if their endpoints could still be skipped.
-func (s *session) noteWarming(clusters []*entry) {
+func (r *resumption) noteWarming(s *subscriber, clusters []*entry) {
 	if s.client.returning && !s.subscriptions[resources.Endpoint].requested {
 		for _, c := range clusters {
-			s.resumption.warming.set(c.id)
+			r.warming.set(c.id)
 		}
 	}
 }
 
 // noteRoutes notices that an Envoy which may have had virtual hosts subscribes to their route configuration without having it.
-func (s *session) noteRoutes(names []string, versions map[string]string) {
+func (r *resumption) noteRoutes(s *subscriber, names []string, versions map[string]string) {
 	if !s.client.returning && !s.subscriptions[resources.VirtualHost].requested {
 		return
 	}
 	for _, name := range names {
 		version, _ := resources.ParseMarks(versions[name])
 		if e := s.tenant.tables[resources.Route].entries[name]; version == 0 && e != nil && s.covers(resources.Route, e) {
-			s.resumption.unconfirmed, s.resumption.keepsRoutes = true, false
+			r.unconfirmed, r.keepsRoutes = true, false
 		}
 	}
 }
@@ -192,20 +197,20 @@ func unconfirmedRoutes(name string, routes *encoded) *encoded {
 }
 
 // confirmRoutes sends the route configuration with its real version once the client has acknowledged it and all virtual hosts.
-func (s *session) confirmRoutes() {
-	if !s.resumption.unconfirmed {
+func (r *resumption) confirmRoutes(s *subscriber, a *acceptance) {
+	if !r.unconfirmed {
 		return
 	}
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
 	routes, hosts := &s.subscriptions[resources.Route], &s.subscriptions[resources.VirtualHost]
-	if routes.pending || routes.upserts() || hosts.ackedAt.IsZero() || hosts.pending || hosts.upserts() || hosts.openRejection() != nil {
+	if routes.pending || routes.upserts() || hosts.ackedAt.IsZero() || hosts.pending || hosts.upserts() || a.openRejection(hosts) != nil {
 		return
 	}
-	s.resumption.unconfirmed = false
+	r.unconfirmed = false
 	routes.eachNamed(func(e *entry) {
 		if s.covers(routes.typ, e) {
-			s.force(routes, e)
+			routes.force(e)
 		}
 	})
 }

@@ -89,8 +89,8 @@ func (m *meshSecret) keep(version uint64) bool {
 }
 
 // withoutKeptCertificate removes the workload certificate from a response if only the client has it.
-func (s *session) withoutKeptCertificate(sub *subscription, entries []*entry) []*entry {
-	if id := s.client.identity; sub.typ != resources.Secret || id == nil || !id.certificate.current.Load().isKept() {
+func (sub *subscription) withoutKeptCertificate(entries []*entry) []*entry {
+	if id := sub.owner.client.identity; sub.typ != resources.Secret || id == nil || !id.certificate.current.Load().isKept() {
 		return entries
 	}
 	return slices.DeleteFunc(entries, func(e *entry) bool { return e.name == resources.WorkloadSecret })

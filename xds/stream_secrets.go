@@ -58,16 +58,16 @@ func secretNames(secrets []*resources.Resource) (names []string) {
 func (p *publication) unsettleSlots(listener *entry) {
 	for _, set := range listener.wildcards {
 		for sub := range set.subscribers {
-			sub.session.slots.unsettled = true
-			p.trace(&sub.session.subscriptions[resources.Secret])
-			p.touch(sub.session)
+			sub.owner.slotsUnsettled = true
+			p.trace(&sub.owner.subscriptions[resources.Secret])
+			p.touch(sub.owner)
 		}
 	}
 }
 
 // sees reports whether one of the client's own listeners or clusters names a secret. Others get none, also if they know
 // its name.
-func (s *session) sees(secret *entry) bool {
+func (s *subscriber) sees(secret *entry) bool {
 	if resources.IsMeshSecret(secret.name) {
 		return s.client.identity.has(secret.name)
 	}
@@ -85,7 +85,7 @@ func (s *session) resendSecrets(users []*entry) {
 	for _, u := range users {
 		for _, name := range u.secrets {
 			if e := s.tenant.tables[resources.Secret].entries[name]; e != nil && secrets.names(e) {
-				s.force(secrets, e)
+				secrets.force(e)
 			}
 		}
 	}
@@ -112,7 +112,7 @@ func (s *session) reread(now time.Time) (next time.Time) {
 			at = r.at.Add(s.limits.Retry)
 		}
 		if !now.Before(at) {
-			s.force(secrets, e)
+			secrets.force(e)
 		} else if next.IsZero() || at.Before(next) {
 			next = at
 		}
@@ -121,7 +121,7 @@ func (s *session) reread(now time.Time) (next time.Time) {
 	if all {
 		s.readAt = now
 	}
-	return earliest(next, s.slots.reread(now, all))
+	return earliest(next, s.slots.reread(now, s.readAt, all))
 }
 
 // stillMissing reports whether a client rejects a secret again for the reason of the last time.
@@ -140,7 +140,7 @@ func (s *session) secretFor(e *entry) *encoded {
 		return s.client.identity.secret(e.name).send()
 	}
 	if !resources.HasFiles(e.name) {
-		return s.versionOf(e)
+		return e.served()
 	}
 	r, err := resources.Reread(e.res.message, s.subscriptions[resources.Secret].sentAt)
 	if err != nil {

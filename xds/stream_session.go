@@ -2,70 +2,46 @@ package xds
 
 import (
 	"cmp"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
-	"golang.org/x/time/rate"
 
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/proxyless"
-	"supercluster/xds/pushtrace"
 	"supercluster/xds/resources"
 )
 
 // session is the state machine of one stream: requests in, responses out, no I/O. Its lock is taken before that of
 // the cache.
 type session struct {
-	// The audience changes when a rollout moves the session, under placeMu, mu and the lock of the cache: readers hold one of them.
-	audience
+	subscriber
 	placeMu sync.RWMutex
 	movedAt atomic.Int64 // in Unix nanoseconds
 
-	cache        *cache
-	client       *client
-	limits       *Limits
-	stats        *stats
-	control      []byte // encoded field control_plane of every response
-	rejectionLog *rejectionLog
-	latest       *atomic.Pointer[registry.View] // that of the publisher
-	node         string                         // the name of this server
-	logLimiter   *rate.Limiter                  // nil before the first rejection
-	pendingLog   []slog.Attr                    // log line of the last rejection, not yet written
-	pendingPush  *pushtrace.Push                // the traced push that it rejects, if any
-	delta        bool
-	inside       bool // the route configuration contains the virtual hosts
-	started      time.Time
-	signal       chan struct{}
-
-	send func() // sends what is due without blocking; nil in tests, which call next
+	control  []byte                         // encoded field control_plane of every response
+	latest   *atomic.Pointer[registry.View] // that of the publisher
+	node     string                         // the name of this server
+	signal   chan struct{}
+	reporter rejectionReporter
 
 	readAt time.Time // when the client last read the files of all its secrets
 
-	touched uint64 // last publication that marked something here; written by the publisher under the lock of the cache
-
-	mu            sync.Mutex
-	closed        bool
-	substitutes   map[*entry]partialHost // partial virtual hosts that are due, instead of the full ones
-	omitted       map[*entry][]string    // clusters left out of the virtual hosts that the client has
-	needed        []partialHost          // partial virtual hosts that have to be built before hosts can be sent
-	building      bool                   // some are being built
-	enforced      enforcement
-	slots         slotStream
-	filters       filterStream
-	resumption    resumption
-	loading       loading
-	subscriptions [resources.Types]subscription
-	unknownTypes  []unknownTypeReply
-	judgements    []judgement
-	deliveries    []delivery
-	names         int // names subscribed, over all types
-	inFlight      int // unacknowledged bytes
+	mu           sync.Mutex
+	closed       bool
+	acceptance   acceptance
+	hostForms    hostForms
+	slots        slotStream
+	filters      filterStream
+	resumption   resumption
+	loading      loading
+	unknownTypes []unknownTypeReply
+	names        int // names subscribed, over all types
+	inFlight     int // unacknowledged bytes
 }
 
 // unknownTypeReply is the pending answer to a request for a type that this server does not have.
@@ -79,17 +55,17 @@ const maxUnknownTypes = 16
 
 func newSession(p *publisher, a *audience, c *client, delta bool, limits *Limits, control []byte, now time.Time) *session {
 	s := &session{
-		cache: p.cache, stats: p.stats, rejectionLog: p.rejectionLog, latest: &p.latest, node: p.node, audience: *a, client: c, delta: delta, limits: limits, control: control,
-		started: now, readAt: now, signal: make(chan struct{}, 1),
-		inside: a.hosts != nil && !(delta && c.separateHosts),
+		subscriber: subscriber{
+			audience: *a, cache: p.cache, client: c, limits: limits, stats: p.stats, started: now, delta: delta,
+			inside: a.hosts != nil && (!delta || !c.separateHosts),
+		},
+		reporter: rejectionReporter{shared: p.rejectionLog}, latest: &p.latest, node: p.node, control: control, readAt: now, signal: make(chan struct{}, 1),
 	}
 	if c.role != ir.RoleGRPC {
-		s.enforced = newEnforcement()
+		s.acceptance.enforced = newEnforcement()
 	}
-	s.slots = slotStream{session: s, sets: map[string]*slotSet{}}
-	for t := range s.subscriptions {
-		s.subscriptions[t].session, s.subscriptions[t].typ = s, resources.Type(t)
-	}
+	s.slots = slotStream{owner: &s.subscriber, sets: map[string]*slotSet{}}
+	s.bindSubscriptions()
 	return s
 }
 
@@ -98,13 +74,6 @@ func (s *session) wake() {
 	select {
 	case s.signal <- struct{}{}:
 	default:
-	}
-}
-
-// push sends what is due without blocking on the client.
-func (s *session) push() {
-	if s.send != nil {
-		s.send()
 	}
 }
 
@@ -117,7 +86,7 @@ func (s *session) anyDue() bool {
 	due := len(s.unknownTypes) > 0 || s.loading.due()
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || sub.busy())
+		due = due || sub.requested && !sub.pending && (sub.upserts() || !sub.gone.empty() || s.busy(sub.typ))
 	}
 	return due
 }
@@ -132,7 +101,7 @@ func (s *session) close() {
 	s.abandonDeliveries()
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		s.leaveWildcard(sub)
+		sub.leaveWildcard()
 		sub.eachNamed(func(e *entry) {
 			sub.unsubscribe(e)
 			s.tenant.forget(sub.typ, e)
@@ -144,24 +113,6 @@ func (s *session) close() {
 // and virtual hosts of an Envoy, but not for gRPC clients.
 func (s *session) meansWildcard(t resources.Type) bool {
 	return (t == resources.Cluster || t == resources.Listener || t == resources.VirtualHost) && s.client.role != ir.RoleGRPC
-}
-
-func (s *session) joinWildcard(sub *subscription) {
-	sub.wildcard, sub.sendAll, sub.mustAnswer = true, true, true
-	sub.dirtySeq = s.cache.seq
-	s.follow(sub)
-}
-
-func (s *session) leaveWildcard(sub *subscription) {
-	sub.wildcard, sub.legacy, sub.sendAll = false, false, false
-	s.unfollow(sub)
-	var have bits
-	sub.eachNamed(func(e *entry) {
-		if sub.has(e) {
-			have.set(e.id)
-		}
-	})
-	sub.have = have
 }
 
 // checkNames refuses names that no resource can have.
@@ -222,7 +173,7 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 	first := !sub.requested
 	sub.requested = true
 	s.handleAnswer(sub, req.GetResponseNonce(), req.GetErrorDetail() != nil, req.GetErrorDetail().GetMessage(), now)
-	s.confirmRoutes()
+	s.resumption.confirmRoutes(&s.subscriber, &s.acceptance)
 
 	add, remove := deltaNames(req)
 	if !first && len(add)+len(remove) == 0 {
@@ -236,7 +187,7 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 	}
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
-	add, err := s.demand(t, add, req.GetInitialResourceVersions())
+	add, err := s.loading.demand(sub, add, req.GetInitialResourceVersions())
 	if t == resources.Secret {
 		add, err = s.slots.subscribe(add, req.GetInitialResourceVersions())
 		remove = slices.DeleteFunc(remove, s.slots.unsubscribe)
@@ -248,12 +199,15 @@ func (s *session) handleDelta(req *discoveryv3.DeltaDiscoveryRequest, now time.T
 		s.removeDelta(sub, name)
 	}
 	if t == resources.Route {
-		s.followHosts()
+		s.subscriptions[resources.VirtualHost].followInside()
 	}
 	if first && sub.wildcard && s.meansWildcard(t) {
-		s.resume(sub, req.GetInitialResourceVersions(), now)
+		s.resumption.resume(sub, &s.acceptance, &s.filters, req.GetInitialResourceVersions(), now)
 	}
-	s.resumeNamed(sub, first, add, req.GetInitialResourceVersions(), now)
+	if first && s.resumption.loaderWarms(sub, req.GetInitialResourceVersions()) {
+		s.loading.warming = true
+	}
+	s.resumption.resumeNamed(sub, &s.acceptance, first, add, req.GetInitialResourceVersions(), now)
 	return nil
 }
 
@@ -275,7 +229,7 @@ func deltaNames(req *discoveryv3.DeltaDiscoveryRequest) (add, remove []string) {
 // others. Only unsubscribing from `*` ends a wildcard.
 func (s *session) addDelta(sub *subscription, names []string, first bool) error {
 	if slices.Contains(names, "*") || first && len(names) == 0 && s.meansWildcard(sub.typ) {
-		s.joinWildcard(sub)
+		sub.joinWildcard()
 	}
 	sub.forced.expect(min(len(names), s.limits.Names))
 	for _, name := range names {
@@ -286,7 +240,7 @@ func (s *session) addDelta(sub *subscription, names []string, first bool) error 
 		if err != nil {
 			return err
 		}
-		s.force(sub, e)
+		sub.force(e)
 	}
 	return nil
 }
@@ -295,7 +249,7 @@ func (s *session) addDelta(sub *subscription, names []string, first bool) error 
 // resource.
 func (s *session) removeDelta(sub *subscription, name string) {
 	if name == "*" {
-		s.leaveWildcard(sub)
+		sub.leaveWildcard()
 		return
 	}
 	e := s.tenant.tables[sub.typ].entries[name]
@@ -348,7 +302,7 @@ func (s *session) handleSotW(req *sotwRequest, now time.Time) error {
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
 	if t == resources.Route {
-		s.followHosts()
+		s.subscriptions[resources.VirtualHost].followInside()
 	}
 	return s.setNames(sub, req.names, first)
 }
@@ -358,10 +312,10 @@ func (s *session) setNames(sub *subscription, names []string, first bool) error 
 	wildcard := slices.Contains(names, "*")
 	legacy := len(names) == 0 && s.meansWildcard(sub.typ) && (first || sub.legacy)
 	if sub.wildcard && !wildcard && !legacy {
-		s.leaveWildcard(sub)
+		sub.leaveWildcard()
 	}
 	if !sub.wildcard && (wildcard || legacy) {
-		s.joinWildcard(sub)
+		sub.joinWildcard()
 	}
 	sub.legacy = legacy
 
@@ -380,7 +334,7 @@ func (s *session) setNames(sub *subscription, names []string, first bool) error 
 			s.tenant.retain(sub.typ, e)
 		}
 		if added {
-			s.force(sub, e)
+			sub.force(e)
 		}
 	}
 	sub.eachNamed(func(e *entry) {
@@ -389,4 +343,35 @@ func (s *session) setNames(sub *subscription, names []string, first bool) error 
 		}
 	})
 	return nil
+}
+
+// handleAnswer processes the acknowledgement or rejection in a request. One with an old nonce is ignored.
+func (s *session) handleAnswer(sub *subscription, nonce string, rejected bool, text string, now time.Time) {
+	if !sub.pending || !sub.current(nonce) {
+		return
+	}
+	s.inFlight -= sub.pendingBytes
+	if sub.typ == resources.Secret {
+		text = withoutKey(text)
+	}
+	s.cache.mu.RLock() // the publisher changes have and rejected too
+	defer s.cache.mu.RUnlock()
+	switch {
+	case sub.typ == resources.Secret && s.slots.pending != nil:
+		s.slots.answer(sub, &s.acceptance, &s.reporter, rejected, text, now)
+	case sub.typ == resources.Filter:
+		s.filters.answer(sub, &s.acceptance, &s.reporter, rejected, text, now)
+	case rejected:
+		if bad := s.acceptance.reject(sub, text, now); len(bad) > 0 {
+			s.reporter.prepare(sub, bad)
+		}
+	default:
+		s.stats.acknowledged(now.Sub(sub.sentAt))
+		s.acceptMeshSecrets(sub)
+		s.acceptance.resendCompleted(&s.subscriber, s.acceptance.accept(sub, now))
+	}
+	s.traceAnswer(sub, rejected, text)
+	if sub.typ == resources.Secret {
+		s.wake() // the handler has the timer of reread
+	}
 }

@@ -18,12 +18,9 @@ const maxSlotSets = 512
 // slotStream exchanges the slots of a proxy over the subscription to secrets. Slots have no entries:
 // their certificates are the secrets that the listener's entry names.
 type slotStream struct {
-	session *session
-	sets    map[string]*slotSet
-	// unsettled is set if there may be something to send. The publisher sets it too, under the lock
-	// of the cache.
-	unsettled bool
-	queue     []string // the listeners whose slots have yet to be compared since then
+	owner *subscriber
+	sets  map[string]*slotSet
+	queue []string // the listeners whose slots have yet to be compared since subscriber.slotsUnsettled was set
 	// pending is the set that the response in flight is for, and sent its offer. That has no
 	// certificate if the response reports empty slots.
 	pending *slotSet
@@ -48,7 +45,7 @@ func (st *slotStream) subscribe(names []string, versions map[string]string) (oth
 		version, marks := resources.ParseMarks(versions[name])
 		stale := version != 0 && !st.keeps(listener, marks.Holds)
 		st.sets[listener].slots[n] = slot{slotContent: slotContent{marks.Holds, version}, subscribed: true, stale: stale}
-		st.unsettled = true
+		st.owner.slotsUnsettled = true
 	}
 	return others, nil
 }
@@ -56,7 +53,7 @@ func (st *slotStream) subscribe(names []string, versions map[string]string) (oth
 // keeps reports whether a certificate in a slot of a reconnecting proxy stays if its version is current. Files are read again,
 // since they may have changed.
 func (st *slotStream) keeps(listener string, holds uint64) bool {
-	return st.session.client.resumes() && slices.ContainsFunc(st.entries(listener), func(e *entry) bool {
+	return st.owner.client.resumes() && slices.ContainsFunc(st.entries(listener), func(e *entry) bool {
 		return !resources.HasFiles(e.name) && resources.SecretMark(e.name) == holds
 	})
 }
@@ -76,7 +73,7 @@ func (st *slotStream) unsubscribe(name string) bool {
 // entries returns the certificates of one of the proxy's own listeners. One that does not exist, or
 // that the proxy may not have, has an entry without a resource.
 func (st *slotStream) entries(listener string) []*entry {
-	s := st.session
+	s := st.owner
 	l := s.tenant.tables[resources.Listener].entries[listener]
 	if l == nil || s.gateway == nil || !s.wildcards[resources.Listener].has(l) {
 		return nil
@@ -91,11 +88,11 @@ func (st *slotStream) entries(listener string) []*entry {
 	return all
 }
 
-// next returns the next response, or nil. Empty slots are reported last, since a new listener opens
+// next returns the content of the next response, if any. Empty slots are reported last, since a new listener opens
 // its port once all its slots are answered.
-func (st *slotStream) next(sub *subscription, now time.Time) *response {
-	if st.unsettled {
-		st.queue, st.unsettled = sortedKeys(st.sets), false
+func (st *slotStream) next(sub *subscription, now time.Time) (content, bool) {
+	if st.owner.slotsUnsettled {
+		st.queue, st.owner.slotsUnsettled = sortedKeys(st.sets), false
 	}
 	for ; len(st.queue) > 0; st.queue = st.queue[1:] {
 		listener := st.queue[0]
@@ -119,13 +116,13 @@ func (st *slotStream) next(sub *subscription, now time.Time) *response {
 			continue
 		}
 		st.pending, st.sent = set, o
-		return st.session.sent(sub, c, now)
+		return c, true
 	}
-	return nil
+	return content{}, false
 }
 
 // busy reports whether next may have something to send.
-func (st *slotStream) busy() bool { return st.unsettled || len(st.queue) > 0 }
+func (st *slotStream) busy() bool { return st.owner.slotsUnsettled || len(st.queue) > 0 }
 
 // answerEmpty returns the empty slots that the proxy still waits for.
 func (set *slotSet) answerEmpty() (names []string) {
@@ -139,8 +136,8 @@ func (set *slotSet) answerEmpty() (names []string) {
 }
 
 // answer processes the answer to the response in flight.
-func (st *slotStream) answer(sub *subscription, rejected bool, text string, now time.Time) {
-	s, set, o := st.session, st.pending, st.sent
+func (st *slotStream) answer(sub *subscription, a *acceptance, log *rejectionReporter, rejected bool, text string, now time.Time) {
+	s, set, o := st.owner, st.pending, st.sent
 	st.pending, st.sent = nil, offer{}
 	if rejected && o.res != nil {
 		before, repairing := set.rejected[o.name], len(set.repairs) > 0
@@ -148,11 +145,11 @@ func (st *slotStream) answer(sub *subscription, rejected bool, text string, now 
 		why := *sub.record(secretText(o.name)+": "+text, now) // a copy, since record drops old texts
 		set.reject(o, &why, st.entries(set.listener))
 		if !repairing && (before.rejection == nil || before.text != why.text) {
-			s.logRejection(sub, []sentEntry{{entry: &entry{name: o.name}}})
+			log.prepare(sub, []sentEntry{{entry: &entry{name: o.name}}})
 		}
 		return
 	}
-	sub.accept(now)
+	a.accept(sub, now)
 	if o.res == nil {
 		return
 	}
@@ -168,28 +165,28 @@ func (st *slotStream) answer(sub *subscription, rejected bool, text string, now 
 // retryListener sends a listener again if the proxy rejected it because of a certificate. Envoy
 // rejects every change of a listener while one of its slots holds a bad one.
 func (st *slotStream) retryListener(name string) {
-	s := st.session
+	s := st.owner
 	listeners := &s.subscriptions[resources.Listener]
 	e := s.tenant.tables[resources.Listener].entries[name]
 	if e == nil || !listeners.rejects(e) {
 		return
 	}
 	if why := listeners.rejected[e].text; strings.Contains(why, "private key") || strings.Contains(why, "certificate") {
-		s.force(listeners, e)
+		listeners.force(e)
 	}
 }
 
 // reread makes due what has to be read again: rejected certificates after Limits.Retry, and with all
 // set every file. It returns when to call it next; zero is after the next wake.
-func (st *slotStream) reread(now time.Time, all bool) (next time.Time) {
-	s := st.session
+func (st *slotStream) reread(now, readAt time.Time, all bool) (next time.Time) {
+	s := st.owner
 	for _, set := range st.sets {
 		at, due := set.expire(now, s.limits.Retry)
-		next, st.unsettled = earliest(next, at), st.unsettled || due
+		next, st.owner.slotsUnsettled = earliest(next, at), st.owner.slotsUnsettled || due
 		for n, e := range st.entries(set.listener) {
 			if resources.HasFiles(e.name) {
-				set.slots[n].stale, st.unsettled = set.slots[n].stale || all, st.unsettled || all
-				next = earliest(next, s.readAt.Add(s.limits.Reread))
+				set.slots[n].stale, st.owner.slotsUnsettled = set.slots[n].stale || all, st.owner.slotsUnsettled || all
+				next = earliest(next, readAt.Add(s.limits.Reread))
 			}
 		}
 	}
@@ -198,7 +195,7 @@ func (st *slotStream) reread(now time.Time, all bool) (next time.Time) {
 
 // lacks appends the certificates of the proxy's listeners that it has not loaded.
 func (st *slotStream) lacks(to []piece) []piece {
-	s := st.session
+	s := st.owner
 	for _, l := range s.wildcards[resources.Listener].members {
 		listener, _, _ := resources.ParseSlotName(resources.SlotName(l.name, 0))
 		set := st.sets[listener]
@@ -206,11 +203,11 @@ func (st *slotStream) lacks(to []piece) []piece {
 			switch {
 			case !e.exists:
 			case set == nil:
-				to = append(to, s.pieceOf(resources.Secret, e, nil))
+				to = append(to, s.tenant.pieceOf(resources.Secret, e, nil))
 			case set.rejected[e.name].version == e.res.version:
-				to = append(to, s.pieceOf(resources.Secret, e, set.rejected[e.name].rejection))
+				to = append(to, s.tenant.pieceOf(resources.Secret, e, set.rejected[e.name].rejection))
 			case set.slots[n].slotContent != certificateOf(e.name, e.res).slotContent:
-				to = append(to, s.pieceOf(resources.Secret, e, nil))
+				to = append(to, s.tenant.pieceOf(resources.Secret, e, nil))
 			}
 		}
 	}

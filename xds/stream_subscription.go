@@ -71,8 +71,8 @@ func differentIDs(list []*entry) bool {
 // subscription is the state of one resource type on one stream: what the client subscribed to, what has to be sent,
 // and what it acknowledged or rejected.
 type subscription struct {
-	session *session
-	typ     resources.Type
+	owner *subscriber
+	typ   resources.Type
 
 	// What the client subscribed to.
 	requested bool
@@ -123,23 +123,6 @@ func (sub *subscription) upserts() bool {
 	return sub.mustAnswer || sub.sendAll || !sub.forced.empty() || !sub.dirty.empty()
 }
 
-// busy reports whether resources without an entry may be due: certificate slots and filters.
-func (sub *subscription) busy() bool {
-	return sub.typ == resources.Secret && sub.session.slots.busy() || sub.typ == resources.Filter && sub.session.filters.unsettled
-}
-
-// nextWithoutEntry returns the next response with such resources, or nil.
-func (sub *subscription) nextWithoutEntry(now time.Time) *response {
-	switch sub.typ {
-	case resources.Secret:
-		return sub.session.slots.next(sub, now)
-	case resources.Filter:
-		return sub.session.filters.next(sub, now)
-	default:
-		return nil
-	}
-}
-
 // answered reports whether the client was sent a response, or needed none because it had everything from an earlier stream.
 func (sub *subscription) answered() bool { return sub.nonce > 0 || !sub.ackedAt.IsZero() }
 
@@ -166,7 +149,7 @@ func (sub *subscription) names(e *entry) bool { return sub.named.has(e.id) }
 
 // eachNamed calls visit with the entries that the client subscribed to by name. visit may unsubscribe from them.
 func (sub *subscription) eachNamed(visit func(e *entry)) {
-	table := &sub.session.tenant.tables[sub.typ]
+	table := &sub.owner.tenant.tables[sub.typ]
 	for id := range sub.named.all() {
 		visit(table.byID.at(id))
 	}
@@ -199,10 +182,34 @@ func (sub *subscription) unsubscribe(e *entry) bool {
 
 // available reports whether there is a resource to send for an entry, and the client may see it.
 func (sub *subscription) available(e *entry) bool {
-	return (e.exists || e.retained && sub.names(e)) && (sub.typ != resources.Secret || sub.session.sees(e)) && !sub.hidden(e)
+	return (e.exists || e.retained && sub.names(e)) && (sub.typ != resources.Secret || sub.owner.sees(e)) && !sub.hidden(e)
 }
 
 // wants reports whether the client subscribes to an entry, by name or wildcard.
 func (sub *subscription) wants(e *entry) bool {
-	return sub.names(e) && !sub.hidden(e) || sub.wildcard && sub.session.covers(sub.typ, e)
+	return sub.names(e) && !sub.hidden(e) || sub.wildcard && sub.owner.covers(sub.typ, e)
+}
+
+// force sends an entry even if the client has it.
+func (sub *subscription) force(e *entry) {
+	sub.forced.add(e)
+	sub.dirtySeq = sub.owner.cache.seq
+}
+
+func (sub *subscription) joinWildcard() {
+	sub.wildcard, sub.sendAll, sub.mustAnswer = true, true, true
+	sub.dirtySeq = sub.owner.cache.seq
+	sub.owner.follow(sub)
+}
+
+func (sub *subscription) leaveWildcard() {
+	sub.wildcard, sub.legacy, sub.sendAll = false, false, false
+	sub.owner.unfollow(sub)
+	var have bits
+	sub.eachNamed(func(e *entry) {
+		if sub.has(e) {
+			have.set(e.id)
+		}
+	})
+	sub.have = have
 }

@@ -34,7 +34,7 @@ func (p *publication) trace(sub *subscription) {
 	if p.push == nil {
 		return
 	}
-	s, t := sub.session, sub.typ
+	s, t := sub.owner, sub.typ
 	if s.inside && t == resources.VirtualHost {
 		t = resources.Route
 	}
@@ -69,9 +69,7 @@ func (s *session) traceAnswer(sub *subscription, rejected bool, reason string) {
 		switch d := &s.deliveries[n]; {
 		case d.awaited&d.sent&bit == 0:
 		case rejected:
-			if s.pendingLog != nil && s.pendingPush == nil {
-				s.pendingPush = d.push
-			}
+			s.reporter.notePush(d.push)
 			s.respond(d, pushtrace.Rejected, printable(reason, maxReason))
 		case sub.sentSeq >= d.seq:
 			d.awaited &^= bit
@@ -89,7 +87,7 @@ func (s *session) settleDeliveries() {
 	var busy uint8
 	for t := range s.subscriptions {
 		sub := &s.subscriptions[t]
-		if sub.requested && (sub.pending || sub.upserts() || tracesRemoval(sub.typ) && !sub.gone.empty() || sub.busy()) {
+		if sub.requested && (sub.pending || sub.upserts() || tracesRemoval(sub.typ) && !sub.gone.empty() || s.busy(sub.typ)) {
 			busy |= typeBit(sub.typ)
 		}
 	}

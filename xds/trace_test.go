@@ -100,7 +100,7 @@ func TestTrace_Outcomes(t *testing.T) {
 	rejects.nack(cds)
 	leaves.disconnect()
 	stalls.expect("cluster [web]")
-	if trace.SpanContextFromContext(rejects.s.pendingPush.Context()).TraceID() != (trace.TraceID{1}) {
+	if trace.SpanContextFromContext(rejects.s.reporter.push.Context()).TraceID() != (trace.TraceID{1}) {
 		t.Error("the log record of the rejection has no trace")
 	}
 	x.expectSpans("xds.ack [cluster host]", "xds.nack [cluster]", "xds.push acknowledged=1 rejected=1 disconnected=1 pending=1")

@@ -11,7 +11,7 @@ var methodCeilings = []struct {
 	ceiling   int
 }{
 	{"region/state", "machine", 221},
-	{"xds", "session", 129},
+	{"xds", "session", 77},
 	{"registry", "View", 106},
 	{"api/server", "Server", 95},
 	{"cmd/supercluster", "process", 92},
