@@ -56,7 +56,7 @@ func awaitGraph(m *meshRig, want map[string]string) {
 func awaitLine(e *envoy, want map[string]string) {
 	e.t.Helper()
 	wait.For(e.t, patience, fmt.Sprint("a log line with ", want), func() bool {
-		for line := range strings.Lines(e.log.String()) {
+		for line := range strings.Lines(e.process.Output()) {
 			var fields map[string]any
 			matches := json.Unmarshal([]byte(line), &fields) == nil
 			for name, text := range want {
@@ -153,7 +153,7 @@ func TestEnvoy_ServiceGraph(t *testing.T) {
 	awaitLine(db, map[string]string{"mesh": "audited", "caller": "/service/old", "intention": "watch-db"})
 	awaitLine(db, map[string]string{"mesh": "denied", "caller": "/service/evil", "reason": "stop-db"})
 	awaitLine(db, map[string]string{"mesh": "denied", "intention": "(mtls)"})
-	if log := api.log.String(); strings.Contains(log, "hunter2") || strings.Contains(log, "/service/web") {
+	if log := api.process.Output(); strings.Contains(log, "hunter2") || strings.Contains(log, "/service/web") {
 		t.Errorf("the log has a query string or an allowed call:\n%s", log)
 	}
 }

@@ -89,7 +89,7 @@ func testContent(t *testing.T, version string) {
 		})
 	}
 	requireNoNacks(t, s.server)
-	if log := e.log.String(); strings.Contains(log, "[error][lua]") {
+	if log := e.process.Output(); strings.Contains(log, "[error][lua]") {
 		t.Errorf("a script failed:\n%s", log)
 	}
 }

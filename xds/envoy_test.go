@@ -51,13 +51,13 @@ func envoyBinary(t testing.TB) string {
 
 // envoy is a running Envoy.
 type envoy struct {
-	t      testing.TB
-	listen string
-	log    *syncBuffer
-	client *http.Client
-	stop   func()
-	signal func(os.Signal) error
+	t       testing.TB
+	listen  string
+	client  *http.Client
+	process *procs.Process
 }
+
+func (e *envoy) stop() { e.process.Stop() }
 
 type syncBuffer struct {
 	mu sync.Mutex
@@ -100,40 +100,19 @@ func envoyOptions(t testing.TB, servers ...string) resources.EnvoyBootstrapOptio
 
 func runEnvoyWith(t testing.TB, o resources.EnvoyBootstrapOptions, args ...string) *envoy {
 	t.Helper()
-	bin := envoyBinary(t)
-	e := &envoy{
-		t: t, listen: o.Listen,
-		log: &syncBuffer{}, client: &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 16}},
-	}
-	t.Cleanup(e.client.CloseIdleConnections)
 	config, err := resources.EnvoyBootstrap(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(t.TempDir(), "envoy.yaml")
-	if err := os.WriteFile(path, config, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	if !slices.Contains(args, "--concurrency") {
-		args = append(args, "--concurrency", "1")
-	}
-	cmd := exec.CommandContext(ctx, bin, append(args, "-c", path, "--use-dynamic-base-id", "-l", "warn")...)
-	cmd.Stdout, cmd.Stderr = e.log, e.log
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = 5 * time.Second
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	e.signal = cmd.Process.Signal
-	e.stop = sync.OnceFunc(func() { cancel(); _ = cmd.Wait() })
-	t.Cleanup(func() {
-		e.stop()
-		if t.Failed() {
-			t.Logf("Envoy said:\n%s", e.log)
-		}
-	})
-	return e
+	return startEnvoy(t, o.Listen, config, args...)
+}
+
+// startEnvoy starts an Envoy with a given bootstrap.
+func startEnvoy(t testing.TB, listen string, bootstrap []byte, args ...string) *envoy {
+	t.Helper()
+	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
+	t.Cleanup(client.CloseIdleConnections)
+	return &envoy{t: t, listen: listen, client: client, process: procs.RunEnvoy(t, envoyBinary(t), bootstrap, args...)}
 }
 
 // get requests a path of a host from Envoy. Status 0 means no response.

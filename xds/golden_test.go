@@ -1,16 +1,13 @@
 package xds
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
@@ -27,6 +24,7 @@ import (
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
@@ -109,16 +107,7 @@ func TestEnvoy_AcceptsTheGoldenFiles(t *testing.T) {
 	}
 	check := func(file string, clusters []*clusterv3.Cluster, listeners ...*listenerv3.Listener) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "envoy.yaml")
-			if err := os.WriteFile(path, staticConfig(t, clusters, listeners), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			out, err := exec.CommandContext(ctx, bin, "--mode", "validate", "-c", path, "-l", "warn").CombinedOutput()
-			if err != nil {
-				t.Errorf("%v\n%s", err, out)
-			}
+			procs.ValidateEnvoy(t, bin, staticConfig(t, clusters, listeners))
 		})
 	}
 	for _, file := range goldenFiles(t, "envoy-cluster") {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -24,7 +23,7 @@ import (
 // An upgrade of the servers gives each Envoy a listener with more filters. Envoy changes it in place: no request fails, and one that
 // is under way goes on.
 func TestEnvoy_MoreFiltersEndNoRequest(t *testing.T) {
-	bin, dir := envoyBinary(t), t.TempDir()
+	dir := t.TempDir()
 	lines := make(chan string)
 	port := handler(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/long" {
@@ -34,10 +33,9 @@ func TestEnvoy_MoreFiltersEndNoRequest(t *testing.T) {
 			}
 		}
 	})
-	e := &envoy{t: t, listen: fmt.Sprintf("127.0.0.1:%d", freePort(t)), log: &syncBuffer{}, client: &http.Client{Transport: &http.Transport{}}}
-	t.Cleanup(e.client.CloseIdleConnections)
+	address := fmt.Sprintf("127.0.0.1:%d", freePort(t))
 	listen := func(server string, filters int) {
-		if err := os.WriteFile(filepath.Join(dir, "new"), listenerFile(t, e.listen, server, filters), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "new"), listenerFile(t, address, server, filters), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Rename(filepath.Join(dir, "new"), filepath.Join(dir, "listener.json")); err != nil { // Envoy looks for that
@@ -47,15 +45,8 @@ func TestEnvoy_MoreFiltersEndNoRequest(t *testing.T) {
 	listen("old", 1)
 	config := fmt.Sprintf(`{node: {id: a, cluster: a}, dynamic_resources: {lds_config: {path_config_source: {path: %s/listener.json}}}, static_resources: {clusters: [
 {name: web, type: STATIC, load_assignment: {cluster_name: web, endpoints: [{lb_endpoints: [{endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: %d}}}}]}]}}]}}`, dir, port)
-	if err := os.WriteFile(filepath.Join(dir, "envoy.yaml"), []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(bin, "-c", filepath.Join(dir, "envoy.yaml"), "--concurrency", "1", "--use-dynamic-base-id", "-l", "warn")
-	cmd.Stdout, cmd.Stderr = e.log, e.log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+	e := startEnvoy(t, address, []byte(config))
+	e.client.Timeout = 0 // one response lasts for the whole test
 	servedBy := func(server string) func() bool {
 		return func() bool {
 			res, err := e.client.Get("http://" + e.listen)
@@ -85,7 +76,7 @@ func TestEnvoy_MoreFiltersEndNoRequest(t *testing.T) {
 		t.Errorf("a long answer is %q%q, %v", one, two, err)
 	}
 	if p.failed.Load() > 0 || p.sent.Load() == 0 {
-		t.Errorf("%d of %d requests failed; the first: %s\n%s", p.failed.Load(), p.sent.Load(), p.first, e.log)
+		t.Errorf("%d of %d requests failed; the first: %s\n%s", p.failed.Load(), p.sent.Load(), p.first, e.process.Output())
 	}
 }
 

@@ -1,13 +1,8 @@
 package xds
 
 import (
-	"context"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
-	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -57,33 +52,6 @@ func withListener(t *testing.T, bootstrap []byte, listener object) []byte {
 		t.Fatal(err)
 	}
 	return edited
-}
-
-// startEnvoy starts an Envoy with a given bootstrap.
-func startEnvoy(t *testing.T, listen string, bootstrap []byte) *envoy {
-	t.Helper()
-	e := &envoy{t: t, listen: listen, log: &syncBuffer{}, client: &http.Client{Timeout: 10 * time.Second}}
-	t.Cleanup(e.client.CloseIdleConnections)
-	path := filepath.Join(t.TempDir(), "envoy.yaml")
-	if err := os.WriteFile(path, bootstrap, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	cmd := exec.CommandContext(ctx, envoyBinary(t), "-c", path, "--concurrency", "1", "--use-dynamic-base-id", "-l", "warn")
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = e.log, e.log, 5*time.Second
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	if err := cmd.Start(); err != nil {
-		cancel()
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		cancel()
-		_ = cmd.Wait()
-		if t.Failed() {
-			t.Logf("Envoy said:\n%s", e.log)
-		}
-	})
-	return e
 }
 
 // An Envoy with on-demand clusters subscribes to them by name and still gets all other changes.

@@ -124,7 +124,7 @@ func testReconnects(t *testing.T) {
 		t.Errorf("a warming sidecar was sent %q, and %d certificates were issued", sent, second.stats.certificates.Load())
 	}
 	e.awaitStatus("web", "/", 200)
-	if strings.Contains(e.log.String(), "initial fetch timed out") {
+	if strings.Contains(e.process.Output(), "initial fetch timed out") {
 		t.Error("Envoy waited for a resource in vain")
 	}
 }

@@ -419,7 +419,7 @@ func TestEnvoy_ServesWithoutALogThatItCannotWrite(t *testing.T) {
 	if err := os.Rename(file, file+".1"); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.signal(syscall.SIGUSR1); err != nil {
+	if err := o.process.Cmd.Process.Signal(syscall.SIGUSR1); err != nil {
 		t.Fatal(err)
 	}
 	wait.For(t, patience, "a new file", func() bool {

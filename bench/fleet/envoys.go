@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -56,11 +55,7 @@ func (f *fleet) startEnvoy(ctx context.Context, service string, port int, flags 
 	if err != nil {
 		return nil, err
 	}
-	path := f.region.file(service + ".yaml")
-	if err := os.WriteFile(path, text, 0o600); err != nil {
-		return nil, err
-	}
-	return f.region.group.Start(service, f.opt.Envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
+	return procs.StartEnvoy(f.region.group, service, f.opt.Envoy, text)
 }
 
 // startEnvoys starts the real sidecars, and sends requests through them until the run ends. Besides backend, the

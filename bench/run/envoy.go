@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sort"
 	"strings"
 	"sync/atomic"
@@ -261,11 +260,7 @@ func leaveAndReturn(ctx context.Context, plane *controlPlane) error {
 }
 
 func runEnvoy(group *procs.Group, envoy, bootstrap string) error {
-	path := filepath.Join(group.Dir, "envoy.yaml")
-	if err := os.WriteFile(path, []byte(bootstrap), 0o600); err != nil {
-		return err
-	}
-	_, err := group.Start("envoy", envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
+	_, err := procs.StartEnvoy(group, "envoy", envoy, bootstrap)
 	return err
 }
 

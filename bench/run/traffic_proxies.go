@@ -115,20 +115,12 @@ func (s proxySetup) startFromBootstrap(ctx context.Context, server, id string, f
 	if err != nil {
 		return nil, err
 	}
-	return s.launchEnvoy(id, bootstrap)
+	return procs.StartEnvoy(s.group, id, s.envoy, bootstrap)
 }
 
 func (s proxySetup) startEnvoy(name, config string) error {
-	_, err := s.launchEnvoy(name, config)
+	_, err := procs.StartEnvoy(s.group, name, s.envoy, config)
 	return err
-}
-
-func (s proxySetup) launchEnvoy(name, config string) (*procs.Process, error) {
-	path, err := s.write(s.group.Dir, name+".yaml", config)
-	if err != nil {
-		return nil, err
-	}
-	return s.group.Start(name, s.envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
 }
 
 // startPlainEnvoy starts an Envoy with what somebody would write for this job alone.
@@ -166,7 +158,7 @@ func startPlainEnvoy(_ context.Context, s proxySetup) (runningProxy, error) {
             alpn_protocols: [h2, http/1.1]
             tls_certificates: [{certificate_chain: {filename: %s}, private_key: {filename: %s}}]
 `, s.certificate, s.key)
-	p.process, err = s.launchEnvoy("plain-envoy", "static_resources:\n  listeners:"+listener("plain", ports[0], "")+listener("tls", ports[1], socket)+`
+	p.process, err = procs.StartEnvoy(s.group, "plain-envoy", s.envoy, "static_resources:\n  listeners:"+listener("plain", ports[0], "")+listener("tls", ports[1], socket)+`
   clusters:
   - name: web
     connect_timeout: 1s

@@ -104,7 +104,7 @@ func (s proxySetup) defaultFeatures(ctx context.Context, ours runningProxy) (all
 	if err != nil {
 		return nil, err
 	}
-	envoy, err := s.launchEnvoy("static-copy", string(config))
+	envoy, err := procs.StartEnvoy(s.group, "static-copy", s.envoy, string(config))
 	for n, f := range append(features, removal{name: "no difference"}) {
 		all = append(all, comparison{f.name, without, plainTarget(envoy, ports[len(ports)-1]), plainTarget(envoy, ports[n])})
 	}

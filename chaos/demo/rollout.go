@@ -3,8 +3,6 @@ package demo
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -62,15 +60,12 @@ func (d *demo) secondEnvoy(ctx context.Context, envoy string) (*load.Load, error
 	if err != nil {
 		return nil, err
 	}
-	address, path := fmt.Sprintf("127.0.0.1:%d", ports[0]), filepath.Join(d.group.Dir, "edge-2.yaml")
+	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
 	bootstrap, err := d.cli(ctx, "proxy", "bootstrap", "edge-2", "--listen", address, "--admin", fmt.Sprintf("127.0.0.1:%d", ports[1]))
 	if err != nil {
 		return nil, err
 	}
-	if err := os.WriteFile(path, []byte(bootstrap), 0o600); err != nil {
-		return nil, err
-	}
-	proxy, err := d.group.Start("edge-2", envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
+	proxy, err := procs.StartEnvoy(d.group, "edge-2", envoy, bootstrap)
 	if err != nil {
 		return nil, err
 	}

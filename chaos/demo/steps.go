@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"sort"
 	"strings"
 	"time"
@@ -187,11 +186,7 @@ func (d *demo) startEnvoy(ctx context.Context, step, envoy string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(d.group.Dir, "envoy.yaml")
-	if err := os.WriteFile(path, []byte(bootstrap), 0o600); err != nil {
-		return err
-	}
-	proxy, err := d.group.Start("envoy", envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
+	proxy, err := procs.StartEnvoy(d.group, "envoy", envoy, bootstrap)
 	if err != nil {
 		return err
 	}

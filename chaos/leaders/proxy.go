@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -70,11 +69,7 @@ func startProxy(ctx context.Context, group *procs.Group, region *procs.Region, b
 	if err != nil {
 		return nil, fmt.Errorf("proxy bootstrap: %w", err)
 	}
-	path := filepath.Join(group.Dir, "envoy.yaml")
-	if err := os.WriteFile(path, bootstrap, 0o600); err != nil {
-		return nil, err
-	}
-	process, err := group.Start("envoy", envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
+	process, err := procs.StartEnvoy(group, "envoy", envoy, bootstrap)
 	if err != nil {
 		return nil, err
 	}

@@ -10,9 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -146,11 +144,7 @@ func (s *scene) startEnvoy(ctx context.Context, name, listen string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(s.group.Dir, name+".yaml")
-	if err := os.WriteFile(path, bootstrap, 0o600); err != nil {
-		return err
-	}
-	p, err := s.group.Start(name, s.envoy, "-c", path, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id")
+	p, err := procs.StartEnvoy(s.group, name, s.envoy, bootstrap)
 	if err != nil {
 		return err
 	}

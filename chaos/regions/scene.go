@@ -134,23 +134,21 @@ func (s *scene) startClients(ctx context.Context) error {
 		return err
 	}
 	listen := fmt.Sprintf("%s:%d", s.w.IP("dc1"), envoyPort)
-	dir := s.f.Group.Dir
-	envoyFile, grpcFile := filepath.Join(dir, "envoy.yaml"), filepath.Join(dir, "xds.json")
-	for _, b := range []struct {
-		to   string
-		args []string
-	}{{envoyFile, []string{"edge-1", "--listen", listen}}, {grpcFile, []string{"--grpc", "client-1"}}} {
-		text, err := s.cli(ctx, append([]string{"proxy", "bootstrap"}, b.args...)...)
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(b.to, []byte(text), 0o600); err != nil {
-			return err
-		}
+	envoyBootstrap, err := s.cli(ctx, "proxy", "bootstrap", "edge-1", "--listen", listen)
+	if err != nil {
+		return err
+	}
+	grpcBootstrap, err := s.cli(ctx, "proxy", "bootstrap", "--grpc", "client-1")
+	if err != nil {
+		return err
+	}
+	grpcFile := filepath.Join(s.f.Group.Dir, "xds.json")
+	if err := os.WriteFile(grpcFile, []byte(grpcBootstrap), 0o600); err != nil {
+		return err
 	}
 	s.load = load.New("http://"+listen+"/", host, func(ctx context.Context, _, address string) (net.Conn, error) { return s.w.Dial(ctx, "dc1", address) })
 	return s.w.Inside("dc1", func() (err error) {
-		if _, err = s.f.Group.Start("envoy", s.r.envoy, "-c", envoyFile, "--concurrency", "1", "--log-level", "error", "--use-dynamic-base-id"); err != nil {
+		if _, err = procs.StartEnvoy(s.f.Group, "envoy", s.r.envoy, envoyBootstrap); err != nil {
 			return err
 		}
 		_, s.calls, err = load.StartCaller(s.f.Group, grpcFile, s.r.rate)

@@ -57,8 +57,12 @@ func (r *region) startEnvoy(ctx context.Context, id string, steady bool, flags .
 	if _, err := r.command(ctx, append([]string{"proxy", "bootstrap", id, "--out", path, "--proxy-token-file", w.path(id + ".token")}, flags...)...); err != nil {
 		return err
 	}
+	bootstrap, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
 	p, err := w.launch(&program{steady: steady, launch: func() (*procs.Process, error) {
-		return w.fleet.Group.Start(id, w.envoy, "-c", path, "--concurrency", "1", "--log-level", "warn", "--disable-hot-restart")
+		return procs.StartEnvoy(w.fleet.Group, id, w.envoy, bootstrap)
 	}})
 	if err == nil && !steady {
 		w.proxies = append(w.proxies, p)

@@ -1,17 +1,19 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 func envoyBinary() string { return procs.FindEnvoy("", "../..") }
@@ -36,26 +38,24 @@ func cmdEnvoy(ts *testscript.TestScript, _ bool, args []string) {
 	if bin == "" {
 		ts.Fatalf("there is no Envoy: run `tools/install.sh --all`, or set ENVOY_BIN")
 	}
-	out := &lockedBuffer{}
-	cmd := exec.Command(bin, "-c", args[0], "--concurrency", "1", "--use-dynamic-base-id", "-l", "warn")
-	cmd.Dir, cmd.Stdout, cmd.Stderr = ts.Getenv("WORK"), out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	ts.Check(cmd.Start())
-	ts.Defer(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
+	envoy, err := procs.StartEnvoy(&procs.Group{Dir: ts.Getenv("WORK")}, filepath.Base(args[0]), bin, ts.ReadFile(args[0]))
+	ts.Check(err)
+	ts.Defer(func() { _ = envoy.Kill() })
 	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
+	var body []byte
+	err = wait.Poll(context.Background(), 20*time.Second, 20*time.Millisecond, func() error {
 		answer, err := client.Get("http://" + args[1] + "/")
-		if err == nil {
-			var body []byte
-			body, err = io.ReadAll(answer.Body)
-			answer.Body.Close()
-			if err == nil && answer.StatusCode == http.StatusOK {
-				fmt.Fprintf(ts.Stdout(), "%s", body)
-				return
-			}
+		if err != nil {
+			return err
 		}
-		if time.Now().After(end) {
-			ts.Fatalf("Envoy never answered 200 on %s (%v); it said\n%s", args[1], err, out)
+		defer answer.Body.Close()
+		if body, err = io.ReadAll(answer.Body); answer.StatusCode != http.StatusOK {
+			return errors.New(answer.Status)
 		}
+		return err
+	})
+	if err != nil {
+		ts.Fatalf("Envoy never answered 200 on %s (%v); it said\n%s", args[1], err, envoy.Output())
 	}
+	fmt.Fprintf(ts.Stdout(), "%s", body)
 }

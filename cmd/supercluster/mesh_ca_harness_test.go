@@ -66,17 +66,8 @@ func (s secretSite) startCASidecar(service, upstream string) *caSidecar {
 		service, c.listen, c.admin, upstream, ports[2], s.config.Listen.GRPC)
 	bootstrap, err := exec.CommandContext(s.ctx, "supercluster", strings.Fields(line)...).Output()
 	s.must(err)
-	group, err := procs.NewGroup()
-	s.must(err)
-	s.t.Cleanup(group.Close)
 	withSDSStats := strings.Replace(string(bootstrap), "(server|", "(sds|server|", 1)
-	envoy, err := group.Start("envoy", envoyBinary(), "-c", s.tempFile("envoy.yaml", withSDSStats), "--disable-hot-restart", "--concurrency", "1", "-l", "warn")
-	s.must(err)
-	s.t.Cleanup(func() {
-		if s.t.Failed() {
-			s.t.Log(envoy.Tail())
-		}
-	})
+	procs.RunEnvoy(s.t, envoyBinary(), withSDSStats)
 	return c
 }
 

@@ -8,13 +8,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -83,23 +79,8 @@ func awaitText(t *testing.T, want string, get func() string) {
 // envoy starts an Envoy with the arguments of `proxy bootstrap`, and returns a function that kills it.
 func (r meshRegion) envoy(format string, args ...any) (kill func()) {
 	r.t.Helper()
-	path := filepath.Join(r.t.TempDir(), "envoy.yaml")
-	if err := os.WriteFile(path, []byte(r.do("proxy bootstrap "+format, args...)), 0o600); err != nil {
-		r.t.Fatal(err)
-	}
-	log := &lockedBuffer{}
-	cmd := exec.Command(envoyBinary(), "-c", path, "--concurrency", "1", "--disable-hot-restart", "-l", "warn")
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		r.t.Fatal(err)
-	}
-	kill = sync.OnceFunc(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
-	r.t.Cleanup(func() {
-		if kill(); r.t.Failed() {
-			r.t.Logf("Envoy %s:\n%s", fmt.Sprintf(format, args...), log)
-		}
-	})
-	return kill
+	p := procs.RunEnvoy(r.t, envoyBinary(), r.do("proxy bootstrap "+format, args...))
+	return func() { _ = p.Kill() }
 }
 
 func (r meshRegion) port() int {

@@ -386,7 +386,7 @@ func TestProxyRun_FrozenServer(t *testing.T) {
 	for _, address := range region.GRPC { // the sidecar must not move to another server
 		bootstrap = strings.ReplaceAll(bootstrap, fmt.Sprint(portOf(address)), fmt.Sprint(portOf(r.server)))
 	}
-	envoy, err := group.Start("envoy", r.envoy, "--config-yaml", bootstrap, "--disable-hot-restart", "--concurrency", "1", "-l", "warn")
+	envoy, err := procs.StartEnvoy(group, "envoy", r.envoy, bootstrap)
 	must(err)
 	call := func() string { return postVia(t.Context(), newHTTPClient(t, false), sidecar, "api", "/") }
 	awaitProxies(t, "an allowed call", func() bool { return call() == "" }, envoy)

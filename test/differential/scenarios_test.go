@@ -151,10 +151,7 @@ func TestConsulServers_EnvoyAndFederation(t *testing.T) {
 	dc1.await(dev, get("/v1/health/service/web?dc=dc2"), "Host_1")
 
 	s.cli("route", "put", "all", "--host", "*", "--service", "web", "--server", at(8502))
-	config := filepath.Join(t.TempDir(), "envoy.yaml")
-	must(t, os.WriteFile(config, []byte(s.cli("proxy", "bootstrap", "edge", "--listen", at(8520), "--server", at(8502))), 0o600))
-	proxy, err := s.Start("envoy", envoy, "-c", config, "--concurrency", "1", "--disable-hot-restart", "-l", "warn")
-	must(t, err)
+	proxy := procs.RunEnvoy(t, envoy, s.cli("proxy", "bootstrap", "edge", "--listen", at(8520), "--server", at(8502)))
 	newSide(t, at(8520), "").await(proxy, get("/"), "hello")
 }
 

@@ -213,9 +213,8 @@ func (p *pair) startGateway(format, envoy string, manual int) {
 	for _, path := range report.AllowPaths {
 		args = append(args, "--allow-path", path)
 	}
-	must(t, os.WriteFile(p.gateway.path("envoy.yaml"), []byte(mustRun(t, args...)), 0o600))
 	var err error
-	p.gateway.process, err = p.group.Start("envoy", envoy, "-c", p.gateway.path("envoy.yaml"), "--concurrency", "1", "--disable-hot-restart", "-l", "warn")
+	p.gateway.process, err = procs.StartEnvoy(p.group, "envoy", envoy, mustRun(t, args...))
 	must(t, err)
 	p.await(p.gateway, "Envoy", func(ctx context.Context) bool {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/ready", nil)

@@ -8,11 +8,13 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/testutil/procs"
 )
 
 // probe sends requests to both routes of one Envoy until the test ends.
@@ -33,7 +35,9 @@ func (r *rig) serve(region string) {
 	r.sh(region, fmt.Sprintf(`supercluster service register web --address 127.0.0.1 --port %s
 supercluster proxy bootstrap edge-1 --listen %s --admin %s --proxy-cert tls/edge.pem --proxy-key tls/edge.key > envoy-%s.yaml`,
 		port, p.address, r.freeAddress(), region))
-	_, err = r.group.Start("envoy-"+region, r.envoy, "-c", "envoy-"+region+".yaml", "--concurrency", "1", "--disable-hot-restart", "--log-level", "error")
+	bootstrap, err := os.ReadFile(r.path("envoy-" + region + ".yaml"))
+	r.check(err)
+	_, err = procs.StartEnvoy(r.group, "envoy-"+region, r.envoy, bootstrap)
 	r.check(err)
 	r.eventually(func() error { return p.get("/open", http.StatusOK) })
 	var running sync.WaitGroup

@@ -77,8 +77,7 @@ func (u *user) envoy(id, port string, flags ...string) {
 	if path == "" && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "" {
 		u.t.Skip("SKIP: Envoy is missing: run `make tools`")
 	}
-	u.write(id+".yaml", string(u.bootstrap(append([]string{id}, flags...)...)))
-	u.spawn(path, "-c", id+".yaml", "--disable-hot-restart", "--concurrency", "1", "-l", "error")
+	procs.RunEnvoy(u.t, path, u.bootstrap(append([]string{id}, flags...)...))
 	u.until("Envoy to listen", func() bool {
 		conn, err := net.Dial("tcp", "127.0.0.1:"+port)
 		return err == nil && conn.Close() == nil

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
 	"supercluster/xds/envoyconf"
 )
@@ -132,7 +133,7 @@ func TestGolden_EnvoyValidates(t *testing.T) {
 		}
 		add(t, b.GetStaticResources(), name, message(t, r))
 	}
-	validate(t, bin, toYAML(t, &b))
+	procs.ValidateEnvoy(t, bin, toYAML(t, &b))
 }
 
 // A real Envoy also accepts the bootstrap with TLS if the files exist.
@@ -148,7 +149,7 @@ func TestBootstrap_EnvoyValidatesTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	validate(t, bin, text)
+	procs.ValidateEnvoy(t, bin, text)
 }
 
 func readYAML(t *testing.T, text []byte, m proto.Message) {
@@ -204,18 +205,6 @@ func listenerWith(t *testing.T, name string, routes *routev3.RouteConfiguration)
 	}
 	filter.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: packed}
 	return l
-}
-
-func validate(t *testing.T, bin string, config []byte) {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "envoy.yaml")
-	if err := os.WriteFile(path, config, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.Command(bin, "--mode", "validate", "-c", path, "--use-dynamic-base-id").CombinedOutput()
-	if err != nil {
-		t.Errorf("Envoy does not accept it: %v\n%s\n%s", err, out, config)
-	}
 }
 
 func TestBootstrap_RejectsTokensThatCannotBeSent(t *testing.T) {

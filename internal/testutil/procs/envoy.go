@@ -1,9 +1,15 @@
 package procs
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // FindEnvoy gives the path of an Envoy binary: the one given, that of ENVOY_BIN, that of `make tools` below the root of
@@ -24,4 +30,43 @@ func FindEnvoy(given, root string) string {
 		}
 	}
 	return ""
+}
+
+// StartEnvoy starts an Envoy in the group, with the given bootstrap document. It has one worker thread unless the
+// flags set --concurrency. Hot restart is disabled, so that any number of Envoys can run on one machine.
+func StartEnvoy[Text string | []byte](g *Group, name, binary string, bootstrap Text, flags ...string) (*Process, error) {
+	path := filepath.Join(g.Dir, fmt.Sprintf("%s-%d.yaml", name, len(g.procs)))
+	if err := os.WriteFile(path, []byte(bootstrap), 0o600); err != nil {
+		return nil, err
+	}
+	args := append([]string{binary, "-c", path, "--disable-hot-restart", "--log-level", "warn"}, flags...)
+	if !slices.Contains(flags, "--concurrency") {
+		args = append(args, "--concurrency", "1")
+	}
+	return g.Start(name, args...)
+}
+
+// RunEnvoy runs an Envoy until the test ends, and logs its output if the test has failed.
+func RunEnvoy[Text string | []byte](t testing.TB, binary string, bootstrap Text, flags ...string) *Process {
+	t.Helper()
+	p, err := StartEnvoy(&Group{Dir: t.TempDir()}, "envoy", binary, bootstrap, flags...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if p.Stop(); t.Failed() {
+			t.Logf("Envoy's output:\n%s", p.Output())
+		}
+	})
+	return p
+}
+
+// ValidateEnvoy fails the test unless Envoy accepts the bootstrap document.
+func ValidateEnvoy(t testing.TB, binary string, bootstrap []byte) {
+	t.Helper()
+	p := RunEnvoy(t, binary, bootstrap, "--mode", "validate")
+	wait.For(t, time.Minute, "Envoy's validation", p.Exited)
+	if !p.Cmd.ProcessState.Success() {
+		t.Errorf("Envoy rejects the bootstrap (%v):\n%s", p.Cmd.ProcessState, bootstrap)
+	}
 }

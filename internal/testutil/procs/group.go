@@ -46,7 +46,8 @@ func (g *Group) OneProcessor() { g.held = true }
 // Start runs a program; its output goes to a log file in the group's folder.
 func (g *Group) Start(name string, args ...string) (*Process, error) {
 	path := filepath.Join(g.Dir, fmt.Sprintf("%s-%d.log", name, len(g.procs)))
-	log, err := os.Create(path)
+	// Append, because a program may open /dev/stdout again, and would otherwise overwrite its own output.
+	log, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o666)
 	if err != nil {
 		return nil, err
 	}
@@ -119,10 +120,16 @@ func (p *Process) stat() []string {
 	return strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
 }
 
+// Output returns everything that the process has written so far.
+func (p *Process) Output() string {
+	b, _ := os.ReadFile(p.Log)
+	return string(b)
+}
+
 // Tail gives the end of the log, for error messages.
 func (p *Process) Tail() string {
-	b, _ := os.ReadFile(p.Log)
-	return strings.TrimSpace(string(b[max(0, len(b)-2000):]))
+	out := p.Output()
+	return strings.TrimSpace(out[max(0, len(out)-2000):])
 }
 
 // Exited reports whether the process has ended.
