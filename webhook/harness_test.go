@@ -1,13 +1,11 @@
 package webhook
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"net/netip"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -15,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/internal/testutil/testreceiver"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
@@ -47,36 +45,11 @@ func newKey(t *testing.T) *envelope.Key {
 	return key
 }
 
-// background runs a part until the returned function is called or the test ends.
-func background(t *testing.T, run func(context.Context) error) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		if err := run(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	stop = func() { cancel(); running.Wait() }
-	t.Cleanup(stop)
-	return stop
-}
-
 func newNode(t *testing.T) *node {
 	t.Parallel()
 	n := &node{T: t, key: newKey(t)}
-	ports, err := procs.FreePorts(1)
-	n.check(err)
-	n.region, err = region.New(region.Config{
-		Region: "dc1", Node: "n1", Members: map[string]string{"n1": fmt.Sprint("127.0.0.1:", ports[0])}, DataDir: t.TempDir(), Dev: true,
-	})
-	n.check(err)
-	background(t, n.region.Run)
-	wait.For(t, time.Minute, "the region", func() bool {
-		return n.region.Status().FeatureLevel >= record.LevelHardened && n.region.HistoryID() != ""
-	})
-	n.views = live.New(live.Config{Source: n.region, Region: "dc1"})
-	background(t, n.views.Run)
-	<-n.views.Ready()
+	started := testnode.Start(t, region.Config{})
+	n.region, n.views = started.Region, started.Views
 	return n
 }
 
@@ -99,7 +72,7 @@ func (n *node) start(tune ...func(*Config)) (stop func()) {
 	var err error
 	n.runner, err = New(cfg)
 	n.check(err)
-	return background(n.T, n.runner.Run)
+	return testnode.Run(n.T, n.runner.Run)
 }
 
 func (n *node) writer() registry.Write {

@@ -1,11 +1,9 @@
 package adminsocket
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,7 +17,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -46,21 +44,14 @@ func startNode(t *testing.T) *node {
 	if _, err := n.call(t, false); !fault.Is(err, fault.Unavailable) || !strings.Contains(err.Error(), "no server is listening") {
 		t.Errorf("with a stale socket: %v", err)
 	}
-	raft, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	r, err := region.New(region.Config{Region: "dc1", Node: "n1", Members: map[string]string{"n1": raft.Addr().String()}, DataDir: n.dir, Listener: raft, Dev: true})
-	must(t, err)
-	n.views = live.New(live.Config{Source: r, Region: "dc1"})
+	started := testnode.Start(t, region.Config{DataDir: n.dir})
+	n.views = started.Views
 	log := slog.New(slog.DiscardHandler)
-	c, err := core.New(core.Config{Region: r, Views: n.views, Log: log, Meter: noop.Meter{}, Limits: core.Limits{ReadTimeout: time.Minute}})
+	c, err := core.New(core.Config{Region: started.Region, Views: n.views, Log: log, Meter: noop.Meter{}, Limits: core.Limits{ReadTimeout: time.Minute}})
 	must(t, err)
 	n.server = New(Config{DataDir: n.dir, Region: "dc1", Grants: c.Grants, Log: log})
 	ready, done := make(chan struct{}), make(chan error, 1)
-	go func() {
-		done <- (&lifecycle.Group{}).Run(t.Context(),
-			lifecycle.Part{Run: r.Run, Ready: r.Ready()}, lifecycle.Part{Run: n.views.Run, Ready: n.views.Ready()},
-			lifecycle.Part{Run: func(ctx context.Context) error { return n.server.Run(ctx, func() { close(ready) }) }})
-	}()
+	go func() { done <- n.server.Run(t.Context(), func() { close(ready) }) }()
 	select {
 	case <-ready:
 	case err := <-done:

@@ -21,6 +21,7 @@ import (
 	"supercluster/api/server"
 	"supercluster/dns"
 	"supercluster/health"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/region"
 	"supercluster/registry/live"
 	"supercluster/registry/rbac"
@@ -121,20 +122,19 @@ func startServer(change ...func(*server.Config)) (*testServer, error) {
 }
 
 func (s *testServer) start(ctx context.Context, group *errgroup.Group, dir string, change []func(*server.Config)) (err error) {
-	var raft, rpc, web net.Listener
-	for _, l := range []*net.Listener{&raft, &rpc, &web} {
+	var rpc, web net.Listener
+	for _, l := range []*net.Listener{&rpc, &web} {
 		if *l, err = new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
 			return err
 		}
 	}
 	s.url = "http://" + web.Addr().String()
-	if s.region, err = region.New(region.Config{
-		Region: regionName, Node: serverName, Members: map[string]string{serverName: raft.Addr().String()}, DataDir: dir,
-		Listener: raft, GRPC: rpc.Addr().String(), HTTP: web.Addr().String(), Dev: true,
-	}); err != nil {
+	nodes, stop, err := testnode.Open(region.Config{Region: regionName, DataDir: dir, GRPC: rpc.Addr().String(), HTTP: web.Addr().String()}, 1)
+	if err != nil {
 		return err
 	}
-	s.views = live.New(live.Config{Source: s.region, Region: regionName})
+	group.Go(func() error { <-ctx.Done(); return stop() })
+	s.region, s.views = nodes[0].Region, nodes[0].Views
 	checks := health.New(health.Config{Views: s.views, Propose: s.region.Propose, Node: serverName})
 	tokens := &authn.Tokens{
 		Policy: func() *rbac.Policy { return s.views.View().Policy() },
@@ -156,18 +156,9 @@ func (s *testServer) start(ctx context.Context, group *errgroup.Group, dir strin
 	for _, fn := range change {
 		fn(&cfg)
 	}
-	group.Go(func() error { return s.region.Run(ctx) })
-	group.Go(func() error { return s.views.Run(ctx) })
 	api, err := server.New(cfg)
 	if err != nil {
 		return err
-	}
-	for _, ready := range []<-chan struct{}{s.region.Ready(), s.views.Ready()} {
-		select {
-		case <-ready:
-		case <-time.After(patience):
-			return errors.New("the server did not become ready")
-		}
 	}
 	s.api = api
 	group.Go(func() error { return checks.Run(ctx) })

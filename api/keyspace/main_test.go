@@ -2,10 +2,7 @@ package keyspace
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"net"
-	"sync"
 	"testing"
 	"time"
 
@@ -13,11 +10,10 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/api/core"
-	"supercluster/internal/testutil/wait"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry/access"
-	"supercluster/registry/live"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -46,42 +42,12 @@ const testWatches = 8
 
 func startNodes(t *testing.T, n int) []*node {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	members, listeners, dir := map[string]string{}, make([]net.Listener, n), t.TempDir()
-	for i := range listeners {
-		listeners[i] = must(new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0"))
-		members[fmt.Sprint("n", i)] = listeners[i].Addr().String()
-	}
-	var running sync.WaitGroup
-	t.Cleanup(func() { cancel(); running.Wait() })
-	nodes, ready := make([]*node, n), []<-chan struct{}{}
-	for i := range nodes {
-		name := fmt.Sprint("n", i)
-		r := must(region.New(region.Config{
-			Region: "dc1", Node: name, Members: members, DataDir: dir + "/" + name, Listener: listeners[i], Dev: n == 1, Bootstrap: true,
-		}))
-		views, h := live.New(live.Config{Source: r, Region: "dc1"}), &hooked{r, r.Propose}
-		for _, run := range []func(context.Context) error{r.Run, views.Run} {
-			running.Go(func() {
-				if err := run(ctx); err != nil {
-					t.Errorf("%s: %v", name, err)
-				}
-			})
-		}
-		c := must(core.New(core.Config{Region: h, Views: views, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Limits: core.Limits{Watches: testWatches}}))
+	var nodes []*node
+	for _, started := range testnode.StartRegion(t, region.Config{}, n) {
+		h := &hooked{started.Region, started.Region.Propose}
+		c := must(core.New(core.Config{Region: h, Views: started.Views, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Limits: core.Limits{Watches: testWatches}}))
 		keys := New(Config{Core: c, Region: h})
-		nodes[i] = &node{Keys: keys, name: name, region: h, all: keys.Space(&core.Caller{Principal: access.Principal{Name: "dev", Role: access.RoleDev}}, "", "")}
-		ready = append(ready, r.Ready(), views.Ready())
-	}
-	for _, done := range ready {
-		select {
-		case <-done:
-		case <-time.After(time.Minute):
-			t.Fatal("the region is not ready")
-		}
-	}
-	for _, n := range nodes {
-		wait.For(t, time.Minute, "the feature level", func() bool { return n.region.Status().FeatureLevel == record.FeatureLevel })
+		nodes = append(nodes, &node{Keys: keys, name: started.Name, region: h, all: keys.Space(&core.Caller{Principal: access.Principal{Name: "dev", Role: access.RoleDev}}, "", "")})
 	}
 	return nodes
 }

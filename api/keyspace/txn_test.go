@@ -299,7 +299,7 @@ func TestTxn_ResultsAcrossLeaderChanges(t *testing.T) {
 		wait.For(t, time.Minute, "another leader", func() bool {
 			for _, n := range nodes {
 				if n.name == leader && written.Load() > before+20 {
-					_, _ = n.region.TransferLeadership(ctx, []string{"n0", "n1", "n2"}) // repeated until it has worked
+					_, _ = n.region.TransferLeadership(ctx, []string{"n1", "n2", "n3"}) // repeated until it has worked
 				}
 			}
 			now := nodes[0].region.Leader()

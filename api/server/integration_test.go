@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"net"
 	"testing"
 	"time"
 
@@ -13,9 +12,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
-	"supercluster/registry/live"
 )
 
 // realNode is a server over a real region of one node: log, disk and view as in `dev`.
@@ -27,45 +26,15 @@ func realNode(t testing.TB, change ...func(*Config)) *harness {
 // realNodeAt is realNode with the URL of an etcd listener in the node's record.
 func realNodeAt(t testing.TB, etcdURL string, change ...func(*Config)) *harness {
 	t.Helper()
-	raft, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r, err := region.New(region.Config{
-		Region: "dc1", Node: "n1", Members: map[string]string{"n1": raft.Addr().String()}, DataDir: t.TempDir(), Listener: raft,
-		GRPC: "127.0.0.1:8502", Etcd: etcdURL, Dev: true,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	views := live.New(live.Config{Source: r, Region: "dc1"})
+	n := testnode.Start(t, region.Config{GRPC: "127.0.0.1:8502", Etcd: etcdURL})
 	h := &harness{}
-	cfg := Config{Region: r, Views: views, Principal: Dev(), RegionName: "dc1", Node: "n1", Dev: true}
+	cfg := Config{Region: n.Region, Views: n.Views, Principal: Dev(), RegionName: "dc1", Node: "n1", Dev: true}
 	for _, fn := range change {
 		fn(&cfg)
 	}
-	h.Server, err = New(cfg)
-	if err != nil {
+	var err error
+	if h.Server, err = New(cfg); err != nil {
 		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 2)
-	go func() { done <- r.Run(ctx) }()
-	go func() { done <- views.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		for range 2 {
-			if err := <-done; err != nil {
-				t.Errorf("a part ended with %v", err)
-			}
-		}
-	})
-	for _, ready := range []<-chan struct{}{r.Ready(), views.Ready()} {
-		select {
-		case <-ready:
-		case <-time.After(20 * time.Second):
-			t.Fatal("the node is not ready after 20 s")
-		}
 	}
 	h.serve(t)
 	return h

@@ -3,7 +3,6 @@ package schedule
 import (
 	"context"
 	"log/slog"
-	"net"
 	"os"
 	"slices"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/archive"
@@ -39,36 +39,18 @@ type scene struct {
 	archive *archive.Archive
 }
 
-func background(t *testing.T, run func(context.Context) error) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		must(0, run(ctx))
-	}()
-	stop = func() {
-		cancel()
-		<-done
-	}
-	t.Cleanup(stop)
-	return stop
-}
-
 func newScene(t *testing.T, every, changes time.Duration) *scene {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	t.Parallel()
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	s := &scene{T: t, dir: t.TempDir()}
 	s.archive = must(archive.Open(s.dir, archive.Access{}))
-	s.region = must(region.New(region.Config{Region: "eu", Node: "n1", Members: map[string]string{"n1": l.Addr().String()}, Listener: l, DataDir: t.TempDir(), Dev: true}))
+	s.region = testnode.Start(t, region.Config{Region: "eu"}).Region
 	s.runner = must(New(Config{
 		Region: s.region, Node: "n1", Check: region.CheckBackup, Made: func(time.Time, uint64, time.Duration) {}, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
 	}))
-	background(t, s.region.Run)
-	<-s.region.Ready()
-	s.stop = background(t, s.runner.Run)
+	s.stop = testnode.Run(t, s.runner.Run)
 	s.schedule(every, changes)
 	return s
 }

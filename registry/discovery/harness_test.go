@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
@@ -53,33 +53,11 @@ func (r countingRegion) Propose(ctx context.Context, op record.Op) (record.Resul
 	return r.Region.Propose(ctx, op)
 }
 
-func background(t *testing.T, run func(context.Context) error) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		if err := run(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	stop = func() { cancel(); running.Wait() }
-	t.Cleanup(stop)
-	return stop
-}
-
 func newNode(t *testing.T) *node {
 	t.Parallel()
 	n := &node{T: t}
-	ports, err := procs.FreePorts(1)
-	n.check(err)
-	n.region, err = region.New(region.Config{
-		Region: "dc1", Node: "n1", Members: map[string]string{"n1": fmt.Sprint("127.0.0.1:", ports[0])}, DataDir: t.TempDir(), Dev: true,
-	})
-	n.check(err)
-	background(t, n.region.Run)
-	wait.For(n, 30*time.Second, "the region", func() bool { return n.region.Status().FeatureLevel >= record.LevelHardened })
-	n.views = live.New(live.Config{Source: n.region, Region: "dc1"})
-	background(t, n.views.Run)
-	wait.For(n, 30*time.Second, "the default namespace", func() bool { _, ok := n.views.View().Namespace(home.Tenant, home.Namespace); return ok })
+	started := testnode.Start(t, region.Config{})
+	n.region, n.views = started.Region, started.Views
 	n.start()
 	return n
 }
@@ -105,7 +83,7 @@ func (n *node) start() {
 		IsServer: func(netip.AddrPort) bool { return false }, Log: slog.New(slog.DiscardHandler), Meter: noop.NewMeterProvider().Meter(""),
 	})
 	n.check(err)
-	n.stop = background(n.T, n.runner.Run)
+	n.stop = testnode.Run(n.T, n.runner.Run)
 }
 
 func (n *node) restart() {

@@ -19,7 +19,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
-	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testnode"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"
@@ -65,35 +65,11 @@ type node struct {
 	events []Event
 }
 
-func background(t *testing.T, run func(context.Context) error) (cancel, stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		if err := run(ctx); err != nil {
-			t.Error(err)
-		}
-	})
-	stop = func() { cancel(); running.Wait() }
-	t.Cleanup(stop)
-	return cancel, stop
-}
-
 func newNode(t *testing.T) *node {
 	t.Parallel()
 	n := &node{T: t}
-	ports, err := procs.FreePorts(1)
-	n.check(err)
-	n.region, err = region.New(region.Config{
-		Region: "dc1", Node: "n1", Members: map[string]string{"n1": fmt.Sprint("127.0.0.1:", ports[0])}, DataDir: t.TempDir(), Dev: true,
-	})
-	n.check(err)
-	background(t, n.region.Run)
-	wait.For(n, time.Minute, "the region", func() bool {
-		return n.region.Status().FeatureLevel >= record.KindSecret.Row().Since && n.region.HistoryID() != ""
-	})
-	n.views = live.New(live.Config{Source: n.region, Region: "dc1"})
-	background(t, n.views.Run)
-	<-n.views.Ready()
+	started := testnode.Start(t, region.Config{})
+	n.region, n.views = started.Region, started.Views
 	n.store = store.New(n.region, n.views, &n.keys)
 	n.start()
 	return n
@@ -115,7 +91,13 @@ func (n *node) start(tune ...func(*Config)) {
 	var err error
 	n.runner, err = New(cfg)
 	n.check(err)
-	n.crash, n.stop = background(n.T, n.runner.Run)
+	runner := n.runner
+	alive, crash := context.WithCancel(context.Background())
+	n.crash = crash
+	n.stop = testnode.Run(n.T, func(ctx context.Context) error {
+		defer context.AfterFunc(ctx, crash)()
+		return runner.Run(alive)
+	})
 	wait.For(n, time.Minute, "the term", func() bool { return n.runner.term.Load() != nil })
 }
 
