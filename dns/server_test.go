@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/need"
 	"supercluster/registry"
 )
 
@@ -252,14 +253,7 @@ func TestServer_BadConfig(t *testing.T) {
 // dig runs the dig command, if it is installed.
 func dig(t *testing.T, s *Server, args ...string) string {
 	t.Helper()
-	path, err := exec.LookPath("dig")
-	if err != nil {
-		const how = "dig is not installed; install Debian's dnsutils (apt-get install dnsutils) to run this test"
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "1" {
-			t.Fatal(how)
-		}
-		t.Skip("SKIP: " + how)
-	}
+	path := need.Program(t, "apt-get install dnsutils", "dig")
 	host, port, err := net.SplitHostPort(s.Addr())
 	if err != nil {
 		t.Fatal(err)

@@ -9,9 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +18,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
@@ -30,23 +28,7 @@ import (
 // failure.
 func envoyBinary(t testing.TB) string {
 	t.Helper()
-	if bin := os.Getenv("ENVOY_BIN"); bin != "" {
-		return bin
-	}
-	if bin, err := exec.LookPath("envoy"); err == nil {
-		return bin
-	}
-	if bin, err := filepath.Abs("../.tools/bin/envoy"); err == nil {
-		if _, err := os.Stat(bin); err == nil {
-			return bin
-		}
-	}
-	const text = "no Envoy: tests with the real Envoy do not run; `make tools` gets it, or set ENVOY_BIN"
-	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "1" {
-		t.Fatal(text)
-	}
-	t.Skip("SKIP: " + text)
-	return ""
+	return need.Program(t, "make tools", procs.FindEnvoy("", ".."), "envoy")
 }
 
 // envoy is a running Envoy.

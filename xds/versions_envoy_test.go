@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +20,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -43,18 +41,7 @@ func eachEnvoyVersion(t *testing.T, test func(t *testing.T, version string)) {
 
 func olderEnvoy(t *testing.T, version string) string {
 	t.Helper()
-	name := "envoy-" + version
-	local, _ := filepath.Abs("../.tools/bin/" + name)
-	for _, path := range []string{name, local} {
-		if bin, err := exec.LookPath(path); err == nil {
-			return bin
-		}
-	}
-	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "1" {
-		t.Fatalf("no %s: `tools/install.sh --all` installs it", name)
-	}
-	t.Skipf("SKIP: no %s: `tools/install.sh --all` installs it", name)
-	return ""
+	return need.Program(t, "tools/install.sh --all", "envoy-"+version, "../.tools/bin/envoy-"+version)
 }
 
 func routeTarget(name string) *pb.Target {

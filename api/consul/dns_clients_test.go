@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/server"
 	"supercluster/dns"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 )
@@ -52,14 +52,7 @@ func (c *client) addBackends(n int) {
 
 // startHAProxy returns a function that lists the usable servers of each backend.
 func (c *client) startHAProxy(config string) func() map[string]int {
-	program, err := exec.LookPath("haproxy")
-	if err != nil {
-		program, err = exec.LookPath("/usr/sbin/haproxy")
-	}
-	if err != nil && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "" {
-		c.t.Skip("SKIP: haproxy is missing: run `tools/install.sh --all`")
-	}
-	c.must(err)
+	program := need.Program(c.t, "tools/install.sh --all", "haproxy", "/usr/sbin/haproxy")
 	ports, err := procs.FreePorts(2)
 	c.must(err)
 	file := filepath.Join(c.t.TempDir(), "haproxy.cfg")

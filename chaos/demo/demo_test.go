@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/chaos/tally"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -30,14 +31,7 @@ func TestWithoutDig(t *testing.T) {
 
 // The demo passes its own checks. Its backends are the program of all scenes, so that is built first.
 func TestDemo(t *testing.T) {
-	binary := os.Getenv("SUPERCLUSTER_BINARY")
-	envoy := procs.FindEnvoy("", "../..")
-	if binary == "" || envoy == "" {
-		if os.Getenv(requireEnv) != "" {
-			t.Fatal("the server or Envoy is missing: run `make test`")
-		}
-		t.Skip("SKIP: the server or Envoy is missing: run `make test`")
-	}
+	binary, envoy := need.Server(t), need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	program := filepath.Join(t.TempDir(), "chaos")
 	if out, err := exec.Command("go", "build", "-o", program, "..").CombinedOutput(); err != nil {
 		t.Fatalf("build the demo: %v: %s", err, out)

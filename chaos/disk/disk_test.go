@@ -8,18 +8,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-// requireEnv turns a skip into a failure, as .ci/run sets it.
-const requireEnv = "SUPERCLUSTER_REQUIRE_CLIENTS"
+	"supercluster/internal/testutil/need"
+)
 
 func newDisk(t *testing.T) *Disk {
 	t.Helper()
 	if err := Unavailable(); err != nil {
-		if os.Getenv(requireEnv) != "" {
-			t.Fatal(err)
-		}
-		t.Skip("SKIP: no disks of their own:", err)
+		need.Missing(t, "no disks of their own: %v", err)
 	}
 	d, err := New(t.TempDir(), 64<<20)
 	if err != nil {

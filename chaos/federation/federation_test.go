@@ -2,23 +2,16 @@ package federation
 
 import (
 	"context"
-	"os"
 	"testing"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/chaos/wan"
+	"supercluster/internal/testutil/need"
 )
 
 // A short run of the first part of what `make chaos-scenes` does: one exporter, one importer and one leader are killed.
 func TestKilling(t *testing.T) {
-	binary := os.Getenv("SUPERCLUSTER_BINARY")
-	if binary == "" {
-		if os.Getenv(wan.RequireEnv) != "" {
-			t.Fatal("SUPERCLUSTER_BINARY names no server: run `make test`")
-		}
-		t.Skip("SKIP: SUPERCLUSTER_BINARY names no server: run `make test`")
-	}
+	binary := need.Server(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	r := &runner{options: options{binary: binary, kills: 3}}

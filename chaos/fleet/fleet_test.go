@@ -2,40 +2,24 @@ package fleet
 
 import (
 	"context"
-	"os"
 	"testing"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/wan"
+	"supercluster/internal/testutil/need"
 )
-
-// binary gives the server, or skips.
-func binary(t *testing.T) string {
-	t.Helper()
-	path := os.Getenv("SUPERCLUSTER_BINARY")
-	if path == "" {
-		if os.Getenv(wan.RequireEnv) != "" {
-			t.Fatal("SUPERCLUSTER_BINARY names no server: run `make test`")
-		}
-		t.Skip("SKIP: SUPERCLUSTER_BINARY names no server: run `make test`")
-	}
-	return path
-}
 
 // Regions join over both forms of the network, and what is written in one is in the others, later than the line allows.
 func TestJoin(t *testing.T) {
-	path := binary(t)
+	path := need.Server(t)
 	for _, form := range []struct {
 		name string
 		make func(...string) (*wan.WAN, error)
 	}{{"namespaces", wan.New}, {"proxies", wan.NewProxy}} {
 		t.Run(form.name, func(t *testing.T) {
 			if err := wan.Unavailable(); err != nil && form.name == "namespaces" {
-				if os.Getenv(wan.RequireEnv) != "" {
-					t.Fatal(err)
-				}
-				t.Skip("SKIP: no regions in namespaces:", err)
+				need.Missing(t, "no regions in namespaces: %v", err)
 			}
 			sites := []string{"dc1", "dc2"}
 			w, err := form.make(sites...)

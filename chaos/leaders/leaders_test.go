@@ -2,22 +2,16 @@ package leaders
 
 import (
 	"context"
-	"os"
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
 // A short run of what `make chaos` does in full: real processes, the leader killed under a recorded history.
 func TestKillLeader(t *testing.T) {
-	binary := os.Getenv("SUPERCLUSTER_BINARY")
-	if binary == "" {
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			t.Fatal("SUPERCLUSTER_BINARY names no server: run `make test`")
-		}
-		t.Skip("SKIP: SUPERCLUSTER_BINARY names no server: run `make test`")
-	}
+	binary := need.Server(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	envoy := procs.FindEnvoy("", "../..")

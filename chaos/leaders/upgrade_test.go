@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 )
@@ -34,13 +35,7 @@ func fromEachRelease(t *testing.T, test func(t *testing.T, released, current str
 // binaries returns the server that a variable names, and that of this version.
 func binaries(t *testing.T, variable string) (released, current string) {
 	t.Helper()
-	current, released = os.Getenv("SUPERCLUSTER_BINARY"), os.Getenv(variable)
-	if current == "" {
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			t.Fatal("SUPERCLUSTER_BINARY names no server: run `make test`")
-		}
-		t.Skip("SKIP: SUPERCLUSTER_BINARY names no server: run `make test`")
-	}
+	current, released = need.Server(t), os.Getenv(variable)
 	if _, err := os.Stat(released); err != nil {
 		t.Skipf("SKIP: %s names no server of a released version: run `make test-all` in a clone with its whole history", variable)
 	}

@@ -1,19 +1,14 @@
 package power
 
 import (
-	"os"
 	"testing"
+
+	"supercluster/internal/testutil/need"
 )
 
 // A short run of the whole: real servers, real power losses, real changed bytes.
 func TestPower(t *testing.T) {
-	binary := os.Getenv("SUPERCLUSTER_BINARY")
-	if binary == "" {
-		if os.Getenv(requireEnv) != "" {
-			t.Fatal("SUPERCLUSTER_BINARY names no server: run `make test`")
-		}
-		t.Skip("SKIP: SUPERCLUSTER_BINARY names no server: run `make test`")
-	}
+	binary := need.Server(t)
 	r := &runner{binary: binary, alone: 2, three: 1, flips: 3, seed: 1, keep: t.TempDir()}
 	if err := r.run(t.Context()); err != nil {
 		t.Fatal(err)

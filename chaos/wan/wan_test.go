@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -29,10 +30,7 @@ func TestMain(m *testing.M) {
 func spaces(t *testing.T, sites ...string) *WAN {
 	t.Helper()
 	if err := Unavailable(); err != nil {
-		if os.Getenv(RequireEnv) != "" {
-			t.Fatal(err)
-		}
-		t.Skip("SKIP: no shaper of namespaces:", err)
+		need.Missing(t, "no shaper of namespaces: %v", err)
 	}
 	w, err := New(sites...)
 	if err != nil {

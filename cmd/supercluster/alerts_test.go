@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"supercluster/internal/testutil/need"
 )
 
 // TestAlerts has Prometheus' own tool check docs/alerts.yaml and play series to its rules.
@@ -33,13 +35,7 @@ func TestAlerts(t *testing.T) {
 			t.Errorf("%s is never seen to fire in %s", a[1], series)
 		}
 	}
-	if _, err := exec.LookPath("promtool"); err != nil {
-		const missing = "promtool is not on PATH: run `tools/install.sh --all`"
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			t.Fatal(missing)
-		}
-		t.Skip("SKIP: " + missing)
-	}
+	need.Program(t, "tools/install.sh --all", "promtool")
 	for _, args := range [][]string{{"check", "rules", rules}, append([]string{"test", "rules"}, series...)} {
 		if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/migrate/consul"
 )
@@ -78,19 +76,7 @@ func jsonField(t *testing.T, body, name string) string {
 
 // startImportedConsul runs a real Consul whose ACLs deny by default, and which accepts values of 1 MiB.
 func startImportedConsul(t *testing.T) consulSide {
-	program, err := exec.LookPath("consul")
-	if err != nil {
-		if program, err = filepath.Abs("../../.tools/bin/consul"); err == nil {
-			_, err = os.Stat(program)
-		}
-	}
-	if err != nil {
-		const missing = "consul is not on PATH: run `tools/third-party.sh consul`"
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			t.Fatal(missing)
-		}
-		t.Skip("SKIP: " + missing)
-	}
+	program := need.Program(t, "tools/third-party.sh consul", "consul", "../../.tools/bin/consul")
 	group, err := procs.NewGroup()
 	if err != nil {
 		t.Fatal(err)

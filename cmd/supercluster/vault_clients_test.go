@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testvault"
 )
@@ -115,9 +116,7 @@ func (d *vaultDev) testVaultCLI(t *testing.T) {
 
 func (d *vaultDev) testHVAC(t *testing.T) {
 	const python = "../../.tools/python/bin/python"
-	if _, err := os.Stat(python); err != nil && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "" {
-		t.Skip("SKIP: hvac is not installed: run `tools/install.sh --all`")
-	}
+	need.Program(t, "tools/install.sh --all", python)
 	cmd := exec.CommandContext(t.Context(), python, "testdata/vault_hvac.py")
 	cmd.Env = []string{"HOME=" + t.TempDir(), "VAULT_ADDR=" + d.url, "VAULT_TOKEN=" + d.token}
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -174,10 +173,7 @@ func (d *vaultDev) testQuota(t *testing.T) {
 // testAgent starts Vault Agent with a token that does not expire, and then replaces the token.
 func (d *vaultDev) testAgent(t *testing.T) {
 	// The open-source version that the other tests use has neither templates nor token_file.
-	program, dir := importOK(filepath.Abs("../../.tools/bin/vault-agent")), t.TempDir()
-	if _, err := os.Stat(program); err != nil && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "" {
-		t.Skip("SKIP: Vault Agent is not installed: run `tools/install.sh --all`")
-	}
+	program, dir := need.Program(t, "tools/install.sh --all", "../../.tools/bin/vault-agent"), t.TempDir()
 	write := func(name, text string) { importOK(0, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)) }
 	first, second := d.readerOf(t, "default", "agent1", ""), d.readerOf(t, "default", "agent2", "--ttl 90d")
 	write("token", first.token)

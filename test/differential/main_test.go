@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -31,7 +31,7 @@ const (
 
 func TestDifferential_Consul(t *testing.T) {
 	server := serverBinary(t)
-	consul := program(t, "tools/third-party.sh consul", "../../.tools/bin/consul", "consul")
+	consul := need.Program(t, "tools/third-party.sh consul", "../../.tools/bin/consul", "consul")
 	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_CONSUL_SEEDS"), "2"))
 	must(t, err)
 	for seed := range seeds {
@@ -54,7 +54,7 @@ func serverBinary(t *testing.T) string {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	return program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../bin/supercluster"))
+	return need.Program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../bin/supercluster"))
 }
 
 func must(t *testing.T, err error) {
@@ -62,21 +62,6 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// program returns the first of some programs that exists.
-func program(t *testing.T, install string, names ...string) string {
-	t.Helper()
-	for _, name := range names {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-		t.Fatalf("%s is missing: run `%s`", names[0], install)
-	}
-	t.Skipf("SKIP: %s is missing: run `%s`", names[0], install)
-	return ""
 }
 
 // startPair starts both servers as node n1 of dc1, with the same node ID.

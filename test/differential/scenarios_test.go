@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -139,7 +140,7 @@ func TestConsulServers_Restore(t *testing.T) {
 // A service that is registered in dc2 is routed by an Envoy of dc1.
 func TestConsulServers_EnvoyAndFederation(t *testing.T) {
 	s := newScenario(t)
-	envoy := program(t, "make tools", procs.FindEnvoy("", "../.."))
+	envoy := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hello")) }))
 	defer backend.Close()
 	offset := claimOffset(t)

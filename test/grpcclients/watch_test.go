@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -88,10 +89,7 @@ func each(t *testing.T, run func(t *testing.T, command []string), but ...string)
 			t.Parallel() // they mostly wait
 			command, missing := c.command()
 			if missing != "" {
-				if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-					t.Fatalf("%s is missing: run tools/install.sh --all", missing)
-				}
-				t.Skipf("SKIP: %s is missing: run tools/install.sh --all", missing)
+				need.Missing(t, "%s is missing: run tools/install.sh --all", missing)
 			}
 			run(t, command)
 		})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -75,7 +76,7 @@ func TestImportGatewayAPI_Envoy(t *testing.T) {
 	p := prepare(t, scenario{config: gatewayManifests, files: map[string]string{
 		"instance.yaml": "{kind: instance, service: web, id: pod, address: 127.0.0.1, port: @B1@, ports: {http: @B1@, admin: @B2@, rpc: @B3@}}",
 	}})
-	p.startGateway("gateway-api", program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy"), 8)
+	p.startGateway("gateway-api", need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy"), 8)
 	t.Cleanup(p.explain)
 	mustRun(t, "apply", "-n", p.namespace, "-f", p.gateway.path("instance.yaml"))
 	rpc := request{host: "own.test", method: "POST", path: "/a.Shop/Buy", want: observation{"backend": "B3", "protocol": "HTTP/2.0"}}

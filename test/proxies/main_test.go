@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -51,29 +52,12 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// program returns the absolute path of the first of some programs that exists.
-func program(t *testing.T, install string, names ...string) string {
-	t.Helper()
-	for _, name := range names {
-		if path, err := exec.LookPath(name); err == nil {
-			path, err = filepath.Abs(path)
-			must(t, err)
-			return path
-		}
-	}
-	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-		t.Fatalf("%s is missing: run `%s`", names[0], install)
-	}
-	t.Skipf("SKIP: %s is missing: run `%s`", names[0], install)
-	return ""
-}
-
 func useRegion(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("SKIP: it starts several programs: run it without -short")
 	}
-	binary := program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../bin/supercluster"))
+	binary := need.Program(t, "make build", cmp.Or(os.Getenv("SUPERCLUSTER_BINARY"), "../../bin/supercluster"))
 	region.once.Do(func() { region.binary, region.err = binary, startRegion(binary) })
 	must(t, region.err)
 }

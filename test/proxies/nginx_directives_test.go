@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
+
+	"supercluster/internal/testutil/need"
 )
 
 const nginxRules = `
@@ -342,7 +344,7 @@ const streamModule = "/usr/lib/nginx/modules/ngx_stream_module.so"
 func TestNginx_Stream(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat(streamModule); err != nil {
-		program(t, "tools/install.sh --all", streamModule)
+		need.Program(t, "tools/install.sh --all", streamModule)
 	}
 	p := start(t, "nginx", scenario{config: `load_module ` + streamModule + `;
 events {}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/haproxy"
 	"supercluster/migrate/nginx"
@@ -184,7 +185,7 @@ func lostEffects(all []observation, old, gateway observation) (lost []string) {
 func (p *pair) restartOld(format, config string) {
 	must(p.t, p.old.process.Kill())
 	p.old.writeFile(p.t, configName, config)
-	p.startOld(format, program(p.t, "tools/install.sh --all", format, "/usr/sbin/"+format))
+	p.startOld(format, need.Program(p.t, "tools/install.sh --all", format, "/usr/sbin/"+format))
 	p.await(p.old, "its ports", func(ctx context.Context) bool {
 		return accepts(ctx, p.old.values["@P1@"]) && accepts(ctx, p.old.values["@P2@"])
 	})

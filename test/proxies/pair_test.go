@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
 )
@@ -77,8 +78,8 @@ func (s *side) mask(text string) string {
 func start(t *testing.T, format string, s scenario) *pair {
 	t.Helper()
 	useRegion(t)
-	proxy := program(t, "tools/install.sh --all", format, "/usr/sbin/"+format)
-	envoy := program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
+	proxy := need.Program(t, "tools/install.sh --all", format, "/usr/sbin/"+format)
+	envoy := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	p := prepare(t, s)
 	p.startOld(format, proxy)
 	p.startGateway(format, envoy, s.manual)

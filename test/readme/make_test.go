@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -26,10 +27,10 @@ func TestMakeRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := exec.Command("unshare", "--net", "--mount", "true").Run(); err != nil {
-		skip(t, "`make run` on its default ports needs root and namespaces: unshare: %v", err)
+		need.Missing(t, "`make run` on its default ports needs root and namespaces: unshare: %v", err)
 	}
 	if err := exec.Command("git", "-C", abs, "rev-parse", "--verify", "HEAD").Run(); err != nil {
-		skip(t, "this is no git checkout that could be cloned: %v", err)
+		need.Missing(t, "this is no git checkout that could be cloned: %v", err)
 	}
 	clone := filepath.Join(t.TempDir(), "clone")
 	if out, err := exec.Command("git", "clone", "--quiet", abs, clone).CombinedOutput(); err != nil {

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/need"
 )
 
 const root = "../.."
@@ -48,14 +50,6 @@ func commands(t *testing.T, page, kind string) string {
 		t.Fatalf("%s has no `sh %s` block", page, kind)
 	}
 	return script.String()
-}
-
-func skip(t *testing.T, format string, args ...any) {
-	t.Helper()
-	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-		t.Fatalf(format, args...)
-	}
-	t.Skipf("SKIP: "+format, args...)
 }
 
 // Every command of the quick start works as written, against `supercluster dev` on its default ports. As root it
@@ -100,14 +94,14 @@ func prepared(t *testing.T, tools ...string) string {
 	}
 	for _, tool := range tools {
 		if _, err := exec.LookPath(tool); err != nil {
-			skip(t, "%s is not installed: run tools/install.sh --all", tool)
+			need.Missing(t, "%s is not installed: run tools/install.sh --all", tool)
 		}
 	}
 	if _, err := os.Stat(filepath.Join(abs, ".tools", "bin", "envoy")); err != nil {
-		skip(t, "there is no Envoy: run `make tools`")
+		need.Missing(t, "there is no Envoy: run `make tools`")
 	}
 	if _, err := os.Stat(filepath.Join(abs, "bin", "supercluster")); err != nil {
-		skip(t, "there is no bin/supercluster: run `make build`")
+		need.Missing(t, "there is no bin/supercluster: run `make build`")
 	}
 	return abs
 }
@@ -119,7 +113,7 @@ func typed(t *testing.T, dir string, env []string, script string, wants ...strin
 	if os.Geteuid() == 0 {
 		command = []string{"unshare", "--net", "bash", "-c", "ip link set lo up\n" + script}
 	} else if taken := takenPort(); taken != 0 {
-		skip(t, "port %d is in use, and without root there is no namespace to run in", taken)
+		need.Missing(t, "port %d is in use, and without root there is no namespace to run in", taken)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()

@@ -17,6 +17,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
@@ -50,10 +51,7 @@ func newRig(t *testing.T, pages ...string) *rig {
 	r := &rig{t: t, binary: binary, envoy: procs.FindEnvoy("", root), regions: map[string]*procs.Region{}}
 	r.check(err)
 	if _, err := os.Stat(binary); err != nil || r.envoy == "" {
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			t.Fatal("the server or Envoy is missing: run `make build tools`")
-		}
-		t.Skip("SKIP: the server or Envoy is missing: run `make build tools`")
+		need.Missing(t, "the server or Envoy is missing: run `make build tools`")
 	}
 	for _, page := range pages {
 		r.blocks = append(r.blocks, blocksOf(readFile(t, page))...)

@@ -18,6 +18,7 @@ import (
 
 	"supercluster/agent"
 	"supercluster/agent/data"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testsource"
 )
@@ -96,10 +97,7 @@ func TestAgent_ProxyBackupTier(t *testing.T) {
 func (u *user) copyExample(proxy string) string {
 	if u.command("sh", "-c", "command -v "+proxy).Run() != nil {
 		how := fmt.Sprintf("%s is not installed; install it with apt-get install %[1]s to run this test", proxy)
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			u.t.Fatal(how)
-		}
-		u.t.Skip("SKIP: " + how)
+		need.Missing(u.t, "%s", how)
 	}
 	files, err := os.ReadDir("../../deploy/agent")
 	u.must(err)

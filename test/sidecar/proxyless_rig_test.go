@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/xds"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 )
@@ -73,10 +74,7 @@ func (u *user) freePort() string {
 // envoy starts a sidecar, and waits until it listens on a port.
 func (u *user) envoy(id, port string, flags ...string) {
 	u.t.Helper()
-	path := procs.FindEnvoy("", "../..")
-	if path == "" && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "" {
-		u.t.Skip("SKIP: Envoy is missing: run `make tools`")
-	}
+	path := need.Program(u.t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	procs.RunEnvoy(u.t, path, u.bootstrap(append([]string{id}, flags...)...))
 	u.until("Envoy to listen", func() bool {
 		conn, err := net.Dial("tcp", "127.0.0.1:"+port)

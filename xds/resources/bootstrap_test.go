@@ -2,8 +2,6 @@ package resources
 
 import (
 	"encoding/json"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
 	"supercluster/xds/envoyconf"
@@ -95,32 +94,10 @@ func TestBootstrap_Refusals(t *testing.T) {
 	}
 }
 
-// envoyBinary returns the path of Envoy, or skips the test.
-func envoyBinary(t *testing.T) string {
-	t.Helper()
-	if bin := os.Getenv("ENVOY_BIN"); bin != "" {
-		return bin
-	}
-	if bin, err := exec.LookPath("envoy"); err == nil {
-		return bin
-	}
-	if bin, err := filepath.Abs("../../.tools/bin/envoy"); err == nil {
-		if _, err := os.Stat(bin); err == nil {
-			return bin
-		}
-	}
-	const text = "no Envoy: golden files are not validated by the real Envoy; `make tools` gets it, or set ENVOY_BIN"
-	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "1" {
-		t.Fatal(text)
-	}
-	t.Skip("SKIP: " + text)
-	return ""
-}
-
 // A real Envoy accepts the bootstrap with every golden resource in it: listeners and clusters directly, routes and
 // endpoints embedded in a listener and a cluster.
 func TestGolden_EnvoyValidates(t *testing.T) {
-	bin := envoyBinary(t)
+	bin := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	text, err := EnvoyBootstrap(edge())
 	if err != nil {
 		t.Fatal(err)
@@ -138,7 +115,7 @@ func TestGolden_EnvoyValidates(t *testing.T) {
 
 // A real Envoy also accepts the bootstrap with TLS if the files exist.
 func TestBootstrap_EnvoyValidatesTLS(t *testing.T) {
-	bin := envoyBinary(t)
+	bin := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	o := withTLS()
 	dir := t.TempDir()
 	o.TLS = &TLS{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "n1.pem"), Key: filepath.Join(dir, "n1.key")}

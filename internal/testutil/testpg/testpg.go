@@ -18,6 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
 )
@@ -53,11 +54,7 @@ func Programs(t testing.TB) string {
 			}
 		}
 	}
-	const missing = "PostgreSQL is not installed: run `tools/install.sh --all`"
-	if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-		t.Fatal(missing)
-	}
-	t.Skip("SKIP: " + missing)
+	need.Missing(t, "PostgreSQL is not installed: run `tools/install.sh --all`")
 	return ""
 }
 

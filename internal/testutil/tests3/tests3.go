@@ -4,14 +4,13 @@ package tests3
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"testing"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -31,13 +30,7 @@ func Start(t *testing.T) string {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	if _, err := exec.LookPath("minio"); err != nil {
-		const missing = "minio is not on PATH: run `tools/install.sh --all`"
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			t.Fatal(missing)
-		}
-		t.Skip("SKIP: " + missing)
-	}
+	need.Program(t, "tools/install.sh --all", "minio")
 	check := func(err error) {
 		if err != nil {
 			t.Fatal(err)

@@ -4,13 +4,12 @@ package testvault
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/vault/api"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -28,15 +27,7 @@ type Server struct {
 // SUPERCLUSTER_REQUIRE_CLIENTS is set.
 func Program(t testing.TB) string {
 	t.Helper()
-	path, err := exec.LookPath("vault")
-	if err != nil {
-		const missing = "vault is not on PATH: run `tools/install.sh --all`"
-		if os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") != "" {
-			t.Fatal(missing)
-		}
-		t.Skip("SKIP: " + missing)
-	}
-	return path
+	return need.Program(t, "tools/install.sh --all", "vault")
 }
 
 // Start runs a server until the test ends.
