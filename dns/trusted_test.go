@@ -1,35 +1,16 @@
 package dns
 
 import (
-	"bytes"
 	"log/slog"
 	"net/netip"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	mdns "github.com/miekg/dns"
 
+	"supercluster/internal/testutil/testlog"
 	"supercluster/registry"
 )
-
-type lockedLog struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (l *lockedLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
-
-func (l *lockedLog) lines(with string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.buf.String(), with)
-}
 
 // A resolver in a trusted network gets complete responses at any rate. Loopback is trusted by default.
 func TestTrusted_IsNeitherLimitedNorTruncated(t *testing.T) {
@@ -46,7 +27,7 @@ func TestTrusted_IsNeitherLimitedNorTruncated(t *testing.T) {
 }
 
 func TestTrusted_OthersAreLimitedCountedAndLogged(t *testing.T) {
-	reg, log := bigService(t, 20), &lockedLog{}
+	reg, log := bigService(t, 20), &testlog.Buffer{}
 	s := serve(t, Config{
 		View: func() *registry.View { return reg.view }, RatePerSource: 1, Log: slog.New(slog.NewTextHandler(log, nil)),
 		Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
@@ -64,15 +45,15 @@ func TestTrusted_OthersAreLimitedCountedAndLogged(t *testing.T) {
 	if got, err := conn.ReadMsg(); err != nil || !got.Truncated {
 		t.Errorf("the response is not truncated: %v, %v", got, err)
 	}
-	if log.lines("source=127.0.0.1") != 1 || log.lines("dns.trusted") != 1 {
-		t.Errorf("want one log line with the source and the remedy, got %d", log.lines("\n"))
+	if log.Count("source=127.0.0.1") != 1 || log.Count("dns.trusted") != 1 {
+		t.Errorf("want one log line with the source and the remedy, got %d", log.Count("\n"))
 	}
 }
 
 func TestTrusted_SizeOfConsulResponses(t *testing.T) {
 	reg := newStore(t)
 	for _, trusted := range []bool{true, false} {
-		log := &lockedLog{}
+		log := &testlog.Buffer{}
 		cfg := Config{View: func() *registry.View { return reg.view }, Consul: true, Log: slog.New(slog.NewTextHandler(log, nil))}
 		if !trusted {
 			cfg.Trusted = []netip.Prefix{}
@@ -96,7 +77,7 @@ func TestTrusted_SizeOfConsulResponses(t *testing.T) {
 				}
 			}
 		}
-		if n := log.lines("dns.trusted"); n > 1 || trusted != (n == 0) {
+		if n := log.Count("dns.trusted"); n > 1 || trusted != (n == 0) {
 			t.Errorf("trusted %v: %d warnings", trusted, n)
 		}
 	}

@@ -1,7 +1,6 @@
 package region
 
 import (
-	"bytes"
 	"errors"
 	"log/slog"
 	"maps"
@@ -9,10 +8,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/testlog"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 )
@@ -20,21 +19,10 @@ import (
 const historyPatience = time.Minute
 
 // logBuffer collects the log of a cluster.
-type logBuffer struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
+type logBuffer struct{ testlog.Buffer }
 
 func (l *logBuffer) has(node, text string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for line := range strings.Lines(l.text.String()) {
+	for line := range strings.Lines(l.String()) {
 		if strings.Contains(line, " self="+node+" ") && strings.Contains(line, text) {
 			return true
 		}

@@ -57,9 +57,7 @@ func (c *client) startHAProxy(config string) func() map[string]int {
 	c.must(err)
 	file := filepath.Join(c.t.TempDir(), "haproxy.cfg")
 	c.must(os.WriteFile(file, fmt.Appendf(nil, "global\n maxconn 10\n stats socket ipv4@127.0.0.1:%d\nfrontend unused\n bind 127.0.0.1:%d\n%s", ports[0], ports[1], config), 0o600))
-	group, err := procs.NewGroup()
-	c.must(err)
-	c.t.Cleanup(group.Close)
+	group := procs.GroupFor(c.t)
 	_, err = group.Start("haproxy", program, "-db", "-f", file)
 	c.must(err)
 	return func() map[string]int {

@@ -81,11 +81,7 @@ func startRealEtcd(t *testing.T, binary string) *grpc.ClientConn {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	group, err := procs.NewGroup()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	h := &etcdHarness{endpoint: fmt.Sprint("http://127.0.0.1:", ports[0])}
 	process, err := group.Start("etcd", binary, "-data-dir", dir, "-client", h.endpoint, "-peer", fmt.Sprint("http://127.0.0.1:", ports[1]))
 	if err != nil {

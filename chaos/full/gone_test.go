@@ -19,11 +19,7 @@ import (
 // broken is a world whose region dc1 has one server, which ended and said why.
 func broken(t *testing.T) (*world, *site) {
 	t.Helper()
-	group, err := procs.NewGroup()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	p, err := group.Start("dc1-n1", "sh", "-c", "echo the list of its files is damaged; exit 3")
 	if err != nil {
 		t.Fatal(err)

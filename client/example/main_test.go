@@ -37,9 +37,7 @@ func startServer(t *testing.T) (address string) {
 			t.Fatalf("build the server: %v: %s", err, out)
 		}
 	}
-	group, err := procs.NewGroup()
-	check(t, err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	region, err := group.StartRegion(t.Context(), binary, 1)
 	check(t, err)
 	return region.Leader

@@ -99,9 +99,7 @@ func TestConsulLock_LeaderIsKilled(t *testing.T) {
 	r := lockRegion{&drill{T: t}, &http.Client{Transport: &http.Transport{}}}
 	defer r.http.CloseIdleConnections()
 	var err error
-	r.group, err = procs.NewGroup()
-	r.check(err)
-	t.Cleanup(r.group.Close)
+	r.group = procs.GroupFor(t)
 	r.region, err = r.group.StartRegion(t.Context(), "supercluster", 3)
 	r.check(err)
 	r.await(`"feature_level": *7`, "status", "-o", "json")

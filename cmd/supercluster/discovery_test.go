@@ -44,9 +44,7 @@ func TestDiscovery_LeaderIsKilled(t *testing.T) {
 	}
 	d := &drill{T: t}
 	var err error
-	d.group, err = procs.NewGroup()
-	d.check(err)
-	t.Cleanup(d.group.Close)
+	d.group = procs.GroupFor(t)
 	d.region, err = d.group.StartRegion(t.Context(), "supercluster", 3)
 	d.check(err)
 	d.await(`"feature_level": *7`, "status", "-o", "json")

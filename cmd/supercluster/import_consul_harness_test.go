@@ -77,11 +77,7 @@ func jsonField(t *testing.T, body, name string) string {
 // startImportedConsul runs a real Consul whose ACLs deny by default, and which accepts values of 1 MiB.
 func startImportedConsul(t *testing.T) consulSide {
 	program := need.Program(t, "tools/third-party.sh consul", "consul", "../../.tools/bin/consul")
-	group, err := procs.NewGroup()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	ports, err := procs.FreePorts(3)
 	if err != nil {
 		t.Fatal(err)

@@ -371,9 +371,7 @@ func TestProxyRun_FrozenServer(t *testing.T) {
 	}
 	binary, err := exec.LookPath("supercluster")
 	must(err)
-	group, err := procs.NewGroup()
-	must(err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	t.Setenv("TMPDIR", group.Dir)
 	key := group.Dir + "/key"
 	must(os.WriteFile(key, []byte("q0Zk3mV8xT1bN6rJ4wYc9LhD2sPaG7uEoKfXi5RzBvA="), 0o600))

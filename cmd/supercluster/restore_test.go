@@ -36,9 +36,7 @@ func newDrill(t *testing.T, place procs.Place) *drill {
 	}
 	d := &drill{T: t}
 	var err error
-	d.group, err = procs.NewGroup()
-	d.check(err)
-	t.Cleanup(d.group.Close)
+	d.group = procs.GroupFor(t)
 	d.region, err = d.group.StartRegionAt(t.Context(), "supercluster", 1, place)
 	d.check(err)
 	d.await(`"feature_level": *7`, "status", "-o", "json")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -24,6 +23,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testlog"
 	"supercluster/internal/testutil/wait"
 	"supercluster/internal/tlsfiles"
 )
@@ -169,22 +169,7 @@ func setup(env *testscript.Env) error {
 }
 
 // lockedBuffer is written by a process while a script reads it.
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
+type lockedBuffer = testlog.Buffer
 
 func launch(ts *testscript.TestScript, out io.Writer, args ...string) *proc {
 	path, err := exec.LookPath("supercluster")

@@ -34,9 +34,7 @@ func startKubernetes(t *testing.T, term *terminal) *kubernetes {
 			t.Fatal(err)
 		}
 	}
-	group, err := procs.NewGroup()
-	check(err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	ports, err := procs.FreePorts(3)
 	check(err)
 	key, err := rsa.GenerateKey(rand.Reader, 2048)

@@ -37,9 +37,7 @@ func TestWebhooks_LeaderIsKilled(t *testing.T) {
 	d := &drill{T: t}
 	count, err := strconv.Atoi(cmp.Or(os.Getenv("WEBHOOK_EVENTS"), "10000"))
 	d.check(err)
-	d.group, err = procs.NewGroup()
-	d.check(err)
-	t.Cleanup(d.group.Close)
+	d.group = procs.GroupFor(t)
 	d.region, err = d.group.StartRegion(t.Context(), "supercluster", 3)
 	d.check(err)
 	d.await(`"feature_level": *7`, "status", "-o", "json")

@@ -49,28 +49,11 @@ func (l *fakeLog) propose(command []byte, timeout time.Duration) (attempt, error
 	if l.plan != nil {
 		f = l.plan(l.n, e)
 	}
-	if f.refuse != nil {
-		return nil, f.refuse
-	}
-	a := newFakeAttempt(timeout)
-	hold := l.hold
-	go func() {
-		if hold != nil {
-			<-hold
+	return l.attempt(f, timeout, func(a *fakeAttempt) {
+		if data := l.apply(e); !f.mute {
+			a.give(reply{kind: replyDone, data: data})
 		}
-		time.Sleep(f.after)
-		switch {
-		case f.lost:
-		case f.dropped:
-			a.give(reply{kind: replyDropped})
-		default:
-			data := l.apply(e)
-			if !f.mute {
-				a.give(reply{kind: replyDone, data: data})
-			}
-		}
-	}()
-	return a, nil
+	})
 }
 
 func (l *fakeLog) apply(e *record.Entry) []byte {
@@ -96,6 +79,11 @@ func (l *fakeLog) readIndex(timeout time.Duration) (attempt, error) {
 	if l.read != nil {
 		f = l.read(l.reads)
 	}
+	return l.attempt(f, timeout, func(a *fakeAttempt) { a.give(reply{kind: replyDone}) })
+}
+
+// attempt plays out a fate. The caller holds l.mu.
+func (l *fakeLog) attempt(f fate, timeout time.Duration, succeed func(*fakeAttempt)) (attempt, error) {
 	if f.refuse != nil {
 		return nil, f.refuse
 	}
@@ -111,7 +99,7 @@ func (l *fakeLog) readIndex(timeout time.Duration) (attempt, error) {
 		case f.dropped:
 			a.give(reply{kind: replyDropped})
 		default:
-			a.give(reply{kind: replyDone})
+			succeed(a)
 		}
 	}()
 	return a, nil

@@ -1,20 +1,19 @@
 package wire
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/hex"
 	"log/slog"
 	"net"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/testlog"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -254,7 +253,7 @@ func TestTLS_CertificatesRotateAndStrangersAreRefused(t *testing.T) {
 func TestTLS_NodesProveWhoTheyAre(t *testing.T) {
 	ca := testca.New()
 	server := &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool(), Certificates: []tls.Certificate{ca.Issue(testca.Names("127.0.0.1"))}}
-	var logged lines
+	var logged testlog.Buffer
 	for _, tt := range []struct {
 		name, host string
 		names      []string
@@ -271,7 +270,7 @@ func TestTLS_NodesProveWhoTheyAre(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newMesh(t, "n1", "n2")
 			m.members["n2"] = net.JoinHostPort(tt.host, "1")
-			logged.reset()
+			logged.Reset()
 			cfg := withTLS(m.config("n1"), server, &tls.Config{RootCAs: ca.Pool()})
 			cfg.Log = slog.New(slog.NewTextHandler(&logged, nil))
 			cfg.Faults = &scripted{cut: map[string]bool{"n1>n2": true}} // nobody listens there, and nobody is asked for the name
@@ -293,38 +292,12 @@ func TestTLS_NodesProveWhoTheyAre(t *testing.T) {
 			if _, heard := n1.LastHeard("n2"); heard && tt.refused != "" {
 				t.Error("n2 counts as heard")
 			}
-			if got := logged.count("rejected a connection"); got != min(len(tt.refused), 1) {
-				t.Errorf("%d lines in the log:\n%s", got, logged.text())
+			if got := logged.Count("rejected a connection"); got != min(len(tt.refused), 1) {
+				t.Errorf("%d lines in the log:\n%s", got, logged.String())
 			}
 		})
 	}
 }
-
-// lines is a log.
-type lines struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
-
-func (l *lines) text() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.String()
-}
-
-func (l *lines) reset() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.buf.Reset()
-}
-
-func (l *lines) count(text string) int { return strings.Count(l.text(), text) }
 
 func TestNew_Refuses(t *testing.T) {
 	tests := []Config{

@@ -2,19 +2,19 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/testlog"
+	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
-	"supercluster/region/state"
 	"supercluster/registry"
 )
 
@@ -22,20 +22,15 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // memoryRegion is the real state machine without a log, and its view.
 type memoryRegion struct {
-	mu    sync.Mutex
-	mem   *state.Memory
-	view  *registry.View
-	index uint64
+	*testring.Region
 	// entries has every encoded entry.
-	entries []byte
+	entries testlog.Buffer
 	leads   atomic.Bool
 }
 
 func newRegion(t *testing.T) *memoryRegion {
-	r := &memoryRegion{mem: state.NewMemory(), view: registry.Build("dc1", record.Positions{Data: 1}, func(func(record.Record) bool) {})}
+	r := &memoryRegion{Region: testring.NewRegion(t)}
 	r.leads.Store(true)
-	r.must(t, record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: [16]byte{1}, Name: "dc1"}})
-	r.must(t, record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}})
 	return r
 }
 
@@ -47,54 +42,13 @@ func (r *memoryRegion) must(t *testing.T, op record.Op) {
 }
 
 func (r *memoryRegion) Propose(ctx context.Context, op record.Op) (record.Result, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err := ctx.Err(); err != nil {
+	encoded, err := record.AppendEntry(nil, &record.Entry{Replica: 1, Boot: 1, Sequence: 1, Ops: []record.Op{op}})
+	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return record.Result{}, err
 	}
-	entry := &record.Entry{Replica: 1, Boot: 1, Sequence: r.index + 1, Time: time.Now().UnixNano(), Ops: []record.Op{op}}
-	encoded, err := record.AppendEntry(nil, entry) // it enforces the size of an entry
-	if err != nil {
-		return record.Result{}, err
-	}
-	r.index, r.entries = r.index+1, append(r.entries, encoded...)
-	out, err := state.Apply(r.mem, r.index, entry)
-	if err != nil {
-		return record.Result{}, err
-	}
-	r.view, _ = r.view.Next(out.Commits)
-	res := out.Results[0]
-	if res.Status != record.StatusOK {
-		return res, res.Fault(&op)
-	}
-	return res, nil
+	_, _ = r.entries.Write(encoded)
+	return r.Region.Propose(ctx, op)
 }
-
-func (r *memoryRegion) Linearize(context.Context) (record.Positions, error) {
-	return r.View().At(), nil
-}
-
-func (r *memoryRegion) Get(_ context.Context, k record.Key, revision uint64, _ record.Level) (record.Record, bool, record.Freshness, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rec, found, err := state.Get(r.mem, k, revision)
-	return rec, found, record.Freshness{}, err
-}
-
-func (r *memoryRegion) Range(_ context.Context, rng record.Range, revision uint64, _ record.Level) (record.RangeResult, record.Freshness, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	res, err := state.ReadRange(r.mem, rng, revision)
-	return res, record.Freshness{}, err
-}
-
-func (r *memoryRegion) View() *registry.View {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.view
-}
-
-func (r *memoryRegion) Wait(ctx context.Context, _ record.Positions) error { return ctx.Err() }
 
 func (r *memoryRegion) Leads() (bool, <-chan struct{}) { return r.leads.Load(), nil }
 

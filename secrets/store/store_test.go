@@ -32,7 +32,7 @@ func TestValues_AreKeptExactlyAndNeverProposedInClear(t *testing.T) {
 			t.Errorf("%s: %.40q, %v, %v", name, got, ok, err)
 		}
 	}
-	if bytes.Contains(n.region.entries, []byte("canary")) {
+	if n.region.entries.Count("canary") > 0 {
 		t.Error("the log has a value in clear text")
 	}
 	err := n.try("largest", adding(text("canary"+strings.Repeat("x", secretspec.MaxFieldBytes))))

@@ -66,9 +66,7 @@ func must(t *testing.T, err error) {
 
 // startPair starts both servers as node n1 of dc1, with the same node ID.
 func startPair(t *testing.T, consul, server string) *pair {
-	group, err := procs.NewGroup()
-	must(t, err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	ports, err := procs.FreePorts(11)
 	must(t, err)
 	at := func(i int) string { return fmt.Sprint("127.0.0.1:", ports[i]) }

@@ -28,9 +28,7 @@ type scenario struct {
 func newScenario(t *testing.T) scenario {
 	t.Parallel()
 	binary := serverBinary(t)
-	group, err := procs.NewGroup()
-	must(t, err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	return scenario{group, t, binary}
 }
 

@@ -157,11 +157,7 @@ func writeBootstrap(ctx context.Context, t *testing.T, binary string, edit func(
 
 func newGroup(t *testing.T) *procs.Group {
 	t.Helper()
-	group, err := procs.NewGroup()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	return group
 }
 

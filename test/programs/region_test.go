@@ -45,9 +45,7 @@ type region struct {
 
 // startRegion also creates a tenant for each program, and binds the certificate and the token of the same name to it.
 func startRegion(t *testing.T, programs []program) *region {
-	group, err := procs.NewGroup()
-	check(t, err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	r := &region{binary: os.Getenv("SUPERCLUSTER_BINARY"), group: group, ca: testca.New(), servers: make([]*procs.Process, nodeCount)}
 	if _, err := exec.LookPath(r.binary); err != nil {
 		t.Fatalf("the server is not built: run `make build`: %v", err)

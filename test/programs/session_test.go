@@ -35,9 +35,7 @@ type session struct {
 }
 
 func newSession(t *testing.T, r *region, tenant string, outages *barrier) *session {
-	group, err := procs.NewGroup()
-	check(t, err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	r.writeCredentials(group.Dir, tenant)
 	s := &session{T: t, region: r, tenant: tenant, group: group, outages: outages}
 	s.etcd = s.connect(tenant)

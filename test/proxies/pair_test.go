@@ -98,9 +98,7 @@ func start(t *testing.T, format string, s scenario) *pair {
 func prepare(t *testing.T, s scenario) *pair {
 	t.Helper()
 	useRegion(t)
-	group, err := procs.NewGroup()
-	must(t, err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	p := &pair{
 		t: t, group: group, namespace: fmt.Sprint("case-", namespaces.Add(1)), backends: map[string]*backend{},
 		old: &side{values: map[string]string{}}, gateway: &side{values: map[string]string{}}, output: filepath.Join(group.Dir, "out"),

@@ -59,11 +59,7 @@ func TestAgent_ServersDown(t *testing.T) {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	t.Parallel()
-	group, err := procs.NewGroup()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	region, err := group.StartRegion(ctx, binary, 1)

@@ -34,11 +34,7 @@ func TestConsulAgent_ServerRestart(t *testing.T) {
 	}
 	t.Parallel()
 	const ttl = 4 * time.Second
-	group, err := procs.NewGroup()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	region, err := group.StartRegion(t.Context(), binary, 1)
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 	"time"
 
 	"supercluster/internal/testutil/wait"
@@ -37,6 +38,17 @@ func NewGroup() (*Group, error) {
 		return nil, err
 	}
 	return &Group{Dir: dir}, nil
+}
+
+// GroupFor returns a group that is closed when the test ends.
+func GroupFor(t testing.TB) *Group {
+	t.Helper()
+	g, err := NewGroup()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(g.Close)
+	return g
 }
 
 // OneProcessor holds each process that starts from here on to one of the processors that this one may use, in turn. So many

@@ -36,9 +36,7 @@ func Start(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	g, err := procs.NewGroup()
-	check(err)
-	t.Cleanup(g.Close)
+	g := procs.GroupFor(t)
 	ports, err := procs.FreePorts(2)
 	check(err)
 	if ports[0] == consolePort {

@@ -40,9 +40,7 @@ func Start(t testing.TB) *Server {
 			t.Fatal(err)
 		}
 	}
-	group, err := procs.NewGroup()
-	check(err)
-	t.Cleanup(group.Close)
+	group := procs.GroupFor(t)
 	ports, err := procs.FreePorts(1)
 	check(err)
 	address := fmt.Sprintf("127.0.0.1:%d", ports[0])
