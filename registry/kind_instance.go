@@ -268,6 +268,9 @@ func drainOp(v *View, k InstanceKey, until time.Time, handover bool, w Write) (r
 	if err != nil {
 		return record.Op{}, err
 	}
+	if i.IsNode() {
+		mark.Attributes.LockIndex = v.At().Data // see DrainRevision
+	}
 	compare, otherwise := expecting(mark.Key, i.ModifyRevision)
 	return w.txn(ids.tenant, record.ShardData, compare, []record.TxnOp{mark}, otherwise), nil
 }
@@ -282,7 +285,7 @@ func (i *InstanceView) rewrite(draining, handover bool, until time.Time, mainten
 	value, err := encodeInstance(stored, maintenance)
 	op := put(i.ids.instance(i.Key), value)
 	if !until.IsZero() {
-		op.Attributes.Flags = uint64(max(until.UnixMilli(), 1))
+		op.Attributes.Flags, op.Attributes.LockIndex = uint64(max(until.UnixMilli(), 1)), i.DrainRevision
 	}
 	return op, err
 }

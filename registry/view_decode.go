@@ -106,7 +106,7 @@ func decodeInstance(r *record.Record, in NamespaceKey) (*InstanceView, bool) {
 		i.Origin = originOf(r)
 	}
 	if p.Draining && r.Attributes.Flags != 0 && r.Attributes.Flags <= maxMilli {
-		i.DrainUntil = time.UnixMilli(int64(r.Attributes.Flags))
+		i.DrainUntil, i.DrainRevision = time.UnixMilli(int64(r.Attributes.Flags)), r.Attributes.LockIndex
 	}
 	return i, true
 }

@@ -14,10 +14,13 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/consulname"
 )
 
 const deadNodeID = "5f3c1a52-0000-4000-8000-00000000dead"
+
+const deadNodeMaintenance = `{"Node": "dead", "SkipNodeUpdate": true, "Check": {"CheckID": "_node_maintenance"}}`
 
 // deadNode registers the critical node "dead" with instances of the service db.
 func (c *client) deadNode(instances int) {
@@ -100,6 +103,9 @@ func TestNodeRemoval_RequiresDeleteOnItsInstances(t *testing.T) {
 	}
 	c.put("/v1/catalog/deregister", `{"Node": "dead", "ServiceID": "db0"}`)
 	c.must(limited.removeDeadNode(0))
+	c.deadNode(1)
+	c.must(limited.removeDeadNode(0)) // a retry gets the first result
+	c.catalogList("/v1/catalog/service/db", "dead/db0")
 }
 
 func TestNodeRemoval_DrainKeepsLaterInstances(t *testing.T) {
@@ -109,8 +115,43 @@ func TestNodeRemoval_DrainKeepsLaterInstances(t *testing.T) {
 	c.deadNode(0)
 	c.must(c.removeDeadNode(drain))
 	c.put(catalogRegister, `{"Node": "dead", "Address": "127.0.0.5", "SkipNodeUpdate": true, "Service": {"Service": "late"}}`)
+	c.put(catalogRegister, deadNodeMaintenance)      // it rewrites the node, but does not extend the drain
 	c.catalogNative("marker", "marker", "127.0.0.6") // its drain ends after that of the node
 	c.must(c.catalogRemoveNative("marker", "marker", drain+500*time.Millisecond))
 	c.loses("/v1/catalog/services", "marker")
 	c.catalogList("/v1/catalog/service/late", "dead/late")
+}
+
+func TestNodeRemoval_RetryKeepsNewInstances(t *testing.T) {
+	t.Parallel()
+	const instances = registry.MaxEditDeregister + 1
+	c := newClient(t)
+	for range 2 {
+		c.deadNode(instances)
+		c.must(c.removeDeadNode(0))
+	}
+	if got := len(c.storedInstances("db")); got != instances {
+		t.Errorf("%d of %d instances remain", got, instances)
+	}
+}
+
+// Release 0.3.0 began a drain without asking whether the caller may delete the instances.
+func TestNodeRemoval_OlderDrainKeepsInstances(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	c.deadNode(1)
+	node := registry.ServiceOf(c.tenant, c.namespace, consulname.NodeService).Instance("dead")
+	op, err := registry.DrainOp(c.views.View(), node, time.Now().Add(-time.Minute), registry.Write{})
+	c.must(err)
+	op.Txn.Then[0].Attributes.LockIndex = 0
+	_, err = c.region.Propose(t.Context(), op)
+	c.must(err)
+	c.catalogNative("marker", "marker", "127.0.0.6") // its drain ends after that of the node
+	c.must(c.catalogRemoveNative("marker", "marker", 100*time.Millisecond))
+	c.loses("/v1/catalog/services", "marker")
+	c.catalogList("/v1/catalog/service/db", "dead/db0")
+
+	c.must(c.removeDeadNode(time.Second))
+	c.put(catalogRegister, deadNodeMaintenance) // it keeps what the new drain covers
+	c.loses("/v1/catalog/services", `"db"`)
 }

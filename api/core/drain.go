@@ -17,6 +17,8 @@ import (
 type drains struct {
 	cfg    Config
 	writes *Writes
+	// warned is when removeOne last logged a node that it cannot remove.
+	warned time.Time
 
 	mu     sync.Mutex
 	mine   map[registry.InstanceKey]time.Time // marked here
@@ -162,10 +164,14 @@ func (d *drains) removeOne(ctx context.Context, in *registry.InstanceView) error
 	with := registry.Write{Writer: record.Writer{Time: time.Now().UnixNano(), Actor: "node " + d.cfg.Node, Message: "drained"}}
 	write := d.writes.Write // it waits for the view, or the next pass would find the instance again
 	if in.IsNode() {
-		write = nodeRemoval{writes: d.writes, node: in.Key, with: with, drained: in.ModifyRevision}.run
+		write = nodeRemoval{writes: d.writes, node: in.Key, with: with, drained: in.DrainRevision}.run
 	}
 	_, err := write(ctx, func(*registry.View) (record.Op, error) { return registry.RemoveDrainedOp(in, with) })
 	if in.IsNode() && fault.Is(err, fault.Conflict) {
+		if time.Since(d.warned) > time.Minute {
+			d.warned = time.Now()
+			d.cfg.Log.Warn("cannot remove a drained node; deregister it again", "node", in.Key.ID, "error", err)
+		}
 		return err // the node is still due if it was one of its instances that changed
 	}
 	if err == nil || fault.Is(err, fault.NotFound) || fault.Is(err, fault.Conflict) {

@@ -79,6 +79,10 @@ func (i *Instances) deregister(ctx context.Context, c *Caller, key registry.Inst
 	write, node := i.writes.Rewrite, nodeRemoval{writes: i.writes, node: key, with: w, caller: c}
 	if drain == 0 && service.Name == consulname.NodeService {
 		write = node.run
+	} else if service.Name == consulname.NodeService { // a drain covers only the instances in the view
+		if err := i.reads.CatchUp(ctx); err != nil {
+			return record.Result{}, err
+		}
 	}
 	res, err := write(ctx, func(v *registry.View) (record.Op, error) {
 		if drain == 0 {

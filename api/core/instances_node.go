@@ -33,7 +33,7 @@ func (n nodeRemoval) hosted(v *registry.View) []*registry.InstanceView {
 func (n nodeRemoval) authorize(instances []*registry.InstanceView) error {
 	for _, in := range instances {
 		if n.caller == nil && in.ModifyRevision > n.drained {
-			return fault.New(fault.Conflict, "instance %q was registered after the drain of its node began", in.Key.ID)
+			return fault.New(fault.Conflict, "the drain of the node was not authorized for instance %q", in.Key.ID)
 		}
 		if r := About(access.VerbDelete, instanceRef(in.Key)); n.caller != nil && !n.caller.Principal.Allows(r) {
 			return n.caller.Decide(r)
@@ -58,11 +58,20 @@ func (n nodeRemoval) run(ctx context.Context, build Build) (res record.Result, e
 				return op, err
 			}
 			hosted := n.hosted(v)
-			if more = len(hosted) > registry.MaxEditDeregister; more {
-				op.RequestID, op.Txn.Then = "", nil
+			denied := n.authorize(hosted)
+			if more = len(hosted) > registry.MaxEditDeregister; op.RequestID != "" && (more || denied != nil) {
+				// The instances may be newer than a removal that this request repeats.
+				recall := recallOf(op)
+				if known, err := n.writes.Apply(ctx, recall); err != nil || known.Duplicate {
+					more = false
+					return recall, err
+				}
 			}
-			if err := n.authorize(hosted); err != nil {
-				return op, err
+			if denied != nil {
+				return op, denied
+			}
+			if more {
+				op.RequestID, op.Txn.Then = "", nil
 			}
 			rest, err := n.removal(v, hosted)
 			if err != nil {
@@ -77,6 +86,15 @@ func (n nodeRemoval) run(ctx context.Context, build Build) (res record.Result, e
 		return res, err
 	}
 	return res, n.removeLate(ctx, res.Revision)
+}
+
+// recallOf returns an operation that only finds out whether the request ID of a transaction is known. Its
+// comparison never holds, so it changes nothing, and the region does not remember the ID.
+func recallOf(op record.Op) record.Op {
+	t := *op.Txn
+	t.Compare = []record.Compare{{Key: t.Then[0].Key, Target: record.CompareModifyRevision, Operator: record.CompareLess}}
+	op.Txn = &t
+	return op
 }
 
 // removal returns the transaction that removes as many of the instances as fit.
