@@ -10,6 +10,7 @@ import (
 
 const (
 	monitorChecks  = "/v1/health/node/monitor"
+	monitorCheck   = `{"Node": "monitor", "CheckID": "alive"}`
 	monitorSession = `{"Name": "s", "Node": "monitor", "NodeChecks": ["alive"]}`
 )
 
@@ -42,13 +43,36 @@ func TestSessionCheck_FollowsItsSessions(t *testing.T) {
 			c.put("/v1/session/destroy/"+id, nil)
 			c.shows(monitorChecks, "critical")
 
+			c.put("/v1/catalog/deregister", monitorCheck)
 			c.sessionCheck(serviceID, "passing", held[0].Output) // as if the session had ended before its check passed
 			c.shows(monitorChecks, "critical")
 
 			id = c.session(monitorSession)
-			c.sessionCheck(serviceID, "critical", "")
+			c.put("/v1/catalog/deregister", monitorCheck)
 			c.loses("/v1/session/list", id)
 		})
+	}
+}
+
+func TestSessionCheck_RegisteredAgain(t *testing.T) {
+	t.Parallel()
+	for _, serviceID := range []string{"", "esm"} {
+		c := newClient(t)
+		c.sessionCheck(serviceID, "critical", "")
+		id := c.session(monitorSession)
+		c.sessionCheck(serviceID, "critical", "")
+		c.omits(monitorChecks, "critical")
+		c.put("/v1/session/renew/"+id, nil)
+
+		c.put("/v1/session/destroy/"+id, nil)
+		c.shows(monitorChecks, "critical")
+		c.sessionCheck(serviceID, "passing", "")
+		c.omits(monitorChecks, "passing")
+
+		c.session(`{"Name": "s", "Node": "monitor", "NodeChecks": []}`)
+		c.put("/v1/catalog/deregister", monitorCheck)
+		c.sessionCheck(serviceID, "critical", "")
+		c.shows(monitorChecks, "passing")
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"supercluster/api/consul/convert"
+	"supercluster/api/consul/session"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -142,7 +143,7 @@ func (d *draft) deleteCheck(e *entry, checkID string) error {
 	return d.allow(access.VerbPut, e.key)
 }
 
-// setCatalogCheck stores a check with the status that its writer gives it.
+// setCatalogCheck stores a check with the status that its writer gives it, unless it follows a session.
 func (d *draft) setCatalogCheck(node string, c *wire.Check) error {
 	server := d.server(node) != nil
 	if server && c.CheckID == wire.SerfCheck && c.ServiceID == "" {
@@ -165,6 +166,9 @@ func (d *draft) setCatalogCheck(node string, c *wire.Check) error {
 	}
 	if err := d.setCheck(node, e, native); err != nil {
 		return err
+	}
+	if session.DecidesStatus(e.was, native) {
+		return nil
 	}
 	e.setStatus(&pb.CheckStatus{CheckId: native.GetId(), Health: convert.Health(c.Status), Output: registry.ClipOutput(c.Output)}, false)
 	return nil

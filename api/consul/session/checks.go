@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 
 // A check of the type session follows the sessions that have a name on its node. The request that
 // creates such a session makes it pass, with the caller's permissions. Every server makes it critical
-// once none is left.
+// once none is left, and makes it pass again if it is deleted and registered while its session lives.
 
 // The outputs of session checks. They are stored and recognized later, so they must not change.
 const (
@@ -35,6 +36,22 @@ func nodeOf(instanceID string) string { return instanceID[strings.LastIndexByte(
 func (s *Session) holds(in *registry.InstanceView, c *pb.Check) bool {
 	name, ok := convert.SessionName(c)
 	return ok && name == s.Name && nodeOf(in.Key.ID) == consulname.Node(s.Node)
+}
+
+// DecidesStatus reports whether a check that is registered again keeps its status, because its sessions have
+// set that. in is the stored instance, or nil.
+func DecidesStatus(in *registry.InstanceView, check *pb.Check) bool {
+	name, ok := convert.SessionName(check)
+	if !ok || in == nil {
+		return false
+	}
+	for i, c := range in.Checks {
+		if was, ok := convert.SessionName(c); ok && was == name && c.GetId() == check.GetId() {
+			output := in.Status[i].GetOutput()
+			return output == endedOutput || strings.HasPrefix(output, heldPrefix)
+		}
+	}
+	return false
 }
 
 // passChecks returns the edit that makes the checks of a new session pass. The session's revision makes
@@ -64,11 +81,13 @@ type binding struct {
 	node, name        string
 }
 
-// sessionChecks finds the session checks whose sessions have ended. It names a check by the key of its
+// sessionChecks finds the session checks that disagree with their sessions. It names a check by the key of its
 // status. One goroutine uses it.
 type sessionChecks struct {
 	checks, sessions map[record.Key]binding
 	live             map[binding]int
+	// holds has stored.Holds of the sessions that have any.
+	holds map[record.Key][]string
 	// pending has the checks to examine, each with the revision at which its last session ended, or 0.
 	pending map[record.Key]uint64
 }
@@ -76,10 +95,14 @@ type sessionChecks struct {
 func newSessionChecks() *sessionChecks {
 	return &sessionChecks{
 		checks: map[record.Key]binding{}, sessions: map[record.Key]binding{}, live: map[binding]int{}, pending: map[record.Key]uint64{},
+		holds: map[record.Key][]string{},
 	}
 }
 
-func (c *sessionChecks) addSession(k record.Key, s *Session) {
+func (c *sessionChecks) addSession(k record.Key, s *stored) {
+	if len(s.Holds) > 0 {
+		c.holds[k] = s.Holds
+	}
 	if _, known := c.sessions[k]; !known {
 		c.sessions[k] = binding{k.Tenant, k.Namespace, consulname.Node(s.Node), s.Name}
 		c.live[c.sessions[k]]++
@@ -89,6 +112,7 @@ func (c *sessionChecks) addSession(k record.Key, s *Session) {
 func (c *sessionChecks) removeSession(k record.Key, revision uint64) {
 	ended := c.sessions[k]
 	delete(c.sessions, k)
+	delete(c.holds, k)
 	if c.live[ended]--; c.live[ended] > 0 {
 		return
 	}
@@ -139,37 +163,56 @@ func (c *sessionChecks) predates(status *record.Record, session record.Key, crea
 	return ok && b == c.sessions[session] && (status.ModifyRevision < created || bytes.Contains(status.Value, []byte(endedOutput)))
 }
 
-// failures returns the writes for the pending checks that have lost their sessions as of a revision.
-// These checks stay pending. As in Consul, a status that a client writes without a session stays.
-func (c *sessionChecks) failures(rows state.Reader, revision uint64) (ops []record.Op, _ error) {
+// correction returns the status that a check must get, or nil, with further conditions for the write. As in
+// Consul, the status that a client gives a check before its first session stays.
+func (c *sessionChecks) correction(status *record.Record, ended, revision uint64) (*pb.CheckStatus, []record.Compare) {
+	b, exists := c.checks[status.Key]
+	held := bytes.Contains(status.Value, []byte(heldPrefix))
+	switch {
+	case !exists, status.ModifyRevision > revision: // a newer status makes the check pending again when its commit arrives
+	case c.live[b] == 0 && (held || status.ModifyRevision < ended) && !failing(status):
+		return &pb.CheckStatus{Health: pb.Health_HEALTH_CRITICAL, Output: endedOutput}, nil
+	case c.live[b] > 0 && !held:
+		for session, names := range c.holds {
+			if c.sessions[session] == b && slices.Contains(names, status.Key.Name) {
+				lives := record.Compare{Key: session, Target: record.CompareModifyRevision, Operator: record.CompareGreater}
+				return &pb.CheckStatus{Health: pb.Health_HEALTH_PASSING, Output: fmt.Sprint(heldPrefix, revision)}, []record.Compare{lives}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// corrections returns the writes for the pending checks that disagree with their sessions as of a revision.
+// These checks stay pending.
+func (c *sessionChecks) corrections(rows state.Reader, revision uint64) (ops []record.Op, _ error) {
 	for k, ended := range c.pending {
 		status, found, err := state.Get(rows, k, 0)
 		if err != nil {
 			return nil, err
 		}
-		b, exists := c.checks[k]
-		held := status.ModifyRevision < ended || bytes.Contains(status.Value, []byte(heldPrefix))
-		// A newer status makes the check pending again when its commit arrives.
-		if !exists || !found || c.live[b] > 0 || !held || status.ModifyRevision > revision || failing(&status) {
+		next, conditions := c.correction(&status, ended, revision)
+		if !found || next == nil {
 			delete(c.pending, k)
 			continue
 		}
 		_, _, id, _ := registry.SplitCheckName(k.Name)
-		value, err := proto.Marshal(&pb.CheckStatus{CheckId: id, Health: pb.Health_HEALTH_CRITICAL, Output: endedOutput, Since: timestamppb.Now()})
+		next.CheckId, next.Since = id, timestamppb.Now()
+		value, err := proto.Marshal(next)
 		if err != nil {
 			return nil, err
 		}
 		ops = append(ops, record.Op{Type: record.OpTxn, Tenant: k.Tenant, Txn: &record.Txn{
 			Shard: k.Shard, Writer: record.Writer{Time: time.Now().UnixNano(), Actor: actor},
-			Compare: []record.Compare{{Key: k, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: status.ModifyRevision}},
+			Compare: append(conditions, record.Compare{Key: k, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: status.ModifyRevision}),
 			Then:    []record.TxnOp{{Type: record.TxnPut, Key: k, Value: value}},
 		}})
 	}
 	return ops, nil
 }
 
-// failChecks makes the checks critical that have lost their sessions as of a revision.
-func (m *monitor) failChecks(ctx context.Context, revision uint64) error {
+// updateChecks makes the checks agree with their sessions as of a revision.
+func (m *monitor) updateChecks(ctx context.Context, revision uint64) error {
 	if len(m.checks.pending) == 0 || time.Now().Before(m.retryChecks) {
 		return nil
 	}
@@ -177,13 +220,13 @@ func (m *monitor) failChecks(ctx context.Context, revision uint64) error {
 	if err != nil {
 		return err
 	}
-	ops, err := m.checks.failures(rows, revision)
+	ops, err := m.checks.corrections(rows, revision)
 	release()
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 	for _, op := range ops {
 		if _, err := m.cfg.Region.Propose(ctx, op); err != nil {
-			m.cfg.Log.Debug("cannot fail the check of an ended session; retrying", "error", err)
+			m.cfg.Log.Debug("cannot update the check of a session; retrying", "error", err)
 			m.retryChecks = time.Now().Add(sweepEvery)
 		}
 	}

@@ -60,13 +60,17 @@ func (s *Sessions) create(ctx context.Context, r *endpoint.Request) (res endpoin
 		return res, err
 	}
 	session.ID = wire.NewUUID()
-	value, err := json.Marshal(stored{Session: *session, Requires: requires})
-	if err != nil {
-		return res, err
-	}
 	v, instances := s.cfg.Views.View(), s.cfg.Core.Instances
 	checks := session.passChecks(v, r.Namespace, 0)
 	if _, err := instances.EditOp(ctx, r.Caller, v, checks, nil); err != nil { // only to authorize it
+		return res, err
+	}
+	var holds []string
+	for _, c := range checks.Status {
+		holds = append(holds, registry.CheckName(c.Key.Service.Name, c.Key.ID, c.Status.GetCheckId()))
+	}
+	value, err := json.Marshal(stored{Session: *session, Requires: requires, Holds: holds})
+	if err != nil {
 		return res, err
 	}
 	revision, err := space.CreateSession(ctx, &keyspace.Session{

@@ -56,7 +56,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 				if err := m.step(ctx, commits); err != nil {
 					return err
 				}
-				return m.failChecks(ctx, at.Data)
+				return m.updateChecks(ctx, at.Data)
 			})
 		}
 		if err != nil && ctx.Err() == nil && !fault.Is(err, fault.Unavailable) && !fault.Is(err, fault.Compacted) {
@@ -116,7 +116,7 @@ func (m *monitor) add(rows state.Reader, rec *record.Record) error {
 		return err
 	}
 	m.required[rec.Key] = s.Requires
-	m.checks.addSession(rec.Key, &s.Session)
+	m.checks.addSession(rec.Key, s)
 	for _, k := range s.Requires.keys(rec.Key) {
 		if m.dependents[k] == nil {
 			m.dependents[k] = keySet{}

@@ -49,6 +49,8 @@ type ServiceCheck struct {
 type stored struct {
 	Session
 	Requires requirements
+	// Holds has the record names of the session checks that the creator was allowed to make pass.
+	Holds []string `json:",omitempty"`
 }
 
 // requirements are what must last for a session to last.
