@@ -103,7 +103,7 @@ func (d *definitions) addService(source string, s *wire.ServiceDefinition) *wire
 
 func (d *definitions) addCheck(source string, c *wire.CheckDefinition, serviceToken string) {
 	d.claim(source, "check", c.ID, c.Partition, c.Namespace)
-	check := local.Check{Definition: c, Origin: d.origin(cmp.Or(c.Token, serviceToken))}
+	check := local.Check{Definition: c, Source: source, Origin: d.origin(cmp.Or(c.Token, serviceToken))}
 	if len(checks.Command(c)) > 0 && !d.scripts {
 		d.fails(source, fmt.Errorf("check %q is a script, but scripts are disabled; set enable_local_script_checks = true in a file, or specify --enable-local-script-checks", c.ID))
 	}

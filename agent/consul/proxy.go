@@ -2,6 +2,7 @@ package consul
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -94,6 +95,11 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 	}
 	var failed time.Time
 	maxStale := a.maxStale(r)
+	if maxStale == 0 {
+		var done func()
+		ctx, done = a.watchdog.guard(ctx)
+		defer done()
+	}
 	for first := true; ; first = false {
 		last, usable := a.cache.Get(key)
 		usable = usable && time.Since(last.Received) < maxStale && accepts(r, time.Since(last.Received)) && last.Index >= r.Index
@@ -113,7 +119,7 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 			if cacheable && err == nil {
 				a.remember(key, res)
 			}
-			return a.relay(res, err)
+			return a.relay(res, explain(ctx, err))
 		}
 		if left = time.Until(deadline); usable && (last.Index > r.Index || left <= 0) {
 			return a.fromCache(last), nil
@@ -121,13 +127,21 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		if first {
 			failed = time.Now()
 		}
-		if left <= 0 || maxStale == 0 && time.Since(failed) >= min(consistentHold, a.initial.NodeTTL/4) {
+		if left <= 0 || maxStale == 0 && time.Since(failed) >= a.watchdog.hold {
 			return a.relay(res, err)
 		}
 		if !lifecycle.Sleep(ctx, min(left, retry.Jitter(holdPause))) {
-			return endpoint.Response{}, ctx.Err()
+			return a.relay(nil, explain(ctx, ctx.Err()))
 		}
 	}
+}
+
+// explain replaces the error of a read that the watchdog has ended.
+func explain(ctx context.Context, err error) error {
+	if err != nil && errors.Is(context.Cause(ctx), errCutOff) {
+		return errCutOff
+	}
+	return err
 }
 
 func (a *Agent) cacheKey(r upstream.Request) cache.Key {
@@ -148,7 +162,7 @@ func (a *Agent) maxStale(r *endpoint.Request) time.Duration {
 	case limit > 0:
 		return limit
 	case r.Query.Has("stale"), r.Query.Has("cached"):
-	case r.Query.Has("leader"), strings.HasPrefix(path, "/v1/kv/"):
+	case r.Query.Has("leader"), strings.HasPrefix(path, "/v1/kv/"), strings.HasPrefix(path, "/v1/session/"):
 		return 0
 	case strings.HasPrefix(path, "/v1/catalog/"), strings.HasPrefix(path, "/v1/health/"):
 		if limit := a.settings.Load().files.DiscoveryMaxStale; limit != nil {

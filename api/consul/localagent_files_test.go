@@ -106,8 +106,17 @@ func TestAgentFiles_TakeoverKeepsTheStatusForOneTTL(t *testing.T) {
 func TestAgentFiles_CheckOfAServiceFromTheAPI(t *testing.T) {
 	t.Parallel()
 	const checks = "/v1/health/checks/api"
-	a := newLocalAgent(t, newClient(t)).file("a.hcl", `check { name = "c", service_id = "api", args = ["/bin/echo", "script-ran"], interval = "1s" }`)
+	const definition = `check { name = "c", service_id = %q, args = ["/bin/echo", "script-ran"], interval = "1s" }`
+	const unknown = `a.hcl:1: no file defines a service with the ID "apj"`
+	a := newLocalAgent(t, newClient(t))
 	a.settings.LocalScriptChecks = new(true)
+	a.started().put("/v1/agent/service/register", `{"Name": "api"}`)
+	a.file("a.hcl", fmt.Sprintf(definition, "apj")).do(http.MethodPut, "/v1/agent/reload", nil).want(http.StatusInternalServerError, unknown)
+	a.must(a.stop())
+	a.rejects(unknown)
+	a.file("a.hcl", fmt.Sprintf(definition, "api")).started().server.shows(checks, "script-ran")
+	a.put("/v1/agent/service/deregister/api", nil) // as when the host shuts down
+	a.must(a.stop())
 	a.started()
 	for range 2 {
 		a.put("/v1/agent/service/register?replace-existing-checks", `{"Name": "api"}`)

@@ -37,6 +37,8 @@ type localAgent struct {
 	link                      *httptest.Server
 	cut                       atomic.Bool
 	requests, writes, compare atomic.Int64
+	// hung makes the link hold back all responses. loseNext makes it lose the next one.
+	hung, loseNext atomic.Bool
 	// stop returns the result of Run.
 	stop func() error
 }
@@ -47,6 +49,15 @@ func newLocalAgent(t *testing.T, server *client) *localAgent {
 	server.must(err)
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, Transport: server.http.Transport,
+		ModifyResponse: func(res *http.Response) error {
+			if a.hung.Load() {
+				<-res.Request.Context().Done()
+			}
+			if a.loseNext.Swap(false) {
+				return http.ErrAbortHandler
+			}
+			return res.Request.Context().Err()
+		},
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}
 	a.link = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

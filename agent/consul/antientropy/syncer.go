@@ -73,6 +73,8 @@ type Syncer struct {
 	attempted chan struct{}
 	// tookOver is set from the takeover of an imported node until the next comparison.
 	tookOver atomic.Bool
+	// takeover sets it only once, although every later heartbeat reports the takeover too.
+	takeover sync.Once
 
 	mu sync.Mutex
 	// member is set while heartbeats succeed. compare requests a full comparison.
@@ -229,7 +231,9 @@ func (s *Syncer) heartbeat(ctx context.Context) error {
 	err := s.cfg.Servers.Call(ctx, r, agents.Heartbeat{Node: s.cfg.Node(), TTL: wire.Duration(s.cfg.TTL), Process: s.cfg.Process, Stopped: s.cfg.Stopped}, &m)
 	if err == nil {
 		s.cfg.Joined(m)
-		s.tookOver.CompareAndSwap(false, m.TookOver)
+		if m.TookOver {
+			s.takeover.Do(func() { s.tookOver.Store(true) })
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

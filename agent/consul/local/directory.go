@@ -13,7 +13,6 @@ import (
 
 	"supercluster/agent/consul/checks"
 	"supercluster/api/consul/agentapi"
-	"supercluster/api/consul/wire"
 	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
@@ -132,8 +131,7 @@ func (s *State) restore() error {
 		s.cfg.Log.Warn("cannot read the last results of the checks; they start with their initial status")
 	}
 	for id, r := range results {
-		// A failure does not expire, or the initial status of the definition could replace it.
-		if r.Status == wire.Critical || time.Now().Before(r.Expires) && agentapi.IsStatus(r.Status) {
+		if agentapi.IsStatus(r.Status) {
 			s.runs[id] = &run{result: r}
 		}
 	}
@@ -151,7 +149,7 @@ func (d definitions) valid() bool {
 			return false
 		}
 	}
-	return d.Services != nil && d.Checks != nil && d.Ended != nil && d.Unconfirmed != nil
+	return d.Services != nil && d.Checks != nil && d.Ended != nil && d.Unconfirmed != nil && d.AttachedTo != nil
 }
 
 // Leave discards the saved results of all but TTL checks. Run must have returned.

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -36,20 +37,36 @@ func (s *State) ReplaceFiles(services []Service, checks []Check) error {
 			}
 			next.Services[v.Service.ID] = v
 		}
-		clear(next.attached)
-		for _, c := range checks {
-			d := c.Definition
-			next.Checks[d.ID] = c
-			delete(next.attached, d.ID) // a later definition replaces an earlier one
-			if d.ServiceID == "" || next.Services[d.ServiceID].File {
-				continue
-			}
-			if next.attached[d.ID] = c; next.Services[d.ServiceID].Service == nil {
-				s.cfg.Log.Warn("a check has no effect until its service is registered", "check", d.ID, "service_id", d.ServiceID)
-			}
-		}
-		return nil
+		return s.addFileChecks(next, checks)
 	})
+}
+
+// addFileChecks adds the checks of the files. It rejects a service ID that has never existed, because the
+// service that was meant would count as healthy without its check.
+func (s *State) addFileChecks(next definitions, checks []Check) error {
+	clear(next.attached)
+	clear(next.AttachedTo)
+	var problems []string
+	for _, c := range checks {
+		d, source := c.Definition, c.Source
+		c.Source = "" // a check that only moves to another line keeps running
+		next.Checks[d.ID] = c
+		delete(next.attached, d.ID) // a later definition replaces an earlier one
+		switch service := next.Services[d.ServiceID]; {
+		case d.ServiceID == "" || service.File:
+			continue
+		case service.Service != nil:
+		case s.defined.AttachedTo[d.ServiceID]:
+			s.cfg.Log.Warn("a check has no effect until its service is registered again", "check", d.ID, "service_id", d.ServiceID)
+		default:
+			problems = append(problems, fmt.Sprintf("%s: no file defines a service with the ID %q, and none is registered through the API", source, d.ServiceID))
+		}
+		next.attached[d.ID], next.AttachedTo[d.ServiceID] = c, true
+	}
+	if len(problems) > 0 {
+		return fault.List(fault.Invalid, problems)
+	}
+	return nil
 }
 
 // Register adds or replaces a service with its checks. undo restores what it has replaced, unless the

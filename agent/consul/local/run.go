@@ -60,15 +60,30 @@ func (s *State) adopt(runners map[string]checks.Runner) {
 		r := &run{check: c, start: runner, criticalSince: now, initial: true}
 		r.result = result{Status: cmp.Or(c.Definition.Status, wire.Critical), Expires: now.Add(lifetime(c.Definition))}
 		if old := s.runs[id]; old != nil {
-			r.Status, r.Output, r.initial = old.Status, old.Output, old.initial
-			if old.check.Definition == nil && c.Definition.TTL > 0 && old.Expires.Before(r.Expires) { // restored
-				r.Expires = old.Expires
-			}
+			r.resume(old, now)
+		} else if c.Definition.TTL > 0 && r.Status != wire.Critical {
+			s.unsaved = true // or a crash would start its TTL again
 		}
 		s.runs[id] = r
 		s.inherit(r)
 	}
 	s.followAliases()
+}
+
+// resume continues with the result of an earlier definition of the check, or with a saved one. A saved
+// failure does not expire, or the initial status of the definition could replace it.
+func (r *run) resume(old *run, now time.Time) {
+	saved, hasTTL := old.check.Definition == nil, r.check.Definition.TTL > 0
+	if saved && old.Status != wire.Critical && !now.Before(old.Expires) {
+		if hasTTL {
+			r.result, r.initial = result{Status: wire.Critical, Output: expiry(old.Output)}, false
+		}
+		return
+	}
+	r.Status, r.Output, r.initial = old.Status, old.Output, old.initial
+	if saved && hasTTL && old.Expires.Before(r.Expires) {
+		r.Expires = old.Expires
+	}
 }
 
 // TakeOver gives TTL checks without a result the status that they have in the catalog, for one TTL.

@@ -58,6 +58,8 @@ type Check struct {
 	Maintenance bool `json:",omitempty"`
 	// Seen is set once the catalog has shown this maintenance. It is the CreateIndex of the service or node there.
 	Seen uint64 `json:",omitempty"`
+	// Source is the file and line of the definition, for the errors of ReplaceFiles.
+	Source string `json:"-"`
 	Origin
 }
 
@@ -69,12 +71,14 @@ type definitions struct {
 	Ended map[string]upstream.Credential
 	// Unconfirmed has the registrations that were accepted without the servers, by a unique ID.
 	Unconfirmed map[string]Registration
-	// attached has the checks that files define for services of the API, which need not exist yet.
+	// attached has the checks that files define for services of the API.
 	attached map[string]Check
+	// AttachedTo has the IDs of these services. It is saved, so that the files stay valid while one is deregistered.
+	AttachedTo map[string]bool `json:",omitempty"`
 }
 
 func (d definitions) clone() definitions {
-	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended), maps.Clone(d.Unconfirmed), maps.Clone(d.attached)}
+	return definitions{maps.Clone(d.Services), maps.Clone(d.Checks), maps.Clone(d.Ended), maps.Clone(d.Unconfirmed), maps.Clone(d.attached), maps.Clone(d.AttachedTo)}
 }
 
 // checkLimits rejects more than an agent or the catalog can hold. The failure of a check that is
@@ -162,7 +166,7 @@ type State struct {
 // New returns the saved state together with the definitions of files. It starts nothing.
 func New(cfg Config, services []Service, defined []Check) (*State, error) {
 	s := &State{cfg: cfg, wake: make(chan struct{}, 1), changed: make(chan struct{}), runs: map[string]*run{}}
-	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}, map[string]Registration{}, map[string]Check{}}
+	s.defined = definitions{map[string]Service{}, map[string]Check{}, map[string]upstream.Credential{}, map[string]Registration{}, map[string]Check{}, map[string]bool{}}
 	s.undos = map[Registration][]func() error{}
 	if err := s.restore(); err != nil {
 		return nil, err

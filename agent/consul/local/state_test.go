@@ -128,3 +128,22 @@ func TestState_AFailedChangeHasNoEffect(t *testing.T) {
 		}
 	})
 }
+
+func TestState_TTLExpiresWhileTheAgentIsDown(t *testing.T) {
+	for _, renewed := range []bool{true, false} {
+		bubble.Test(t, func(t *testing.T) {
+			dir, crashed := t.TempDir(), t.TempDir()
+			n := start(t, dir)
+			must(t, n.register(`{"Name": "web", "Check": {"TTL": "10s", "Status": "passing"}}`))
+			if renewed {
+				n.pass("service:web")
+			}
+			n.after(savePeriod, "service:web", wire.Passing)
+			must(t, os.CopyFS(crashed, os.DirFS(dir)))
+			n.stop()
+			time.Sleep(10 * time.Second)
+			start(t, dir).after(0, "service:web", wire.Critical)
+			start(t, crashed).after(0, "service:web", wire.Critical)
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -107,6 +108,32 @@ func (s *Servers) Do(ctx context.Context, r Request) (last *Response, _ error) {
 	}
 	s.observe(failure)
 	return nil, failure
+}
+
+// Any sends a request to the preferred server, or to all servers at once, and reports whether accept is
+// true for a response. It does not change which server is preferred.
+func (s *Servers) Any(ctx context.Context, r Request, all bool, accept func(*Response) bool) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var accepted atomic.Bool
+	var attempts sync.WaitGroup
+	for i, to := range s.candidates() {
+		if i > 0 && !all {
+			break
+		}
+		attempts.Go(func() {
+			request, transport, err := s.prepare(to, r)
+			if err != nil {
+				return
+			}
+			if res, _, err := send(ctx, to, transport, request, r); err == nil && accept(res) {
+				accepted.Store(true)
+				cancel()
+			}
+		})
+	}
+	attempts.Wait()
+	return accepted.Load()
 }
 
 // Call is Do for an idempotent request in JSON. in and out can be nil.

@@ -64,7 +64,8 @@ type Membership struct {
 	// Moved is set while a service has an earlier address of the node. The agent must register it again, because
 	// that takes the credential of the service.
 	Moved bool
-	// TookOver is set if the node existed without a serfHealth check, as after the import of a live node.
+	// TookOver is set if this process found the node without a serfHealth check, as after the import of a live
+	// node. Every response repeats it, because the first one can be lost.
 	TookOver bool `json:",omitempty"`
 }
 
@@ -111,10 +112,11 @@ func (cfg Config) heartbeat(ctx context.Context, r *endpoint.Request) (endpoint.
 		m.Datacenter = strings.ToLower(h.Node.Datacenter)
 	}
 	node, _ := cfg.Views.View().Instance(key)
+	m.TookOver = h.takesOver(node)
 	if m.Registered = !h.describes(node) || !isAlive(node); m.Registered {
 		_, err := cfg.Core.Instances.Edit(ctx, r.Caller, func(v *registry.View) (registry.Edit, error) {
-			was, exists := v.Instance(key)
-			m.TookOver = exists && !slices.ContainsFunc(was.Checks, func(c *pb.Check) bool { return c.GetId() == serfCheck })
+			was, _ := v.Instance(key)
+			m.TookOver = h.takesOver(was)
 			return h.claim(v, r.Namespace, key)
 		})
 		if err != nil {
@@ -179,12 +181,20 @@ func isAlive(node *registry.InstanceView) bool {
 // describes reports whether a node, which may be nil, is registered as the heartbeat says.
 func (h Heartbeat) describes(node *registry.InstanceView) bool {
 	i := serfIndex(node)
-	if i < 0 || node.Checks[i].GetTtl().AsDuration() != time.Duration(h.TTL) || processOf(node) != h.Process {
+	if i < 0 || node.Checks[i].GetTtl().AsDuration() != time.Duration(h.TTL) || ownerOf(node).Process != h.Process {
 		return false
 	}
 	n := convert.Node(node)
 	return n.ID == h.Node.ID && n.Node == h.Node.Node && n.Address == h.Node.Address &&
 		maps.Equal(n.Meta, h.Node.Meta) && maps.Equal(n.TaggedAddresses, h.Node.TaggedAddresses)
+}
+
+// takesOver reports whether a node, which may be nil, has had no agent before the sender.
+func (h Heartbeat) takesOver(node *registry.InstanceView) bool {
+	if serfIndex(node) >= 0 {
+		return ownerOf(node) == owner{h.Process, true}
+	}
+	return node != nil && !slices.ContainsFunc(node.Checks, func(c *pb.Check) bool { return c.GetId() == serfCheck })
 }
 
 // claim registers the node as alive, and keeps its other checks.
@@ -196,9 +206,10 @@ func (h Heartbeat) claim(v *registry.View, ns registry.NamespaceKey, key registr
 	serf.Definition.TTL = h.TTL
 	next := convert.NodeInstance(ns, h.Node)
 	next.Checks = []*pb.Check{convert.ExternalCheck(serf)}
-	process, _ := json.Marshal(h.Process) // it has only strings
-	next.Checks[0].Consul.Fields = string(process)
-	if node, exists := v.Instance(key); exists {
+	node, exists := v.Instance(key)
+	fields, _ := json.Marshal(owner{h.Process, h.takesOver(node)}) // it has only strings and a bool
+	next.Checks[0].Consul.Fields = string(fields)
+	if exists {
 		if err := h.checkName(node); err != nil {
 			return registry.Edit{}, err
 		}

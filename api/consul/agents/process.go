@@ -24,10 +24,16 @@ type Process struct {
 	Directory string `json:",omitempty"`
 }
 
-// processOf returns the process that has registered a node. The node must have an agent.
-func processOf(node *registry.InstanceView) (p Process) {
+// owner is the content of the fields of a serfHealth check.
+type owner struct {
+	Process
+	TookOver bool `json:",omitempty"`
+}
+
+// ownerOf returns the process that has registered a node. The node must have an agent.
+func ownerOf(node *registry.InstanceView) (p owner) {
 	if json.Unmarshal([]byte(node.Checks[serfIndex(node)].GetConsul().GetFields()), &p) != nil {
-		return Process{}
+		return owner{}
 	}
 	return p
 }
@@ -44,7 +50,7 @@ func (h Heartbeat) checkName(node *registry.InstanceView) error {
 	if !isAlive(node) {
 		return nil
 	}
-	n, p, status := convert.Node(node), processOf(node), http.StatusConflict
+	n, p, status := convert.Node(node), ownerOf(node).Process, http.StatusConflict
 	if n.ID == h.Node.ID && n.Address == h.Node.Address {
 		if h.succeeds(p) {
 			return nil
@@ -64,7 +70,7 @@ func (h Heartbeat) checkName(node *registry.InstanceView) error {
 // checkID fails if another agent keeps a node with the sender's ID and another name alive.
 func (h Heartbeat) checkID(v *registry.View, key registry.InstanceKey) error {
 	for node := range v.NodesWithID(key.Service.In(), record.ScopeRegion, h.Node.ID) {
-		if node.Key != key && isAlive(node) && !h.succeeds(processOf(node)) {
+		if node.Key != key && isAlive(node) && !h.succeeds(ownerOf(node).Process) {
 			n := convert.Node(node)
 			return endpoint.Errorf(http.StatusConflict,
 				"Node ID %s is reserved by the running agent %q at %s; delete node-id from a copied data directory, or change node_id", n.ID, n.Node, n.Address)
