@@ -183,17 +183,13 @@ func (s *Server) auditEntry(ctx context.Context, c *call) audit.Entry {
 	}
 	switch {
 	case c.row.etcd:
-		e.Protocol, e.Client = "etcd", clientOf(ctx)
+		e.Protocol, e.Client = protocolEtcd, clientOf(ctx)
 	case c.http == nil:
 		e.Protocol, e.Client = "grpc", clientOf(ctx)
 	case c.Forwarded():
 		e.Protocol, e.Origin = "federation", c.http.origin
-	case c.http.consul:
-		e.Protocol, e.Client = "consul", clientOf(ctx)
-	case c.http.vault:
-		e.Protocol, e.Client = "vault", clientOf(ctx)
 	default:
-		e.Protocol, e.Client = "http", clientOf(ctx)
+		e.Protocol, e.Client = c.http.protocol, clientOf(ctx)
 	}
 	if e.Actor == "" && !c.Forwarded() {
 		// The accessor of a revoked or expired token shows who still tries to use it.

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -84,15 +83,6 @@ func (s *Server) auditTap(ctx context.Context, method string, err error) {
 	} else {
 		s.auditRejection(ctx, newCall(&row{}, nil), method, err)
 	}
-}
-
-// auditHTTP records an HTTP request that is rejected before it reaches a method. p is the caller, if
-// it is known. The query is omitted, because it may contain a secret.
-func (s *Server) auditHTTP(ctx context.Context, r *http.Request, id string, p access.Principal, err error) {
-	h, _ := ctx.Value(httpCallKey{}).(*httpCall)
-	c := newCall(&row{etcd: h != nil && h.etcd}, &httpCall{requestID: id, vault: h != nil && h.vault, consul: h != nil && h.consul})
-	c.Principal = p
-	s.auditRejection(ctx, c, r.Method+" "+r.URL.Path, err)
 }
 
 func (s *Server) auditRejection(ctx context.Context, c *call, method string, err error) {

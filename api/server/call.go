@@ -31,6 +31,7 @@ type call struct {
 
 // httpCall holds the parts of an HTTP request that the chain uses.
 type httpCall struct {
+	protocol  string
 	requestID string
 	header    http.Header
 	// origin is the region that forwarded the call.
@@ -42,14 +43,8 @@ type httpCall struct {
 	forwarded *access.Principal
 	// listing says what would let that caller in.
 	listing func() string
-	// vault is set for a request to the Vault API.
-	vault bool
 	// charged is set after the first call of a request to the Vault API, which makes its calls in turn.
 	charged bool
-	// consul is set for a request to the Consul API.
-	consul bool
-	// etcd is set for a request to the JSON gateway of the etcd API.
-	etcd bool
 	// unauthenticated, if set, rejects every call of the request.
 	unauthenticated error
 	// identified is set once the caller of the etcd gateway is authenticated.
@@ -65,6 +60,9 @@ func newCall(r *row, h *httpCall) *call {
 	}
 	return c
 }
+
+// uses reports whether a call arrived over HTTP in a protocol.
+func (c *call) uses(protocol string) bool { return c.http != nil && c.http.protocol == protocol }
 
 // Caller returns the principal of a call, for services that are registered with RegisterService.
 func Caller(ctx context.Context) access.Principal { return core.CallFrom(ctx).Principal }

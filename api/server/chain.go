@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/codes"
@@ -21,36 +22,57 @@ import (
 	"supercluster/registry/access"
 )
 
-// serveUnary is the chain of a unary call, the same for gRPC and HTTP: recover, request id, log and metrics,
-// authenticate, authorize, quota, decode and validate, handler. It is one function and not a stack of interceptors
-// because each of those would cost every call its own closures. A call without a deadline gets none here: the region
-// bounds a write in the log, and the reads that wait bound themselves.
-func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*envelope) error, h *httpCall) (resp any, err error) {
-	if u.row.proxy {
-		counted, err := s.connections.BeginProxyCall(ctx, u.row.discovery)
+// chain runs the steps of every call in every protocol: recover, request ID, log, metrics and audit, authenticate,
+// authorize, quota, and then handle. It is one function and not a stack of interceptors, because each of those would
+// allocate closures for every call. If the call fails, describe can set its target for the audit log.
+func (s *Server) chain(ctx context.Context, c *call, describe func(admitted bool), handle func(context.Context) error) (err error) {
+	if c.row.proxy {
+		counted, err := s.connections.BeginProxyCall(ctx, c.row.discovery)
 		if err != nil {
-			return nil, u.row.toGRPC(err, "")
+			return c.row.toGRPC(err, "")
 		}
 		defer counted.End()
 	}
-	c := newCall(u.row, h)
 	c.takeRequestID(ctx)
 	ctx, span := s.startSpan(ctx, c)
+	admitted := false
 	defer func() {
 		if p := recover(); p != nil {
-			resp, err = nil, s.recovered(c, p)
+			err = s.recovered(c, p)
 		}
-		if err == nil {
-			c.audited.response = resp
+		if err != nil {
+			describe(admitted)
 		}
 		err = s.finish(ctx, c, span, err)
 	}()
 	if err := s.admit(ctx, c); err != nil {
-		c.audited.target = decodeTarget(ctx, u, decode)
-		return nil, err
+		return err
 	}
-	ctx = core.WithCall(ctx, &c.shared)
-	if c.RequestID != "" && h == nil {
+	admitted, ctx = true, core.WithCall(ctx, &c.shared)
+	return handle(ctx)
+}
+
+// serveUnary serves a unary call over gRPC or HTTP. A call without a deadline gets none here: the region bounds a
+// write in the log, and the reads that wait bound themselves.
+func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*envelope) error, h *httpCall) (resp any, err error) {
+	c := newCall(u.row, h)
+	describe := func(admitted bool) {
+		if !admitted {
+			c.audited.target = decodeTarget(ctx, u, decode)
+		}
+	}
+	err = s.chain(ctx, c, describe, func(ctx context.Context) (err error) {
+		if resp, err = u.handle(ctx, s, c, decode); err == nil {
+			c.audited.response = resp
+		}
+		return err
+	})
+	return resp, err
+}
+
+// handle decodes and validates an admitted call, and runs its handler or forwards it.
+func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode func(*envelope) error) (resp any, err error) {
+	if c.RequestID != "" && c.http == nil {
 		// Back comes what the client brought: a header costs a call of some microseconds more at both ends, and an id
 		// that was minted here matters when the call failed, where the error carries it. It fails only outside a gRPC
 		// call: the HTTP side sets the header itself.
@@ -82,7 +104,7 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 			return nil, err
 		}
 	}
-	if err == nil && h == nil {
+	if err == nil && c.http == nil {
 		protectGRPCSecret(ctx, resp)
 	}
 	if err == nil && c.row.Class == core.ClassWrite {
@@ -95,10 +117,16 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 
 // admit authenticates and authorizes a call and charges its quota, before the request is decoded.
 func (s *Server) admit(ctx context.Context, c *call) error {
+	if c.uses(protocolConsul) && !c.row.Public {
+		// The view is empty until the server is ready, and clients would take that for the loss of all their services.
+		if waits := s.notReady(); len(waits) > 0 {
+			return fault.New(fault.Unavailable, "this server is starting: %s", strings.Join(waits, ", "))
+		}
+	}
 	if err := s.authenticate(ctx, c); err != nil {
 		return err
 	}
-	if h := c.http; h != nil && h.vault {
+	if h := c.http; c.uses(protocolVault) {
 		if h.charged {
 			return withAlternatives(s.core.AdmitFurther(&c.Caller, &c.row.Rule), &c.Caller, &c.row.Rule)
 		}
@@ -194,6 +222,9 @@ func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error
 		span.SetStatus(codes.Error, kind.String())
 		span.End()
 	}
+	if c.uses(protocolConsul) { // it has no gRPC form
+		return err
+	}
 	return c.row.toGRPC(err, c.ID())
 }
 
@@ -244,33 +275,15 @@ func (s *Server) recovered(c *call, p any) error {
 	return fault.New(fault.Internal, "internal error").WithHint("search the server log for the request ID to find the cause")
 }
 
-// serveStream is the chain of a stream. Its deadline is that of each single send.
-func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, handler func(grpc.ServerStream) error) (err error) {
-	ctx := stream.Context()
-	if r.proxy {
-		counted, err := s.connections.BeginProxyCall(ctx, r.discovery)
-		if err != nil {
-			return r.toGRPC(err, "")
+// serveStream serves a stream. Its deadline is that of each single send.
+func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, handler func(grpc.ServerStream) error) error {
+	c, version := newCall(r, h), s.openStreams.Version()
+	return s.chain(stream.Context(), c, func(bool) {}, func(ctx context.Context) error {
+		if err := s.auditStream(ctx, c); err != nil {
+			return err
 		}
-		defer counted.End()
-	}
-	c := newCall(r, h)
-	c.takeRequestID(ctx)
-	ctx, span := s.startSpan(ctx, c)
-	defer func() {
-		if p := recover(); p != nil {
-			err = s.recovered(c, p)
-		}
-		err = s.finish(ctx, c, span, err)
-	}()
-	version := s.openStreams.Version()
-	if err := s.admit(ctx, c); err != nil {
-		return err
-	}
-	if err := s.auditStream(ctx, c); err != nil {
-		return err
-	}
-	return s.runStream(core.WithCall(ctx, &c.shared), c, version, stream, handler)
+		return s.runStream(ctx, c, version, stream, handler)
+	})
 }
 
 // checkedStream gives the handler the call's context and checks what the client sends.

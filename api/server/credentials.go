@@ -25,7 +25,7 @@ const (
 // withCredentials adds the address, the certificate and the token of an HTTP client to a context,
 // where gRPC would put them. A TLS connection without a certificate is closed after the response,
 // and has little time to send its body, unless the request turns out to have a valid token.
-func (s *Server) withCredentials(ctx context.Context, w http.ResponseWriter, r *http.Request, authorization []string) context.Context {
+func (e *entry) withCredentials(ctx context.Context, w http.ResponseWriter, r *http.Request, authorization []string) context.Context {
 	client := &peer.Peer{}
 	if addr, err := netip.ParseAddrPort(r.RemoteAddr); err == nil {
 		client.Addr = net.TCPAddrFromAddrPort(addr)
@@ -33,10 +33,10 @@ func (s *Server) withCredentials(ctx context.Context, w http.ResponseWriter, r *
 	switch {
 	case authn.Unauthenticated(r.TLS):
 		w.Header().Set("Connection", "close")
-		setBodyTimeout(w, r, min(unauthenticatedBodyTimeout, s.cfg.Limits.RequestTimeout))
+		setBodyTimeout(w, r, min(unauthenticatedBodyTimeout, e.s.cfg.Limits.RequestTimeout))
 		client.AuthInfo = &authn.Probation{TLSInfo: credentials.TLSInfo{State: *r.TLS}, Lift: func() {
 			w.Header().Del("Connection")
-			setBodyTimeout(w, r, s.cfg.Limits.RequestTimeout)
+			setBodyTimeout(w, r, e.s.cfg.Limits.RequestTimeout)
 		}}
 	case r.TLS != nil:
 		client.AuthInfo = credentials.TLSInfo{State: *r.TLS}
@@ -55,15 +55,11 @@ func setBodyTimeout(w http.ResponseWriter, r *http.Request, timeout time.Duratio
 	}
 }
 
-// checkCredentials rejects a request with a token in its URL. It also rejects a request from a TLS
-// client with neither a certificate nor an Authorization header, unless its route is public.
-func (h *httpHandler) checkCredentials(w http.ResponseWriter, r *http.Request) error {
-	if err := authn.CheckURL(r.URL); err != nil {
-		h.s.failures.Count(r.Context(), authn.ReasonURL)
-		return err
-	}
-	switch {
-	case !authn.Unauthenticated(r.TLS) || r.URL.Path == "/healthz" || r.URL.Path == "/readyz" || h.isPage(r):
+// requireCredential rejects a request from a TLS client with neither a certificate nor an
+// Authorization header, unless its route is public.
+func (h *httpHandler) requireCredential(x httpExchange) error {
+	switch w, r := x.conn, x.r; {
+	case !authn.Unauthenticated(r.TLS) || isHealthPath(r.URL.Path) || h.isPage(r):
 	case h.isPublic(r):
 		if r.ContentLength > unauthenticatedBody {
 			return fault.Oversized("", "a request without credentials", int(r.ContentLength), unauthenticatedBody)

@@ -15,19 +15,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/authn"
-	"supercluster/api/core"
 	"supercluster/api/etcd"
 	"supercluster/api/etcd/gateway"
-	"supercluster/api/origin"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
-	"supercluster/registry/access"
 )
 
 // etcdHandler serves the JSON gateway and the probes of the etcd listener.
 type etcdHandler struct {
 	s      *Server
-	guard  *origin.Guard
 	routes gateway.Routes
 	probes *etcd.Probes
 	// headers holds the rules by which headers become metadata.
@@ -36,44 +32,61 @@ type etcdHandler struct {
 
 func (s *Server) newEtcdHandler() http.Handler {
 	h := &etcdHandler{
-		s: s, guard: s.newGuard(), routes: gateway.Routes{}, headers: runtime.NewServeMux(),
+		s: s, routes: gateway.Routes{}, headers: runtime.NewServeMux(),
 		probes: s.etcd.api.Probes(func() bool { return len(s.notReady()) == 0 }),
 	}
 	for method := range s.etcd.rows {
 		h.routes.Add(method)
 	}
-	return h
+	return &entry{
+		s: s, protocol: protocolEtcd, inspect: h.inspect, exempt: h.serveWithoutMethod, serve: h.serve,
+		reject: func(x httpExchange, err error) { rejectEtcd(x.w, status.ToGRPC(err)) }, // with its reason, for which etcd has no error
+	}
 }
 
-func (h *etcdHandler) ServeHTTP(conn http.ResponseWriter, r *http.Request) {
-	call := &httpCall{requestID: cleanRequestID(r.Header.Get(requestIDHeader)), header: r.Header, etcd: true}
-	if call.requestID == "" {
-		call.requestID = core.MintRequestID()
+// inspect leaves the token to serve, which turns the headers into metadata.
+func (h *etcdHandler) inspect(r *http.Request) inspection {
+	in := inspection{url: r.URL, header: r.Header}
+	if len(r.Header.Values("Origin")) > 0 { // browsers send it with every POST, and this port serves no pages
+		in.foreign = fault.New(fault.Denied, "web pages may not call the etcd API")
+	} else if r.TLS == nil { // with TLS, the certificate already rules out a foreign host name
+		_, in.foreign = h.s.guard.Check(r)
 	}
-	header := conn.Header()
-	header.Set("X-Request-Id", call.requestID)
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Cross-Origin-Resource-Policy", "same-origin")
-	w := newDeadlineWriter(conn, h.s.cfg.Limits.RequestTimeout)
-	ctx, cancel := context.WithCancel(h.s.withCredentials(context.WithValue(r.Context(), httpCallKey{}, call), conn, r, nil))
+	return in
+}
+
+// serveWithoutMethod answers the probes, and requests that match no route.
+func (h *etcdHandler) serveWithoutMethod(x httpExchange) (served bool) {
+	if h.probes.Serves(x.r.URL.Path) {
+		h.probes.ServeHTTP(x.w, x.r)
+		return true
+	}
+	_, found := h.routes.Find(x.w, x.r)
+	return !found
+}
+
+func rejectEtcd(w http.ResponseWriter, err error) {
+	w.Header().Set("Connection", "close") // the response does not wait for the body
+	gateway.WriteError(w, err)
+}
+
+func (h *etcdHandler) serve(ctx context.Context, x httpExchange) {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if h.probes.Serves(r.URL.Path) {
-		h.probes.ServeHTTP(w, r)
-		return
+	w, r, call := x.w, x.r, x.call
+	route, _ := h.routes.Find(w, r)
+	ctx, err := runtime.AnnotateIncomingContext(ctx, h.headers, r, route.Method)
+	if err == nil && authn.Unauthenticated(r.TLS) {
+		md, _ := metadata.FromIncomingContext(ctx)
+		err = h.s.requireEtcdCredential(ctx, route.Method, md)
 	}
-	route, ok := h.routes.Find(w, r)
-	if !ok {
-		return
-	}
-	ctx, err := h.accept(ctx, r, route.Method, call.requestID)
 	if err != nil {
-		header.Set("Connection", "close") // the response does not wait for the body
-		gateway.WriteError(w, err)
+		rejectEtcd(w, err)
 		return
 	}
 	row := h.s.etcd.rows[route.Method]
 	if route.Streams() { // its handler bounds each write
-		stream := &etcdStream{Call: gateway.NewCall(conn, r, route, row.MaxBytes), ctx: ctx}
+		stream := &etcdStream{Call: gateway.NewCall(x.conn, r, route, row.MaxBytes), ctx: ctx}
 		err := h.s.serveStream(row, stream, call, h.s.etcd.streams[route.Method])
 		if err != nil && call.identified {
 			stream.Discard()
@@ -100,29 +113,6 @@ func (h *etcdHandler) ServeHTTP(conn http.ResponseWriter, r *http.Request) {
 
 // errEtcdMessageSize is gRPC's rejection of a message, which etcd's gateway passes on.
 var errEtcdMessageSize = grpcstatus.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d)", maxEtcdMessage)
-
-// accept makes the checks that need no body, and returns the context of the call. Its error is for the client.
-func (h *etcdHandler) accept(ctx context.Context, r *http.Request, method, requestID string) (context.Context, error) {
-	err := authn.CheckURL(r.URL)
-	switch {
-	case err != nil:
-		h.s.failures.Count(ctx, authn.ReasonURL)
-	case len(r.Header.Values("Origin")) > 0: // browsers send it with every POST, and this port serves no pages
-		err = fault.New(fault.Denied, "web pages may not call the etcd API")
-	case r.TLS == nil: // with TLS, the certificate already rules out a foreign host name
-		_, err = h.guard.Check(r)
-	}
-	if err != nil {
-		h.s.auditHTTP(ctx, r, requestID, access.Principal{}, err)
-		return nil, status.ToGRPC(err) // with its reason, for which etcd has no error
-	}
-	ctx, err = runtime.AnnotateIncomingContext(ctx, h.headers, r, method)
-	if err != nil || !authn.Unauthenticated(r.TLS) {
-		return ctx, err
-	}
-	md, _ := metadata.FromIncomingContext(ctx)
-	return ctx, h.s.requireEtcdCredential(ctx, method, md)
-}
 
 // receiveJSON reads the next message of a call. Like the codec, it leaves a bad one to the chain.
 func receiveJSON(call *gateway.Call, e *envelope) error {

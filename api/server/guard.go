@@ -22,9 +22,9 @@ func RefuseForeign(next http.Handler) http.Handler {
 	})
 }
 
-func (s *Server) newGuard() *origin.Guard {
-	return origin.NewGuard(origin.Config{Hosts: s.cfg.Hosts, Names: s.cfg.Names, OFREP: s.cfg.OFREPOrigins, Members: func() (members []origin.Member) {
-		for _, n := range s.cfg.Region.Nodes() {
+func newGuard(cfg *Config) *origin.Guard {
+	return origin.NewGuard(origin.Config{Hosts: cfg.Hosts, Names: cfg.Names, OFREP: cfg.OFREPOrigins, Members: func() (members []origin.Member) {
+		for _, n := range cfg.Region.Nodes() {
 			members = append(members, origin.Member{Address: n.HTTPAddress(), Self: n.Self})
 		}
 		return members
@@ -34,16 +34,23 @@ func (s *Server) newGuard() *origin.Guard {
 // isPage reports whether the web UI handles a request.
 func (h *httpHandler) isPage(r *http.Request) bool { return h.pages != nil && ui.Serves(r.URL.Path) }
 
-// checkOrigin rejects a request for a foreign host or from a foreign page. For a page of another
-// member, or one that may use OFREP, it returns the origin.
-func (h *httpHandler) checkOrigin(r *http.Request) (member string, err error) {
-	if h.isPage(r) {
-		return h.guard.CheckPage(r)
+func isHealthPath(path string) bool { return path == "/healthz" || path == "/readyz" }
+
+// inspect accepts the pages of other members, and those that may use OFREP. Health checks may use any host name.
+func (h *httpHandler) inspect(r *http.Request) inspection {
+	in := inspection{url: r.URL, header: r.Header, authorization: r.Header["Authorization"]}
+	switch {
+	case h.isPage(r):
+		in.member, in.foreign = h.s.guard.CheckPage(r)
+	case ofrep.Serves(r.URL.Path):
+		in.member, in.foreign = h.s.guard.CheckOFREP(r)
+	case isHealthPath(r.URL.Path):
+		in.member, _ = h.s.guard.Check(r)
+	default:
+		in.member, in.foreign = h.s.guard.Check(r)
 	}
-	if ofrep.Serves(r.URL.Path) {
-		return h.guard.CheckOFREP(r)
-	}
-	return h.guard.Check(r)
+	in.ignoreCertificate = in.member != ""
+	return in
 }
 
 // withoutCertificate returns a request without its client certificate. A browser presents the

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/api/authn"
-	"supercluster/api/compress"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
 	"supercluster/api/gen"
@@ -32,7 +30,7 @@ const (
 // httpHandler is the one handler of the HTTP listener.
 type httpHandler struct {
 	s       *Server
-	guard   *origin.Guard
+	entry   entry
 	pages   http.Handler // nil if the web UI is disabled
 	gateway http.Handler
 	ofrep   http.Handler
@@ -45,76 +43,58 @@ func (s *Server) newHTTP() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := &httpHandler{s: s, guard: s.newGuard(), gateway: gateway, ofrep: s.newOFREP(), routes: s.rowsByRoute()}
+	h := &httpHandler{s: s, gateway: gateway, ofrep: s.newOFREP(), routes: s.rowsByRoute()}
 	h.lookup = s.newLookup()
+	h.entry = entry{
+		s: s, protocol: protocolNative, warning: "rejected an HTTP request",
+		inspect: h.inspect, exempt: h.serveBrowser, require: h.requireCredential, serve: h.route,
+		reject: func(x httpExchange, err error) { writeError(x.w, x.r, err, x.call.requestID) },
+	}
 	if s.cfg.UI {
-		h.pages = ui.New(ui.Config{Dir: s.cfg.UIDir, Region: s.cfg.RegionName, Node: s.cfg.Node, Servers: h.guard.Others})
+		h.pages = ui.New(ui.Config{Dir: s.cfg.UIDir, Region: s.cfg.RegionName, Node: s.cfg.Node, Servers: s.guard.Others})
 	}
 	return h, nil
 }
 
-// ServeHTTP guards, names and bounds a request, then routes it. Routing is by hand: a ServeMux would redirect
+// ServeHTTP passes a request to the entry of its API. Routing is by hand: a ServeMux would redirect
 // paths with dots, and a config entry's name must arrive as it was sent to be refused.
 func (h *httpHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, endpoint.Prefix) || strings.HasPrefix(r.URL.Path, "/"+endpoint.Prefix) {
 		h.serveConsul(w, r)
 		return
 	}
-	id := cleanRequestID(r.Header.Get(requestIDHeader))
-	if id == "" {
-		id = core.MintRequestID()
-	}
-	header := w.Header()
-	header.Set("X-Request-Id", id)
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Cross-Origin-Resource-Policy", "same-origin")
-	header.Set("Vary", "Origin")
-	conn, plain := w, compress.NewWriter(w, r)
-	defer plain.Close()
-	w = newDeadlineWriter(plain, h.s.cfg.Limits.RequestTimeout)
+	w.Header().Set("Vary", "Origin")
 	if ofrep.Serves(r.URL.Path) {
 		r = ofrep.WithAPIKey(r)
 	}
-	member, foreign := h.checkOrigin(r)
-	if member != "" {
-		r = withoutCertificate(r)
-	}
-	ctx := h.s.withCredentials(r.Context(), conn, r, r.Header.Values(authn.Authorization))
-	if member != "" && origin.Allow(w, r, member) {
-		return
-	}
-	if foreign == nil && h.isPage(r) {
-		h.pages.ServeHTTP(w, r)
-		return
-	}
-	if err := h.checkCredentials(conn, r); err != nil {
-		h.s.auditHTTP(ctx, r, id, access.Principal{}, err)
-		writeError(w, r, err, id)
-		return
-	}
-	switch {
-	case r.URL.Path == "/healthz":
-		writeJSON(w, http.StatusOK, map[string]string{"status": "alive"})
-	case r.URL.Path == "/readyz":
-		h.readyz(w, r)
-	case foreign != nil:
-		h.s.log.Warn("rejected an HTTP request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", id, "error", foreign)
-		h.s.auditHTTP(ctx, r, id, access.Principal{}, foreign)
-		writeError(w, r, foreign, id)
-	default:
-		r.Body = http.MaxBytesReader(conn, r.Body, maxBody)
-		h.route(ctx, w, plain, r, id)
-	}
+	h.entry.ServeHTTP(w, r)
 }
 
-// route serves a request that has passed the guard. Streams write to plain, which sets no deadlines.
-func (h *httpHandler) route(ctx context.Context, w http.ResponseWriter, plain *compress.Writer, r *http.Request, id string) {
-	call := &httpCall{requestID: id, header: r.Header}
+// serveBrowser answers preflight requests and serves the files of the web UI.
+func (h *httpHandler) serveBrowser(x httpExchange) (served bool) {
+	if x.member != "" && origin.Allow(x.w, x.r, x.member) {
+		return true
+	}
+	if served = x.foreign == nil && h.isPage(x.r); served {
+		h.pages.ServeHTTP(x.w, x.r)
+	}
+	return served
+}
+
+// route serves a request that has passed the checks.
+func (h *httpHandler) route(ctx context.Context, x httpExchange) {
+	if !isHealthPath(x.r.URL.Path) {
+		x.r.Body = http.MaxBytesReader(x.conn, x.r.Body, maxBody)
+	}
+	w, plain, r, call, id := x.w, x.compressed, x.r.WithContext(ctx), x.call, x.call.requestID
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		call.writeQuery = r.URL.RawQuery
 	}
-	r = r.WithContext(context.WithValue(ctx, httpCallKey{}, call))
 	switch path := r.URL.Path; {
+	case path == "/healthz":
+		writeJSON(w, http.StatusOK, map[string]string{"status": "alive"})
+	case path == "/readyz":
+		h.readyz(w, r)
 	case path == "/openapi.yaml" || path == "/api/v1/openapi.yaml":
 		h.guarded(w, r, id, access.KindSelf, http.HandlerFunc(openAPI))
 	case path == "/metrics" && h.s.cfg.Metrics != nil:
@@ -154,7 +134,7 @@ func (h *httpHandler) guarded(w http.ResponseWriter, r *http.Request, id string,
 		err = (&core.Caller{Principal: p}).Decide(access.Request{Verb: access.VerbGet, Kind: kind, Name: r.URL.Path})
 	}
 	if err != nil {
-		h.s.auditHTTP(r.Context(), r, id, p, err)
+		h.entry.audit(r.Context(), r, id, p, err)
 		writeError(w, r, err, id)
 		return
 	}

@@ -25,6 +25,7 @@ import (
 	"supercluster/api/kv"
 	"supercluster/api/mesh"
 	"supercluster/api/native"
+	"supercluster/api/origin"
 	"supercluster/api/secrets"
 	"supercluster/api/sso"
 	"supercluster/api/streams"
@@ -171,6 +172,7 @@ type Server struct {
 	consul  *consulHandler // nil if the Consul API is disabled
 	missing []string       // registered methods without a row
 	http    http.Handler
+	guard   *origin.Guard
 	// connections are those of the gRPC listener.
 	connections *connections.Table
 	// httpConnections counts the connections of the HTTP, Vault and etcd listeners.
@@ -199,6 +201,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, log: cfg.Log, connections: cfg.Connections, stopping: make(chan struct{}), methodTable: newMethodTable(),
 	}
+	s.guard = newGuard(&s.cfg)
 	err := s.createAPIs()
 	if err != nil {
 		return nil, err

@@ -8,9 +8,7 @@ import (
 	"net/http"
 
 	"supercluster/api/authn"
-	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/origin"
 	"supercluster/api/sso"
 	"supercluster/api/vault"
 	"supercluster/internal/fault"
@@ -58,13 +56,18 @@ func allowTLS12(c *tls.Config) {
 // vaultHandler is the handler of the Vault listener, and the vault.Gate of its requests.
 type vaultHandler struct {
 	s     *Server
-	guard *origin.Guard
+	entry entry
 	api   *vault.Handler
 }
 
 func (s *Server) newVault(sealed func(context.Context) bool) http.Handler {
 	conn := inProcess{s: s}
-	h := &vaultHandler{s: s, guard: s.newGuard()}
+	h := &vaultHandler{s: s}
+	h.entry = entry{
+		s: s, protocol: protocolVault, warning: "rejected a Vault API request", inspect: h.inspect,
+		reject: func(x httpExchange, err error) { vault.Reject(x.w, err) },
+		serve:  func(ctx context.Context, x httpExchange) { h.api.ServeHTTP(x.w, x.r.WithContext(ctx)) },
+	}
 	h.api = &vault.Handler{
 		Gate: h, Secrets: pb.NewSecretServiceClient(conn), Resources: pb.NewResourceServiceClient(conn), RBAC: pb.NewRBACServiceClient(conn),
 		Revoke: func(ctx context.Context) error {
@@ -81,53 +84,24 @@ func (s *Server) newVault(sealed func(context.Context) bool) http.Handler {
 }
 
 func (h *vaultHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	call := &httpCall{requestID: cleanRequestID(r.Header.Get(requestIDHeader)), vault: true}
-	if call.requestID == "" {
-		call.requestID = core.MintRequestID()
-	}
-	if h.s.cfg.Tracer != nil { // the conditions and other headers of the native API do not apply
-		call.header = http.Header{"Traceparent": r.Header["Traceparent"], "Tracestate": r.Header["Tracestate"]}
-	}
-	header := w.Header()
-	header.Set("X-Request-Id", call.requestID)
-	header.Set("Cache-Control", "no-store")
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Cross-Origin-Resource-Policy", "same-origin")
-	var authorization []string
-	authorization, call.unauthenticated = h.authorization(r)
-	// Only a token authenticates: neither a client certificate nor a loopback address does.
-	ctx := h.s.withCredentials(context.WithValue(r.Context(), httpCallKey{}, call), w, withoutCertificate(r), authorization)
-	if call.unauthenticated != nil {
-		setBodyTimeout(w, r, 0) // the response does not wait for the body
-	}
-	w = newDeadlineWriter(w, h.s.cfg.Limits.RequestTimeout)
-	err := authn.CheckURL(r.URL)
-	if err != nil {
-		h.s.failures.Count(ctx, authn.ReasonURL)
-	} else if _, err = h.guard.Check(r); err != nil {
-		h.s.log.Warn("rejected a Vault API request", "host", r.Host, "origin", r.Header.Get("Origin"), "request_id", call.requestID, "error", err)
-	}
-	if err != nil {
-		h.s.auditHTTP(ctx, r, call.requestID, access.Principal{}, err)
-		vault.Reject(w, err)
-		return
-	}
-	h.api.ServeHTTP(w, r.WithContext(ctx))
+	w.Header().Set("Cache-Control", "no-store")
+	h.entry.ServeHTTP(w, r)
 }
 
-// authorization returns the Authorization header that stands for the token of a request. There is none
-// for the token of `dev`, where a call without credentials has full access.
-func (h *vaultHandler) authorization(r *http.Request) ([]string, error) {
+// inspect requires a token: neither a client certificate nor a loopback address authenticates. The token
+// of `dev` becomes a call without credentials, which has full access there.
+func (h *vaultHandler) inspect(r *http.Request) inspection {
+	in := inspection{url: r.URL, ignoreCertificate: true}
+	_, in.foreign = h.s.guard.Check(r)
 	switch token, err := vault.Token(r.Header); {
 	case err != nil:
-		return nil, err
+		in.unauthenticated = err
 	case token == "":
-		return nil, fault.New(fault.Unauthenticated, "missing client token").WithHint("set VAULT_TOKEN, or send the header X-Vault-Token")
-	case token == DevVaultToken && h.s.cfg.Dev:
-		return nil, nil
-	default:
-		return []string{"Bearer " + token}, nil
+		in.unauthenticated = fault.New(fault.Unauthenticated, "missing client token").WithHint("set VAULT_TOKEN, or send the header X-Vault-Token")
+	case token != DevVaultToken || !h.s.cfg.Dev:
+		in.authorization = []string{"Bearer " + token}
 	}
+	return in
 }
 
 func (h *vaultHandler) Authenticate(r *http.Request) (p access.Principal, err error) {
@@ -142,7 +116,7 @@ func (h *vaultHandler) Authenticate(r *http.Request) (p access.Principal, err er
 		p, err = h.s.cfg.Principal(ctx)
 	}
 	if err != nil {
-		h.s.auditHTTP(ctx, r, call.requestID, p, err)
+		h.entry.audit(ctx, r, call.requestID, p, err)
 	}
 	return p, err
 }
