@@ -1,12 +1,10 @@
 package registry
 
 import (
-	"cmp"
 	"reflect"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -15,25 +13,34 @@ import (
 
 // eventField describes one field of the oneof Event.value.
 type eventField struct {
-	message protoreflect.MessageType
+	message reflect.Type
 	wrapper reflect.Type // the generated struct, such as pb.Event_Instance
 }
 
 // eventFields holds the field for each kind of record, or the zero value if watches do not show
-// the kind.
-var eventFields = findEventFields()
+// the kind. The wrappers are listed because reading them from the descriptor of Event would load the
+// descriptors of most messages at startup.
+var eventFields = findEventFields(
+	(*pb.Event_Access)(nil), (*pb.Event_BackupSchedule)(nil), (*pb.Event_Binding)(nil), (*pb.Event_Certificate)(nil), (*pb.Event_Check)(nil),
+	(*pb.Event_CheckStatus)(nil), (*pb.Event_Config)(nil), (*pb.Event_Consumer)(nil), (*pb.Event_Discovery)(nil), (*pb.Event_Fault)(nil),
+	(*pb.Event_Flag)(nil), (*pb.Event_Gateway)(nil), (*pb.Event_Instance)(nil), (*pb.Event_Intention)(nil), (*pb.Event_Limit)(nil),
+	(*pb.Event_Mesh)(nil), (*pb.Event_NamespaceRecord)(nil), (*pb.Event_Node)(nil), (*pb.Event_Placement)(nil), (*pb.Event_Resilience)(nil),
+	(*pb.Event_Role)(nil), (*pb.Event_Route)(nil), (*pb.Event_Schema)(nil), (*pb.Event_Secret)(nil), (*pb.Event_Service)(nil),
+	(*pb.Event_Summary)(nil), (*pb.Event_Telemetry)(nil), (*pb.Event_TenantRecord)(nil), (*pb.Event_Transform)(nil), (*pb.Event_Waf)(nil),
+	(*pb.Event_Webhook)(nil),
+)
 
 // findEventFields matches kinds and fields by name: KIND_CHECK_STATUS uses check_status. If Event
 // already uses the name for something else, as with tenant, the field has the suffix _record.
-func findEventFields() (byKind [len(kinds)]eventField) {
-	e := &pb.Event{}
-	fields := e.ProtoReflect().Descriptor().Oneofs().ByName("value").Fields()
+func findEventFields(wrappers ...any) (byKind [len(kinds)]eventField) {
+	byName := make(map[string]eventField, len(wrappers))
+	for _, w := range wrappers {
+		wrapper := reflect.TypeOf(w).Elem()
+		field := wrapper.Field(0)
+		byName["KIND"+strings.ToUpper(strings.TrimSuffix(field.Name, "Record"))] = eventField{field.Type.Elem(), wrapper}
+	}
 	for k := range kinds {
-		name := protoreflect.Name(strings.ToLower(strings.TrimPrefix(kinds[k].Watch.Kind.String(), "KIND_")))
-		if field := cmp.Or(fields.ByName(name), fields.ByName(name+"_record")); field != nil {
-			message := e.ProtoReflect().Mutable(field).Message().Type()
-			byKind[k] = eventField{message, reflect.TypeOf(e.Value).Elem()}
-		}
+		byKind[k] = byName[strings.ReplaceAll(pb.Kind_name[int32(kinds[k].Watch.Kind)], "_", "")]
 	}
 	return byKind
 }
@@ -62,7 +69,7 @@ func FillEvent(e *pb.Event, in NamespaceKey, r *record.Record) error {
 			return nil
 		}
 	}
-	m := field.message.New().Interface()
+	m := reflect.New(field.message).Interface().(proto.Message)
 	field.set(e, m)
 	if err := proto.Unmarshal(r.Value, m); err != nil {
 		return fault.Wrap(fault.Corrupt, err, "cannot decode the stored %s %q", e.GetKind(), r.Key.Name)

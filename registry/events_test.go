@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -59,6 +60,25 @@ func TestFillEvent(t *testing.T) {
 		r.Value = []byte{0xff}
 		if err := FillEvent(&pb.Event{}, NamespaceOf("", ""), r); !fault.Is(err, fault.Corrupt) {
 			t.Errorf("%s with a corrupt value: %v", c.kind.Name(), err)
+		}
+	}
+}
+
+func TestEventFields_MatchTheDescriptor(t *testing.T) {
+	for _, k := range record.Kinds() {
+		watched, e := KindOf(k).Watch.Kind, &pb.Event{}
+		if watched == pb.Kind_KIND_UNSPECIFIED {
+			continue
+		}
+		if eventFields[k].wrapper == nil {
+			t.Fatalf("add the wrapper of %s to eventFields", watched)
+		}
+		if err := FillEvent(e, NamespaceOf("", ""), &record.Record{Key: record.Key{Kind: k, Name: "a"}}); err != nil {
+			t.Fatal(err)
+		}
+		name := e.ProtoReflect().WhichOneof(e.ProtoReflect().Descriptor().Oneofs().ByName("value")).Name()
+		if "KIND_"+strings.ToUpper(strings.TrimSuffix(string(name), "_record")) != watched.String() {
+			t.Errorf("%s uses the field %s", watched, name)
 		}
 	}
 }

@@ -22,9 +22,10 @@ import (
 // MaxPasswordCost bounds the cost of bcrypt hashes. At 12 each attempt of a stranger takes a core a quarter of a second.
 const MaxPasswordCost = 12
 
+// Lengths are checked separately, because counted repetitions are slow to compile at startup.
 var (
-	keyHashForm      = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
-	passwordHashForm = regexp.MustCompile(`^\$2[aby]\$([0-9]{2})\$[./A-Za-z0-9]{53}$`)
+	keyHashForm      = regexp.MustCompile(`^sha256:[0-9a-f]+$`)
+	passwordHashForm = regexp.MustCompile(`^\$2[aby]\$([0-9]{2})\$([./A-Za-z0-9]+)$`)
 )
 
 // ConsumerView is a consumer as the view shows it.
@@ -89,7 +90,7 @@ func normalConsumer(m *pb.Consumer) error {
 	}
 	const field, hint = "consumer.password_hash", "create a hash with `supercluster consumer password` or `htpasswd -nB`"
 	parts := passwordHashForm.FindStringSubmatch(m.GetPasswordHash())
-	if parts == nil {
+	if parts == nil || len(parts[2]) != 53 {
 		return fault.Field(field, "is not a valid bcrypt hash or apr1 hash").WithHint(hint)
 	}
 	if cost, _ := strconv.Atoi(parts[1]); cost < 4 || cost > MaxPasswordCost {
@@ -100,7 +101,7 @@ func normalConsumer(m *pb.Consumer) error {
 
 func checkConsumerKey(field string, k *pb.ConsumerKey, before []*pb.ConsumerKey) error {
 	switch {
-	case !keyHashForm.MatchString(k.GetHash()):
+	case len(k.GetHash()) != len("sha256:")+64 || !keyHashForm.MatchString(k.GetHash()):
 		return fault.Field(field+".hash", "must be `sha256:` followed by 64 lowercase hex digits").
 			WithHint("create a key with `supercluster consumer key add`, or hash an existing key with `printf %%s KEY | sha256sum`")
 	case k.GetHash() == HashKey(""):

@@ -47,9 +47,8 @@ var (
 		"peer_ip", "protocol", "proxy_hostname", Query, "request_id", "scheme", "time", "tls_cipher", "tls_server_name", "tls_version", "uri",
 	}
 	responseNames = []string{"cache_status", "upstream_address"}
-	headerKey     = regexp.MustCompile(`^[a-z0-9._-]{1,128}$`)
-	// Envoy limits the size of the expression that finds a cookie or a query parameter.
-	valueKey = regexp.MustCompile(`^[A-Za-z0-9._~\[\]-]{1,64}$`)
+	headerKey     = regexp.MustCompile(`^[a-z0-9._-]+$`)
+	valueKey      = regexp.MustCompile(`^[A-Za-z0-9._~\[\]-]+$`)
 )
 
 // Variable is a value that the proxy supplies for each request.
@@ -136,7 +135,7 @@ func parseVariable(s string) (Variable, error) {
 	case !keyed && (slices.Contains(requestNames, name) || slices.Contains(responseNames, name)):
 		return Variable{Name: name}, nil
 	case name == Header || name == ResponseHeader || name == OriginalHeader:
-		if key = strings.ToLower(key); !headerKey.MatchString(key) {
+		if key = strings.ToLower(key); len(key) > 128 || !headerKey.MatchString(key) {
 			return Variable{}, fmt.Errorf("has the variable %s, which needs a header name of up to 128 letters, digits and `-_.`, as in `%s.x-user`", valid.Quote(s), name)
 		}
 		if strings.HasPrefix(key, ScratchHeaderPrefix) {
@@ -146,7 +145,8 @@ func parseVariable(s string) (Variable, error) {
 			return Variable{Name: "authority"}, nil
 		}
 	case name == Cookie || name == Query || name == OriginalCookie:
-		if !valueKey.MatchString(key) {
+		// Envoy limits the size of the expression that finds a cookie or a query parameter.
+		if len(key) > 64 || !valueKey.MatchString(key) {
 			return Variable{}, fmt.Errorf("has the variable %s, which needs a name of up to 64 letters, digits and `-_.~[]`, as in `%s.id`", valid.Quote(s), name)
 		}
 	default:
