@@ -104,7 +104,7 @@ func (v *View) prepareRegistration(in *pb.Instance, origin *pb.InstanceOrigin) (
 	if origin == nil {
 		now.Origin = was.keptOrigin(in)
 	}
-	if err := cmp.Or(v.checkSidecarPort(key.Service, was, now), v.checkProxyless(key.Service, was, now)); err != nil {
+	if err := cmp.Or(checkSidecarPort(v, key.Service, was, now), checkProxyless(v, key.Service, was, now)); err != nil {
 		return nil, err
 	}
 	if _, on := was.Maintenance(); on && hasCheck(now.GetChecks(), consulname.MaintenanceCheck) {

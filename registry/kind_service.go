@@ -65,7 +65,7 @@ func definedAsSidecarPort(s *pb.Service, in *pb.Instance) *pb.Port {
 
 // checkSidecarPort rejects a sidecar port that the service's definition or another instance uses. It
 // looks only at one namespace, so that no namespace can block or discover the addresses of another.
-func (v *View) checkSidecarPort(k ServiceKey, was *InstanceView, in *pb.Instance) error {
+func checkSidecarPort(v *View, k ServiceKey, was *InstanceView, in *pb.Instance) error {
 	const field = "instance.sidecar_port"
 	port := in.GetSidecarPort()
 	if port == 0 {
@@ -90,7 +90,7 @@ func (v *View) checkSidecarPort(k ServiceKey, was *InstanceView, in *pb.Instance
 
 // checkProxyless rejects a new proxyless instance of a service whose protocol rules out gRPC. One that is
 // registered already may register again, so that a wrong definition does not remove it.
-func (v *View) checkProxyless(k ServiceKey, was *InstanceView, in *pb.Instance) error {
+func checkProxyless(v *View, k ServiceKey, was *InstanceView, in *pb.Instance) error {
 	s, ok := v.Service(k)
 	if !ok || !in.GetProxyless() || was != nil && was.Instance.GetProxyless() {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
@@ -51,7 +52,7 @@ func misfits(c config.Server, id *tlsfiles.Identity, now time.Time) (certain, li
 
 // loadIdentity reads the files of identity.*; nil when none is named. They hold the first name of
 // the region. Another configured name is accepted if the data directory proves that the files are
-// the right ones, and checkRegionName verifies it when the data can be read.
+// the right ones, and regionNameCheck verifies it when the data can be read.
 func loadIdentity(c config.Server, now time.Time) (*ca.Identity, error) {
 	id, err := readIdentity(c, now)
 	if err != nil || id == nil || id.Name == c.Region {
@@ -92,12 +93,19 @@ func firstName(c config.Server, id *ca.Identity) string {
 	return id.Name
 }
 
-// checkRegionName stops a server that is configured with a name that its region never had.
-func (p *process) checkRegionName(ctx context.Context) error {
-	for p.config.Region != firstName(p.config, p.identity) {
-		known, final := p.hasConfiguredName(ctx)
+// regionNameCheck stops a server that is configured with a name that its region never had.
+type regionNameCheck struct {
+	config     config.Server
+	identity   *ca.Identity
+	region     *region.Region
+	federation *federation.Federation
+}
+
+func (n regionNameCheck) run(ctx context.Context) error {
+	for n.config.Region != firstName(n.config, n.identity) {
+		known, final := n.hasConfiguredName(ctx)
 		if !known && final {
-			return otherRegionName(p.config, p.identity)
+			return otherRegionName(n.config, n.identity)
 		}
 		if known || !lifecycle.Sleep(ctx, time.Second) {
 			break
@@ -109,16 +117,16 @@ func (p *process) checkRegionName(ctx context.Context) error {
 
 // hasConfiguredName reports whether the region has or had the configured name. The result is not
 // final while this node is behind, or while a healing may still bring a rename back.
-func (p *process) hasConfiguredName(ctx context.Context) (known, final bool) {
-	if _, err := p.region.Linearize(ctx); err != nil {
+func (n regionNameCheck) hasConfiguredName(ctx context.Context) (known, final bool) {
+	if _, err := n.region.Linearize(ctx); err != nil {
 		return false, false
 	}
-	status, err := p.federation.Admin().Status(ctx)
+	status, err := n.federation.Admin().Status(ctx)
 	if err != nil {
 		return false, false
 	}
-	doc, _, err := p.federation.Admin().StoredSelf()
-	known = doc.GetName() == p.config.Region || slices.Contains(doc.GetAliases(), p.config.Region)
+	doc, _, err := n.federation.Admin().StoredSelf()
+	known = doc.GetName() == n.config.Region || slices.Contains(doc.GetAliases(), n.config.Region)
 	return known, err == nil && status.GetFence() != pb.Fence_FENCE_HEALING
 }
 

@@ -135,7 +135,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "join progress", Run: p.showProgress},
 		{Name: "region", Run: p.region.Run, Ready: p.region.Ready(), StopWithin: 15 * time.Second},
 		{Name: "live view", Run: p.live.Run, Ready: p.live.Ready()},
-		{Name: "region name", Run: p.checkRegionName},
+		{Name: "region name", Run: regionNameCheck{p.config, p.identity, p.region, p.federation}.run},
 		p.auditPart(),
 		p.keyRingPart(),
 		{Name: "mesh CA", Run: p.mesh.CA.Run, Ready: p.mesh.CA.Ready()},

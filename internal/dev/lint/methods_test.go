@@ -12,9 +12,9 @@ var methodCeilings = []struct {
 }{
 	{"region/state", "machine", 221},
 	{"xds", "session", 77},
-	{"registry", "View", 106},
-	{"api/server", "Server", 95},
-	{"cmd/supercluster", "process", 92},
+	{"registry", "View", 104},
+	{"api/server", "Server", 93},
+	{"cmd/supercluster", "process", 90},
 }
 
 func TestCentralTypes_DoNotGrow(t *testing.T) {
