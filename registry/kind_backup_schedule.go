@@ -32,7 +32,7 @@ const (
 )
 
 // bucketURL has no room for a user, a password or a query, so credentials cannot get into the record.
-var bucketURL = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/?$`)
+const bucketURL = `^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/?$`
 
 func backupScheduleKind() Kind {
 	validate := func(m *pb.BackupSchedule) error {
@@ -47,6 +47,7 @@ func backupScheduleKind() Kind {
 		document[*pb.BackupSchedule]{"ResourceService/PutResource", (*pb.BackupSchedule).GetName, validate, false},
 		Watch{pb.Kind_KIND_BACKUP_SCHEDULE, record.KindBackupSchedule, nil},
 		Resource{valid.Label, normalBackupSchedule, putBackupSchedule, nil, &apart{inRegion, at, "", removeBackupSchedule}},
+		nil,
 	}
 }
 
@@ -66,7 +67,7 @@ func normalBackupSchedule(m proto.Message) (proto.Message, error) {
 // validBackupTarget never repeats the target in an error, since it may contain a password.
 func validBackupTarget(s *pb.BackupSchedule) error {
 	switch {
-	case !path.IsAbs(s.GetTo()) && !bucketURL.MatchString(s.GetTo()):
+	case !path.IsAbs(s.GetTo()) && !regexp.MustCompile(bucketURL).MatchString(s.GetTo()):
 		return fault.Field("backup_schedule.to", "must be an absolute directory path or s3://BUCKET/PREFIX").
 			WithHint("set the S3 endpoint and credentials in each node's environment or in its backup.credentials file")
 	case path.IsAbs(s.GetTo()) && s.GetProfile() != "":

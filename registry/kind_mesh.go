@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/tree"
@@ -62,13 +64,24 @@ func (v *View) IntentionsTo(k ServiceKey) iter.Seq[*IntentionView] {
 }
 
 func intentionKind() Kind {
-	return placedKind[*pb.Intention]{
+	row := placedKind[*pb.Intention]{
 		kind: record.KindIntention, event: pb.Kind_KIND_INTENTION, words: Words{"intention", "intention", "intentions", nil},
 		normal: policy.NormalizeIntention, fits: fitsDestination,
 		view: func(r *RecordView[*pb.Intention], _ NamespaceKey) policyView { return &IntentionView{*r} },
 		// Without a source and an action, it denies every call.
 		salvage: func(part *pb.Intention) *pb.Intention { return &pb.Intention{Destination: part.GetDestination()} },
 	}.row()
+	row.Inbound = &Inbound{intentionPolicies, func(m proto.Message) string { return m.(*pb.Intention).GetDestination() }, true}
+	return row
+}
+
+func intentionPolicies(v *View, in NamespaceKey, name string) (all []*PolicyView) {
+	for i := range v.Intentions(in) {
+		if name == "" || name == i.Message.GetName() {
+			all = append(all, &PolicyView{record.KindIntention, i.target(), &pb.MeshPolicy{Name: i.Message.GetName()}, i.Origin, i.Meta})
+		}
+	}
+	return all
 }
 
 // fitsDestination rejects an intention whose destination cannot enforce it or has too many.
@@ -124,7 +137,12 @@ func tcpField(m *pb.Service) string {
 var meshTargets = []pb.TargetKind{pb.TargetKind_TARGET_KIND_TENANT, pb.TargetKind_TARGET_KIND_NAMESPACE, pb.TargetKind_TARGET_KIND_SERVICE}
 
 func meshKind() Kind {
-	return trafficKind(record.KindMesh, pb.Kind_KIND_MESH, Words{"mesh policy", "mesh policy", "mesh policies", nil}, meshTargets, policy.NormalizeMesh)
+	row := trafficKind(record.KindMesh, pb.Kind_KIND_MESH, Words{"mesh policy", "mesh policy", "mesh policies", nil}, meshTargets, policy.NormalizeMesh)
+	row.Inbound = &Inbound{Policies: func(v *View, in NamespaceKey, name string) []*PolicyView {
+		all := slices.Collect(v.TrafficPolicies(record.KindMesh, in.Tenant, in.Namespace))
+		return slices.DeleteFunc(all, func(p *PolicyView) bool { return name != "" && name != p.Policy.GetName() })
+	}}
+	return row
 }
 
 // MeshSettings are the settings that the mesh policies give a service.

@@ -79,6 +79,7 @@ func (k placedKind[M]) row() Kind {
 		}, k.judges},
 		Watch{k.event, k.kind, shownAs(k.show)},
 		Resource{k.checkName, k.check, k.put, k.show, nil},
+		nil,
 	}
 }
 

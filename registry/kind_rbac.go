@@ -86,6 +86,7 @@ func (k rbacKind[M]) row() Kind {
 		document[M]{"ResourceService/PutResource", title, k.check, false},
 		Watch{k.event, k.kind, shownAs(k.shown)},
 		Resource{valid.Label, k.normal, k.put, k.shown, &apart{inTenant, k.at, "", k.remove}},
+		nil,
 	}
 }
 

@@ -25,6 +25,24 @@ type Kind struct {
 	Document Document // nil: nobody writes the kind in files
 	Watch    Watch
 	Resource Resource
+	Inbound  *Inbound // nil unless the destinations of calls enforce the kind
+}
+
+// Inbound describes a kind that sidecars and gRPC servers enforce on the calls that they receive.
+// Such a kind has no rollouts, and must reach every region that serves its namespace.
+type Inbound struct {
+	// Policies lists the records of a namespace, or only the named one, as policies for their targets. For a
+	// kind that is not a traffic policy, the message has only a name.
+	Policies func(v *View, in NamespaceKey, name string) []*PolicyView
+	// Destination returns the service that a record protects. It is nil for traffic policies, which have a target.
+	Destination func(proto.Message) string
+	// Overlapping is true if the warnings about a record compare it with all others of its destination.
+	Overlapping bool
+}
+
+// InboundKinds lists the kinds that the destinations of calls enforce.
+func InboundKinds() []record.Kind {
+	return slices.DeleteFunc(record.Kinds(), func(k record.Kind) bool { return KindOf(k).Inbound == nil })
 }
 
 // Words are what people read of a kind.
@@ -76,6 +94,7 @@ var kinds = [...]Kind{
 		document[*pb.Tenant]{"TenantService/CreateTenant", (*pb.Tenant).GetName, validTenant, false},
 		Watch{pb.Kind_KIND_TENANT, access.KindTenant, shownAs(showTenant)},
 		Resource{valid.Label, normalTenant, putTenant, showTenant, &apart{inRegion, tenantsAt, "", removeTenant}},
+		nil,
 	},
 	record.KindNamespace: {
 		Words{"namespace", "namespace", "namespaces", nil},
@@ -84,6 +103,7 @@ var kinds = [...]Kind{
 		document[*pb.Namespace]{"TenantService/CreateNamespace", namespaceName, validNamespace, false},
 		Watch{pb.Kind_KIND_NAMESPACE, access.KindNamespace, shownAs(showNamespace)},
 		Resource{valid.Label, normalNamespace, putNamespace, showNamespace, &apart{inTenant, namespacesAt, "", removeNamespace}},
+		nil,
 	},
 	record.KindNode: {
 		Words{"node", "node", "nodes", nil},
@@ -92,6 +112,7 @@ var kinds = [...]Kind{
 		nil,
 		Watch{pb.Kind_KIND_NODE, access.KindCluster, nil},
 		Resource{},
+		nil,
 	},
 	record.KindRegion: {
 		Words{"region", "region", "regions", nil},
@@ -100,6 +121,7 @@ var kinds = [...]Kind{
 		nil,
 		Watch{},
 		Resource{},
+		nil,
 	},
 	record.KindBackupSchedule: backupScheduleKind(),
 	record.KindPlacement: {
@@ -109,22 +131,24 @@ var kinds = [...]Kind{
 		document[*pb.Placement]{"ResourceService/PutResource", placementName, validPlacement, false},
 		Watch{pb.Kind_KIND_PLACEMENT, access.KindPlacement, shownAs(showPlacement)},
 		Resource{placementPrefix, normalPlacement, putPlacement, showPlacement, &apart{NamespaceOf, placementsAt, everyName, removePlacement}},
+		nil,
 	},
-	record.KindInvitation: {Words{"invitation", "invitation", "invitations", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
-	record.KindDropped:    {Words{"dropped record", "dropped record", "dropped records", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
-	record.KindSuperseded: {Words{"superseded record", "superseded record", "superseded records", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
-	record.KindSetting:    {Words{"setting", "setting", "settings", nil}, nil, inPolicy, nil, Watch{}, Resource{}},
+	record.KindInvitation: {Words{"invitation", "invitation", "invitations", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindDropped:    {Words{"dropped record", "dropped record", "dropped records", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindSuperseded: {Words{"superseded record", "superseded record", "superseded records", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindSetting:    {Words{"setting", "setting", "settings", nil}, nil, inPolicy, nil, Watch{}, Resource{}, nil},
 	record.KindToken: {
 		Words{"token", "token", "tokens", nil},
 		[]access.Verb{access.VerbCreate, access.VerbList, access.VerbDelete},
 		inPolicy, nil,
 		Watch{},
 		Resource{},
+		nil,
 	},
 	record.KindRole:      roleKind(),
 	record.KindBinding:   bindingKind(),
-	record.KindAuditHead: {Words{"audit head", "audit head", "audit heads", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
-	record.KindMember:    {Words{"member", "member", "members", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindAuditHead: {Words{"audit head", "audit head", "audit heads", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindMember:    {Words{"member", "member", "members", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindService: {
 		Words{"the definition of service", "service definition", "service definitions", noDefinition},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete, access.VerbDiscover},
@@ -132,6 +156,7 @@ var kinds = [...]Kind{
 		document[*pb.Service]{"RegistryService/PutService", (*pb.Service).GetName, validService, false},
 		Watch{pb.Kind_KIND_SERVICE, access.KindService, nil},
 		Resource{valid.Label, normalServiceResource, putServiceResource, nil, nil},
+		nil,
 	},
 	record.KindInstance: {
 		Words{"instance", "instance", "instances", noInstanceNamed},
@@ -140,6 +165,7 @@ var kinds = [...]Kind{
 		document[*pb.Instance]{"RegistryService/RegisterInstance", instanceTitle, validInstance, false},
 		Watch{pb.Kind_KIND_INSTANCE, access.KindInstance, nil},
 		Resource{},
+		nil,
 	},
 	record.KindCheck: {
 		Words{"check", "check", "checks", nil},
@@ -148,6 +174,7 @@ var kinds = [...]Kind{
 		nil,
 		Watch{pb.Kind_KIND_CHECK, access.KindInstance, nil},
 		Resource{},
+		nil,
 	},
 	record.KindCheckStatus: {
 		Words{"the status of check", "check status", "check statuses", nil},
@@ -156,6 +183,7 @@ var kinds = [...]Kind{
 		nil,
 		Watch{pb.Kind_KIND_CHECK_STATUS, access.KindInstance, nil},
 		Resource{},
+		nil,
 	},
 	record.KindRoute: {
 		Words{"route", "route", "routes", nil},
@@ -164,6 +192,7 @@ var kinds = [...]Kind{
 		document[*pb.Route]{"RegistryService/PutRoute", (*pb.Route).GetName, validRoute, false},
 		Watch{pb.Kind_KIND_ROUTE, access.KindRoute, routeEvent},
 		Resource{valid.Label, normalRouteResource, putRouteResource, showRoute, nil},
+		nil,
 	},
 	record.KindConfig: {
 		Words{"config entry", "config entry", "config entries", nil},
@@ -172,6 +201,7 @@ var kinds = [...]Kind{
 		document[*pb.Config]{"ConfigService/PutConfig", (*pb.Config).GetName, validConfig, false},
 		Watch{pb.Kind_KIND_CONFIG, access.KindConfig, configEvent},
 		Resource{valid.ConfigName, normalConfigResource, putConfigResource, showConfig, nil},
+		nil,
 	},
 	record.KindSchema: placedKind[*pb.Schema]{
 		kind: record.KindSchema, event: pb.Kind_KIND_SCHEMA, words: Words{"schema", "schema", "schemas", nil}, judges: true, normal: format.CheckSchema,
@@ -203,10 +233,11 @@ var kinds = [...]Kind{
 		nil,
 		Watch{pb.Kind_KIND_SUMMARY, access.KindService, nil},
 		Resource{},
+		nil,
 	},
-	record.KindAuthority:     {Words{"key", "key", "keys", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
-	record.KindSecretValue:   {Words{"secret version", "secret version", "secret versions", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
-	record.KindSecretReplica: {Words{"secret replica", "secret replica", "secret replicas", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindAuthority:     {Words{"key", "key", "keys", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindSecretValue:   {Words{"secret version", "secret version", "secret versions", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindSecretReplica: {Words{"secret replica", "secret replica", "secret replicas", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindKV: {
 		Words{"key", "key", "keys", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbWatch, access.VerbDelete, access.VerbAdmin},
@@ -214,8 +245,9 @@ var kinds = [...]Kind{
 		nil,
 		Watch{},
 		Resource{},
+		nil,
 	},
-	record.KindSession: {Words{"session", "session", "sessions", nil}, nil, Shown{}, nil, Watch{}, Resource{}},
+	record.KindSession: {Words{"session", "session", "sessions", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindPreparedQuery: {
 		Words{"prepared query", "prepared query", "prepared queries", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbDelete},
@@ -223,6 +255,7 @@ var kinds = [...]Kind{
 		nil,
 		Watch{},
 		Resource{},
+		nil,
 	},
 	record.KindEvent: {
 		Words{"event", "event", "events", nil},
@@ -231,6 +264,7 @@ var kinds = [...]Kind{
 		nil,
 		Watch{},
 		Resource{},
+		nil,
 	},
 	record.KindRollout: {
 		Words{"the rollout of", "rollout", "rollouts", nil},
@@ -239,6 +273,7 @@ var kinds = [...]Kind{
 		nil,
 		Watch{},
 		Resource{},
+		nil,
 	},
 }
 

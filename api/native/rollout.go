@@ -37,7 +37,7 @@ func rolloutKinds(kind, name string) ([]record.Kind, error) {
 	if k, err := registry.ResourceKind(kind); err == nil && slices.Contains(all, k) {
 		return []record.Kind{k}, nil
 	}
-	if k, _ := registry.ResourceKind(kind); k == record.KindMesh || k == record.KindIntention {
+	if k, _ := registry.ResourceKind(kind); isInbound(k) {
 		return nil, fault.Field("kind", "%q has no rollouts", kind).WithHint("to try a change first, use the action `audit`")
 	}
 	var names []string

@@ -33,7 +33,7 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	if req.GetKind() == "" { // roles that were written before these kinds existed keep working
 		in := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
 		kinds = slices.DeleteFunc(kinds, func(k record.Kind) bool {
-			return (k == record.KindMesh || k == record.KindIntention) && !visibleTo(ctx, access.VerbList, k).all(in.Tenant, in.Namespace)
+			return isInbound(k) && !visibleTo(ctx, access.VerbList, k).all(in.Tenant, in.Namespace)
 		})
 	}
 	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace(), req.GetName()); err != nil {
@@ -136,8 +136,9 @@ func (p proxyService) statusOf(ctx context.Context, v *registry.View, r registry
 	if r.Policy != nil {
 		out.State, out.Conflicts = ir.PolicyState(v, time.Now(), r.Policy)
 	}
-	if m, ok := r.Message.(*pb.Intention); ok {
-		if _, there := v.Service(r.Service(m.GetDestination())); !there {
+	inbound := registry.KindOf(r.Kind).Inbound
+	if inbound != nil && inbound.Destination != nil {
+		if _, there := v.Service(r.Service(inbound.Destination(r.Message))); !there {
 			out.State = pb.TrafficState_TRAFFIC_STATE_TARGET_MISSING
 		}
 	}
@@ -147,7 +148,7 @@ func (p proxyService) statusOf(ctx context.Context, v *registry.View, r registry
 			out.State = pb.TrafficState_TRAFFIC_STATE_ROLLING_OUT
 		}
 	}
-	if alone || r.Kind != record.KindRoute && r.Kind != record.KindIntention {
+	if alone || r.Kind != record.KindRoute && (inbound == nil || !inbound.Overlapping) {
 		out.Warnings = p.api.warningsOf(ctx, v, registry.ResourceOf(r.Kind, r.Message))
 	}
 	return out
@@ -232,7 +233,7 @@ func (p proxyService) countUnconfirmed(ctx context.Context, v *registry.View, al
 func enforcers(v *registry.View, all []*pb.TrafficStatus) map[*pb.TrafficStatus][]*registry.InstanceView {
 	asked := map[registry.Ref]*pb.TrafficStatus{}
 	for _, x := range all {
-		if kind := record.KindNamed(x.GetKind()); kind == record.KindIntention || kind == record.KindMesh {
+		if kind := record.KindNamed(x.GetKind()); isInbound(kind) {
 			asked[registry.RefTo(kind, x.GetTenant(), x.GetNamespace(), x.GetName())] = x
 		}
 	}

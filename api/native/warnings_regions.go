@@ -64,13 +64,12 @@ func (api *API) regionWarnings(v *registry.View, answer *pb.Resource) []string {
 		x := api.exportsOf(v, ref.Tenant)
 		return x.said(append(x.ofPlacement(ref.Namespace), x.beforeIntentions(ref.Namespace, answer.GetPlacement().GetHome())...))
 	}
-	if answer.GetIntention() != nil {
-		x := api.exportsOf(v, ref.Tenant)
-		return x.said(x.notEnforced(ref.Namespace, ref.Name))
-	}
-	if m := answer.GetIntention(); m != nil {
-		x := api.exportsOf(v, ref.Tenant)
-		return x.said(x.notSent([]*registry.PolicyView{asGuard(m, nil)}))
+	if isInbound(ref.Kind) {
+		x, all := api.exportsOf(v, ref.Tenant), []string(nil)
+		if m, ok := registry.ResourceRecord(answer).(registry.TrafficPolicy); ok && m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT {
+			all = x.withoutTenants(x.tenantInbound(), x.federated...)
+		}
+		return x.said(append(all, x.notEnforced(ref.Namespace, ref.Name)...))
 	}
 	switch m := registry.ResourceRecord(answer).(type) {
 	case *pb.Secret:
@@ -80,14 +79,8 @@ func (api *API) regionWarnings(v *registry.View, answer *pb.Resource) []string {
 			x := api.exportsOf(v, ref.Tenant)
 			return x.said(x.withoutTenants(guards, ref.Namespace))
 		}
-	case *pb.MeshPolicy:
-		x, all := api.exportsOf(v, ref.Tenant), []string(nil)
-		if m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT {
-			all = x.withoutTenants(x.tenantMesh(), x.federated...)
-		}
-		return x.said(append(all, x.notEnforced(ref.Namespace, ref.Name)...))
 	case registry.TrafficPolicy:
-		if p, ok := ir.ViewOf(v.WithCandidates(v.RunningRollouts()...), m); ok && protects(p.Kind) {
+		if p, ok := ir.ViewOf(v.WithCandidates(v.RunningRollouts()...), m); ok && ir.IsGuard(p.Kind) {
 			x, guards := api.exportsOf(v, ref.Tenant), []*registry.PolicyView{p}
 			if p.Target.Kind != pb.TargetKind_TARGET_KIND_TENANT {
 				return x.said(x.notSent(guards))
@@ -112,14 +105,7 @@ func (x *exported) peersFederating(namespace string) []string {
 	return regions
 }
 
-// protects reports whether a region that lacks a policy of a kind lets more requests through.
-func protects(kind record.Kind) bool { return ir.IsGuard(kind) || kind == record.KindMesh }
-
-// asGuard describes an intention as a policy for its destination, of which only the name is known.
-func asGuard(m *pb.Intention, origin *record.Origin) *registry.PolicyView {
-	target := registry.NamespaceOf(m.GetTenant(), m.GetNamespace()).Target(pb.TargetKind_TARGET_KIND_SERVICE, m.GetDestination())
-	return &registry.PolicyView{Kind: record.KindIntention, Target: target, Policy: &pb.MeshPolicy{Name: m.GetName()}, Origin: origin}
-}
+func isInbound(kind record.Kind) bool { return registry.KindOf(kind).Inbound != nil }
 
 // withoutTenants says where some namespaces are served without the policies for the whole tenant,
 // which travel with the namespace `default`.
@@ -149,11 +135,10 @@ func (x *exported) withoutTenants(guards []*registry.PolicyView, namespaces ...s
 // ofPlacement returns the warnings for a namespace that has been federated.
 func (x *exported) ofPlacement(namespace string) []string {
 	guards, served := ir.Guards(x.view, registry.ForTenant(x.tenant)), []string{namespace}
-	guards = slices.AppendSeq(guards, x.view.PoliciesInForce(record.KindMesh, registry.ForTenant(x.tenant)))
 	if namespace == registry.DefaultNamespace {
 		served = x.federated
 	}
-	all := slices.Concat(x.withoutTenants(append(guards, x.tenantMesh()...), served...), x.notSent(x.guardsIn(namespace)), x.notEnforced(namespace, ""))
+	all := slices.Concat(x.withoutTenants(append(guards, x.tenantInbound()...), served...), x.notSent(x.guardsIn(namespace)), x.notEnforced(namespace, ""))
 	if !x.federates(registry.DefaultNamespace) {
 		for _, region := range x.peersFederating(registry.DefaultNamespace) {
 			all = append(all, fmt.Sprintf("the tenant-wide policies of region %q do not apply to namespace %q here: federate namespace \"default\" too", region, namespace))
@@ -164,12 +149,10 @@ func (x *exported) ofPlacement(namespace string) []string {
 
 func (x *exported) guardsIn(namespaces ...string) (all []*registry.PolicyView) {
 	for _, ns := range namespaces {
-		for _, kind := range slices.DeleteFunc(registry.TrafficKinds(), func(k record.Kind) bool { return !protects(k) }) {
+		for _, kind := range slices.DeleteFunc(registry.TrafficKinds(), func(k record.Kind) bool { return !ir.IsGuard(k) }) {
 			all = slices.AppendSeq(all, x.view.TrafficPolicies(kind, x.tenant, ns))
 		}
-		for i := range x.view.Intentions(registry.NamespaceOf(x.tenant, ns)) {
-			all = append(all, asGuard(i.Message, i.Origin))
-		}
+		all = append(all, x.inbound(ns, "")...)
 	}
 	return all
 }
@@ -199,9 +182,17 @@ func (x *exported) notSent(guards []*registry.PolicyView) (all []string) {
 	return all
 }
 
-// tenantMesh returns the mesh policies for the whole tenant.
-func (x *exported) tenantMesh() []*registry.PolicyView {
-	return slices.Collect(x.view.TrafficPoliciesFor(record.KindMesh, registry.ForTenant(x.tenant)))
+// inbound returns the records of a namespace that destinations enforce, or those of one name. Mesh policies come first.
+func (x *exported) inbound(namespace, name string) (all []*registry.PolicyView) {
+	for _, kind := range slices.Backward(registry.InboundKinds()) {
+		all = append(all, registry.KindOf(kind).Inbound.Policies(x.view, registry.NamespaceOf(x.tenant, namespace), name)...)
+	}
+	return all
+}
+
+// tenantInbound returns those for the whole tenant.
+func (x *exported) tenantInbound() []*registry.PolicyView {
+	return slices.DeleteFunc(x.inbound(registry.DefaultNamespace, ""), func(p *registry.PolicyView) bool { return p.Target != registry.ForTenant(x.tenant) })
 }
 
 // notEnforced says which peers serve a namespace without its intentions and mesh policies, or without
@@ -216,17 +207,11 @@ func (x *exported) notEnforced(namespace, name string) (all []string) {
 	}
 	for _, region := range x.peersFederating(namespace) {
 		to := offerTo(region, channels)
-		check := func(kind record.Kind, found string, own bool) {
-			if own && (name == "" || name == found) && !to.has(kind, namespace, found) {
+		for _, p := range x.inbound(namespace, name) {
+			if kind, found := p.Kind, p.Policy.GetName(); p.Origin == nil && !to.has(kind, namespace, found) {
 				all = append(all, fmt.Sprintf("no channel sends %s %q of namespace %q to region %q, so its sidecars do not enforce it: select %s in a channel of class config for that region",
 					kind.Name(), found, namespace, region, kind.Name()))
 			}
-		}
-		for p := range x.view.TrafficPolicies(record.KindMesh, x.tenant, namespace) {
-			check(record.KindMesh, p.Policy.GetName(), p.Origin == nil)
-		}
-		for i := range x.view.Intentions(registry.NamespaceOf(x.tenant, namespace)) {
-			check(record.KindIntention, i.Message.GetName(), i.Origin == nil)
 		}
 	}
 	return all
@@ -261,8 +246,8 @@ func meshImportWarnings(v *registry.View, region string, selector []*pb.Term) []
 	var hidden []string
 	for t := range v.Tenants() {
 		for ns := range v.Namespaces(t.GetName()) {
-			for _, kind := range []record.Kind{record.KindIntention, record.KindMesh} {
-				shown := takesAll(selector, kind, ns.GetName()) && (kind != record.KindMesh || takesAll(selector, kind, registry.DefaultNamespace))
+			for _, kind := range registry.InboundKinds() {
+				shown := takesAll(selector, kind, ns.GetName()) && (!registry.IsTrafficKind(kind) || takesAll(selector, kind, registry.DefaultNamespace))
 				if len(selector) > 0 && !shown && !slices.Contains(hidden, kind.Name()) && anyInMesh(v.Services(t.GetName(), ns.GetName())) {
 					hidden = append(hidden, kind.Name())
 				}
