@@ -40,6 +40,8 @@ func TestCheck(t *testing.T) {
 		"a\r\nb: c":                              "control character",
 		"${host|upstream_address}":               "no value before the response",
 		strings.Repeat("${uri}", MaxVariables+1): "the limit is 16",
+		"${header." + strings.Repeat("a", 129) + "}": "up to 128",
+		"${query." + strings.Repeat("a", 65) + "}":   "up to 64",
 	} {
 		if err := CheckRequest("field", text, 1024); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
