@@ -111,12 +111,17 @@ func (a *App) Settings() (Settings, error) {
 }
 
 func noContext(file contexts, name string) error {
+	return missingContext(file, name, "create it with `supercluster context add "+name+" --server HOST:PORT`")
+}
+
+// missingContext suggests a similar name if there is one, and otherwise gives the hint.
+func missingContext(file contexts, name, hint string) error {
 	known := slices.Sorted(maps.Keys(file.Contexts))
 	e := fault.New(fault.NotFound, "context %q does not exist", name)
 	if near := config.Nearest(name, known); near != "" {
 		return e.WithHint("did you mean %q?", near)
 	}
-	return e.WithHint("create it with `supercluster context add %s --server HOST:PORT`", name)
+	return e.WithHint("%s", hint)
 }
 
 // contextPath is where contexts are kept, by the XDG rules.
@@ -329,7 +334,7 @@ func (a *App) deleteContext(name string) error {
 		return err
 	}
 	if _, ok := file.Contexts[name]; !ok {
-		return noContext(file, name)
+		return missingContext(file, name, "list the contexts with `supercluster context ls`")
 	}
 	if err := a.updateCredentials(func(saved *credentials) { saved.remove(name) }); err != nil {
 		return err
