@@ -94,7 +94,7 @@ func TestRestored_YoungerChannel(t *testing.T) {
 			t.Error("the channel that had been narrowed carries all again")
 		}
 		lost := a.status().GetHealing().GetLost()
-		if len(lost) != 1 || !strings.Contains(lost[0], "late of class config, is newer") {
+		if len(lost) != 2 || !onlyKeysLost(lost[1:]) || !strings.Contains(lost[0], "late of class config, is newer") {
 			t.Errorf("lost %q", lost)
 		}
 		a.put(config("new/3"), "after")

@@ -46,7 +46,7 @@ func TestHealing_ReportIsKept(t *testing.T) {
 		a.staysFenced("gamma has not responded")
 		a.acceptsLoss()
 		report := a.status().GetHealing()
-		if len(report.GetLost()) == 0 || report.GetAt() == nil || report.GetRestored() != 118 {
+		if len(report.GetLost()) < 2 || report.GetAt() == nil || report.GetRestored() != 118 {
 			t.Fatalf("report %v", report)
 		}
 		second := a.start("n2")

@@ -131,7 +131,7 @@ func (s *site) hasAgain(before map[string]string) {
 	if got := s.shown(s); !maps.Equal(got, before) {
 		s.w.t.Errorf("after healing there are %d records, before there were %d", len(got), len(before))
 	}
-	if h := s.status().GetHealing(); h.GetRestored() != 118 || h.GetKept() != 0 || len(h.GetUnreachable()) > 0 || len(h.GetLost()) > 0 {
+	if h := s.status().GetHealing(); h.GetRestored() != 118 || h.GetKept() != 0 || len(h.GetUnreachable()) > 0 || !onlyKeysLost(h.GetLost()) {
 		s.w.t.Errorf("report %v", h)
 	}
 }
@@ -159,7 +159,7 @@ func TestRestored(t *testing.T) {
 		}
 		st := a.status()
 		h := st.GetHealing()
-		if len(h.GetLost()) > 0 || h.GetSeenRevision() <= h.GetRevision() {
+		if !onlyKeysLost(h.GetLost()) || h.GetSeenRevision() <= h.GetRevision() {
 			t.Errorf("lost %q, from revision %d of %d", h.GetLost(), h.GetRevision(), h.GetSeenRevision())
 		}
 		if st.GetFence() != pb.Fence_FENCE_NONE || st.GetIncarnation() != 2 || st.GetFenceReason() == "" || h.GetRestored() != 118 || h.GetKept() != 0 || len(h.GetUnreachable()) > 0 {
@@ -210,6 +210,11 @@ func TestRestored_Kept(t *testing.T) {
 	})
 }
 
+// onlyKeysLost reports whether the losses of a healing are only those that no peer can prevent.
+func onlyKeysLost(lost []string) bool {
+	return len(lost) == 1 && strings.HasPrefix(lost[0], "namespace default/default is federated, but its keys")
+}
+
 // The report names what no peer gave back: the records of an unreachable region and of a local
 // namespace. A namespace that was federated after the backup is recovered.
 func TestRestored_Lost(t *testing.T) {
@@ -248,6 +253,8 @@ func TestRestored_Lost(t *testing.T) {
 		want := []string{
 			"region gamma was unreachable: any records of this region that only that peer had",
 			"namespace default/private is not federated",
+			"namespace default/default is federated, but its keys",
+			"namespace default/late is federated, but its keys",
 		}
 		if len(lost) != len(want) {
 			t.Fatalf("lost: %q", lost)

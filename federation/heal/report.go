@@ -86,45 +86,56 @@ func (h *healing) nameLosses() error {
 			return err
 		}
 		report.Lost = append(report.Lost, channels...)
-		alone, err := notFederated(r)
-		for i, name := range alone {
-			if i == maxKeptNames {
-				report.Lost = append(report.Lost, fmt.Sprintf("and writes to %d more namespaces", len(alone)-i))
-				break
-			}
-			report.Lost = append(report.Lost, fmt.Sprintf("namespace %s is not federated, so no other region has a copy: all writes after the state that this region started from", name))
-		}
+		alone, shared, err := namespaceNames(r)
+		h.loseWrites(alone, "is not federated, so no other region has a copy: all writes")
+		// Nothing that is left shows whether there were such writes.
+		h.loseWrites(shared, "is federated, but its keys, leases and secrets are not: any writes to them")
 		return err
 	})
 }
 
-// notFederated lists the namespaces that exist only in this region, as tenant/namespace.
-func notFederated(r state.Reader) (names []string, err error) {
+// loseWrites adds a line for each namespace to the report.
+func (h *healing) loseWrites(namespaces []string, what string) {
+	for i, name := range namespaces {
+		if i == maxKeptNames {
+			h.Report.Lost = append(h.Report.Lost, fmt.Sprintf("and writes to %d more namespaces", len(namespaces)-i))
+			break
+		}
+		h.Report.Lost = append(h.Report.Lost, fmt.Sprintf("namespace %s %s after the state that this region started from", name, what))
+	}
+}
+
+// namespaceNames lists the namespaces that exist only in this region and the federated ones, as
+// tenant/namespace.
+func namespaceNames(r state.Reader) (alone, shared []string, err error) {
 	type id struct{ tenant, namespace uint32 }
 	federated := map[id]bool{}
 	if err := state.EachFederated(r, func(tenant, namespace uint32, _ *record.FederatedNamespace) error {
 		federated[id{tenant, namespace}] = true
 		return nil
 	}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	tenants := map[uint32]string{}
-	var alone []record.Key
+	namespaces := map[id]string{}
 	if err := state.Load(r, []record.Kind{record.KindTenant, record.KindNamespace}, func(rec record.Record) error {
-		number := uint32(rec.Attributes.Flags)
-		switch {
-		case rec.Key.Kind == record.KindTenant:
+		if number := uint32(rec.Attributes.Flags); rec.Key.Kind == record.KindTenant {
 			tenants[number] = rec.Key.Name
-		case !federated[id{rec.Key.Tenant, number}]:
-			alone = append(alone, rec.Key)
+		} else {
+			namespaces[id{rec.Key.Tenant, number}] = rec.Key.Name
 		}
 		return nil
 	}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	for _, k := range alone {
-		names = append(names, tenants[k.Tenant]+"/"+k.Name)
+	for k, name := range namespaces {
+		if name = tenants[k.tenant] + "/" + name; federated[k] {
+			shared = append(shared, name)
+		} else {
+			alone = append(alone, name)
+		}
 	}
-	slices.Sort(names)
-	return names, nil
+	slices.Sort(alone)
+	slices.Sort(shared)
+	return alone, shared, nil
 }
