@@ -224,3 +224,14 @@ func TestConsul_RandomQueries(t *testing.T) {
 		}
 	}
 }
+
+// A domain that also serves native names keeps the TC flag for a partial list of addresses.
+func TestConsul_TruncationInASharedZone(t *testing.T) {
+	for domain, want := range map[string]bool{"corp": false, "consul": true} {
+		r := consulResponder(t, domain, catalogFunc(func(*Lookup) Result { return instances(100) }))
+		m := ask(t, r, question("many.service."+domain+".", mdns.TypeA), viaUDP)
+		if m.Truncated != want || len(m.Answer) == 0 || len(m.Answer) == 100 {
+			t.Errorf("%s: TC is %t with %d answers, want %t with some", domain, m.Truncated, len(m.Answer), want)
+		}
+	}
+}

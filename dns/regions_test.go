@@ -46,7 +46,7 @@ func (s *store) imported(alias byte, ins ...*pb.Instance) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		tenant, namespace, _ := s.view.NamespaceIDs("default", registry.NamespaceOf("", in.GetNamespace()).Namespace)
+		tenant, namespace, _ := s.view.NamespaceIDs(registry.NamespaceOf(in.GetTenant(), "").Tenant, registry.NamespaceOf("", in.GetNamespace()).Namespace)
 		at := c.Position.Revision
 		c.Events = append(c.Events, record.Event{Type: record.EventPut, Record: record.Record{
 			Key: record.Key{

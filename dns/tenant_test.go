@@ -98,3 +98,35 @@ func TestTenants_Answers(t *testing.T) {
 		}
 	}
 }
+
+// A name with a region never fails over. It follows the rule for last known endpoints in every tenant.
+func TestTenants_RegionWithoutAHealthyInstance(t *testing.T) {
+	s := newStore(t)
+	s.region(2, "dc2")
+	op, _, err := registry.CreateTenantOp(&pb.Tenant{Name: "shop"}, [16]byte{9}, registry.Write{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.apply(op)
+	r := newResponder(t, func() *registry.View { return s.view })
+	r.tenants = newTenantSet([]string{"shop"})
+	for tenant, name := range map[string]string{"default": "web.service", "shop": "web.service.shop.tenant"} {
+		s.register(&pb.Instance{Tenant: tenant, Service: "web", Id: "a", Address: "10.1.0.1", Port: 80, Checks: []*pb.Check{{Id: "tcp", Type: pb.CheckType_CHECK_TYPE_TCP}}})
+		in, _ := s.view.Instance(registry.ServiceOf(tenant, "", "web").Instance("a"))
+		if op, err = registry.CheckStatusOp(in, &pb.CheckStatus{CheckId: "tcp", Health: pb.Health_HEALTH_CRITICAL}, registry.Write{}); err != nil {
+			t.Fatal(err)
+		}
+		s.apply(op)
+		s.imported(2, &pb.Instance{Tenant: tenant, Service: "web", Id: "b", Address: "10.2.0.1", Port: 80})
+		want := func(suffix, address string, marked bool) {
+			m := ask(t, r, question(name+suffix+".sc.internal.", mdns.TypeA).SetEdns0(1232, false), viaUDP)
+			if m.Rcode != mdns.RcodeSuccess || addresses(m) != address || marked != (stale(m) == int(mdns.ExtendedErrorCodeStaleAnswer)) {
+				t.Errorf("want %q and stale %t: %v", address, marked, m)
+			}
+		}
+		want("", "10.2.0.1", false)
+		want(".dc1", "10.1.0.1", true)
+		s.service(&pb.Service{Tenant: tenant, Name: "web", FailClosed: true})
+		want(".dc1", "", false)
+	}
+}
