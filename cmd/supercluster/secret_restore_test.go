@@ -15,6 +15,7 @@ import (
 
 	"supercluster/internal/testutil/testreceiver"
 	"supercluster/region/record"
+	"supercluster/registry/secretspec"
 )
 
 // restoreFrom replaces the data of the region with a backup, and returns the output of the command.
@@ -180,12 +181,34 @@ func TestSecretRegions_RotationAfterRestore(t *testing.T) {
 	before := calls.Load()
 	dc3.restart(func() { // it keeps the home fenced
 		dc1.restoreFrom(backup)
-		dc1.run("!secret rotate db --overlap 0s", "the region is fenced")
+		dc1.run("!secret rotate db --overlap 1s", "the region is fenced", "--overlap 0s")
 	})
-	dc1.until("secret put db --regions 'dc2'", func() string { out, _ := dc1.try("secret rotate db --overlap 0s"); return out })
+	dc1.until("secret put db --regions 'dc2'", func() string { out, _ := dc1.try("secret rotate db --overlap 1s"); return out })
 	if n := calls.Load() - before; n != 0 {
 		t.Fatalf("the endpoint was called %d times while dc2 could receive no version", n)
 	}
 	dc1.run("secret put db --regions dc2")
 	rotate()
+
+	// After a leak, the fence does not keep the old credential valid.
+	retired := func() string {
+		m := dc1.secret("db")
+		return fmt.Sprint(secretspec.Version(m, m.GetStatus().GetVersion()-1).GetRetired())
+	}
+	dc3.restart(func() {
+		dc1.restoreFrom(backup)
+		dc1.run("secret rotate db --overlap 0s", "cannot log in", "the region is fenced", "revoke them at the endpoint")
+		dc1.until("true", retired)
+	})
+	dc1.until("was restored", func() string { return dc1.secret("db").GetStatus().GetRestoreProblem() })
+	dc1.run("secret put db --regions dc2")
+	rotate()
+
+	dc2.restart(func() {
+		dc1.run("secret rotate db --overlap 1ms", "not revoked yet", "may not have received")
+		dc1.until("false", retired)
+	})
+	dc1.until("true", retired)
+	dc1.run("region peer remove dc2")
+	dc1.run("!secret rotate db", "is no longer a peer")
 }

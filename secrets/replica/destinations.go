@@ -15,8 +15,6 @@ import (
 const noKey = "the region has not published its key yet: it must be reachable, support secrets, be unsealed, " +
 	"link this tenant and federate this namespace"
 
-const cannotSend = "the secret cannot be sent: "
-
 const notFederated = "is not federated: run `supercluster namespace federate` in both regions"
 
 // destination is one of the regions of a secret.
@@ -24,6 +22,8 @@ type destination struct {
 	recipient
 	// obstacle is the setting that keeps the secret from the region, or empty.
 	obstacle string
+	// removed is set if the region is no longer a peer.
+	removed bool
 }
 
 // destinations describes each of status.replicas. The namespace is nil if it is not federated.
@@ -43,6 +43,7 @@ func destinations(rows state.Reader, v *registry.View, id secretID, m *pb.Secret
 		peer, known := v.RegionNamed(status.GetRegionId())
 		switch {
 		case !known:
+			d.removed = true
 			d.obstacle = fmt.Sprintf("region %s is no longer a peer: peer with it again, or remove it from the regions of the secret", status.GetRegionId())
 		case space == nil:
 			d.obstacle = fmt.Sprintf("namespace %q %s", m.GetNamespace(), notFederated)

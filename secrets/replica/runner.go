@@ -28,7 +28,7 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields except Rejecting are required.
+// Config configures a Runner. All fields except Rejecting and Age are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -43,6 +43,8 @@ type Config struct {
 	Level func() uint32
 	// Rejecting lists the peers that reject the connections of this region.
 	Rejecting func() [][16]byte
+	// Age returns the time since the data of a peer was last known to be current here.
+	Age func(region [16]byte) (_ time.Duration, known bool)
 
 	Log   *slog.Logger
 	Meter metric.Meter

@@ -234,7 +234,7 @@ func (s *sending) status(behind []recipient, failure error) (all []*pb.SecretRep
 		case d.obstacle != "":
 			now.Error = d.obstacle
 		case slices.ContainsFunc(behind, func(r recipient) bool { return r.id == d.id }):
-			now.Error = cannotSend + cause(failure)
+			now.Error = "the secret cannot be sent: " + cause(failure)
 		case d.key == nil:
 			now.Error = noKey
 		default:

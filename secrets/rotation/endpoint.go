@@ -185,6 +185,7 @@ func (j *job) retireAtEndpoint(ctx context.Context) (l *ledger, failure error) {
 	now := time.Now()
 	for _, c := range l.credentials {
 		switch {
+		case c.outcome == postponed:
 		case !c.ended(now):
 			c.outcome = valid
 		case c.value == nil && c.rotationID == "":

@@ -50,6 +50,10 @@ type job struct {
 	overlapLimit time.Time
 	// staleFields names the fields of the new version that have a password in a connection string.
 	staleFields []string
+	// urgent is set if the job retires credentials without regard to the copies.
+	urgent bool
+	// undelivered is the reason why old credentials must stay valid for the copies, or nil.
+	undelivered error
 }
 
 func (r *Runner) newJob(ctx context.Context, ref registry.Ref) *job {
@@ -141,7 +145,11 @@ func (j *job) runManual(req *Request) (*pb.RotateSecretResponse, error) {
 	}
 	switch {
 	case req.ID != "" && slices.Contains(j.began.GetStatus().GetRotation().GetRequestIds(), req.ID):
-		return &pb.RotateSecretResponse{Header: &pb.WriteHeader{Revision: j.cfg.View().At().Data, Duplicate: true}, Secret: j.began, Warnings: j.warnings()}, nil
+		resp := &pb.RotateSecretResponse{Header: &pb.WriteHeader{Revision: j.cfg.View().At().Data, Duplicate: true}, Secret: j.began, Warnings: j.warnings()}
+		if reached(retirementDue(j.began), time.Now()) && j.began.GetStatus().GetRotation().GetError() != "" {
+			resp.Warnings = append(resp.Warnings, notRevoked+j.began.GetStatus().GetRotation().GetError())
+		}
+		return resp, nil
 	case j.began.GetRotation() == nil:
 		return nil, fault.New(fault.Invalid, "secret %q has no rotation settings", j.ref.Name).WithHint(
 			"for a random password, run `supercluster secret rotate %s --password password`; for PostgreSQL or a webhook, "+
@@ -160,7 +168,10 @@ func (j *job) runManual(req *Request) (*pb.RotateSecretResponse, error) {
 	resp := &pb.RotateSecretResponse{Header: &pb.WriteHeader{Revision: revision}}
 	if err := j.retire(); err != nil && !errors.Is(err, errSuperseded) {
 		_ = j.conclude(err)
-		resp.Warnings = []string{"old credentials are not revoked yet, which will be retried: " + describe(err)}
+		resp.Warnings = []string{notRevoked + describe(err)}
+	}
+	if j.urgent {
+		resp.Warnings = append(resp.Warnings, j.lockoutWarnings()...)
 	}
 	resp.Secret, resp.Warnings = j.latest, append(resp.Warnings, j.warnings()...)
 	return resp, nil

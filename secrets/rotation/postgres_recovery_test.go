@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -112,6 +113,10 @@ type newerCopies struct {
 }
 
 func (c newerCopies) CheckDelivery(registry.Ref) error { return c.obstacle }
+
+func (c newerCopies) AwaitDelivery(context.Context, registry.Ref, *pb.Secret) error {
+	return c.obstacle
+}
 
 func (c newerCopies) MayBeAhead(m *pb.Secret) (bool, error) {
 	return m.GetStatus().GetVersion() == c.restored, nil

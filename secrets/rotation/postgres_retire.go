@@ -137,6 +137,9 @@ func (j *job) settleLogin(ctx context.Context, l *ledger, login account, now tim
 		c = &credential{end: now}
 	case l.current != nil && l.current.outcome == postponed: // it may be the only login that works
 		return nil
+	case j.undelivered != nil:
+		l.waits = true
+		return nil
 	default: // for example, it is newer than the backup that the region was restored from
 		if served, err := j.cfg.Copies.MayBeAhead(j.latest); served || err != nil {
 			return err

@@ -41,6 +41,7 @@ func TestPostgres(t *testing.T) {
 		"writes": concurrentWrites, "foreign": foreignRoles, "errors": connectionErrors, "pruned": prunedVersions,
 		"adopted": adoptedLogins, "restored": restoredLogins, "leak": leakDuringAnOutage, "copies": loginsOfCopies,
 		"username": usernameFields, "destroyed": destroyedInOverlap, "unknown": unknownCredentials, "standby": replicationRoles,
+		"away": loginsOfAnUnreachableCopy, "urgent": leakWhileUndeliverable,
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The name needs quoting, and is cut in the middle of a character for the logins.

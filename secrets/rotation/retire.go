@@ -59,6 +59,8 @@ type ledger struct {
 	discarded []string
 	// cleanup is the time at which the external system next needs attention.
 	cleanup time.Time
+	// waits is set if a credential is left valid because copies may serve it.
+	waits bool
 }
 
 // readLedger groups the versions of the secret by their credentials.
@@ -89,6 +91,11 @@ func (j *job) readLedger(ctx context.Context) (l *ledger, err error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	for _, c := range l.credentials {
+		if j.undelivered != nil && !c.live {
+			c.outcome, l.waits = postponed, true
+		}
 	}
 	return l, nil
 }
@@ -163,8 +170,11 @@ func (j *job) retire() (err error) {
 	ctx, cancel := context.WithTimeout(j.ctx, stepTimeout)
 	defer cancel()
 	defer func() { j.count(stepRetire, err) }()
-	if err := j.cfg.Copies.CheckDelivery(j.ref); err != nil {
-		return err
+	if j.urgent = urgentRetirement(j.latest); j.urgent {
+		j.overlapLimit = j.latest.GetStatus().GetRotation().GetLast().AsTime().Truncate(time.Microsecond)
+	} else {
+		// The rest of the work is still due. Above all, a login that is current again must lose its expiry.
+		j.undelivered = j.withUrgentHint(j.cfg.Copies.AwaitDelivery(ctx, j.ref, j.latest))
 	}
 	revoke := j.retireAtEndpoint
 	if j.began.GetRotation().GetPostgres() != nil {
@@ -173,6 +183,9 @@ func (j *job) retire() (err error) {
 	l, failure := revoke(ctx)
 	if l == nil {
 		return failure
+	}
+	if l.waits {
+		failure = cmp.Or(failure, j.undelivered)
 	}
 	for _, c := range l.credentials {
 		if c.outcome == foreign && !c.end.IsZero() {

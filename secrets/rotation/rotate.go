@@ -75,7 +75,7 @@ func (j *job) rotate(req *Request) (revision uint64, err error) {
 		a.serve(req)
 		return j.commit(ctx, a)
 	}
-	if err := cmp.Or(j.cfg.Copies.CheckDelivery(j.ref), j.checkBacklog()); err != nil {
+	if err := j.checkBacklog(); err != nil {
 		return 0, err
 	}
 	// The attempt is stored first, so that it is retried even if the other system cannot be reached.
@@ -104,18 +104,25 @@ func (j *job) installer(ctx context.Context) (installer, error) {
 // checkBacklog limits the versions that an endpoint has yet to retire, because one that is no longer
 // retained could not be retired.
 func (j *job) checkBacklog() error {
-	unrevoked := slices.DeleteFunc(slices.Clone(j.began.GetStatus().GetVersions()), func(v *pb.SecretVersion) bool {
-		return !secretspec.Unrevoked(j.began, v)
-	})
-	if j.began.GetRotation().GetWebhook() != nil && len(unrevoked) >= secretspec.MaxVersions {
-		return failed("%d versions have yet to be retired", len(unrevoked)).WithHint("rotate less often, or shorten the overlap period")
+	if n := countUnrevoked(j.began); j.began.GetRotation().GetWebhook() != nil && n >= secretspec.MaxVersions {
+		return failed("%d versions have yet to be retired", n).WithHint("rotate less often, or shorten the overlap period")
 	}
 	return nil
+}
+
+func countUnrevoked(m *pb.Secret) (n int) {
+	for _, v := range m.GetStatus().GetVersions() {
+		if secretspec.Unrevoked(m, v) {
+			n++
+		}
+	}
+	return n
 }
 
 // stage stores a fresh attempt, unless an unfinished one can be continued. It returns the attempt to
 // install, and the value of the current version.
 func (j *job) stage(ctx context.Context, fresh *attempt, req *Request) (a *attempt, current *pb.SecretValue, err error) {
+	obstacle := j.checkCopies(ctx)
 	_, err = j.update(ctx, record.Writer{}, func(d *store.Draft, status *pb.SecretRotationStatus) (err error) {
 		if current, err = j.base(ctx, d); err != nil {
 			return err
@@ -123,7 +130,7 @@ func (j *job) stage(ctx context.Context, fresh *attempt, req *Request) (a *attem
 		if a, err = staged(ctx, d); err != nil {
 			return err
 		}
-		if a != nil && a.Destination == fresh.Destination && req == nil {
+		if a != nil && a.Destination == fresh.Destination && req == nil && (obstacle == nil || a.urgent()) {
 			return nil
 		}
 		if a == nil || a.Destination != fresh.Destination {
@@ -136,7 +143,9 @@ func (j *job) stage(ctx context.Context, fresh *attempt, req *Request) (a *attem
 			next.ID, next.Destination, next.Fields = fresh.ID, fresh.Destination, fresh.Fields
 			a = &next
 		}
-		a.serve(req)
+		if a.serve(req); obstacle != nil && !a.urgent() {
+			return obstacle
+		}
 		if err := secretspec.CheckValue(merged(current, a.Fields)); err != nil {
 			return err
 		}
@@ -220,6 +229,9 @@ func (j *job) commit(ctx context.Context, a *attempt) (uint64, error) {
 			return err
 		}
 		v.Rotated, v.RotationId, v.RevokedBy = true, a.ID, revokedBy
+		if external(d.Secret) && (a.urgent() || urgentRetirement(d.Secret)) {
+			status.Cleanup = timestamppb.New(d.Now)
+		}
 		status.Last, status.Attempted, status.Error, status.Failures = timestamppb.New(d.Now), timestamppb.New(d.Now), "", 0
 		status.RequestIds = appendRecent(status.GetRequestIds(), maxRequestIDs, a.RequestIDs...)
 		return nil

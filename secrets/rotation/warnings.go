@@ -10,8 +10,10 @@ import (
 	"supercluster/registry/secretspec"
 )
 
+const notRevoked = "old credentials are not revoked yet, which will be retried: "
+
 // connectionString matches a PostgreSQL URL or a list of parameters that has a password.
-var connectionString = regexp.MustCompile(`(?i)postgres[a-z0-9+]*://[^/@:]*:[^@]+@|[ ;?&]password=`)
+var connectionString = regexp.MustCompile(`(?i)postgres[a-z0-9+]*://[^/@:]*:[^@]+@|(^|[\s;?&])password\s*=`)
 
 // staleFields returns the fields that repeat a PostgreSQL credential, which a rotation copies
 // unchanged. It does not compare them with the old password: a caller who may write that field but not
@@ -25,13 +27,24 @@ func staleFields(r *pb.SecretRotation, value *pb.SecretValue) (names []string) {
 	return names
 }
 
+// lockoutWarnings reports what an urgent rotation means for the copies.
+func (j *job) lockoutWarnings() (all []string) {
+	if err := j.cfg.Copies.AwaitDelivery(j.ctx, j.ref, j.latest); err != nil {
+		all = append(all, "clients that read a copy cannot log in until it has the new version: "+describe(err))
+	}
+	if ahead, err := j.cfg.Copies.MayBeAhead(j.began); (ahead || err != nil) && j.began.GetRotation().GetWebhook() != nil {
+		all = append(all, "credentials that are newer than the restored backup are not revoked, so revoke them at the endpoint")
+	}
+	return all
+}
+
 // warnings reports what a rotation has left for the user to do.
 func (j *job) warnings() (all []string) {
 	for _, name := range j.staleFields {
 		all = append(all, fmt.Sprintf("field %q has a connection string with a password, which rotation does not update; "+
 			"clients must read the fields user and password", name))
 	}
-	if !external(j.latest) { // the other methods do not rotate in this case
+	if !external(j.latest) { // the other methods report this when they retire credentials
 		if err := j.cfg.Copies.CheckDelivery(j.ref); err != nil {
 			all = append(all, describe(err))
 		}

@@ -1,0 +1,98 @@
+package rotation
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/registry/secretspec"
+)
+
+type unreachableCopies struct{ noCopies }
+
+func (unreachableCopies) AwaitDelivery(context.Context, registry.Ref, *pb.Secret) error {
+	return failed("dc2 is away")
+}
+
+func withUnreachableCopy(c *Config) { c.Copies = unreachableCopies{} }
+
+func TestCopies_RetirementWaitsForARegion(t *testing.T) {
+	n := newNode(t)
+	s := newIssuer(n)
+	s.attach("api", "/", "overlap {}") // the setting does not make a rotation urgent
+	n.rotate("api", 0)
+	n.start(withUnreachableCopy)
+	for _, id := range []string{"a", "b", "b"} {
+		resp, err := n.request(Request{Name: "api", ID: id})
+		if n.check(err); !strings.Contains(strings.Join(resp.GetWarnings(), ""), notRevoked+"dc2 is away") {
+			t.Fatalf("request %s has the warnings %q", id, resp.GetWarnings())
+		}
+	}
+	if n.stop(); len(s.retired) > 0 {
+		t.Fatal("a credential was retired:", s.retired)
+	}
+	n.start()
+	n.check(n.attempt("api"))
+	s.wantOnlyCurrent()
+}
+
+func TestCopies_BacklogLeavesRoomForALeak(t *testing.T) {
+	n := newNode(t)
+	s := newIssuer(n)
+	n.start(withUnreachableCopy)
+	for range secretspec.MaxVersions / 2 {
+		n.check(n.attempt("api"))
+	}
+	n.wantError(n.attempt("api"), "dc2 is away")
+	resp, err := n.request(Request{Name: "api", Overlap: new(time.Duration(0))})
+	if n.check(err); len(resp.GetWarnings()) != 1 || !strings.Contains(resp.GetWarnings()[0], "cannot log in") {
+		t.Fatal(resp.GetWarnings())
+	}
+	s.wantOnlyCurrent()
+}
+
+// loginsOfAnUnreachableCopy sets no expiry, but still removes that of a login that is current again.
+func loginsOfAnUnreachableCopy(n *pgNode) {
+	restored, served := n.rotate("db", 0), n.rotate("db", time.Hour)
+	n.start(withUnreachableCopy)
+	n.check(n.rollback("db", 2))
+	n.eventually("the removal of the expiry", func() bool { return !n.expires(restored) })
+	for range 2 {
+		n.rotateWarned(time.Microsecond, "dc2 is away")
+	}
+	if n.login(served) != nil || n.expires(served) {
+		n.Fatal("the login of the copy was retired")
+	}
+	n.start()
+	n.eventually("the retirement", func() bool { return secretspec.Version(n.secret("db"), 3).GetRetired() })
+	n.wantDead(served)
+}
+
+// leakWhileUndeliverable ends a login although its rotation is interrupted before or after the commit.
+func leakWhileUndeliverable(n *pgNode) {
+	n.start(func(c *Config) { c.Copies = newerCopies{obstacle: failed("fenced")} })
+	for _, point := range []int32{beforeCommit, beforeCommit + 1} {
+		leaked, version := n.read("db", 0), n.version("db")
+		if err := n.attempt("db"); err == nil || !strings.Contains(describe(err), "--overlap 0s") {
+			n.Fatal(err)
+		}
+		n.at(point, func() error { return failed("interrupted") })
+		_, err := n.request(Request{Name: "db", Overlap: new(time.Duration(0))})
+		n.wantError(err, "interrupted")
+		n.eventually("the retry", func() bool { return secretspec.Version(n.secret("db"), version).GetRetired() })
+		n.wantDead(leaked)
+	}
+}
+
+func TestConnectionString(t *testing.T) {
+	for text, want := range map[string]bool{
+		"password=x host=db": true, "host=db\npassword = x": true, "postgres://app:x@db": true, "postgres://app@db": false, "sslpassword=x": false,
+	} {
+		if connectionString.MatchString(text) != want {
+			t.Errorf("%q: want %t", text, want)
+		}
+	}
+}
