@@ -37,6 +37,8 @@ func TestImportConsul(t *testing.T) {
 		c := consulImport{secretCLI: s, old: old, here: consulSide{url: "http://" + address[1]}}
 		t.Run("keys", c.in(t, "keys").testKeys)
 		t.Run("changed keys", c.in(t, "changes").testChangedKeys)
+		t.Run("edited", c.in(t, "edited").testEditedHere)
+		t.Run("restored", c.testRestoredRegion)
 		t.Run("catalog", c.in(t, "catalog").testCatalog)
 		t.Run("intentions", c.in(t, "mesh").testIntentions)
 		t.Run("lost data", c.in(t, "lost").testLostData)

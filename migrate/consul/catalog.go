@@ -17,6 +17,8 @@ import (
 // serverService is the service that the servers of both products offer.
 const serverService = "consul"
 
+var errHiddenHere = fault.New(fault.Denied, "an import needs the permission to list all instances of the namespace")
+
 // catalogCopy copies nodes with their services. Its maps do not change once the copy has started.
 type catalogCopy struct {
 	*importer
@@ -68,7 +70,7 @@ func (c *catalogCopy) survey(ctx context.Context) (names []string, err error) {
 			return nil, err
 		}
 		if side == c.target && (hidesNodes || hidesServices) {
-			return nil, fault.New(fault.Denied, "an import needs the permission to list all instances of the namespace")
+			return nil, errHiddenHere
 		}
 		c.hidden(PartServices, hidesNodes || hidesServices)
 		for _, name := range slices.Sorted(maps.Keys(services)) {
@@ -178,6 +180,7 @@ func (c *catalogCopy) removeNode(ctx context.Context, name string, there, here *
 	}
 	s := subject{Kind: KindNode, Name: name}
 	if c.Prune && deleted < len(here.Services) {
+		c.resolve(state{subject: s, version: here.version("")})
 		c.note(s, Kept, "it was removed from Consul, but has other services here")
 		return nil
 	}
@@ -230,16 +233,37 @@ func (c *catalogCopy) unfit(s *wire.Service) (result, reason string) {
 // copyItem writes a node or a service together with its checks, and returns the result.
 func (c *catalogCopy) copyItem(ctx context.Context, s subject, there, here *node) (string, error) {
 	want, have := there.version(s.Part), here.version(s.Part)
-	result := c.decide(state{subject: s, inConsul: want != "", version: have, equal: want == have})
-	if isWrite(result) {
-		if failure, err := c.write(ctx, s, there, here); err != nil {
+	now := state{
+		subject: s, inConsul: want != "", version: have, equal: want == have,
+		serving: here.serves(s.Part), failing: want != "" && !there.serves(s.Part),
+	}
+	result, copied := "", c.resolve(now)
+	if copied != "" && copied != have && want != "" && have != "" && !now.equal && !c.Overwrite && !c.VerifyOnly {
+		if failure, err := c.followHealth(ctx, s, there, here); err != nil {
 			return "", err
 		} else if failure != "" {
 			c.note(s, Failed, failure)
 			return Failed, nil
 		}
-		c.done(s, result, want)
-		here = there
+		if now.serving = here.serves(s.Part); here.version(s.Part) == want {
+			result = Updated
+			c.done(s, result, want)
+		}
+	}
+	if result == "" {
+		if result = c.decide(now); isWrite(result) {
+			if failure, err := c.write(ctx, s, there, here); err != nil {
+				return "", err
+			} else if failure != "" {
+				c.note(s, Failed, failure)
+				return Failed, nil
+			}
+			c.done(s, result, want)
+			here = there
+		}
+	}
+	if c.recorded(s) == want {
+		c.rememberChecks(s, there)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -261,6 +285,11 @@ func (c *catalogCopy) write(ctx context.Context, s subject, there, here *node) (
 	case s.Kind == KindNode && there.Node == nil && len(here.Services) > 0:
 		return "", nil
 	}
+	return c.commit(ctx, ops)
+}
+
+// commit returns the reason if the server rejects a transaction.
+func (c *catalogCopy) commit(ctx context.Context, ops []operation) (failure string, err error) {
 	result, err := c.submit(ctx, ops)
 	if reason := rejection(err); reason != "" {
 		return reason, nil

@@ -38,6 +38,8 @@ type Options struct {
 	VerifyOnly bool
 	// FromSuperCluster accepts a source that is SuperCluster. Such an import has its own ledger.
 	FromSuperCluster bool
+	// Assume is AssumeImported, AssumeLocal or empty. It says who wrote the items of which the ledger cannot tell.
+	Assume string
 	// Progress is called after each item, never concurrently. It may be nil.
 	Progress func(kind string, done int)
 }
@@ -79,6 +81,9 @@ func Import(ctx context.Context, source *API, to *Target, o Options) (*Report, e
 		name += "@supercluster"
 	}
 	if m.ledger, err = loadLedger(ctx, to.API, name); err != nil {
+		return nil, err
+	}
+	if err := m.noticeRestore(ctx); err != nil {
 		return nil, err
 	}
 	if o.Prune && !o.Force {
@@ -154,15 +159,14 @@ type state struct {
 	// version is that of the item here, or empty if it does not exist.
 	version string
 	equal   bool
+	// serving is set for a node or service that is not critical here, and failing for one that is in Consul.
+	serving, failing bool
 }
 
 // decide returns Created, Updated or Deleted if the item has to be written, and the caller then reports the
 // result. It reports any other result itself. The result is empty for an item that neither side has.
 func (m *importer) decide(s state) string {
-	m.mu.Lock()
-	copied := m.ledger.versions[s.subject]
-	m.mu.Unlock()
-	result, reason := m.compare(s, copied)
+	result, reason := m.compare(s, m.recorded(s.subject))
 	switch {
 	case result == "":
 		m.remember(s.subject, "")
@@ -171,8 +175,9 @@ func (m *importer) decide(s state) string {
 	case m.VerifyOnly:
 		m.note(s.subject, Different, reason)
 		return Different
-	case result == Kept:
-		m.note(s.subject, Kept, reason)
+	case result == Kept, result == Failed:
+		m.note(s.subject, result, reason)
+		return Kept // no write has failed, so the services of such a node are still copied
 	}
 	return result
 }
@@ -183,6 +188,14 @@ func (m *importer) compare(s state, copied string) (result, reason string) {
 	switch {
 	case !s.inConsul && s.version == "":
 		return "", ""
+	case !s.inConsul && copied == "" && m.Assume == AssumeLocal:
+		return Kept, "it now counts as written here"
+	case copied == unknownVersion && !s.inConsul:
+		return Failed, "Consul does not have it, and since the region was restored it is not known whether it was imported; " + assumeHint
+	case copied == unknownVersion && !s.equal && !ours:
+		return Failed, "it differs from Consul's, and since the region was restored it is not known which has changed; " + assumeHint
+	case !s.inConsul && !ours && s.serving && m.Prune:
+		return Failed, "it was removed from Consul, but was changed here and still counts as healthy; " + assumeHint
 	case !s.inConsul && !ours:
 		return Kept, "it was removed from Consul, but changed here; --prune --overwrite deletes it here"
 	case !s.inConsul && !m.Prune:
@@ -197,6 +210,8 @@ func (m *importer) compare(s state, copied string) (result, reason string) {
 		return Updated, "it has changed in Consul"
 	case s.version == "":
 		return Kept, "it was deleted here after an import; --overwrite restores it"
+	case s.serving && s.failing:
+		return Failed, "it is critical in Consul, but has other content here and counts as healthy; --overwrite replaces it"
 	case copied == "":
 		return Kept, "it exists here with other content; --overwrite replaces it"
 	}
@@ -213,6 +228,12 @@ func (m *importer) done(s subject, result, version string) {
 	} else {
 		m.note(s, result, "")
 	}
+}
+
+func (m *importer) recorded(s subject) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.ledger.versions[s]
 }
 
 func (m *importer) remember(s subject, version string) {

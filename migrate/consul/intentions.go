@@ -154,7 +154,7 @@ func deniesByDefault(r *pb.Resource) bool {
 func (c *intentionCopy) replace(ctx context.Context, s subject, want policies) (string, error) {
 	have := c.here[s]
 	now := state{subject: s, inConsul: len(want) > 0, version: have.version(), equal: have.version() == want.version()}
-	if result, _ := c.compare(now, c.ledger.versions[s]); result == Deleted && !c.Force && slices.ContainsFunc(have, deniesByDefault) {
+	if result, _ := c.compare(now, c.resolve(now)); result == Deleted && !c.Force && slices.ContainsFunc(have, deniesByDefault) {
 		c.note(s, Failed, "Consul no longer denies by default; --prune --force deletes the default deny here, which allows all calls that match no intention")
 		return Failed, nil
 	}

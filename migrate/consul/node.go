@@ -128,17 +128,18 @@ func (n *node) operations(there *node, name, serviceID string) []operation {
 	if verb != "cas" {
 		return ops
 	}
-	add := func(verb string, c wire.Check) {
-		c.Node, c.Partition, c.Namespace = name, "", ""
-		ops = append(ops, operation{Check: map[string]any{"Verb": verb, "Check": c}})
-	}
 	for _, c := range n.checks[serviceID] {
 		if !slices.ContainsFunc(there.checks[serviceID], func(other *wire.Check) bool { return other.CheckID == c.CheckID }) {
-			add("delete", *c)
+			ops = append(ops, checkOperation("delete", name, *c))
 		}
 	}
 	for _, c := range there.checks[serviceID] {
-		add("set", *c)
+		ops = append(ops, checkOperation("set", name, *c))
 	}
 	return ops
+}
+
+func checkOperation(verb, node string, c wire.Check) operation {
+	c.Node, c.Partition, c.Namespace = node, "", ""
+	return operation{Check: map[string]any{"Verb": verb, "Check": c}}
 }

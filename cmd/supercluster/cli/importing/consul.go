@@ -33,6 +33,8 @@ that is locked after its import keeps following its value. A source that is Supe
 
 Repeating the command copies what has changed in Consul. It keeps what clients have changed or deleted here, unless
 --overwrite is specified. To tell the two apart, it keeps a record in the keys under ` + consul.LedgerPrefix + `.
+The checks of a kept node or service still follow Consul. After a restore of a federated region, an item that the record
+does not explain fails until --assume says who wrote it.
 
 In case Consul has lost its data, --prune changes nothing if Consul has none of several imported keys, nodes, services or
 intentions, and it does not delete a default deny. --force overrides both.
@@ -75,6 +77,7 @@ func consulCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&c.options.Overwrite, "overwrite", false, "also replace what was written or deleted here, except for locked keys and the nodes of agents")
 	f.BoolVar(&c.options.Prune, "prune", false, "delete what an earlier import has copied and Consul no longer has")
 	f.BoolVar(&c.options.Force, "force", false, "with --prune, delete even a default deny, or all imported items of a kind")
+	f.StringVar(&c.options.Assume, "assume", "", "treat the items that fail because their origin is unclear as imported or as local")
 	f.BoolVar(&c.options.DryRun, "dry-run", false, "read, compare and validate everything, but write nothing")
 	f.BoolVar(&c.options.FromSuperCluster, "from-supercluster", false, "accept a source that is another region or namespace of SuperCluster")
 	f.BoolVar(&c.options.VerifyOnly, "verify", false, "only compare both sides, and fail if they differ")
@@ -99,6 +102,9 @@ func (c *consulFlags) check(cmd *cobra.Command, parts []string) error {
 	if c.options.Force && !c.options.Prune {
 		return fault.Field("--force", "requires --prune")
 	}
+	if !slices.Contains([]string{"", consul.AssumeImported, consul.AssumeLocal}, c.options.Assume) {
+		return fault.Field("--assume", "must be %s or %s", consul.AssumeImported, consul.AssumeLocal)
+	}
 	for _, part := range c.options.Parts {
 		if !slices.Contains(parts, part) {
 			return fault.Field("--only", "%q is not one of %s", part, strings.Join(parts, ", "))
@@ -115,7 +121,7 @@ func (c *consulFlags) check(cmd *cobra.Command, parts []string) error {
 		}
 	}
 	if c.options.VerifyOnly {
-		return cli.RejectFlags(cmd, "cannot be used with --verify, which only compares", "overwrite", "prune", "dry-run")
+		return cli.RejectFlags(cmd, "cannot be used with --verify, which only compares", "overwrite", "prune", "dry-run", "assume")
 	}
 	return nil
 }
