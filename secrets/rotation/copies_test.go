@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
 )
@@ -59,7 +60,7 @@ func loginsOfAnUnreachableCopy(n *pgNode) {
 	restored, served := n.rotate("db", 0), n.rotate("db", time.Hour)
 	n.start(withUnreachableCopy)
 	n.check(n.rollback("db", 2))
-	n.eventually("the removal of the expiry", func() bool { return !n.expires(restored) })
+	wait.For(n, time.Minute, "the removal of the expiry", func() bool { return !n.expires(restored) })
 	for range 2 {
 		n.rotateWarned(time.Microsecond, "dc2 is away")
 	}
@@ -67,7 +68,7 @@ func loginsOfAnUnreachableCopy(n *pgNode) {
 		n.Fatal("the login of the copy was retired")
 	}
 	n.start()
-	n.eventually("the retirement", func() bool { return secretspec.Version(n.secret("db"), 3).GetRetired() })
+	wait.For(n, time.Minute, "the retirement", func() bool { return secretspec.Version(n.secret("db"), 3).GetRetired() })
 	n.wantDead(served)
 }
 
@@ -82,7 +83,7 @@ func leakWhileUndeliverable(n *pgNode) {
 		n.at(point, func() error { return failed("interrupted") })
 		_, err := n.request(Request{Name: "db", Overlap: new(time.Duration(0))})
 		n.wantError(err, "interrupted")
-		n.eventually("the retry", func() bool { return secretspec.Version(n.secret("db"), version).GetRetired() })
+		wait.For(n, time.Minute, "the retry", func() bool { return secretspec.Version(n.secret("db"), version).GetRetired() })
 		n.wantDead(leaked)
 	}
 }
