@@ -86,3 +86,51 @@ test("a role for some names lists those on every page", async ({ page }) => {
   await role(`"exact-*"`);
   await expect(main.locator("td:first-child")).toHaveText([other]);
 });
+
+test("a role for some routes sees how a service is reached, and what it lacks", async ({ page }) => {
+  await dev.sh(`supercluster tenant create part
+    supercluster service register web -t part --address 127.0.0.1 --port 1 --weight 300
+    supercluster service register web -t part --address 127.0.0.1 --port 2 --weight 100`);
+  const documents = [
+    `{kind: role, name: team, rules: [{verbs: [get, list, watch], kinds: [service, instance, route, intention], names: ["web*"]}]}`,
+    "{kind: route, name: web, hosts: [a.example], service: web}",
+    "{kind: route, name: web-other, hosts: [b.example], service: other}",
+    "{kind: route, name: hidden, hosts: [c.example], service: web}",
+    "{kind: gateway, name: edge, listeners: [{name: http, port: 8080}]}",
+  ];
+  await dev.apply(documents.join("\n---\n"), "-t part");
+  const main = page.getByRole("main");
+  const open = (name: string) => page.getByRole("navigation").getByRole("link", { name, exact: true }).click();
+  await page.goto(dev.url(`services/web?tenant=part&tab=traffic#as=${await dev.token("member", "part", "team")}`));
+  await expect(main).toContainText("your roles do not allow it");
+  await open("Regions");
+  await expect(main.locator("tbody tr")).toHaveText([/dc1.*Primary\s*75%/, /dc1.*Primary\s*25%/]);
+  await review(page, "regions-limited");
+  await open("Routes");
+  await expect(main.locator("td:first-child")).toHaveText(["web"]);
+  await expect(main).toContainText("Your roles limit this list to web*");
+  await open("Traffic");
+  await expect(main).toContainText("Gateways that you may not list");
+  await expect(main).not.toContainText("no gateway");
+  await open("Rollouts");
+  await expect(main).toContainText("No policy that you may list has a rollout");
+  await open("Explain a request");
+  await expect(main).toContainText("every name of: route, gateway, access");
+  await open("Mesh");
+  await expect(main).toContainText("every name of: intention.");
+});
+
+test("a role for some backup schedules lists those", async ({ page }, info) => {
+  const documents = [
+    ...["own", "other"].map(
+      (name) => `{kind: backup-schedule, name: ${name}, to: "${info.outputPath()}", keep: 3, paused: true}`,
+    ),
+    `{kind: role, tenant: "*", name: saver, rules: [{verbs: [get], kinds: [cluster]},
+      {verbs: [get, list, watch], kinds: [backup-schedule], names: ["own*"]}]}`,
+  ];
+  for (const document of documents) await dev.apply(document);
+  await page.goto(dev.url(`resources/backup-schedule#as=${await dev.token("saver", "*", "saver")}`));
+  await expect(page.locator("td:first-child")).toHaveText(["own"]);
+  await page.getByRole("link", { name: "Operations" }).click();
+  await expect(page.getByRole("row", { name: /^own/ })).toContainText("keeps 3");
+});

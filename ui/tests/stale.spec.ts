@@ -72,11 +72,35 @@ test("every page with an old copy says so @long", async ({ page }) => {
   await expect(health).toHaveText(/Passing, .* old/, { timeout: 40_000 });
   await expect(health).not.toHaveClass(/good/);
   await review(page, "services-stale");
-  for (const path of ["", ...paths]) {
+
+  const dc2 = `--server 127.0.0.1:${Number(new URL(regions.url("", 2)).port) + 2}`;
+  await regions.apply(
+    `{kind: role, name: few, rules: [{verbs: [get, list, watch], kinds: [flag], names: ["new*"]}]}\n---\n` +
+      "{kind: binding, name: few, roles: [few], subjects: [{token: few}]}",
+    dc2,
+  );
+  await page.goto(regions.url(`flags#as=${(await regions.sh(`supercluster token create few ${dc2}`)).trim()}`, 2));
+  await expect(main).toContainText("Your roles limit this list to new*");
+  await expect(note).toBeVisible();
+  await page.getByRole("navigation", { name: "Main" }).getByRole("link", { name: "Resources" }).click();
+  await expect(status).toContainText("Live");
+  await page.evaluate(() => localStorage.clear());
+
+  // These pages have no record from dc1, but dc1 could have written one since the cut.
+  const empty = [
+    "traffic?tab=rollouts",
+    "traffic?tab=explain",
+    "resources/fault",
+    "resources/route/new",
+    "config/new",
+    "services/new",
+  ];
+  for (const path of ["", ...empty, "proxies?tab=delivery", ...paths]) {
     await page.goto(regions.url(path, 2));
     await expect(note, path).toBeVisible();
     await expect(status).toContainText("Old copies");
-    if (path.startsWith("services")) await expect(health).toHaveText(/Passing, .* old/);
+    if (!path) await expect(main.getByRole("link", { name: /^Services/ }).getByText(/passing/)).not.toHaveClass(/good/);
+    if (path.startsWith("services") && !empty.includes(path)) await expect(health).toHaveText(/Passing, .* old/);
   }
 
   await regions.sh(`supercluster dev heal ${dev}`);

@@ -1,5 +1,6 @@
 <script lang="ts">
   import type { Snippet } from "svelte";
+  import { ageText, oldCopiesOnPage } from "../editor/stale.svelte";
   import Name from "./Name.svelte";
 
   interface Props {
@@ -27,7 +28,14 @@
   </div>
   {#if actions}<div class="row">{@render actions()}</div>{/if}
 </div>
-<div class="stack">{@render children()}</div>
+<div class="stack">
+  {#each oldCopiesOnPage() as copy (copy.region)}
+    <p class="note warning">
+      The copy from {copy.region} is {ageText(copy)}. Newer changes in {copy.region} are not shown.
+    </p>
+  {/each}
+  {@render children()}
+</div>
 
 <style>
   .heading {

@@ -27,6 +27,9 @@
     </a>
   {/each}
 </nav>
+{#if route.param("tab") && route.param("tab") !== selectedTab(tabs)}
+  <p class="note">The tab in this address does not exist here, or your roles do not allow it.</p>
+{/if}
 
 <style>
   nav {

@@ -8,6 +8,7 @@
   import { allowed, concerns, targetOf } from "./kinds";
   import { read } from "./read";
   import StaleCopies from "./StaleCopies.svelte";
+  import StaleHome from "./StaleHome.svelte";
   import type { Target } from "./types";
 
   interface Props {
@@ -34,7 +35,11 @@
   {:else}
     <Load query={current}>
       {#snippet children(stored)}
-        <StaleCopies kind={kind.name} rows={stored ? [stored] : []} />
+        {#if stored}
+          <StaleCopies kind={kind.name} rows={[stored]} single />
+        {:else}
+          <StaleHome kinds={[kind.name]} {name} />
+        {/if}
         <EditCard {kind} {target} {asValue} {stored} onread={(newer) => (current.data = newer)} />
       {/snippet}
     </Load>

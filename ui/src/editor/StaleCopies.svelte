@@ -2,6 +2,7 @@
 <script lang="ts">
   import { localLabel } from "../api/session.svelte";
   import StaleCopy from "./StaleCopy.svelte";
+  import StaleHome from "./StaleHome.svelte";
 
   /** A row names its home in `region` or `source`. It can have another kind than the list. */
   interface Row {
@@ -11,11 +12,13 @@
     region?: string;
     source?: { region: string };
   }
-  let { kind = "", rows = [] }: { kind?: string; rows?: Row[] } = $props();
+  /** `single` says that the rows are one resource and not a list, from which others could be missing. */
+  let { kind = "", rows = [], single }: { kind?: string; rows?: Row[]; single?: boolean } = $props();
 
   const samples = $derived(Object.fromEntries(rows.map((row) => [row.region ?? row.source?.region ?? "", row])));
 </script>
 
+{#if kind && !single}<StaleHome kinds={[kind]} />{/if}
 {#each Object.entries(samples) as [region, row] (region)}
   {#if region && region !== localLabel()}<StaleCopy
       kind={row.kind ?? kind}

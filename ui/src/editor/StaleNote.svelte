@@ -1,19 +1,15 @@
-<!-- Warns about those of some copies that are old. The parent keeps their ages current. -->
+<!-- Adds copies to those that the page warns about when they are old. The parent keeps their ages current. -->
 <script lang="ts">
   import { untrack } from "svelte";
-  import { ageText, oldCopies, staleNotes, type Copy } from "./stale.svelte";
+  import { oldCopies, reported, type Copy } from "./stale.svelte";
 
   let { copies }: { copies?: (Copy | undefined)[] } = $props();
 
-  function counted(): () => void {
-    untrack(() => staleNotes.count++);
-    // A teardown function reads the state from before the update, so it must not compute with it.
-    return () => queueMicrotask(() => staleNotes.count--);
-  }
+  const id = Symbol();
+  $effect(() => {
+    const old = oldCopies(copies);
+    untrack(() => reported.set(id, old));
+  });
+  // A teardown function reads the state from before the update, so it must not compute with it.
+  $effect(() => () => queueMicrotask(() => reported.delete(id)));
 </script>
-
-{#each oldCopies(copies) as copy (copy.region)}
-  <p class="note warning" {@attach counted}>
-    The copy from {copy.region} is {ageText(copy)}. Newer changes in {copy.region} are not shown.
-  </p>
-{/each}

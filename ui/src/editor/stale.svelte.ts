@@ -1,4 +1,5 @@
 // Decides whether the local copy of another region's records is old.
+import { SvelteMap } from "svelte/reactivity";
 import { localLabel } from "../api/session.svelte";
 import { duration, seconds } from "../components/format";
 
@@ -8,7 +9,7 @@ export interface Copy {
 }
 
 /** The age in seconds that a copy does not reach while its home region is reachable. */
-const oldAge = 10;
+export const oldAge = 10;
 
 const ageOf = ({ age }: Copy): number => seconds(age) ?? Number.MAX_VALUE;
 
@@ -20,5 +21,7 @@ export function oldCopies(copies: (Copy | undefined)[] = []): Copy[] {
 
 export const ageText = ({ age }: Copy): string => (age ? `${duration(age)} old` : "of unknown age");
 
-/** The number of notes about old copies on the page. */
-export const staleNotes = $state({ count: 0 });
+/** The old copies that each part of the page depends on. */
+export const reported = new SvelteMap<symbol, Copy[]>();
+
+export const oldCopiesOnPage = (): Copy[] => oldCopies([...reported.values()].flat());

@@ -17,7 +17,7 @@
   }
 
   const open = (tenant: string, namespace: string, replace = false): void =>
-    navigate(href([route.page], { tenant, namespace }), { replace });
+    navigate(href([route.page], { tenant, namespace, tab: !route.rest.length && route.param("tab") }), { replace });
 
   // A user who is limited to other namespaces starts in the first of them.
   $effect(() => {

@@ -4,7 +4,7 @@
   import { session } from "../api/session.svelte";
   import Badge from "../components/Badge.svelte";
   import Icon from "../components/Icon.svelte";
-  import { staleNotes } from "../editor/stale.svelte";
+  import { oldCopiesOnPage } from "../editor/stale.svelte";
   import logo from "./logo.svg";
   import { pages } from "./pages";
   import { href, route } from "./router.svelte";
@@ -18,7 +18,9 @@
     stale: { tone: "warning", text: "Old copies" },
     lost: { tone: "bad", text: "Offline" },
   } as const;
-  const { tone, text } = $derived(states[connection.state === "live" && staleNotes.count ? "stale" : connection.state]);
+  const { tone, text } = $derived(
+    states[connection.state === "live" && oldCopiesOnPage().length ? "stale" : connection.state],
+  );
 </script>
 
 <svelte:window onkeydown={(event) => event.key === "Escape" && (open = false)} />

@@ -67,6 +67,7 @@
     {/if}
   {/snippet}
 
+  <StaleCopies kind="config" rows={entries.data} />
   {#if !editing}<Limited kind="config" />{/if}
   {#if !editing && !filter && entries.data?.length === 0}
     <Card>
@@ -124,7 +125,6 @@
             {/snippet}
           </Load>
         {:else if entries.data?.length}
-          <StaleCopies kind="config" rows={entries.data} />
           <Recent entries={entries.data} />
         {/if}
       </div>

@@ -23,7 +23,10 @@
 
   const ask = (): Promise<CheckIntentionResponse> =>
     request("POST", "/mesh/check", { body: { ...scope, ...asked }, repeatable: true });
-  const answer = query(() => (asked.destination ? ask() : undefined), { on: ["intention", "mesh"] });
+  const answer = query(() => (asked.destination ? ask() : undefined), {
+    on: ["intention", "mesh"],
+    poll: 5000, // the result also depends on instances, routes and trust
+  });
 
   function submit(event: SubmitEvent): void {
     event.preventDefault();

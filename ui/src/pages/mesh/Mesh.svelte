@@ -3,6 +3,7 @@
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import Page from "../../components/Page.svelte";
+  import RequiresAll from "../../components/RequiresAll.svelte";
   import Tabs, { selectedTab } from "../../components/Tabs.svelte";
   import Authority from "./Authority.svelte";
   import Calls from "./Calls.svelte";
@@ -31,10 +32,10 @@
       <Calls />
     {:else if selected === "intentions"}
       <Intentions />
-      {#if may("list", "intention")}
+      <RequiresAll action="Checking a call" kinds={["intention"]}>
         <Check />
         {#if seesCalls}<Suggestions />{/if}
-      {/if}
+      </RequiresAll>
     {:else}
       <Authority />
     {/if}

@@ -1,13 +1,9 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
-  import { api, listAll } from "../../api/http";
+  import { may, maySome } from "../../api/access.svelte";
+  import { api } from "../../api/http";
+  import { listResources } from "../../api/lists";
   import { query } from "../../api/query.svelte";
-  import type {
-    BackupSchedule,
-    DiagnoseResponse,
-    ListResourcesResponse,
-    ListScheduleStatusResponse,
-  } from "../../api/types";
+  import type { BackupSchedule, DiagnoseResponse, ListScheduleStatusResponse } from "../../api/types";
   import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
@@ -20,13 +16,10 @@
   import Message from "../../components/Message.svelte";
 
   const kind = "backup-schedule";
-  const mayList = $derived(may("list", kind));
+  const mayList = $derived(maySome("list", kind));
   const mayDiagnose = $derived(may("list", "cluster"));
   const status = query(() => api.get<ListScheduleStatusResponse>("/backup-status"), { on: [kind], poll: 2000 });
-  const stored = query(
-    () => (mayList ? listAll(`/resources/${kind}`, {}, (page: ListResourcesResponse) => page.resources) : undefined),
-    { on: [kind] },
-  );
+  const stored = query(() => (mayList ? listResources(kind, {}) : undefined), { on: [kind] });
   const doctor = query(() => (mayDiagnose ? api.get<DiagnoseResponse>("/doctor") : undefined), { poll: 5000 });
   const tones: Record<string, Tone> = { ok: "good", failing: "bad", starting: "info", paused: "warning" };
 
@@ -38,7 +31,7 @@
 
 <Card title="Schedules" description="The leader backs up the whole region, and verifies what it has stored." flush>
   {#snippet actions()}
-    {#if may("put", kind)}<a class="button primary" href={href(["resources", kind], { new: true })}>
+    {#if maySome("put", kind)}<a class="button primary" href={href(["resources", kind], { new: true })}>
         Create schedule
       </a>{/if}
   {/snippet}

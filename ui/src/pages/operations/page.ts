@@ -8,5 +8,5 @@ export default {
   order: 120,
   icon: "M4 4h16v7H4zM4 13h16v7H4zM8 7.5v.1M8 16.5v.1",
   component: Operations,
-  visible: () => may("list", "cluster") || maySome("list", "certificate"),
+  visible: () => may("get", "cluster") || maySome("list", "certificate"),
 } satisfies PageInfo;

@@ -8,6 +8,7 @@
   import { number } from "../../components/format";
   import Name from "../../components/Name.svelte";
   import Stat from "../../components/Stat.svelte";
+  import { oldCopiesOnPage } from "../../editor/stale.svelte";
   import { href } from "../../shell/router.svelte";
   import type { Topology } from "./topology";
 
@@ -27,7 +28,9 @@
     <Stat label="Services" value={services ? number(services.total) : "–"} href={href(["services"])}>
       {#if services?.critical}<Badge tone="bad">{number(services.critical)} critical</Badge>{/if}
       {#if services?.warning}<Badge tone="warning">{number(services.warning)} warning</Badge>{/if}
-      {#if services?.passing}<Badge tone="good">{number(services.passing)} passing</Badge>{/if}
+      {#if services?.passing}<Badge tone={oldCopiesOnPage().length ? "neutral" : "good"}>
+          {number(services.passing)} passing
+        </Badge>{/if}
       {#if services?.empty}<Badge>{number(services.empty)} empty</Badge>{/if}
       {#if services?.total === 0}None registered{/if}
     </Stat>

@@ -9,6 +9,7 @@
   import { count } from "../../components/format";
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
+  import StaleHome from "../../editor/StaleHome.svelte";
   import StaleNote from "../../editor/StaleNote.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
   import { getFederation } from "../federation/status";
@@ -65,6 +66,7 @@
       <a href={href(["federation"])}>Show the next steps</a>
     </p>
   {/if}
+  <StaleHome kinds={["service"]} />
   <StaleNote copies={services.data?.copies} />
   <Counts services={services.data?.counts} members={doctor.data?.members} topology={regions.data} />
   {#if empty}<Start />{/if}

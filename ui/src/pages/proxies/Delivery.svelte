@@ -1,6 +1,7 @@
 <!-- Lists the resources that configure proxies, with the number of proxies that have applied each. -->
 <script lang="ts">
   import { api } from "../../api/http";
+  import { policyKinds } from "../../api/policies";
   import { query } from "../../api/query.svelte";
   import type { ListTrafficStatusResponse, TrafficStatus } from "../../api/types";
   import Badge, { type Tone } from "../../components/Badge.svelte";
@@ -11,6 +12,7 @@
   import Message from "../../components/Message.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
+  import StaleHome from "../../editor/StaleHome.svelte";
   import { href, route, scope, setParams, withParams } from "../../shell/router.svelte";
   import { proxyHref } from "./proxy";
 
@@ -42,9 +44,16 @@
       .sort((a, b) => urgency(a) - urgency(b)),
   );
 
-  const notes = ({ rollout, conflicts, warnings }: TrafficStatus): string[] =>
-    [rollout, conflicts.length ? `conflicts with ${conflicts.join(", ")}` : "", ...warnings].filter(Boolean);
+  const notes = ({ rollout, conflicts, unconfirmed, warnings }: TrafficStatus): string[] =>
+    [
+      rollout,
+      conflicts.length ? `conflicts with ${conflicts.join(", ")}` : "",
+      unconfirmed?.length ? `not confirmed by ${unconfirmed.join(", ")}: no sidecar or gRPC server is connected` : "",
+      ...warnings,
+    ].filter(Boolean);
 </script>
+
+<StaleHome kinds={["route", "gateway", "intention", ...policyKinds]} />
 
 <Card
   title="Resources"

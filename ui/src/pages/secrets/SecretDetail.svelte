@@ -40,7 +40,7 @@
     {#if secret}
       {@const { rotation, replicas = [], home } = secret.status ?? {}}
       {#if home}<p class="note">This is a read-only copy. Change it in <Name value={home} />.</p>{/if}
-      <StaleCopies kind="secret" rows={[{ name, region: home }]} />
+      <StaleCopies kind="secret" rows={[{ name, region: home }]} single />
       {#if secret.status?.replication_problem}<p class="note warning">
           <Message text={secret.status.replication_problem} />
         </p>{/if}

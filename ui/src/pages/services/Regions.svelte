@@ -1,5 +1,6 @@
 <script lang="ts">
-  import type { ExplainedRegion, ExplainResponse } from "../../api/types";
+  import { may } from "../../api/access.svelte";
+  import type { ExplainedRegion } from "../../api/types";
   import Badge, { type Tone } from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
@@ -7,8 +8,9 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import { hostPort } from "./health";
+  import type { Plan } from "./reach";
 
-  let { plan }: { plan: ExplainResponse } = $props();
+  let { plan }: { plan: Plan } = $props();
 
   const reachability: Record<string, [Tone, string]> = {
     REGION_STATE_UNSPECIFIED: ["neutral", "Unknown"],
@@ -27,26 +29,32 @@
 {#if plan.island}<p class="note warning">This region cannot reach any other region.</p>{/if}
 
 <Card title="Order of regions for clients in {plan.header?.region}" description={sentence(plan.rule)} flush>
-  <Table
-    label="Order of regions"
-    columns={["Region", "Role", "State", ">Serving", ">Cost", ">Age of data", "Reason"]}
-    rows={plan.regions}
-    key={(row) => row.region}
-  >
-    {#snippet cells(row)}
-      {@const tier = tierOf(row)}
-      {@const [tone, state] = reachability[row.state] ?? reachability.REGION_STATE_UNSPECIFIED}
-      <td class="nowrap"><strong>{row.region}</strong></td>
-      <td>
-        <Badge tone={tier?.priority === 0 ? "info" : "neutral"}>{tier ? tierName(tier.priority) : "Not used"}</Badge>
-      </td>
-      <td><Badge {tone}>{state}</Badge></td>
-      <td class="number">{number(row.serving)} of {number(row.instances)}</td>
-      <td class="number">{duration(row.cost)}</td>
-      <td class="number">{duration(row.age)}</td>
-      <td class="reason">{sentence(row.why)}{tier || row.serving ? "" : ", but none of its instances is serving"}</td>
-    {/snippet}
-  </Table>
+  {#if !may("list", "route")}
+    <p class="note">
+      The tiers below show the order. The state and cost of each region require <code>list</code> on all routes.
+    </p>
+  {:else}
+    <Table
+      label="Order of regions"
+      columns={["Region", "Role", "State", ">Serving", ">Cost", ">Age of data", "Reason"]}
+      rows={plan.regions}
+      key={(row) => row.region}
+    >
+      {#snippet cells(row)}
+        {@const tier = tierOf(row)}
+        {@const [tone, state] = reachability[row.state] ?? reachability.REGION_STATE_UNSPECIFIED}
+        <td class="nowrap"><strong>{row.region}</strong></td>
+        <td>
+          <Badge tone={tier?.priority === 0 ? "info" : "neutral"}>{tier ? tierName(tier.priority) : "Not used"}</Badge>
+        </td>
+        <td><Badge {tone}>{state}</Badge></td>
+        <td class="number">{number(row.serving)} of {number(row.instances)}</td>
+        <td class="number">{duration(row.cost)}</td>
+        <td class="number">{duration(row.age)}</td>
+        <td class="reason">{sentence(row.why)}{tier || row.serving ? "" : ", but none of its instances is serving"}</td>
+      {/snippet}
+    </Table>
+  {/if}
 </Card>
 
 <Card

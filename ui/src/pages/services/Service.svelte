@@ -1,9 +1,9 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { may, maySome } from "../../api/access.svelte";
   import type { Change } from "../../api/changes.svelte";
   import { api, listAll } from "../../api/http";
   import { query } from "../../api/query.svelte";
-  import type { ExplainResponse, GetServiceResponse } from "../../api/types";
+  import type { GetServiceResponse } from "../../api/types";
   import TrafficCharts from "../../charts/TrafficCharts.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
@@ -12,6 +12,7 @@
   import Page from "../../components/Page.svelte";
   import Tabs, { selectedTab } from "../../components/Tabs.svelte";
   import History from "../../editor/History.svelte";
+  import StaleHome from "../../editor/StaleHome.svelte";
   import StaleNote from "../../editor/StaleNote.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
   import { nodeService, serviceTitle } from "./catalog";
@@ -22,6 +23,7 @@
   import Instances from "./Instances.svelte";
   import { serviceOf } from "./mirror.svelte";
   import Policies from "./Policies.svelte";
+  import { readLimitedPlan, type Plan } from "./reach";
   import Regions from "./Regions.svelte";
   import Register from "./Register.svelte";
   import Routes from "./Routes.svelte";
@@ -52,9 +54,9 @@
     [
       { id: "instances", title: ofNodes ? "Nodes" : "Instances", count: service.data?.instances.length },
       { id: "checks", title: "Checks", count: service.data?.instances.reduce((n, i) => n + i.checks.length, 0) },
-      { id: "regions", title: "Regions", allowed: explains },
+      { id: "regions", title: "Regions" },
       { id: "traffic", title: "Traffic", allowed: may("list", "proxy") },
-      { id: "routes", title: "Routes", allowed: explains },
+      { id: "routes", title: "Routes", allowed: maySome("list", "route") },
       { id: "policies", title: "Policies" },
       { id: "history", title: "History", allowed: may("list", "service", name) },
     ].filter(({ id, allowed }) => allowed !== false && (!ofNodes || id === "instances" || id === "checks")),
@@ -62,11 +64,16 @@
   const tab = $derived(selectedTab(tabs));
 
   // The order of regions also depends on measured latency, which is not a stored record.
-  const needsPlan = $derived(explains && ["regions", "routes", "policies"].includes(tab));
-  const plan = query(
-    () => (needsPlan ? api.get<ExplainResponse>(`/explain/${encodeURIComponent(name)}`, { ...scope }) : undefined),
-    { on: (change) => concerns(change) || (change.kind === "route" && inScope(change)), poll: 2000 },
-  );
+  const needsPlan = $derived(explains !== undefined && ["regions", "routes"].includes(tab));
+  const withRoutes = $derived(tab === "routes" && !!maySome("list", "route"));
+  const readPlan = (): Promise<Plan> =>
+    explains
+      ? api.get(`/explain/${encodeURIComponent(name)}`, { ...scope })
+      : readLimitedPlan(name, { ...scope }, withRoutes);
+  const plan = query(() => (needsPlan ? readPlan() : undefined), {
+    on: (change) => concerns(change) || (change.kind === "route" && inScope(change)),
+    poll: 2000,
+  });
 </script>
 
 <Page title={serviceTitle(name)} trail={[{ title: "Services", href: href(["services"]) }]}>
@@ -78,6 +85,7 @@
     {/if}
     {#if !ofNodes}<Register service={name} />{/if}
   {/snippet}
+  {#if !ofNodes}<StaleHome kinds={["service"]} {name} />{/if}
   {#if service.error?.kind === "not-found" && ofNodes}
     <Card flush>
       <Empty title="This namespace has no catalog nodes">Consul clients and agents register them.</Empty>
@@ -111,7 +119,7 @@
         {:else if tab === "routes"}
           <Load query={plan}>{#snippet children({ routes })}<Routes {name} {routes} />{/snippet}</Load>
         {:else if tab === "policies"}
-          <Policies {name} routes={plan.data?.routes.map((route) => route.name) ?? []} />
+          <Policies {name} />
         {:else if may("list", "service", name)}
           <History kind="service" {name} />
         {/if}

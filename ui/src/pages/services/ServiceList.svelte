@@ -14,6 +14,7 @@
   import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
+  import StaleHome from "../../editor/StaleHome.svelte";
   import StaleNote from "../../editor/StaleNote.svelte";
   import { inScope, route, scope, setParams } from "../../shell/router.svelte";
   import { labels, states } from "./health";
@@ -73,6 +74,7 @@
 <Page title="Services" description="What is registered in this region and in its peers, and how healthy it is.">
   {#snippet actions()}<Register />{/snippet}
   {#if !allNamespaces}<Limited kind="service" />{/if}
+  <StaleHome kinds={["service"]} />
   <StaleNote {copies} />
   <Card flush>
     <div class="row filters" role="search" aria-label="Services">

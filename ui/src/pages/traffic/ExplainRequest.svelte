@@ -7,6 +7,8 @@
   import Command from "../../components/Command.svelte";
   import Field from "../../components/Field.svelte";
   import Load from "../../components/Load.svelte";
+  import StaleHome from "../../editor/StaleHome.svelte";
+  import StaleNote from "../../editor/StaleNote.svelte";
   import { navigate, route, scope, withParams } from "../../shell/router.svelte";
   import Explanation from "./Explanation.svelte";
   import { explainCommand, parseHeaders, type RequestFields } from "./request";
@@ -31,7 +33,9 @@
   }
   const result = query(() => (asked.host ? explain(asked) : undefined), {
     on: ({ kind }) => !["instance", "summary", "config", "node", "token"].includes(kind),
+    poll: 5000, // for the ages of copies, which can belong to another namespace
   });
+  const records = $derived([result.data?.route?.record, ...(result.data?.settings ?? []).map(({ policy }) => policy)]);
 
   function submit(event: SubmitEvent & { currentTarget: HTMLFormElement }): void {
     event.preventDefault();
@@ -43,6 +47,9 @@
   const including = (choices: string[], value: string): string[] =>
     !value || choices.includes(value) ? choices : [...choices, value];
 </script>
+
+<StaleHome kinds={["route"]} />
+<StaleNote copies={records.map((record) => record?.source)} />
 
 <Card title="Request" description="Shows the route and the policies that a request would get. Nothing is sent.">
   <form class="stack" onsubmit={submit}>

@@ -83,14 +83,14 @@
   );
 
   const plans = new SvelteMap<string, Plan>();
-  const graph = $derived(buildGraph({ gateways, paths, destinations, plans, routeTraffic, serviceTraffic }));
+  const seesGateways = $derived(!!may("list", "gateway"));
+  const graph = $derived(
+    buildGraph({ gateways, seesGateways, paths, destinations, plans, routeTraffic, serviceTraffic }),
+  );
   const otherCopies = $derived(
     [...plans.values()]
       .flatMap((plan) => (typeof plan === "string" ? [] : plan.regions))
-      .filter(
-        ({ region, instances }) =>
-          instances && !configuration.data?.records.some(({ source }) => source?.region === region),
-      ),
+      .filter(({ instances }) => instances),
   );
   const example = cli("route", "put", "shop", "--host", "*", "--service", "web", scopeFlags());
 </script>
@@ -130,6 +130,10 @@
           No Envoy has reported requests. <a href={href(["proxies"])}>Connect a proxy</a> to see rates.
         </p>
       {/if}
+      {#if may("list", "gateway") === false}<p class="note">Gateways that you may not list are not shown.</p>{/if}
+      {#if may("list", "route") === false}<p class="note">
+          Open a service for its health and regions. Drawing them requires all routes.
+        </p>{/if}
       {#if omitted.length}<p class="note">The drawing omits {omitted.join(" and ")}.</p>{/if}
       {#if pages > 1}
         <div class="row pager">

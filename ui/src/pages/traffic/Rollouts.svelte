@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { may } from "../../api/access.svelte";
+  import { may, maySome } from "../../api/access.svelte";
   import { api, listAll } from "../../api/http";
   import { policyKinds } from "../../api/policies";
   import { query } from "../../api/query.svelte";
@@ -17,12 +17,16 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
+  import StaleHome from "../../editor/StaleHome.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
 
   const answers = $derived(policyKinds.map((kind) => may("list", kind)));
   const limited = $derived(answers.includes(undefined) ? undefined : answers.includes(false));
-  const read = () =>
-    listAll("/rollouts", { ...scope, allowed_only: limited }, (page: ListRolloutsResponse) => page.rollouts);
+  const listable = $derived(policyKinds.some((kind) => maySome("list", kind)));
+  const read = async () =>
+    !listable
+      ? []
+      : listAll("/rollouts", { ...scope, allowed_only: limited }, (page: ListRolloutsResponse) => page.rollouts);
   const rollouts = query(() => (limited === undefined ? undefined : read()), {
     on: (change) => inScope(change) && !["instance", "config"].includes(change.kind),
     poll: 1000,
@@ -76,6 +80,8 @@
   <Field label="Reason" hint="Optional."><input bind:value={message} /></Field>
 {/snippet}
 
+<StaleHome kinds={policyKinds} />
+
 <Card
   title="Rollouts"
   description="The latest rollout of each policy. Errors are responses with status 400 to 599."
@@ -120,7 +126,7 @@
           </td>
         {/snippet}
         {#snippet empty()}
-          <Empty title="No policy in this namespace has a rollout">
+          <Empty title="No policy {limited ? 'that you may list' : 'in this namespace'} has a rollout">
             Add <code>rollout: &#123;&#125;</code> to a policy to try its next version on a few proxies first. Rollouts are
             listed in the home region of the policy.
           </Empty>

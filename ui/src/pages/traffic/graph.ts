@@ -2,7 +2,7 @@
 import type { ExplainResponse, Gateway, Traffic } from "../../api/types";
 import { count, enumText } from "../../components/format";
 import { href, scope } from "../../shell/router.svelte";
-import { destinationName, shareText, type Destination, type Path } from "./paths";
+import { destinationName, servesRoutes, shareText, type Destination, type Path } from "./paths";
 
 export interface FlowNode {
   id: string;
@@ -33,6 +33,8 @@ export type Plan = ExplainResponse | "missing" | "unknown";
 
 export interface Sources {
   gateways: Gateway[];
+  /** False if the user may not list every gateway. */
+  seesGateways: boolean;
   paths: Path[];
   destinations: Destination[];
   plans: ReadonlyMap<string, Plan>;
@@ -49,14 +51,11 @@ const gatewayNode = ({ name, listeners }: Gateway): FlowNode => ({
   href: href(["resources", "gateway", name]),
 });
 
-const servesRoutes = ({ listeners }: Gateway): boolean =>
-  listeners.some((listener) => !listener.forward.length && !listener.redirect_https);
-
-function entrances({ gateways, paths, routeTraffic }: Sources): { nodes: FlowNode[]; edges: FlowEdge[] } {
+function entrances({ gateways, seesGateways, paths, routeTraffic }: Sources): { nodes: FlowNode[]; edges: FlowEdge[] } {
   const nodes = gateways.map(gatewayNode);
-  const http = gateways.filter(servesRoutes).map(({ name }) => `gateway/${name}`);
+  const http = gateways.filter(({ listeners }) => listeners.some(servesRoutes)).map(({ name }) => `gateway/${name}`);
   if (!http.length && paths.some((path) => !path.gateway)) {
-    nodes.push({ id: "proxies", name: "Proxies", detail: "no gateway", href: href(["proxies"]) });
+    nodes.push({ id: "proxies", name: "Proxies", detail: seesGateways ? "no gateway" : "", href: href(["proxies"]) });
     http.push("proxies");
   }
   const edges = paths.flatMap((path): FlowEdge[] => {
@@ -101,7 +100,7 @@ function regionsOf({ destinations, plans, serviceTraffic }: Sources): { nodes: F
   }
   for (const node of nodes.values()) {
     const active = edges.filter(({ to, kind }) => to === node.id && kind === "active").length;
-    node.detail ||= active ? `serves ${count(active, "service")}` : "not in use";
+    node.detail ||= active ? count(active, "service") : "not in use";
   }
   return { nodes: [...nodes.values()].sort((a, b) => a.name.localeCompare(b.name)), edges };
 }

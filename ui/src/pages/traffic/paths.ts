@@ -99,6 +99,9 @@ export const pathOfRoute = (route: Route): Path => ({
   hosts: route.hosts,
 });
 
+export const servesRoutes = (listener: Gateway["listeners"][number]): boolean =>
+  !listener.forward.length && !listener.redirect_https;
+
 export const pathsOfGateway = (gateway: Gateway): Path[] =>
   gateway.listeners.flatMap(({ name, port, protocol, forward }) =>
     forward.map((target, i) => ({
