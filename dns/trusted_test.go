@@ -9,6 +9,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	"supercluster/internal/testutil/testlog"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -37,11 +38,12 @@ func TestTrusted_OthersAreLimitedCountedAndLogged(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	for deadline := time.Now().Add(10 * time.Second); s.metrics.limited.Load() < 20; time.Sleep(time.Millisecond) {
-		if err := conn.WriteMsg(question("big.service.sc.internal.", mdns.TypeA)); err != nil || time.Now().After(deadline) {
-			t.Fatalf("%d queries were limited: %v", s.metrics.limited.Load(), err)
+	wait.For(t, 10*time.Second, "20 limited queries", func() bool {
+		if err := conn.WriteMsg(question("big.service.sc.internal.", mdns.TypeA)); err != nil {
+			t.Fatal(err)
 		}
-	}
+		return s.metrics.limited.Load() >= 20
+	})
 	if got, err := conn.ReadMsg(); err != nil || !got.Truncated {
 		t.Errorf("the response is not truncated: %v, %v", got, err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -36,17 +37,15 @@ func (s *Servers) Retried() int64 { return s.retried.Load() }
 
 // Ask tries a request on one server after another until one answers or its time is over; pick chooses one of n.
 func (s *Servers) Ask(pick func(n int) int, do func(context.Context, *grpc.ClientConn) error) error {
-	deadline := time.Now().Add(s.GiveUp)
-	for {
-		ctx, cancel := context.WithTimeout(context.Background(), tryFor)
-		err := do(ctx, s.Conns[pick(len(s.Conns))])
-		cancel()
-		if err == nil || time.Now().After(deadline) {
-			return err
+	attempts := 0
+	return wait.Poll(context.Background(), s.GiveUp, backOff, func() error {
+		if attempts++; attempts > 1 {
+			s.retried.Add(1)
 		}
-		s.retried.Add(1)
-		time.Sleep(backOff)
-	}
+		ctx, cancel := context.WithTimeout(context.Background(), tryFor)
+		defer cancel()
+		return do(ctx, s.Conns[pick(len(s.Conns))])
+	})
 }
 
 // statuses asks every server; nil for one that does not answer.

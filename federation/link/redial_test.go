@@ -359,9 +359,7 @@ func TestLink_ExtraForSteadyTraffic(t *testing.T) {
 		}
 		close(begin)
 		began := time.Now()
-		for k.link.Status().Stats.Connections < 3 && time.Since(began) < 10*time.Second {
-			time.Sleep(10 * time.Millisecond)
-		}
+		wait.Until(10*time.Second-time.Since(began), 10*time.Millisecond, func() bool { return k.link.Status().Stats.Connections >= 3 })
 		if took := time.Since(began); took > 900*time.Millisecond {
 			t.Errorf("three connections after %v", took)
 		}
