@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Runs each fuzz target, continues after a failure, and lists the failures at the end.
+#
+#   FUZZTIME=1m       the time for each target, or a number of inputs such as 1000x
+#   FUZZ=REGEXP       selects targets by PACKAGE/NAME, such as migrate/nginx/FuzzImport
+#   FUZZWORKERS=N     the number of processes; the default is one for each core
+#   FUZZCOVER=./...   the packages whose coverage guides the search; the default is the package of the target
+#
+# A failing input is saved in testdata/fuzz of its package. Commit it with the fix: `go test` replays it.
+#
+# `go test -fuzz` would compile every dependency again with instrumentation. This script instruments only FUZZCOVER, and
+# takes the rest from the build cache.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+targets=$(grep -rEo --include='*_test.go' --exclude-dir='.?*' --exclude-dir=node_modules '^func Fuzz[[:alnum:]_]*' . |
+  sed -E 's,^\./,,; s,[^/]*:func ,,' | LC_ALL=C sort | grep -E -- "${FUZZ:-.}") || {
+  echo "no fuzz target matches FUZZ=${FUZZ:-}" >&2
+  exit 2
+}
+corpus=$(go env GOCACHE)/fuzz/$(go list -m)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+trap 'exit 130' INT # an interrupted target exits with 0
+built=
+
+fuzz() {
+  local package=${1%/*} name=${1##*/}
+  if [ "$built" != "$package" ]; then
+    go test -c -vet=off -ldflags=-w -gcflags="${FUZZCOVER:-./$package}=-d=libfuzzer" -o "$work/fuzz.test" "./$package" || return
+    built=$package
+  fi
+  # By default, minimizing one new input can take a whole minute.
+  (cd "$package" && "$work/fuzz.test" -test.run='^$' -test.fuzz="^$name\$" -test.fuzztime="${FUZZTIME:-1m}" -test.fuzzminimizetime=100x \
+    -test.fuzzcachedir="$corpus/$package" ${FUZZWORKERS:+"-test.parallel=$FUZZWORKERS"})
+}
+
+passed=0 failed=()
+for target in $targets; do
+  echo "=== $target"
+  if fuzz "$target"; then passed=$((passed + 1)); else failed+=("$target"); fi
+done
+echo "$passed passed, ${#failed[@]} failed"
+if [ ${#failed[@]} -gt 0 ]; then
+  printf 'FAIL %s\n' "${failed[@]}"
+  exit 1
+fi
