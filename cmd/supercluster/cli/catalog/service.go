@@ -144,28 +144,21 @@ func deregisterCommand(a *cli.App) *cobra.Command {
 	}
 	drain := cmd.Flags().Duration("drain", 0, "send the instance no new requests for this long before removing it")
 	message := cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
-				Tenant: c.Tenant, Namespace: c.Namespace, Service: args[0], Id: args[1], Drain: cli.OptionalDuration(*drain), Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) {
-				if *drain > 0 {
-					t.Note("%s/%s is draining and will be removed in %v", args[0], args[1], *drain)
-					return
-				}
-				t.Note("deregistered %s/%s", args[0], args[1])
-			})
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Service: args[0], Id: args[1], Drain: cli.OptionalDuration(*drain), Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) {
+			if *drain > 0 {
+				t.Note("%s/%s is draining and will be removed in %v", args[0], args[1], *drain)
+				return
+			}
+			t.Note("deregistered %s/%s", args[0], args[1])
+		})
+	})
 }
 
 func servicePutCommand(a *cli.App) *cobra.Command {
@@ -206,11 +199,7 @@ func servicePutCommand(a *cli.App) *cobra.Command {
 			}
 			s.Ports = append(s.Ports, p)
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
+		return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			s.Tenant, s.Namespace = c.Tenant, c.Namespace
 			r, err := c.Registry.PutService(ctx, &pb.PutServiceRequest{Service: s, ExpectRevision: *expect, Options: options})
 			if err != nil {
@@ -255,23 +244,16 @@ func serviceDeleteCommand(a *cli.App) *cobra.Command {
 		Use: "delete SERVICE", Short: "Delete the definition of a service and keep its instances", Example: "  supercluster service delete api", Args: cli.Args(1, 1),
 	}
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Registry.DeleteService(ctx, &pb.DeleteServiceRequest{
-				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			a.Warn("service", args[0], r.GetWarnings())
-			return a.Print(r, func(t *cli.Table) { t.Note("definition of service %s deleted", args[0]) })
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Registry.DeleteService(ctx, &pb.DeleteServiceRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		a.Warn("service", args[0], r.GetWarnings())
+		return a.Print(r, func(t *cli.Table) { t.Note("definition of service %s deleted", args[0]) })
+	})
 }
 
 func serviceGetCommand(a *cli.App) *cobra.Command {

@@ -24,22 +24,15 @@ func tenantCreateCommand(a *cli.App) *cobra.Command {
 		Example: "  supercluster tenant create shop --description 'the web shop'", Args: cli.Args(1, 1),
 	}
 	description, message := cmd.Flags().String("description", "", "free-form description"), cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Tenants.CreateTenant(ctx, &pb.CreateTenantRequest{
-				Tenant: &pb.Tenant{Name: args[0], Description: *description}, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("tenant %s created", args[0]) })
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Tenants.CreateTenant(ctx, &pb.CreateTenantRequest{
+			Tenant: &pb.Tenant{Name: args[0], Description: *description}, Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("tenant %s created", args[0]) })
+	})
 }
 
 func tenantListCommand(a *cli.App) *cobra.Command {
@@ -63,20 +56,13 @@ func tenantDeleteCommand(a *cli.App) *cobra.Command {
 		Use: "delete NAME", Short: "Delete an empty tenant", Example: "  supercluster tenant delete shop", Args: cli.Args(1, 1),
 	}
 	message := cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Tenants.DeleteTenant(ctx, &pb.DeleteTenantRequest{Name: args[0], Options: options})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("tenant %s deleted", args[0]) })
-		})
-	}
-	return cmd
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Tenants.DeleteTenant(ctx, &pb.DeleteTenantRequest{Name: args[0], Options: options})
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("tenant %s deleted", args[0]) })
+	})
 }
 
 // NamespaceCommand returns the `namespace` command.
@@ -91,23 +77,16 @@ func namespaceCreateCommand(a *cli.App) *cobra.Command {
 		Example: "  supercluster namespace create staging -t shop", Args: cli.Args(1, 1),
 	}
 	description, message := cmd.Flags().String("description", "", "free-form description"), cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			tenant := cmp.Or(c.Tenant, "default")
-			r, err := c.Tenants.CreateNamespace(ctx, &pb.CreateNamespaceRequest{
-				Namespace: &pb.Namespace{Tenant: tenant, Name: args[0], Description: *description}, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("namespace %s created in tenant %s", args[0], tenant) })
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		tenant := cmp.Or(c.Tenant, "default")
+		r, err := c.Tenants.CreateNamespace(ctx, &pb.CreateNamespaceRequest{
+			Namespace: &pb.Namespace{Tenant: tenant, Name: args[0], Description: *description}, Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("namespace %s created in tenant %s", args[0], tenant) })
+	})
 }
 
 func namespaceListCommand(a *cli.App) *cobra.Command {
@@ -132,18 +111,11 @@ func namespaceDeleteCommand(a *cli.App) *cobra.Command {
 		Long: "Delete an empty namespace. Keys and leases count as contents. Its etcd users and roles do not, and are deleted with it.",
 	}
 	message := cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Tenants.DeleteNamespace(ctx, &pb.DeleteNamespaceRequest{Tenant: cmp.Or(c.Tenant, "default"), Name: args[0], Options: options})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("namespace %s deleted", args[0]) })
-		})
-	}
-	return cmd
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Tenants.DeleteNamespace(ctx, &pb.DeleteNamespaceRequest{Tenant: cmp.Or(c.Tenant, "default"), Name: args[0], Options: options})
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("namespace %s deleted", args[0]) })
+	})
 }

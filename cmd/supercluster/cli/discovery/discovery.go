@@ -25,24 +25,22 @@ func Command(a *cli.App) *cobra.Command {
 }
 
 func statusCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "status [NAME]", Short: "Show the state, lag, errors and problems of providers",
 		Long: "Show the state, lag, errors and problems of providers. The state is starting, following, failing, paused, or holding\n" +
 			"while the guard holds back removals. LAG is how far the registry may be behind the source. A problem is an object of\n" +
 			"the source that is not imported, a service that is held or cannot be registered, or a setting that selects nothing.\n" +
 			"With NAME, up to 100 are listed.",
 		Example: "  supercluster discovery status\n  supercluster discovery status old -o json", Args: cli.Args(0, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-				req := &pb.ListDiscoveryStatusRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: strings.Join(args, "")}
-				r, err := pb.NewDiscoveryProviderServiceClient(c.Conn).ListDiscoveryStatus(ctx, req)
-				if err != nil {
-					return err
-				}
-				return a.Print(r, func(t *cli.Table) { statusTable(t, r, req.GetName() != "") })
-			})
-		},
 	}
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		req := &pb.ListDiscoveryStatusRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: strings.Join(args, "")}
+		r, err := pb.NewDiscoveryProviderServiceClient(c.Conn).ListDiscoveryStatus(ctx, req)
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { statusTable(t, r, req.GetName() != "") })
+	})
 }
 
 func statusTable(t *cli.Table, r *pb.ListDiscoveryStatusResponse, allProblems bool) {
@@ -84,20 +82,18 @@ func instances(n uint32) string {
 }
 
 func confirmCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "confirm NAME", Short: "Remove the instances that the guard of a provider is holding back",
 		Long: "Remove the instances that the guard of a provider is holding back. The guard keeps them when the source loses many\n" +
 			"instances at once, or all of them. Check first that the source is right. The command fails while the source is unreachable.",
 		Example: "  supercluster discovery confirm old", Args: cli.Args(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-				req := &pb.ConfirmDiscoveryRemovalsRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0]}
-				r, err := pb.NewDiscoveryProviderServiceClient(c.Conn).ConfirmDiscoveryRemovals(ctx, req)
-				if err != nil {
-					return err
-				}
-				return a.Print(r, func(t *cli.Table) { t.Add(fmt.Sprintf("discovery %s: removed %s", args[0], instances(r.GetRemoved()))) })
-			})
-		},
 	}
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		req := &pb.ConfirmDiscoveryRemovalsRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0]}
+		r, err := pb.NewDiscoveryProviderServiceClient(c.Conn).ConfirmDiscoveryRemovals(ctx, req)
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Add(fmt.Sprintf("discovery %s: removed %s", args[0], instances(r.GetRemoved()))) })
+	})
 }

@@ -198,7 +198,7 @@ func channelsCommand(a *cli.App) *cobra.Command {
 }
 
 func verifyCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "verify", Short: "Compare every imported channel with its source, and fail unless all match",
 		Long: `Compare every imported channel with its source. Three digests must match: the digest that the source signed for a
 position, the digest stored in this region, and the digest of the local records. The command waits for a lagging channel
@@ -207,21 +207,19 @@ until shortly before --timeout expires.
 The exit code is 0 if every imported channel matches its source, and 5 if a channel differs or its source does not
 respond.`,
 		Example: "  supercluster federation verify\n  supercluster federation verify --timeout 2m", Args: cli.Args(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-				// Some of the time is kept for the answer, which says what was late.
-				wait := a.Flags.Timeout - a.Flags.Timeout/5
-				r, err := c.Federation.Verify(ctx, &pb.VerifyRequest{Timeout: durationpb.New(wait)})
-				if err != nil {
-					return err
-				}
-				if err := a.Print(r, func(t *cli.Table) { verifyTable(t, r) }); err != nil {
-					return err
-				}
-				return unequal(r)
-			})
-		},
 	}
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, _ []string) error {
+		// Some of the time is kept for the answer, which says what was late.
+		wait := a.Flags.Timeout - a.Flags.Timeout/5
+		r, err := c.Federation.Verify(ctx, &pb.VerifyRequest{Timeout: durationpb.New(wait)})
+		if err != nil {
+			return err
+		}
+		if err := a.Print(r, func(t *cli.Table) { verifyTable(t, r) }); err != nil {
+			return err
+		}
+		return unequal(r)
+	})
 }
 
 func verifyTable(t *cli.Table, r *pb.VerifyResponse) {

@@ -195,16 +195,13 @@ func regionRenameCommand(a *cli.App) *cobra.Command {
 		Use: "rename NAME", Short: "Rename this region and keep the old name as an alias",
 		Example: "  supercluster region rename eu-west", Args: cli.Args(1, 1),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.RenameRegion(ctx, &pb.RenameRegionRequest{Name: args[0]})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) {
-				t.Note("the region is now named %s; former names remain aliases: %s", r.GetRegion().GetName(), cli.OrDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
-			})
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		r, err := c.Federation.RenameRegion(ctx, &pb.RenameRegionRequest{Name: args[0]})
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) {
+			t.Note("the region is now named %s; former names remain aliases: %s", r.GetRegion().GetName(), cli.OrDash(strings.Join(r.GetRegion().GetAliases(), ", ")))
 		})
-	}
-	return cmd
+	})
 }

@@ -14,11 +14,7 @@ import (
 
 // write runs the only write of a command.
 func write(a *cli.App, cmd *cobra.Command, message string, call func(context.Context, *cli.Client, *pb.WriteOptions) error) error {
-	return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-		options, err := c.WriteOptions(ctx, message)
-		if err != nil {
-			return err
-		}
+	return a.CallToWrite(cmd, message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 		return call(ctx, c, options)
 	})
 }

@@ -16,23 +16,21 @@ func caCommand(a *cli.App) *cobra.Command {
 }
 
 func caStatusCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the certificates of the workload CA, its rotation and its peers",
 		Long: `Show the trust domain of the region, the stage of each CA certificate, the proxies and regions that a rotation is
 waiting for, and the trust domains of peers. The CA is created when a workload first needs a certificate.`,
 		Example: "  supercluster mesh ca status\n  supercluster mesh ca status -o json",
 		Args:    cli.Args(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-				status, err := pb.NewMeshCAServiceClient(c.Conn).GetMeshCA(ctx, &pb.GetMeshCARequest{})
-				if err != nil {
-					return err
-				}
-				return a.Print(status, func(t *cli.Table) { showCA(t, status) })
-			})
-		},
 	}
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, _ []string) error {
+		status, err := pb.NewMeshCAServiceClient(c.Conn).GetMeshCA(ctx, &pb.GetMeshCARequest{})
+		if err != nil {
+			return err
+		}
+		return a.Print(status, func(t *cli.Table) { showCA(t, status) })
+	})
 }
 
 func showCA(t *cli.Table, s *pb.GetMeshCAResponse) {

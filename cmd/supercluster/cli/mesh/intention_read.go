@@ -108,27 +108,24 @@ func getCommand(a *cli.App) *cobra.Command {
 		Use: "get {NAME | SOURCE DESTINATION}", Short: "Print an intention as an `apply` document",
 		Example: "  supercluster intention get web-db\n  supercluster intention get web db", Args: cli.Args(1, 2),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			name, err := intentionName(ctx, c, c.Read, args)
-			if err != nil {
-				return err
-			}
-			r, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: intentionKind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: c.Read})
-			if err != nil {
-				return err
-			}
-			if a.Flags.Output != cli.OutputTable {
-				return a.Print(r.GetResource(), nil)
-			}
-			text, err := document.Describe(intentionKind, r.GetResource().GetIntention())
-			if err != nil {
-				return err
-			}
-			return a.PrintText(text)
-		})
-	}
-	return cmd
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		name, err := intentionName(ctx, c, c.Read, args)
+		if err != nil {
+			return err
+		}
+		r, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: intentionKind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: c.Read})
+		if err != nil {
+			return err
+		}
+		if a.Flags.Output != cli.OutputTable {
+			return a.Print(r.GetResource(), nil)
+		}
+		text, err := document.Describe(intentionKind, r.GetResource().GetIntention())
+		if err != nil {
+			return err
+		}
+		return a.PrintText(text)
+	})
 }
 
 // intentionName returns the name in the arguments, or that of the only intention between a source and a

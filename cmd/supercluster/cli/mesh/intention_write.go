@@ -123,30 +123,27 @@ func deleteCommand(a *cli.App) *cobra.Command {
 		Example: "  supercluster intention delete web-db\n  supercluster intention delete web db", Args: cli.Args(1, 2),
 	}
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			name, err := intentionName(ctx, c, atHome(), args)
-			if err != nil {
-				return err
-			}
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			warnings := deletionWarnings(ctx, c, name)
-			r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
-				Kind: intentionKind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, ExpectRevision: *expect, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			if a.Flags.Output == cli.OutputTable {
-				a.Warn(intentionKind, name, warnings)
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("intention %s deleted, revision %s", name, cli.WrittenAt(r.GetHeader())) })
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		name, err := intentionName(ctx, c, atHome(), args)
+		if err != nil {
+			return err
+		}
+		options, err := c.WriteOptions(ctx, *message)
+		if err != nil {
+			return err
+		}
+		warnings := deletionWarnings(ctx, c, name)
+		r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{
+			Kind: intentionKind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, ExpectRevision: *expect, Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		if a.Flags.Output == cli.OutputTable {
+			a.Warn(intentionKind, name, warnings)
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("intention %s deleted, revision %s", name, cli.WrittenAt(r.GetHeader())) })
+	})
 }
 
 // deletionWarnings warns before an allow for a TCP service is deleted. A caller that cannot read

@@ -30,16 +30,13 @@ func upgradeFinishCommand(a *cli.App) *cobra.Command {
 		Example: "  supercluster upgrade finish\n  supercluster upgrade finish --without n2",
 	}
 	without := cmd.Flags().StringSlice("without", nil, "dead node whose version is ignored, so that it can be replaced")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			resp, err := pb.NewMemberServiceClient(c.Conn).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
-			if err != nil {
-				return err
-			}
-			return a.Print(resp, func(t *cli.Table) { t.Note("the region is at feature level %d", resp.GetFeatureLevel()) })
-		})
-	}
-	return cmd
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, _ []string) error {
+		resp, err := pb.NewMemberServiceClient(c.Conn).FinishUpgrade(ctx, &pb.FinishUpgradeRequest{Without: *without})
+		if err != nil {
+			return err
+		}
+		return a.Print(resp, func(t *cli.Table) { t.Note("the region is at feature level %d", resp.GetFeatureLevel()) })
+	})
 }
 
 // upgradeNode is one node in the answer of `upgrade check`.

@@ -51,11 +51,7 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 				return err
 			}
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
+		return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			entry.Tenant, entry.Namespace = c.Tenant, c.Namespace
 			r, err := putConfig(ctx, a, c, &pb.PutConfigRequest{Config: entry, ExpectRevision: *expect, CreateOnly: *create, Options: options}, *format != "")
 			if err != nil {
@@ -251,20 +247,13 @@ func configRow(x *pb.Config) []string {
 func configDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a config entry and keep its history", Example: "  supercluster config delete shop/limits", Args: cli.Args(1, 1)}
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Configs.DeleteConfig(ctx, &pb.DeleteConfigRequest{
-				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("%s deleted, revision %s", args[0], cli.WrittenAt(r.GetHeader())) })
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Configs.DeleteConfig(ctx, &pb.DeleteConfigRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("%s deleted, revision %s", args[0], cli.WrittenAt(r.GetHeader())) })
+	})
 }

@@ -61,26 +61,23 @@ func configHistory(ctx context.Context, c *cli.Client, name string, keysOnly boo
 func configHistoryCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "history NAME", Short: "List the retained versions of an entry, newest first", Example: "  supercluster config history shop/limits", Args: cli.Args(1, 1)}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			all, _, err := configHistory(ctx, c, args[0], a.Flags.Output == cli.OutputTable, *limit)
-			if err != nil {
-				return err
-			}
-			return cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"REVISION", "VERSION", "CHANGE", "FORMAT", "TIME", "AUTHOR", "MESSAGE"}
-				for _, v := range all {
-					row := configRow(v.GetConfig())
-					change := "put"
-					if v.GetDeleted() {
-						change = "delete"
-					}
-					t.Add(row[2], row[3], change, row[1], row[4], row[5], row[6])
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		all, _, err := configHistory(ctx, c, args[0], a.Flags.Output == cli.OutputTable, *limit)
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, all, func(t *cli.Table) {
+			t.Header = []string{"REVISION", "VERSION", "CHANGE", "FORMAT", "TIME", "AUTHOR", "MESSAGE"}
+			for _, v := range all {
+				row := configRow(v.GetConfig())
+				change := "put"
+				if v.GetDeleted() {
+					change = "delete"
 				}
-			})
+				t.Add(row[2], row[3], change, row[1], row[4], row[5], row[6])
+			}
 		})
-	}
-	return cmd
+	})
 }
 
 func configDiffCommand(a *cli.App) *cobra.Command {
@@ -183,11 +180,7 @@ func configRollbackCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
+		return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			r, err := c.Configs.RollbackConfig(ctx, &pb.RollbackConfigRequest{
 				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ToRevision: to, ExpectRevision: *expect, Options: options,
 			})

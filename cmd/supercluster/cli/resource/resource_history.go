@@ -31,25 +31,22 @@ func resourceHistoryCommand(a *cli.App) *cobra.Command {
 		Example: "  supercluster history route shop\n  supercluster history service web -o yaml", Args: cli.Args(2, 2),
 	}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			all, _, err := resourceHistory(ctx, c, args[0], args[1], *limit)
-			if err != nil {
-				return err
-			}
-			return cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"REVISION", "VERSION", "CHANGE", "TIME", "AUTHOR", "MESSAGE"}
-				for _, v := range all {
-					row, change := resourceRow(v.GetResource()), "put"
-					if v.GetDeleted() {
-						change = "delete"
-					}
-					t.Add(row[1], row[2], change, row[3], row[4], row[5])
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		all, _, err := resourceHistory(ctx, c, args[0], args[1], *limit)
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, all, func(t *cli.Table) {
+			t.Header = []string{"REVISION", "VERSION", "CHANGE", "TIME", "AUTHOR", "MESSAGE"}
+			for _, v := range all {
+				row, change := resourceRow(v.GetResource()), "put"
+				if v.GetDeleted() {
+					change = "delete"
 				}
-			})
+				t.Add(row[1], row[2], change, row[3], row[4], row[5])
+			}
 		})
-	}
-	return cmd
+	})
 }
 
 func resourceDiffCommand(a *cli.App) *cobra.Command {

@@ -18,23 +18,21 @@ import (
 )
 
 func keysCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "keys",
 		Short: "Show the versions of the encryption keys, and which nodes are sealed",
 		Long: `Show the version of the tenant's key. A caller who can list the secrets of the whole region also sees the master key and
 the state of each node that responds. No key is revealed.`,
 		Example: "  supercluster secret keys\n  supercluster secret keys -t acme -o json",
 		Args:    cli.Args(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-				ring, err := pb.NewKeyRingServiceClient(c.Conn).GetKeyRing(ctx, &pb.GetKeyRingRequest{Tenant: c.Tenant})
-				if err != nil {
-					return err
-				}
-				return a.Print(ring, func(t *cli.Table) { showKeys(t, cmp.Or(c.Tenant, registry.DefaultTenant), ring) })
-			})
-		},
 	}
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, _ []string) error {
+		ring, err := pb.NewKeyRingServiceClient(c.Conn).GetKeyRing(ctx, &pb.GetKeyRingRequest{Tenant: c.Tenant})
+		if err != nil {
+			return err
+		}
+		return a.Print(ring, func(t *cli.Table) { showKeys(t, cmp.Or(c.Tenant, registry.DefaultTenant), ring) })
+	})
 }
 
 func showKeys(t *cli.Table, tenant string, ring *pb.GetKeyRingResponse) {

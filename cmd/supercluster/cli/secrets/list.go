@@ -75,26 +75,23 @@ func historyCommand(a *cli.App) *cobra.Command {
 		Example: "  supercluster secret history db/main", Args: cli.Args(1, 1), ValidArgsFunction: completeName(a),
 	}
 	limit := cmd.Flags().Uint32("limit", 0, "maximum number of versions; 0 is unlimited")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			m, _, err := readMetadata(ctx, c, args[0])
-			if err != nil {
-				return err
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		m, _, err := readMetadata(ctx, c, args[0])
+		if err != nil {
+			return err
+		}
+		all := m.GetStatus().GetVersions()
+		slices.Reverse(all)
+		if *limit > 0 {
+			all = all[:min(len(all), int(*limit))]
+		}
+		return cli.PrintList(a, all, func(t *cli.Table) {
+			t.Header = []string{"VERSION", "STATE", "TIME", "EXPIRES", "AUTHOR", "MESSAGE"}
+			for _, v := range all {
+				t.Add(fmt.Sprint(v.GetVersion()), stateText(m, v, time.Now()), cli.TimeText(v.GetCreated()), cli.TimeText(v.GetExpires()), cli.OrDash(v.GetAuthor()), v.GetMessage())
 			}
-			all := m.GetStatus().GetVersions()
-			slices.Reverse(all)
-			if *limit > 0 {
-				all = all[:min(len(all), int(*limit))]
-			}
-			return cli.PrintList(a, all, func(t *cli.Table) {
-				t.Header = []string{"VERSION", "STATE", "TIME", "EXPIRES", "AUTHOR", "MESSAGE"}
-				for _, v := range all {
-					t.Add(fmt.Sprint(v.GetVersion()), stateText(m, v, time.Now()), cli.TimeText(v.GetCreated()), cli.TimeText(v.GetExpires()), cli.OrDash(v.GetAuthor()), v.GetMessage())
-				}
-			})
 		})
-	}
-	return cmd
+	})
 }
 
 // stateText describes the state of a version and of its credential.

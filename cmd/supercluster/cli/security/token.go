@@ -124,22 +124,19 @@ func tokenGetCommand(a *cli.App) *cobra.Command {
 		Use: "get NAME", Short: "Show the token with a name or accessor, without its secret",
 		Example: "  supercluster token get ci -t shop", Args: cli.Args(1, 1),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			request := &pb.ListTokensRequest{Tenant: c.Tenant, PageSize: cli.PageSize, Read: c.Read}
-			all, _, err := cli.ListAll(ctx, c.RBAC.ListTokens, request, (*pb.ListTokensResponse).GetTokens)
-			if err != nil {
-				return err
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		request := &pb.ListTokensRequest{Tenant: c.Tenant, PageSize: cli.PageSize, Read: c.Read}
+		all, _, err := cli.ListAll(ctx, c.RBAC.ListTokens, request, (*pb.ListTokensResponse).GetTokens)
+		if err != nil {
+			return err
+		}
+		for _, token := range all {
+			if token.GetName() == args[0] || token.GetAccessor() == args[0] {
+				return a.Print(token, func(t *cli.Table) { tokenTable(t, token) })
 			}
-			for _, token := range all {
-				if token.GetName() == args[0] || token.GetAccessor() == args[0] {
-					return a.Print(token, func(t *cli.Table) { tokenTable(t, token) })
-				}
-			}
-			return fault.New(fault.NotFound, "there is no token %q", args[0]).WithHint("`supercluster token list` shows the tokens of a tenant")
-		})
-	}
-	return cmd
+		}
+		return fault.New(fault.NotFound, "there is no token %q", args[0]).WithHint("`supercluster token list` shows the tokens of a tenant")
+	})
 }
 
 func tokenTable(t *cli.Table, tokens ...*pb.Token) {
@@ -170,11 +167,7 @@ an accessor selects a token of any tenant. The name of a single sign-on user rev
 			name, _, _ = strings.Cut(rest, "_")
 		}
 		isLogin := strings.HasPrefix(name, "oidc:") || strings.HasPrefix(name, "kubernetes:")
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
+		return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			r, err := c.RBAC.RevokeToken(ctx, &pb.RevokeTokenRequest{Tenant: tenantOf(cmd, c, isLogin), Name: name, Options: options})
 			if err != nil {
 				return err

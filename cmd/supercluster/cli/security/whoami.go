@@ -13,19 +13,17 @@ import (
 
 // WhoAmICommand returns the `whoami` command.
 func WhoAmICommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use: "whoami", Short: "Show the identity and the roles of the caller",
 		Example: "  supercluster whoami\n  supercluster whoami --token-file ci.token -o json", Args: cli.Args(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-				r, err := c.RBAC.WhoAmI(ctx, &pb.WhoAmIRequest{})
-				if err != nil {
-					return err
-				}
-				return a.Print(r, func(t *cli.Table) { showIdentity(t, r) })
-			})
-		},
 	}
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, _ []string) error {
+		r, err := c.RBAC.WhoAmI(ctx, &pb.WhoAmIRequest{})
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { showIdentity(t, r) })
+	})
 }
 
 func showIdentity(t *cli.Table, r *pb.WhoAmIResponse) {

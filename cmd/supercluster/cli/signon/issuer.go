@@ -19,37 +19,31 @@ func IssuerCommand(a *cli.App) *cobra.Command {
 
 func issuerListCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List issuers", Example: "  supercluster issuer list -o json", Args: cli.Args(0, 0)}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := pb.NewLoginServiceClient(c.Conn).ListIssuers(ctx, &pb.ListIssuersRequest{})
-			if err != nil {
-				return err
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, _ []string) error {
+		r, err := pb.NewLoginServiceClient(c.Conn).ListIssuers(ctx, &pb.ListIssuersRequest{})
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, r.GetIssuers(), func(t *cli.Table) {
+			t.Header = []string{"NAME", "TYPE", "URL", "AUDIENCES", "CLIENT ID", "TOKEN TTL"}
+			for _, i := range r.GetIssuers() {
+				t.Add(i.GetName(), typeText(i), i.GetUrl(), strings.Join(i.GetAudiences(), ","), cli.OrDash(i.GetClientId()), i.GetTokenTtl().AsDuration().String())
 			}
-			return cli.PrintList(a, r.GetIssuers(), func(t *cli.Table) {
-				t.Header = []string{"NAME", "TYPE", "URL", "AUDIENCES", "CLIENT ID", "TOKEN TTL"}
-				for _, i := range r.GetIssuers() {
-					t.Add(i.GetName(), typeText(i), i.GetUrl(), strings.Join(i.GetAudiences(), ","), cli.OrDash(i.GetClientId()), i.GetTokenTtl().AsDuration().String())
-				}
-			})
 		})
-	}
-	return cmd
+	})
 }
 
 func issuerGetCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "get NAME", Short: "Show the settings of an issuer", Example: "  supercluster issuer get corporate -o yaml", Args: cli.Args(1, 1),
 	}
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			r, err := pb.NewLoginServiceClient(c.Conn).GetIssuer(ctx, &pb.GetIssuerRequest{Name: args[0]})
-			if err != nil {
-				return err
-			}
-			return a.Print(r.GetIssuer(), func(t *cli.Table) { showIssuer(t, r.GetIssuer()) })
-		})
-	}
-	return cmd
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, args []string) error {
+		r, err := pb.NewLoginServiceClient(c.Conn).GetIssuer(ctx, &pb.GetIssuerRequest{Name: args[0]})
+		if err != nil {
+			return err
+		}
+		return a.Print(r.GetIssuer(), func(t *cli.Table) { showIssuer(t, r.GetIssuer()) })
+	})
 }
 
 func showIssuer(t *cli.Table, i *pb.Issuer) {
@@ -94,18 +88,11 @@ func issuerDeleteCommand(a *cli.App) *cobra.Command {
 		Use: "delete NAME", Short: "Delete an issuer and end its logins", Example: "  supercluster issuer delete corporate", Args: cli.Args(1, 1),
 	}
 	message := cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := pb.NewLoginServiceClient(c.Writes).DeleteIssuer(ctx, &pb.DeleteIssuerRequest{Name: args[0], Options: options})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("issuer %s deleted", args[0]) })
-		})
-	}
-	return cmd
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := pb.NewLoginServiceClient(c.Writes).DeleteIssuer(ctx, &pb.DeleteIssuerRequest{Name: args[0], Options: options})
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("issuer %s deleted", args[0]) })
+	})
 }

@@ -38,11 +38,7 @@ grants none. See docs/guides/single-sign-on.md.`,
 		if err := f.complete(a, cmd, args[0]); err != nil {
 			return err
 		}
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
+		return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			r, err := pb.NewLoginServiceClient(c.Writes).PutIssuer(ctx, &pb.PutIssuerRequest{Issuer: f.issuer, Create: !f.replace, Options: options})
 			if e, ok := fault.As(err); ok && e.Kind == fault.Exists {
 				return e.WithHint("to replace all its settings, add --replace")

@@ -32,22 +32,15 @@ func rolloutControlCommand(a *cli.App, verb string, action pb.RolloutAction, sho
 		Use: verb + " KIND NAME", Short: short, Example: "  supercluster rollout " + verb + " waf shop -m 'ticket 4711'", Args: cli.Args(2, 2),
 	}
 	message := cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Rollouts.ControlRollout(ctx, &pb.ControlRolloutRequest{
-				Tenant: c.Tenant, Namespace: c.Namespace, Kind: args[0], Name: args[1], Action: action, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) { t.Note("%s %s: %s", cli.KindName(args[0]), args[1], result) })
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Rollouts.ControlRollout(ctx, &pb.ControlRolloutRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Kind: args[0], Name: args[1], Action: action, Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("%s %s: %s", cli.KindName(args[0]), args[1], result) })
+	})
 }
 
 func rolloutStatusCommand(a *cli.App) *cobra.Command {

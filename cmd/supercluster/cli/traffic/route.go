@@ -31,26 +31,19 @@ func routePutCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&route.Service, "service", "", "service that receives the requests")
 	f.StringVar(&route.Port, "port-name", "", "named port of the service; empty for the default port")
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			route.Tenant, route.Namespace, route.Name = c.Tenant, c.Namespace, args[0]
-			r, err := c.Registry.PutRoute(ctx, &pb.PutRouteRequest{Route: &route, ExpectRevision: *expect, Options: options})
-			if err != nil {
-				return err
-			}
-			if a.Flags.Output == cli.OutputTable {
-				a.WarnRoute(args[0], r.GetWarnings())
-			}
-			return a.Print(r, func(t *cli.Table) {
-				t.Note("route %s: %s%s to %s, revision %d", args[0], strings.Join(route.Hosts, ","), route.Prefix, route.Service, r.GetHeader().GetRevision())
-			})
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		route.Tenant, route.Namespace, route.Name = c.Tenant, c.Namespace, args[0]
+		r, err := c.Registry.PutRoute(ctx, &pb.PutRouteRequest{Route: &route, ExpectRevision: *expect, Options: options})
+		if err != nil {
+			return err
+		}
+		if a.Flags.Output == cli.OutputTable {
+			a.WarnRoute(args[0], r.GetWarnings())
+		}
+		return a.Print(r, func(t *cli.Table) {
+			t.Note("route %s: %s%s to %s, revision %d", args[0], strings.Join(route.Hosts, ","), route.Prefix, route.Service, r.GetHeader().GetRevision())
 		})
-	}
-	return cmd
+	})
 }
 
 func routeListCommand(a *cli.App) *cobra.Command {
@@ -84,21 +77,14 @@ func goesTo(r *pb.Route) string {
 func routeDeleteCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "delete NAME", Short: "Delete a route", Example: "  supercluster route delete shop", Args: cli.Args(1, 1)}
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			options, err := c.WriteOptions(ctx, *message)
-			if err != nil {
-				return err
-			}
-			r, err := c.Registry.DeleteRoute(ctx, &pb.DeleteRouteRequest{
-				Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
-			})
-			if err != nil {
-				return err
-			}
-			a.WarnRoute(args[0], r.GetWarnings())
-			return a.Print(r, func(t *cli.Table) { t.Note("route %s deleted", args[0]) })
+	return a.WriteCommand(cmd, message, func(ctx context.Context, c *cli.Client, args []string, options *pb.WriteOptions) error {
+		r, err := c.Registry.DeleteRoute(ctx, &pb.DeleteRouteRequest{
+			Tenant: c.Tenant, Namespace: c.Namespace, Name: args[0], ExpectRevision: *expect, Options: options,
 		})
-	}
-	return cmd
+		if err != nil {
+			return err
+		}
+		a.WarnRoute(args[0], r.GetWarnings())
+		return a.Print(r, func(t *cli.Table) { t.Note("route %s deleted", args[0]) })
+	})
 }

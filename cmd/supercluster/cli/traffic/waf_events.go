@@ -24,25 +24,22 @@ func WAFEventsCommand(a *cli.App) *cobra.Command {
 	f.Uint32Var(&req.Rule, "rule", 0, "show only requests that matched this rule")
 	f.BoolVar(&req.Refused, "refused", false, "show only blocked requests")
 	f.Uint32Var(&req.Limit, "limit", 0, "maximum number of events, up to 1000 (default 100)")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
-			req.Tenant, req.Namespace = c.Tenant, c.Namespace
-			r, err := c.Firewall.ListFirewallEvents(ctx, req)
-			if err != nil {
-				return err
+	return a.CallCommand(cmd, func(ctx context.Context, c *cli.Client, _ []string) error {
+		req.Tenant, req.Namespace = c.Tenant, c.Namespace
+		r, err := c.Firewall.ListFirewallEvents(ctx, req)
+		if err != nil {
+			return err
+		}
+		return cli.PrintList(a, r.GetEvents(), func(t *cli.Table) {
+			t.Header = []string{"TIME", "POLICY", "ANSWER", "CLIENT", "REQUEST", "RULES"}
+			for _, e := range r.GetEvents() {
+				t.Add(findingCells(e)...)
 			}
-			return cli.PrintList(a, r.GetEvents(), func(t *cli.Table) {
-				t.Header = []string{"TIME", "POLICY", "ANSWER", "CLIENT", "REQUEST", "RULES"}
-				for _, e := range r.GetEvents() {
-					t.Add(findingCells(e)...)
-				}
-				if len(r.GetEvents()) == 0 {
-					t.Note("no request has matched a rule since the servers started")
-				}
-			})
+			if len(r.GetEvents()) == 0 {
+				t.Note("no request has matched a rule since the servers started")
+			}
 		})
-	}
-	return cmd
+	})
 }
 
 func findingCells(e *pb.FirewallEvent) []string {
