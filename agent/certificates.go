@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"sync"
+
+	"supercluster/internal/lifecycle"
 )
 
 // UseWorkloads sets where certificates come from. A configuration with certificates requires it.
@@ -62,10 +64,7 @@ func (ks *keepers) start(ctx context.Context, a *Agent) {
 					return
 				}
 				ks.changed.Store(c.Directory, true)
-				select {
-				case ks.signal <- struct{}{}:
-				default:
-				}
+				lifecycle.Wake(ks.signal)
 			})
 		})
 	}

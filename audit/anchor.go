@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -62,13 +63,8 @@ func (l *Log) openAnchored(ctx context.Context) error {
 func (l *Log) anchorPeriodically(ctx context.Context) {
 	tick := time.NewTicker(anchorEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			l.anchor(ctx, anchorTimeout)
-		}
+	for lifecycle.Await(ctx, tick.C) {
+		l.anchor(ctx, anchorTimeout)
 	}
 }
 

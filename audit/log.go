@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // Config describes the log of a node. Dir, Node and the limits are required.
@@ -172,10 +173,7 @@ func (l *Log) enqueue(fields []byte) {
 	l.waiting.Add(int64(recordHeader + len(fields)))
 	l.mu.Unlock()
 	if first {
-		select {
-		case l.wake <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(l.wake)
 	}
 }
 

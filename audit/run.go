@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -86,12 +87,7 @@ func (l *Log) maintain(ctx context.Context) {
 	defer tick.Stop()
 	var summarized, expired time.Time
 	var rotations int64
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for lifecycle.Await(ctx, tick.C) {
 		if time.Since(summarized) >= summarizeEvery && l.hasRoom() && l.summarize() {
 			summarized = time.Now()
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // syncGroup is the calls of RecordSync that share one sync of the file.
@@ -55,12 +56,7 @@ func (l *Log) joinSync() *syncGroup {
 
 // runSyncs serves one group at a time. The next one forms while the disk is busy.
 func (l *Log) runSyncs(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-l.syncWanted:
-		}
+	for lifecycle.Await(ctx, l.syncWanted) {
 		l.mu.Lock()
 		group := l.nextSync
 		l.nextSync = nil

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 )
 
@@ -150,9 +151,7 @@ func (r *Runner) retryAdopted(ctx context.Context, targets []*pb.HeartbeatTarget
 		if targets = left; len(targets) == 0 {
 			return nil
 		}
-		select {
-		case <-adopted:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, adopted) {
 			return fault.New(fault.Unavailable, "this node has not loaded %d new checks yet", len(targets)).WithHint("retry")
 		}
 	}
@@ -216,12 +215,10 @@ func (r *Runner) forward(ctx context.Context, remote map[string]*batch) (unknown
 
 // resend sends batches after a pause, and reports whether all were answered.
 func (r *Runner) resend(ctx context.Context, remote map[string]*batch) bool {
-	select {
-	case <-time.After(resendPause):
-		return r.send(ctx, remote) == nil
-	case <-ctx.Done():
+	if !lifecycle.Sleep(ctx, resendPause) {
 		return false
 	}
+	return r.send(ctx, remote) == nil
 }
 
 // keepUndelivered reduces answered batches to the targets that their owner lacks and this node has. It returns the
@@ -252,9 +249,7 @@ func (r *Runner) send(ctx context.Context, remote map[string]*batch) error {
 		}
 	}
 	for node, p := range remote {
-		select {
-		case <-p.done:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, p.done) {
 			return ctx.Err()
 		}
 		if p.err != nil {

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/health/check"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 )
 
@@ -77,12 +78,7 @@ func (p *Prober) Run(ctx context.Context, report func(health pb.Health, output s
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for lifecycle.Await(ctx, timer.C) {
 		health, output := p.Probe(ctx)
 		if ctx.Err() != nil {
 			return

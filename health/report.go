@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/health/check"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 )
 
@@ -93,9 +94,7 @@ func (r *Runner) await(ctx context.Context, done func() bool) bool {
 		if done() {
 			return true
 		}
-		select {
-		case <-adopted:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, adopted) {
 			return false
 		}
 	}

@@ -27,6 +27,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -89,13 +90,11 @@ func (s *Service) Run(ctx context.Context) error {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
 	for {
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, tick.C) {
 			s.sweep() // the next owners get the last counts
 			return nil
-		case <-tick.C:
-			s.sweep()
 		}
+		s.sweep()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"
@@ -19,10 +20,8 @@ const lastResort = 16
 // watchDisk raises the region's alarm while this node's disk is low, and clears it. It ends with an error when the
 // disk is nearly full.
 func (r *Region) watchDisk(ctx context.Context, p *parts) error {
-	select {
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, r.ready) {
 		return nil
-	case <-r.ready:
 	}
 	if disk, err := p.disk(); err == nil && nearlyFull(disk) {
 		// A service manager restarts this node every few seconds, so it never counts as gone.
@@ -37,10 +36,7 @@ func (r *Region) watchDisk(ctx context.Context, p *parts) error {
 		if err := r.checkDisk(ctx, p); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		lifecycle.Await(ctx, tick.C)
 	}
 	return nil
 }

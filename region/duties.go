@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -151,10 +152,8 @@ func (r *Region) again(ctx context.Context, what string, do func(context.Context
 			last = kind
 			r.log.Info(what+" failed; retrying", "error", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, dutyRetry) {
 			return false
-		case <-time.After(dutyRetry):
 		}
 	}
 }
@@ -163,17 +162,13 @@ func (r *Region) again(ctx context.Context, what string, do func(context.Context
 func (r *Region) refresh(ctx context.Context, p *parts) error {
 	tick := time.NewTicker(refreshEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			if p.age() < refreshEvery/2 {
-				continue
-			}
-			attempt, cancel := context.WithTimeout(ctx, refreshEvery)
-			_ = p.node.Linearize(attempt) // the age itself tells that it did not work
-			cancel()
+	for lifecycle.Await(ctx, tick.C) {
+		if p.age() < refreshEvery/2 {
+			continue
 		}
+		attempt, cancel := context.WithTimeout(ctx, refreshEvery)
+		_ = p.node.Linearize(attempt) // the age itself tells that it did not work
+		cancel()
 	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/node"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
@@ -196,10 +197,8 @@ func (p *parts) awaitKnows(ctx context.Context, name string) (bool, error) {
 		if seen, err := p.knows(name); err == nil {
 			return seen, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, statePoll) {
 			return false, errStarting
-		case <-time.After(statePoll):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/node"
 	"supercluster/region/record"
 	"supercluster/region/roster"
@@ -137,10 +138,8 @@ func askToJoin(ctx context.Context, w *wire.Wire, req joinRequest, where ...map[
 		if refusal != nil {
 			return nil, refusal
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, dutyRetry) {
 			return nil, fault.Wrap(fault.Unavailable, last, "no member of the region admitted this node").WithHint("run the same command again")
-		case <-time.After(dutyRetry):
 		}
 	}
 }

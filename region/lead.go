@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -38,10 +39,8 @@ func (r *Region) lead(ctx context.Context, p *parts) error {
 			stop()
 			end()
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return nil
-		case <-changed:
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
@@ -94,12 +95,7 @@ func (m *Members) lead(ctx context.Context, p *parts) {
 	tick := time.NewTicker(rosterEvery)
 	defer tick.Stop()
 	began, failed := time.Now(), false
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for lifecycle.Await(ctx, tick.C) {
 		if !m.hasWork(p.folder.Roster()) {
 			continue
 		}

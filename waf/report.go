@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -44,12 +45,7 @@ func (r *Reporter) Run(ctx context.Context) {
 	tick := time.NewTicker(reportEvery)
 	defer tick.Stop()
 	var waiting []*pb.FirewallEvent
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for lifecycle.Await(ctx, tick.C) {
 		for len(waiting) < perReport && len(r.events) > 0 {
 			waiting = append(waiting, <-r.events)
 		}

@@ -113,38 +113,32 @@ type Limits struct {
 }
 
 func (l Limits) withDefaults() Limits {
-	orInt(&l.Streams, DefaultStreams)
-	orInt(&l.Names, 50_000)
-	orInt(&l.NameBytes, 512)
-	orInt(&l.NodeIDBytes, 256)
-	orInt(&l.RequestBytes, 4<<20)
-	orDuration(&l.NewStreamsWait, 5*time.Second)
-	orDuration(&l.FirstRequest, 15*time.Second)
-	orDuration(&l.CatchUp, time.Second)
-	orDuration(&l.Send, sendLimit)
-	orDuration(&l.Acknowledge, 5*time.Minute)
-	orDuration(&l.Gate, 5*time.Second)
-	orDuration(&l.Linger, 30*time.Second)
-	orDuration(&l.Reread, time.Hour)
-	orDuration(&l.Retry, 30*time.Second)
-	orDuration(&l.TryAgain, 10*time.Minute)
-	orDuration(&l.Rebalance, time.Second)
-	orDuration(&l.Load, 20*time.Second) // Envoy takes up to 15 s to notice that its server hangs
-	orInt(&l.LargeNamespace, 200)
-	orDuration(&l.Join, ir.DefaultJoinDelay)
+	setDefault(&l.Streams, DefaultStreams)
+	setDefault(&l.Names, 50_000)
+	setDefault(&l.NameBytes, 512)
+	setDefault(&l.NodeIDBytes, 256)
+	setDefault(&l.RequestBytes, 4<<20)
+	setDefault(&l.NewStreamsWait, 5*time.Second)
+	setDefault(&l.FirstRequest, 15*time.Second)
+	setDefault(&l.CatchUp, time.Second)
+	setDefault(&l.Send, sendLimit)
+	setDefault(&l.Acknowledge, 5*time.Minute)
+	setDefault(&l.Gate, 5*time.Second)
+	setDefault(&l.Linger, 30*time.Second)
+	setDefault(&l.Reread, time.Hour)
+	setDefault(&l.Retry, 30*time.Second)
+	setDefault(&l.TryAgain, 10*time.Minute)
+	setDefault(&l.Rebalance, time.Second)
+	setDefault(&l.Load, 20*time.Second) // Envoy takes up to 15 s to notice that its server hangs
+	setDefault(&l.LargeNamespace, 200)
+	setDefault(&l.Join, ir.DefaultJoinDelay)
 	if l.NewStreams <= 0 {
 		l.NewStreams = 1000
 	}
 	return l
 }
 
-func orInt(v *int, fallback int) {
-	if *v <= 0 {
-		*v = fallback
-	}
-}
-
-func orDuration(v *time.Duration, fallback time.Duration) {
+func setDefault[T int | time.Duration](v *T, fallback T) {
 	if *v <= 0 {
 		*v = fallback
 	}

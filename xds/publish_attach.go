@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -103,10 +104,7 @@ func (p *publisher) tenantOf(name string) *tenantState {
 		t.mesh.SetJoinDelay(p.joinDelay)
 		t.mesh.Advance(p.view, time.Now())
 		t.mesh.Step(p.view, p.reach, registry.Changes{All: true})
-		select {
-		case p.newTenant <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(p.newTenant)
 		p.tenants[name] = t
 	}
 	return t

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )
@@ -29,10 +30,7 @@ func newDeferredServices() deferredServices {
 // add defers the changes of a service.
 func (h *deferredServices) add(k registry.ServiceKey) {
 	if len(h.services) == 0 {
-		select {
-		case h.added <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(h.added)
 	}
 	h.services[k] = struct{}{}
 }
@@ -137,18 +135,11 @@ func (p *publisher) publishDeferred() {
 func (p *publisher) runDeferred(ctx context.Context) {
 	timer := time.NewTimer(maxDeferral)
 	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-p.deferred.added:
-		}
+	for lifecycle.Await(ctx, p.deferred.added) {
 		timer.Reset(maxDeferral)
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, timer.C) {
 			return
-		case <-timer.C:
-			p.publishDeferred()
 		}
+		p.publishDeferred()
 	}
 }

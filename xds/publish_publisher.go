@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -132,9 +133,7 @@ func (p *publisher) await(ctx context.Context, at record.Positions) bool {
 		if done {
 			return true
 		}
-		select {
-		case <-viewChanged:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, viewChanged) {
 			return false
 		}
 	}

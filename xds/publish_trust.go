@@ -3,6 +3,7 @@ package xds
 import (
 	"context"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/workload"
 	"supercluster/xds/resources"
@@ -18,10 +19,8 @@ func (s *Server) followTrust(ctx context.Context) {
 				session.wake()
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return
-		case <-changed:
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/registry/workload"
@@ -62,10 +63,7 @@ func (vs *variants) apply(v *registry.View, c registry.Changes) {
 	vs.view = v
 	if c.All || c.Tenancy || len(c.Targets) > 0 {
 		vs.running = v.RunningRollouts()
-		select {
-		case vs.due <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(vs.due)
 	}
 	push := vs.pushes.Begin(v.At())
 	defer push.Published()

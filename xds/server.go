@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/admission"
@@ -155,10 +156,8 @@ func (s *Server) followReach(ctx context.Context) {
 	for {
 		changed := s.cfg.Reaches.ReachChanged()
 		s.variants.applyReach(s.cfg.Reaches.Reach()) // after getting the channel, so that no change is missed
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return
-		case <-changed:
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"supercluster/agent/consul/cache"
 	"supercluster/api/consul/agents"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -44,10 +45,7 @@ func (a authority) remember(key cache.Key, rights agents.Rights) {
 	last, found := a.known.Get(key)
 	a.known.Put(key, cache.Entry{Index: uint64(rights), Received: time.Now()})
 	if !found || agents.Rights(last.Index) != rights {
-		select {
-		case a.changed <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(a.changed)
 	}
 }
 
@@ -62,10 +60,7 @@ func (a authority) keepSaved(ctx context.Context) {
 		case <-time.After(maxSavePause):
 		}
 		a.save()
-		select {
-		case <-ctx.Done():
-		case <-time.After(minSavePause):
-		}
+		lifecycle.Sleep(ctx, minSavePause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/agents"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // tokensInFiles returns the tokens of Consul's files, without those that a flag or a later file overrides.
@@ -65,10 +66,8 @@ func (a *Agent) checkTokens(ctx context.Context, s *settings) error {
 // reportTokens logs the tokens that are invalid or missing, once the servers respond. The agent keeps running, so that
 // one expired token does not take down all services of a host.
 func (a *Agent) reportTokens(ctx context.Context) {
-	select {
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, a.admitted) {
 		return
-	case <-a.admitted:
 	}
 	s := a.settings.Load()
 	if err := a.checkTokens(ctx, s); err != nil {

@@ -3,6 +3,8 @@ package data
 import (
 	"context"
 	"sync"
+
+	"supercluster/internal/lifecycle"
 )
 
 // Store shares the handles of a Source between readers.
@@ -29,12 +31,7 @@ func NewStore(source Source) *Store {
 // Changed receives a value after one or more keys have changed.
 func (s *Store) Changed() <-chan struct{} { return s.changed }
 
-func (s *Store) notify() {
-	select {
-	case s.changed <- struct{}{}:
-	default:
-	}
-}
+func (s *Store) notify() { lifecycle.Wake(s.changed) }
 
 // Get returns the current value of a key. If the key cannot be loaded, Get returns the same error
 // until the next call of Retain.

@@ -11,6 +11,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -61,10 +62,7 @@ func pace(ctx context.Context, ready <-chan struct{}, send func() error) error {
 		if err := send(); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(minGap):
-		case <-ctx.Done():
-		}
+		lifecycle.Sleep(ctx, minGap)
 		select {
 		case <-ready:
 		case <-time.After(maxGap - minGap):
@@ -122,10 +120,7 @@ func (p *pending) add(v *registry.View, who *access.Principal, commits []record.
 		}
 	}
 	if len(p.changes) > 0 || p.overflow || who != p.rights {
-		select {
-		case p.ready <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(p.ready)
 	}
 }
 

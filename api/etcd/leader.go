@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -38,9 +39,7 @@ func (api *API) endWithoutLeader(ctx context.Context, end context.CancelCauseFun
 	ticker := time.NewTicker(leaderCheck)
 	defer ticker.Stop()
 	for api.cfg.Keys.Leaderless() < leaderlessLimit {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, ticker.C) {
 			return
 		}
 	}

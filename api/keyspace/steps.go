@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/access"
@@ -140,10 +141,8 @@ func (s Space) Sequence(ctx context.Context, q *Sequence) (SequenceResult, error
 		if brief := result.delay > 0 && result.delay <= briefDelay; err != nil || !delayEnded && !brief || attempt == maxAttempts {
 			return result, err
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, briefDelayPause) {
 			return SequenceResult{}, context.Cause(ctx)
-		case <-time.After(briefDelayPause):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -57,10 +58,8 @@ func (h *hub) follow(ctx context.Context, from record.Positions) {
 			}
 			return nil
 		})
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, 100*time.Millisecond) {
 			return
-		case <-time.After(100 * time.Millisecond):
 		}
 		from = h.region.Freshness().Positions
 		h.mu.Lock()

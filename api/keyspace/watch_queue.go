@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -41,12 +42,7 @@ func (w *watcher) flush(r run) {
 	w.active = true
 }
 
-func (s *Stream) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *Stream) signal() { lifecycle.Wake(s.wake) }
 
 // fallBehind makes a current watcher read from the store, starting at a revision.
 func (s *Stream) fallBehind(w *watcher, revision uint64) {

@@ -11,6 +11,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -67,14 +68,9 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 func (c consumerService) awaitLeaderless(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
+	for lifecycle.Await(ctx, tick.C) {
+		if c.api.cfg.Region.Leaderless() >= followLeaderless {
 			return
-		case <-tick.C:
-			if c.api.cfg.Region.Leaderless() >= followLeaderless {
-				return
-			}
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/registry/valid"
 )
 
 // TypesHint says where to find what a field takes.
@@ -33,7 +34,7 @@ func wrongField(path string, of protoreflect.MessageType, text []byte) *fault.Er
 	}
 	seen, chosen := map[protoreflect.Name]bool{}, map[protoreflect.Name]string{}
 	for _, x := range fields {
-		at := joined(path, x.name)
+		at := valid.Nested(path, x.name)
 		f := Named(of.Descriptor(), x.name)
 		if f == nil {
 			return Near(wrong(at, "unknown field %q", x.name), of.Descriptor(), x.name)
@@ -204,13 +205,6 @@ func fieldsOf(text []byte) (fields []jsonField, ok bool) {
 		fields = append(fields, x)
 	}
 	return fields, true
-}
-
-func joined(path, name string) string {
-	if path == "" {
-		return name
-	}
-	return path + "." + name
 }
 
 // cut gives a value as it was written, but not so much of it that it floods a message.

@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/oidc"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -100,9 +101,7 @@ func (v *Verifier) Run(ctx context.Context) error {
 				v.providers.Prefetch(i.rules.Source, keepKeys-refreshEvery)
 			}
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, ticker.C) {
 			return nil
 		}
 	}

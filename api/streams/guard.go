@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -128,18 +129,14 @@ func (g *Guard) Run(ctx context.Context) error {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	var swept Version
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	for lifecycle.Await(ctx, ticker.C) {
 		version := g.Version()
 		if !g.sweep(version != swept) {
 			version = Version{} // repeat the sweep
 		}
 		swept = version
 	}
+	return nil
 }
 
 // sweep checks all streams if the policy changed or a credential expired. It reports false if it

@@ -1,6 +1,10 @@
 package subscribe
 
-import "sync"
+import (
+	"sync"
+
+	"supercluster/internal/lifecycle"
+)
 
 // A subscription with this many changes or bytes in its inbox is dropped from the feed.
 const (
@@ -31,12 +35,7 @@ type mail struct {
 
 func newInbox() *inbox { return &inbox{ready: make(chan struct{}, 1)} }
 
-func (b *inbox) wake() {
-	select {
-	case b.ready <- struct{}{}:
-	default:
-	}
-}
+func (b *inbox) wake() { lifecycle.Wake(b.ready) }
 
 func (b *inbox) addChange(c *change) {
 	b.mu.Lock()

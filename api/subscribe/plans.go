@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 )
 
@@ -101,9 +102,7 @@ func (p *plans) followReach(ctx context.Context) {
 	for {
 		changed := p.cfg.ReachChanged()
 		p.refreshAll(false) // after getting the channel, so that no change is missed
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return
 		}
 	}

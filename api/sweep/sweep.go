@@ -17,6 +17,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -54,12 +55,7 @@ var errNothing = errors.New("there is nothing to remove")
 func Run(ctx context.Context, cfg Config) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	for lifecycle.Await(ctx, ticker.C) {
 		if err := sweep(ctx, cfg); err != nil && !errors.Is(err, errNothing) && ctx.Err() == nil {
 			cfg.Log.Warn("cannot remove expired tokens and the records of deleted tenants", "error", err, "retry", interval)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"supercluster/chaos/load"
 	"supercluster/chaos/tally"
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -228,10 +229,7 @@ func (d *demo) during(ctx context.Context, from time.Time, atLeast time.Duration
 
 // settle waits until what was sent has been answered; the client's own time-out bounds it.
 func (d *demo) settle(ctx context.Context) {
-	select {
-	case <-time.After(100 * time.Millisecond):
-	case <-ctx.Done():
-	}
+	lifecycle.Sleep(ctx, 100*time.Millisecond)
 }
 
 // counted shows what happened to the requests of a client, and checks that they came at the rate that makes "none failed" say something.

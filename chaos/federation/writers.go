@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/insist"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -47,10 +48,7 @@ func (a *author) run(ctx context.Context) {
 		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				a.one(w, n)
-				select {
-				case <-ctx.Done():
-				case <-time.After(pause):
-				}
+				lifecycle.Sleep(ctx, pause)
 			}
 		})
 	}
@@ -124,10 +122,7 @@ func (r *reader) run(ctx context.Context) {
 	next := uint64(1)
 	for node := 0; ctx.Err() == nil; node++ {
 		next = r.follow(ctx, r.region.Conns[node%len(r.region.Conns)], next)
-		select {
-		case <-ctx.Done():
-		case <-time.After(backOff):
-		}
+		lifecycle.Sleep(ctx, backOff)
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"context"
 	"net"
 	"sync"
+
+	"supercluster/internal/lifecycle"
 )
 
 // Config says how sockets are opened, where servers may be in a network namespace.
@@ -128,9 +130,7 @@ func (l *LAN) pass(ctx context.Context, from, to int) bool {
 			w.held++
 		}
 		l.mu.Unlock()
-		select {
-		case <-open:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, open) {
 			return false
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/insist"
 	"supercluster/chaos/tally"
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 )
@@ -232,9 +233,7 @@ func (l *lifetime) downAndUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		select {
-		case <-l.region.Servers[i].Ended():
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, l.region.Servers[i].Ended()) {
 			return ctx.Err()
 		}
 		l.Check(strings.Contains(l.region.Servers[i].Tail(), "was removed from region"), "it ended and said why: %s", out)

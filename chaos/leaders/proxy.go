@@ -20,6 +20,7 @@ import (
 	"supercluster/internal/testutil/procs"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -145,10 +146,7 @@ func (p *proxy) watch(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		_ = p.stream(ctx, p.region.GRPC[i%len(p.region.GRPC)])
 		p.reconnects.Add(1)
-		select {
-		case <-time.After(backOff):
-		case <-ctx.Done():
-		}
+		lifecycle.Sleep(ctx, backOff)
 	}
 }
 

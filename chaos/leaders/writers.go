@@ -15,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/history"
 	"supercluster/chaos/insist"
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -61,10 +62,7 @@ func (w *writers) run(ctx context.Context, n int) {
 			random := rand.New(rand.NewPCG(uint64(c), 1))
 			for i := 0; ctx.Err() == nil; i++ {
 				w.one(c, i, random)
-				select {
-				case <-ctx.Done():
-				case <-time.After(pause):
-				}
+				lifecycle.Sleep(ctx, pause)
 			}
 		}()
 	}

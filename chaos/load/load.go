@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -53,12 +55,7 @@ func paced(ctx context.Context, perSecond int, once func()) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	begin, sent := time.Now(), 0
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for lifecycle.Await(ctx, tick.C) {
 		for due := int(time.Since(begin).Seconds() * float64(perSecond)); sent < due; sent++ {
 			wg.Go(once)
 		}

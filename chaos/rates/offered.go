@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 // clients is few, since requests that are under way at a mark are an error of the measurement.
@@ -64,9 +66,7 @@ func (o *offered) count(status int, began time.Time) {
 
 // drained lets the load go on for a time, and returns the next mark.
 func (o *offered) drained(ctx context.Context, after time.Duration) (mark, error) {
-	select {
-	case <-time.After(after):
-	case <-ctx.Done():
+	if !lifecycle.Sleep(ctx, after) {
 		return mark{}, ctx.Err()
 	}
 	select {

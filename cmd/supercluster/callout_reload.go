@@ -7,6 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/tlsfiles"
 )
 
@@ -20,12 +21,7 @@ func (b *calloutServer) catchHangups() (stop func()) {
 // reloadOnHangup reads the certificates and the program's files again at each SIGHUP, until ctx
 // ends. A file that is not valid changes nothing.
 func (b *calloutServer) reloadOnHangup(ctx context.Context, id *tlsfiles.Identity, reload func() error, log *slog.Logger) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-b.hangups:
-		}
+	for lifecycle.Await(ctx, b.hangups) {
 		errs := []error{reload()}
 		if id != nil {
 			errs = append(errs, id.Reload(b.tls))

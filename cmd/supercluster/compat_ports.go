@@ -170,9 +170,7 @@ func (p *process) etcdURL() string {
 // compatPart serves one of the APIs while the native API serves.
 func (p *process) compatPart(api int, run func(context.Context, net.Listener) error) lifecycle.Part {
 	return lifecycle.Part{Name: compatAPIs[api].flag + " api", Run: func(ctx context.Context) error {
-		select {
-		case <-p.serving:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, p.serving) {
 			return nil
 		}
 		if p.listeners.compat[api] == nil {

@@ -19,6 +19,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -240,12 +241,10 @@ func (d *devRegions) probingOf(n int) func(ctx context.Context, address string) 
 		if lost {
 			wait = nil
 		}
-		select {
-		case <-wait:
-			return 2 * d.delay, nil
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, wait) {
 			return 0, ctx.Err()
 		}
+		return 2 * d.delay, nil
 	}
 }
 
@@ -327,10 +326,8 @@ func defaultIDs(ctx context.Context, p *process) (tenant, namespace uint32, err 
 		if t, n, ok := p.live.View().NamespaceIDs("default", "default"); ok {
 			return t, n, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, 10*time.Millisecond) {
 			return 0, 0, fault.New(fault.Unavailable, "the region has no tenant yet")
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/federation"
 	"supercluster/internal/config"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry/access"
 )
 
@@ -20,12 +21,10 @@ func (p *process) homes() core.Homes {
 
 // answerForward runs a call that was made in another region.
 func (p *process) answerForward(ctx context.Context, c *federation.ForwardedCall) ([]byte, error) {
-	select {
-	case <-p.assembled:
-		return p.api.Forwarded(ctx, c)
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, p.assembled) {
 		return nil, ctx.Err()
 	}
+	return p.api.Forwarded(ctx, c)
 }
 
 // forwardedRole returns the built-in bindings of callers from other regions. They get a role from the

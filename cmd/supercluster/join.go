@@ -14,6 +14,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/internal/syntax"
 	"supercluster/region"
 	"supercluster/region/roster"
@@ -137,10 +138,8 @@ func (p *process) showProgress(ctx context.Context) error {
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
 	for said := ""; ; {
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, tick.C) {
 			return nil
-		case <-tick.C:
 		}
 		text := ""
 		switch role := p.region.Members().Role(); role {

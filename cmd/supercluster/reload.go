@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/config"
+	"supercluster/internal/lifecycle"
 )
 
 // reloading is how a server takes changes of its configuration while it runs.
@@ -36,14 +37,10 @@ func (p *process) runReload(ctx context.Context) error {
 		return nil
 	}
 	running := p.config
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-p.reloading.asked:
-			p.reload(&running)
-		}
+	for lifecycle.Await(ctx, p.reloading.asked) {
+		p.reload(&running)
 	}
+	return nil
 }
 
 // reload reads configuration and certificates again. What can not be used changes nothing; keys that only a start

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/schedule"
@@ -26,10 +27,8 @@ func (p *process) makeSchedules() (err error) {
 
 // runSchedules waits for the API, which is told of backups. The part starts before the API serves, so that it stops after the last write.
 func (p *process) runSchedules(ctx context.Context) error {
-	select {
-	case <-p.assembled:
-		return p.schedules.Run(ctx)
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, p.assembled) {
 		return nil
 	}
+	return p.schedules.Run(ctx)
 }

@@ -40,11 +40,9 @@ func (p *process) tokenSweepPart() lifecycle.Part {
 // withAPI delays a part until the API has been created.
 func (p *process) withAPI(run func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		select {
-		case <-p.assembled:
-			return run(ctx)
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, p.assembled) {
 			return nil
 		}
+		return run(ctx)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/progress"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/state"
 )
 
@@ -88,10 +89,7 @@ func (o *exportStream) receive(ctx context.Context) error {
 		if err := o.take(ctx, &m); err != nil {
 			return err
 		}
-		select {
-		case o.wake <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(o.wake)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/state"
 )
 
@@ -58,9 +59,7 @@ func (t *tails) of(name feed.ChannelID) *feed.Tail {
 
 // run updates the tails after each commit until ctx ends.
 func (t *tails) run(ctx context.Context) error {
-	select {
-	case <-t.here.Store.Ready():
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, t.here.Store.Ready()) {
 		return nil
 	}
 	for {
@@ -68,9 +67,7 @@ func (t *tails) run(ctx context.Context) error {
 		if err := t.look(); fault.KindOf(err) == fault.Corrupt {
 			return err
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return nil
 		}
 	}

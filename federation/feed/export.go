@@ -16,7 +16,6 @@ type Exporter struct {
 	server  Server
 	peer    [16]byte
 	region  [16]byte
-	alias   uint32
 	channel uint32
 
 	sent       record.FeedPosition
@@ -120,7 +119,7 @@ func (s *Server) Open(r state.Reader, peer [16]byte, p *Pull, snapshot func() (s
 		return nil, m, err
 	}
 	e := &Exporter{
-		server: *s, peer: peer, region: p.Region, alias: st.alias, channel: p.Channel, sent: p.Cursor,
+		server: *s, peer: peer, region: p.Region, channel: p.Channel, sent: p.Cursor,
 		generation: p.Generation, credit: int64(p.Credit), stamp: p.Stamp,
 	}
 	if all {

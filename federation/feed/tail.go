@@ -8,8 +8,6 @@ import (
 // Tail is the end of a channel at one moment: what most receivers miss. It is made once for all of them, with one
 // signature, so that a change costs the same whatever the number of receivers. What can be seen of it never changes.
 type Tail struct {
-	region   [16]byte
-	channel  uint32
 	document record.Channel
 	fence    record.Fence
 	resync   bool
@@ -40,7 +38,7 @@ func (s *Server) Tail(r state.Reader, region [16]byte, channel uint32, before *T
 		return before, nil
 	}
 	t := &Tail{
-		region: region, channel: channel, document: st.document, fence: st.fence, resync: st.resync, at: st.state.Position, from: st.state.Position,
+		document: st.document, fence: st.fence, resync: st.resync, at: st.state.Position, from: st.state.Position,
 	}
 	if t.head, err = s.headOf(r, &st, region, now); err != nil {
 		return nil, err

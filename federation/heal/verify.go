@@ -13,6 +13,7 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -129,9 +130,7 @@ func (f *Verifier) verifyChannel(ctx context.Context, p *peering.Peer, head *rec
 		if done {
 			return out
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			out.Problem = "the channel did not catch up with its home in time"
 			return out
 		}

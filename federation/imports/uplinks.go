@@ -86,9 +86,7 @@ func (l *Uplinks) Lead(ctx context.Context) error {
 			}
 		}
 		l.redialMoved()
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return nil
 		}
 	}
@@ -142,9 +140,7 @@ func (l *Uplinks) beEager(ctx context.Context, kept *link.Link) {
 				kept.Retry()
 			}
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return
 		}
 	}

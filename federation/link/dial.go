@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // minDialTime is the minimum time for each address of a host that has several, as in net.Dialer. It is enough for a few
@@ -31,9 +32,7 @@ func (e *Endpoint) dial(ctx context.Context, region [16]byte, address string, ex
 // host are tried one after the other, in the order of RFC 6724. If all fail, the first permanent error is returned, or else
 // the last one.
 func (e *Endpoint) dialWith(ctx context.Context, region [16]byte, address string, client *tls.Config, mark func(*Conn)) (*Conn, error) {
-	select {
-	case <-e.ready:
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, e.ready) {
 		return nil, fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the federation port is not open yet")
 	}
 	all, err := e.resolve(ctx, address)

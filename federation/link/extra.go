@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 // scaleExtras opens and closes extra connections, as many as the scaler wants, until ctx ends.
@@ -17,12 +19,7 @@ func (l *Link) scaleExtras(ctx context.Context, address string) {
 	lastStep, bulk := last, 1
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for lifecycle.Await(ctx, tick.C) {
 		l.dropClosed()
 		now := l.sample()
 		took := now.at.Sub(last.at)

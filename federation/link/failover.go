@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // failoverEvery is how often a link checks whether to switch to another server of its peer.
@@ -19,12 +20,7 @@ const preferredRetry = 30 * time.Second
 func (l *Link) failover(ctx context.Context, c *Conn, address string) {
 	tick := time.NewTicker(failoverEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for lifecycle.Await(ctx, tick.C) {
 		var next *Conn
 		var at string
 		var why error

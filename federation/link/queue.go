@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // chunkSize is the minimum capacity of a chunk in bytes. Small messages share a chunk.
@@ -67,9 +68,7 @@ func (q *sendQueue) put(ctx context.Context, n int, add func([]byte) []byte) err
 		}
 		room := q.room
 		q.mu.Unlock()
-		select {
-		case <-room:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, room) {
 			return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "the message was not sent: %d bytes are queued ahead of it", queued)
 		}
 	}
@@ -91,9 +90,7 @@ func (q *sendQueue) drained(ctx context.Context) error {
 		if err != nil || queued == 0 {
 			return err
 		}
-		select {
-		case <-room:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, room) {
 			return fault.Wrap(fault.KindOf(ctx.Err()), ctx.Err(), "%d bytes are waiting to be sent", queued)
 		}
 	}
@@ -124,12 +121,7 @@ func (q *sendQueue) state() error {
 	}
 }
 
-func (q *sendQueue) wake() {
-	select {
-	case q.work <- struct{}{}:
-	default:
-	}
-}
+func (q *sendQueue) wake() { lifecycle.Wake(q.work) }
 
 // take returns the first chunk, for the writer. It returns nil if the queue is empty; done is true if it was also closed.
 func (q *sendQueue) take() (chunk []byte, done bool) {

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -264,9 +265,7 @@ func (g *Registry) admitPeer(ctx context.Context, id [16]byte, doc *pb.Region, w
 		if p := g.Find(id); p == nil || sameKeys(p.Doc, doc) {
 			break
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			err = ctx.Err()
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/state"
 )
 
@@ -139,9 +140,7 @@ func (g *Registry) AwaitRegion(ctx context.Context, region [16]byte, known bool)
 		if knows == known {
 			return nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return ctx.Err()
 		}
 	}
@@ -149,9 +148,7 @@ func (g *Registry) AwaitRegion(ctx context.Context, region [16]byte, known bool)
 
 // Run loads the regions again after each change of a system record, until ctx ends.
 func (g *Registry) Run(ctx context.Context) error {
-	select {
-	case <-g.here.Store.Ready():
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, g.here.Store.Ready()) {
 		return nil
 	}
 	last, incarnation := ^uint64(0), uint64(0)
@@ -186,9 +183,7 @@ func (g *Registry) Run(ctx context.Context) error {
 		if err != nil && fault.KindOf(err) == fault.Corrupt {
 			return err
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return nil
 		}
 	}

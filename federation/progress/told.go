@@ -159,9 +159,7 @@ func (t *Tracker) untilCovered(ctx context.Context, need record.Positions) error
 		if at.Covers(need) {
 			return nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // While calls lead each time that this node becomes the leader, until ctx ends. leads reports the
@@ -24,10 +25,7 @@ func While(ctx context.Context, leads func() (bool, <-chan struct{}), lead func(
 		if isLeader {
 			running.Go(func() { lead(term) })
 		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-		}
+		lifecycle.Await(ctx, changed)
 		resign()
 		running.Wait()
 	}

@@ -1,7 +1,7 @@
 // Package lifecycle starts the parts of a process in order and stops them in reverse.
 //
 // It owns the order, the wait for readiness and the stop deadlines; it never knows what a part does. Only the
-// composition root creates a Group, and it lists every part once. Sleep is for any package whose
+// composition root creates a Group, and it lists every part once. Sleep, Await and Wake are for any package whose
 // waits must end when its part is stopped.
 //
 // Invariants:

@@ -11,6 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -116,12 +117,10 @@ func (i *Providers) Get(ctx context.Context, from Source, keep time.Duration, ke
 		return p, err
 	}
 	err = i.Bounded(from, func() error {
-		select {
-		case <-wait:
-			return nil
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, wait) {
 			return fault.Wrap(fault.Unavailable, ctx.Err(), "timed out fetching the keys of %s", from.Issuer)
 		}
+		return nil
 	})
 	if err != nil && p == nil {
 		return nil, err

@@ -4,6 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -25,10 +27,8 @@ func (id *Identity) Run(ctx context.Context, log *slog.Logger) error {
 			reminded = now
 			log.Warn("this node's certificate expires soon: replace it with a new one", "file", id.names().Cert, "until", id.Certificate().Until)
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, ticker.C) {
 			return nil
-		case <-ticker.C:
 		}
 		id.look(log)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // maxListed bounds the requests that a report lists for each result, and the differences of each.
@@ -167,10 +168,7 @@ func (r *run) pace(ctx context.Context) {
 	wait := max(time.Until(r.turn), 0)
 	r.turn = time.Now().Add(wait + time.Duration(float64(time.Second)/r.Rate))
 	r.mu.Unlock()
-	select {
-	case <-ctx.Done():
-	case <-time.After(wait):
-	}
+	lifecycle.Sleep(ctx, wait)
 }
 
 // check compares the responses to a request, and repeats it if they differ.

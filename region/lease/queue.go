@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -35,12 +36,10 @@ func (r *Renewal) Done() <-chan struct{} { return r.done }
 
 // Wait returns the life of each lease.
 func (r *Renewal) Wait() ([]Life, error) {
-	select {
-	case <-r.done:
-		return r.lives, r.err
-	case <-r.ctx.Done():
+	if !lifecycle.Await(r.ctx, r.done) {
 		return nil, r.ctx.Err()
 	}
+	return r.lives, r.err
 }
 
 // KeepAlive renews leases of one tenant. Each lease that still exists lives for at least its TTL from the

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -60,13 +61,6 @@ func newTerm(k *Keeper, number uint64, ended <-chan struct{}) *term {
 	return &term{
 		node: k.node, log: k.log, counts: &k.counts, number: number, ended: ended, leases: table{byKey: map[record.LeaseKey]*entry{}},
 		wakeClock: make(chan struct{}, 1), wakeExpiry: make(chan struct{}, 1), renewed: make(chan struct{}), expired: make(chan struct{}),
-	}
-}
-
-func wake(loop chan struct{}) {
-	select {
-	case loop <- struct{}{}:
-	default:
 	}
 }
 
@@ -158,8 +152,8 @@ func (t *term) apply(changes []record.LeaseChange) {
 		case record.LeaseGranted:
 			if len(t.leases.byKey) == 0 { // the state clock stands still without leases
 				t.restartTick()
-				wake(t.wakeClock)
-				wake(t.wakeExpiry)
+				lifecycle.Wake(t.wakeClock)
+				lifecycle.Wake(t.wakeExpiry)
 			}
 			t.leases.add(l, record.Later(now, l.TTL))
 		case record.LeaseRenewed:
@@ -201,7 +195,7 @@ func (t *term) answer(ctx context.Context, leases []record.LeaseKey, renew bool)
 			}
 			return lives, nil
 		}
-		wake(t.wakeClock)
+		lifecycle.Wake(t.wakeClock)
 		select {
 		case <-written:
 		case <-t.ended:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -246,10 +247,7 @@ func (g *grouper) leaderChanged() {
 		g.mu.Unlock()
 	}
 	for _, p := range g.proposers {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(p.wake)
 	}
 }
 

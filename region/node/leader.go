@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/roster"
 )
 
@@ -142,9 +143,7 @@ func (n *Node) ledByOther(within time.Duration) bool {
 		if leader.Replica != self && leader.Replica != 0 {
 			return true
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return false
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -43,7 +44,6 @@ type Config struct {
 type Node struct {
 	cfg      Config
 	leader   *leaderCell
-	metrics  *metrics
 	grouper  *grouper
 	reads    *reads
 	host     *dragonboat.NodeHost
@@ -70,7 +70,7 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		cfg: cfg, leader: newLeaderCell(cfg.silent), metrics: m,
+		cfg: cfg, leader: newLeaderCell(cfg.silent),
 		running: make(chan struct{}), failed: make(chan struct{}),
 	}
 	n.grouper = newGrouper(cfg.Folder.Replica(), cfg.Folder.Boot(), cfg.Tuning.MaxGroups, cfg.Log, m, n.leader)
@@ -140,9 +140,7 @@ func (n *Node) Run(ctx context.Context) error {
 	parts.Go(func() { n.reads.run(inner, log) })
 	n.setHostOpen(true)
 	close(n.running)
-	select {
-	case <-n.failed:
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, n.failed) {
 		n.leave()
 	}
 	cancel()

@@ -12,6 +12,7 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -49,9 +50,7 @@ func (n *Node) Replay(ctx context.Context, applied func() uint64, use func() err
 }
 
 func (n *Node) awaitCommitted(ctx context.Context, applied func() uint64) error {
-	select {
-	case <-n.running:
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, n.running) {
 		return ctx.Err()
 	}
 	log, err := n.host.GetLogReader(shard)
@@ -75,10 +74,8 @@ func (n *Node) awaitCommitted(ctx context.Context, applied func() uint64) error 
 			return fault.New(fault.Unavailable, "the state is stuck at entry %d, but the Raft log has entries up to %d", at, target).
 				WithHint("start the node to see the error, or use another node")
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Sleep(ctx, replayPoll) {
 			return ctx.Err()
-		case <-time.After(replayPoll):
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"sync/atomic"
-	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
@@ -14,6 +13,7 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // prepare runs a log of one member in a folder up to restoreIndex, and exports a snapshot; false: it came to another index or term.
@@ -80,10 +80,8 @@ func (m *restoredMachine) fill(ctx context.Context, host *dragonboat.NodeHost) e
 			return fault.Wrap(fault.Internal, err, "cannot append an entry to the temporary Raft log for the restore")
 		}
 		if err != nil { // its member has not elected itself yet
-			select {
-			case <-ctx.Done():
+			if !lifecycle.Sleep(ctx, serverTick) {
 				return ctx.Err()
-			case <-time.After(serverTick):
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 	"supercluster/region/record"
@@ -85,10 +86,8 @@ func (r *Runner) Run(ctx context.Context) error {
 			}
 			r.reconcile(ctx, all, &running)
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, ticker.C) {
 			return nil
-		case <-ticker.C:
 		}
 	}
 }

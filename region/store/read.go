@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -51,9 +52,7 @@ func (s *Store) Wait(ctx context.Context, index uint64) error {
 		if v.Applied >= index {
 			return nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, changed) {
 			return context.Cause(ctx)
 		}
 	}

@@ -234,10 +234,7 @@ func (w *Wire) accept(ctx context.Context) error {
 			return fault.Wrap(fault.Internal, err, "the Raft port was closed")
 		case err != nil: // mostly out of file descriptors, for a moment
 			w.log.Warn("failed to accept a connection from a node", "error", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(100 * time.Millisecond):
-			}
+			lifecycle.Sleep(ctx, 100*time.Millisecond)
 			continue
 		}
 		if !w.track(conn) {

@@ -67,7 +67,7 @@ func (x *exporter) notify(services []string, all bool) {
 	patterns := x.patterns.Load()
 	if all || len(services) == 0 || patterns != nil && slices.ContainsFunc(services, func(name string) bool { return discoveryspec.Matches(*patterns, name) }) {
 		x.changed.Store(true)
-		signal(x.wake)
+		lifecycle.Wake(x.wake)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 // maxProblems bounds the problems that are kept of one provider.
@@ -77,7 +79,7 @@ func (b *inbox) changed() {
 	if b.responded(); b.pending.since.IsZero() {
 		b.pending.since = b.link.contact
 	}
-	signal(b.wake)
+	lifecycle.Wake(b.wake)
 }
 
 // Contact implements Sink.
@@ -90,7 +92,7 @@ func (b *inbox) Contact() {
 func (b *inbox) responded() {
 	if b.link.contact = time.Now(); b.link.complete && b.link.failure != "" {
 		b.link.failure = ""
-		signal(b.wake)
+		lifecycle.Wake(b.wake)
 	}
 }
 
@@ -109,7 +111,7 @@ func (b *inbox) Problem(group, reason string) {
 		b.problems[group] = reason
 	}
 	b.pending.problems = b.problems
-	signal(b.wake)
+	lifecycle.Wake(b.wake)
 }
 
 // Keep implements Keeper.
@@ -120,7 +122,7 @@ func (b *inbox) Keep(objects []string) {
 	for _, object := range objects {
 		b.pending.keep.add(clip(object))
 	}
-	signal(b.wake)
+	lifecycle.Wake(b.wake)
 }
 
 // fail records that the provider has lost its source, and reports whether the reason is new.
@@ -132,7 +134,7 @@ func (b *inbox) fail(reason string) bool {
 	}
 	fresh := b.link.failure != reason
 	b.link.failure = reason
-	signal(b.wake)
+	lifecycle.Wake(b.wake)
 	return fresh
 }
 

@@ -111,11 +111,3 @@ func (r *Runner) catchUp(ctx context.Context) error {
 
 // actorOf returns the name under which a provider appears in history and in the audit log.
 func actorOf(ref registry.Ref) string { return "discovery " + ref.Name }
-
-// signal wakes the goroutine that waits on a channel with a buffer of one.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}

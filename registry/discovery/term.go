@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -104,7 +105,7 @@ func (t *term) deliver(v *registry.View, c registry.Changes) {
 	for ref, w := range t.workers {
 		if services := changed[ref.NamespaceKey]; len(services) > 0 || c.All || c.Tenancy || c.Discoveries {
 			w.views.put(v, services, c.All || c.Tenancy)
-			signal(w.wake)
+			lifecycle.Wake(w.wake)
 			w.exporter.notify(services, c.All)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/discoveryspec"
 )
@@ -72,7 +73,7 @@ func (w *worker) run(ctx context.Context) {
 	for {
 		wake := w.wake
 		if w.step(ctx) {
-			signal(w.wake)
+			lifecycle.Wake(w.wake)
 		} else if w.finished() && w.retire(w.ref) {
 			return
 		} else if w.writeErr != nil {

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -93,9 +94,7 @@ func (r *Runner) Wait(ctx context.Context, at record.Positions) error {
 		if r.covers(at) { // the view may have been published before the channel was read
 			return nil
 		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, moved) {
 			return ctx.Err()
 		}
 	}
@@ -148,19 +147,14 @@ type follower struct {
 
 func (f *follower) add(c registry.Changes) {
 	f.pending.Merge(c)
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(f.wake)
 }
 
 // Follow calls fn with the view and what changed since the last call, until ctx ends (nil) or fn fails (its error).
 // The first call reports everything, once there is a view. Changes that happen while fn runs are merged into one
 // call, so a slow consumer affects nobody else.
 func (r *Runner) Follow(ctx context.Context, fn func(v *registry.View, c registry.Changes) error) error {
-	select {
-	case <-r.ready:
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, r.ready) {
 		return nil
 	}
 	f := &follower{wake: make(chan struct{}, 1)}
@@ -173,12 +167,7 @@ func (r *Runner) Follow(ctx context.Context, fn func(v *registry.View, c registr
 		delete(r.followers, f)
 		r.mu.Unlock()
 	}()
-	for {
-		select {
-		case <-f.wake:
-		case <-ctx.Done():
-			return nil
-		}
+	for lifecycle.Await(ctx, f.wake) {
 		v, c := r.take(f)
 		if c.IsEmpty() {
 			continue // the last call included the change, after the wake-up
@@ -187,6 +176,7 @@ func (r *Runner) Follow(ctx context.Context, fn func(v *registry.View, c registr
 			return err
 		}
 	}
+	return nil
 }
 
 // take returns the view and the changes up to it.

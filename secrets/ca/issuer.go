@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -70,12 +71,7 @@ func NewIssuer(cfg IssuerConfig) (*Issuer, error) {
 // tried again.
 func (i *Issuer) Run(ctx context.Context) error {
 	wait := i.untilRenewal()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(wait):
-		}
+	for lifecycle.Sleep(ctx, wait) {
 		if i.cfg.Now().Before(i.current.Load().renewAt) {
 			wait = i.untilRenewal()
 			continue
@@ -88,6 +84,7 @@ func (i *Issuer) Run(ctx context.Context) error {
 		i.cfg.Log.Info("certificate renewed", "server", i.id, "until", i.current.Load().certificate.Leaf.NotAfter)
 		wait = max(i.untilRenewal(), retryAfter)
 	}
+	return nil
 }
 
 func (i *Issuer) untilRenewal() time.Duration {

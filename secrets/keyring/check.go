@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -22,10 +23,7 @@ func (r *Ring) Ready() <-chan struct{} { return r.ready }
 // Reload reads the configured keys again.
 func (r *Ring) Reload() {
 	r.loadKeys()
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	lifecycle.Wake(r.wake)
 }
 
 // Run checks the keys and renews the credential of the KMS until ctx ends.

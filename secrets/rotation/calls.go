@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -149,9 +150,7 @@ func (t *term) lock(ctx context.Context, ref registry.Ref) error {
 			return nil
 		}
 		t.mu.Unlock()
-		select {
-		case <-running:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, running) {
 			return ctx.Err()
 		}
 	}

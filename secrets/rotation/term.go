@@ -92,12 +92,7 @@ func (t *term) enqueue(e *entry) {
 	}
 }
 
-func (t *term) notify() {
-	select {
-	case t.wake <- struct{}{}:
-	default:
-	}
-}
+func (t *term) notify() { lifecycle.Wake(t.wake) }
 
 // dispatch starts the due jobs that have a free slot, and returns the time until the next is due.
 func (t *term) dispatch(now time.Time) time.Duration {

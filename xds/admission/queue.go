@@ -15,6 +15,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // lease is how long a turn counts. One that takes longer probably waits for something, such as a KMS.
@@ -107,9 +108,7 @@ func (q *Queue) Continue(ctx context.Context) (done func(), err error) {
 }
 
 func (q *Queue) await(ctx context.Context, w *waiter, l *line) (done func(), err error) {
-	select {
-	case <-w.turn:
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, w.turn) {
 		if q.leave(w, l) {
 			return nil, ctx.Err()
 		}

@@ -23,6 +23,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 )
 
@@ -102,12 +103,7 @@ func (r *Recorder) Begin(view record.Positions) *Push {
 	return p
 }
 
-func (r *Recorder) signal() {
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
-}
+func (r *Recorder) signal() { lifecycle.Wake(r.wake) }
 
 // Run creates the spans of pushes that complete or time out. When ctx ends, it creates those of the
 // open pushes and returns.

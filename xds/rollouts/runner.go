@@ -13,6 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/canary"
@@ -85,17 +86,13 @@ func New(cfg Config) *Runner {
 func (u *Runner) Run(ctx context.Context) error {
 	tick := time.NewTicker(period)
 	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			steps := u.round(ctx)
-			u.mu.Lock()
-			u.steps = steps
-			u.mu.Unlock()
-		}
+	for lifecycle.Await(ctx, tick.C) {
+		steps := u.round(ctx)
+		u.mu.Lock()
+		u.steps = steps
+		u.mu.Unlock()
 	}
+	return nil
 }
 
 // round judges each running rollout once. Those that wait for a place begin in the order in which they were written.

@@ -10,6 +10,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -76,10 +77,8 @@ func newIndexes(follower core.Follower) *indexes {
 
 func (x *indexes) run(ctx context.Context) error {
 	defer close(x.stopped)
-	select {
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, x.started) {
 		return nil
-	case <-x.started:
 	}
 	return x.follower.Follow(ctx, func(v *registry.View, c registry.Changes) error {
 		x.advance(v, c)

@@ -9,6 +9,7 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 )
 
@@ -130,9 +131,7 @@ func (c *Catalog) AwaitReplica(ctx context.Context, region *registry.RegionView)
 			return endpoint.Errorf(http.StatusInternalServerError,
 				"No path to datacenter %q for a consistent read: omit ?consistent and ?max_stale to read this region's replica", region.Name)
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, ticker.C) {
 			return context.Cause(ctx)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -93,10 +94,8 @@ func writeVerb(method string) access.Verb {
 
 // Run wakes blocking queries until its context ends.
 func (t *Intentions) Run(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, t.started) {
 		return nil
-	case <-t.started:
 	}
 	first := true
 	return t.cfg.Follower.Follow(ctx, func(_ *registry.View, c registry.Changes) error {

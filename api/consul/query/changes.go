@@ -6,6 +6,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 )
 
@@ -33,10 +34,8 @@ func newChanges(follower core.Follower) *changes {
 
 func (c *changes) run(ctx context.Context) error {
 	defer close(c.stopped)
-	select {
-	case <-ctx.Done():
+	if !lifecycle.Await(ctx, c.started) {
 		return nil
-	case <-c.started:
 	}
 	first := true
 	return c.follower.Follow(ctx, func(v *registry.View, changed registry.Changes) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -39,12 +40,7 @@ func (q *Queries) ended(ctx context.Context, s space, d *Definition) (bool, erro
 func (q *Queries) runSweeps(ctx context.Context) error {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	for lifecycle.Await(ctx, ticker.C) {
 		v := q.cfg.Views.View()
 		q.directories.forgetEmpty(v)
 		for tenant := range v.Tenants() {
@@ -55,6 +51,7 @@ func (q *Queries) runSweeps(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
 }
 
 // sweep deletes the queries of a namespace whose sessions have ended. Several servers may do so at once.

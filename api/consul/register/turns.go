@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 )
@@ -36,10 +37,8 @@ func (t *turns) take(ctx context.Context, key registry.InstanceKey) (release fun
 				close(released)
 			}, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !lifecycle.Await(ctx, released) {
 			return nil, context.Cause(ctx)
-		case <-released:
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry/consulname"
 )
 
@@ -41,7 +42,7 @@ func await(ctx context.Context, r Region, backends []*backend, documents bool) e
 // poll waits for a condition. A condition treats an error as false.
 func poll(ctx context.Context, r Region, what string, holds func() bool) error {
 	for !holds() {
-		if !pause(ctx, pollInterval) {
+		if !lifecycle.Sleep(ctx, pollInterval) {
 			return fault.New(fault.Deadline, "region %s has not received %s within %s", r.Name, what, loadTimeout)
 		}
 	}

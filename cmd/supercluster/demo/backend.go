@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const loopback = "127.0.0.1"
@@ -95,7 +96,7 @@ func (b *backend) serveHealth(w http.ResponseWriter, _ *http.Request) {
 // serveRequest responds with the identity of the instance, after a log-normal delay.
 func (b *backend) serveRequest(w http.ResponseWriter, r *http.Request) {
 	delay := b.Latency * min(math.Exp(0.5*rand.NormFloat64()), 8)
-	if !pause(r.Context(), time.Duration(delay*float64(time.Millisecond))) {
+	if !lifecycle.Sleep(r.Context(), time.Duration(delay*float64(time.Millisecond))) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -105,14 +106,4 @@ func (b *backend) serveRequest(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]string{
 		"service": b.Service, "instance": b.ID, "region": b.in.Name, "version": b.Version,
 	})
-}
-
-// pause waits for d. It returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/internal/lifecycle"
 	"supercluster/xds/resources"
 )
 
@@ -45,7 +46,7 @@ func runEnvoy(ctx context.Context, program string, cfg Config) error {
 	defer runtime.UnlockOSThread()
 	err = cmd.Run()
 	// Ctrl-C can reach Envoy just before it ends ctx.
-	if !pause(ctx, 200*time.Millisecond) {
+	if !lifecycle.Sleep(ctx, 200*time.Millisecond) {
 		return nil
 	}
 	if cmd.ProcessState == nil {

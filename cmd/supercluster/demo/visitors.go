@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 const (
@@ -45,7 +47,7 @@ func awaitGateway(ctx context.Context, gateway string) error {
 		if err == nil {
 			return conn.Close()
 		}
-		if !pause(ctx, pollInterval) {
+		if !lifecycle.Sleep(ctx, pollInterval) {
 			return fmt.Errorf("envoy did not listen on %s within %s", gateway, startTimeout)
 		}
 	}
@@ -61,7 +63,7 @@ func visit(ctx context.Context, gateway string) {
 	slots, began := make(chan struct{}, maxVisits), time.Now()
 	for {
 		rate := visitRate * (1 + 0.35*math.Sin(2*math.Pi*time.Since(began).Minutes()/5))
-		if !pause(ctx, time.Duration((0.5+rand.Float64())/rate*float64(time.Second))) {
+		if !lifecycle.Sleep(ctx, time.Duration((0.5+rand.Float64())/rate*float64(time.Second))) {
 			return
 		}
 		select {

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"supercluster/internal/lifecycle"
 )
 
 // maxDelayed limits the delayed datagrams. Further ones are dropped, as by a router with a full queue.
@@ -86,10 +88,7 @@ func (s *Socket) later(b []byte, to net.Addr, delay time.Duration) {
 		s.timer.Go(s.deliver)
 	}
 	if s.queue[0].order == s.next { // the timer must fire earlier
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		lifecycle.Wake(s.wake)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 const membersInterval = 30 * time.Second
@@ -40,12 +41,7 @@ func (u *upstream) members(ctx context.Context) ([]string, error) {
 
 // followMembers keeps the servers up to date until ctx ends.
 func (u *upstream) followMembers(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(membersInterval):
-		}
+	for lifecycle.Sleep(ctx, membersInterval) {
 		if members, err := u.members(ctx); err == nil && len(members) > 0 {
 			u.replace(members)
 		}

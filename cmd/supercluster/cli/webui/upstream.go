@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // upstream is an http.RoundTripper that sends each request to a working server of a region.
@@ -119,12 +120,7 @@ func (u *upstream) send(r *http.Request) (_ *http.Response, sent bool, _ error) 
 
 // watchHealth cancels a request when its server stops responding.
 func (u *upstream) watchHealth(ctx context.Context, server string, cancel context.CancelCauseFunc) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(u.patience):
-		}
+	for lifecycle.Sleep(ctx, u.patience) {
 		// The page may give up first, and its next request should still go elsewhere.
 		if !u.healthy(context.WithoutCancel(ctx), server) {
 			u.demote(server)
