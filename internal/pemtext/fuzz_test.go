@@ -9,7 +9,7 @@ import (
 // A repaired text needs no further repair, and encoding/pem finds each of its blocks.
 func FuzzRepair(f *testing.F) {
 	const block = "-----BEGIN KEY-----\nYWJj\n-----END KEY-----"
-	for _, text := range []string{block, "\ufeff" + block + block, "# " + block + "\r  " + block, strings.ReplaceAll(block, "\n", " ")} {
+	for _, text := range []string{block, " " + block, "\ufeff" + block + block, "# " + block + "\r  " + block, strings.ReplaceAll(block, "\n", " ")} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -24,7 +24,11 @@ func FuzzRepair(f *testing.F) {
 		for b, rest := pem.Decode([]byte(repaired)); b != nil; b, rest = pem.Decode(rest) {
 			found++
 		}
-		if want := strings.Count("\n"+repaired, "\n"+begin); found != want {
+		want := strings.Count(repaired, begin)
+		if strings.Contains(repaired, "#") { // a block may be commented out
+			want = strings.Count("\n"+repaired, "\n"+begin)
+		}
+		if found != want {
 			t.Fatalf("%d of %d blocks are readable in %q", found, want, repaired)
 		}
 	})
