@@ -93,7 +93,6 @@ const (
 	feedExtension  = 1 << 1
 	feedTrace      = 1 << 2
 	feedBackfill   = 1 << 3
-	feedKnown      = 1<<4 - 1
 )
 
 // AppendFeedEntry appends an entry: format, flags, owner epoch, revision, version, attributes and extension if
