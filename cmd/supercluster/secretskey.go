@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"supercluster/internal/atomicfile"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/region"
@@ -160,7 +161,7 @@ func createKeyFile(path string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return nil // loading reports what is wrong with it
 	}
-	if err := os.WriteFile(path, envelope.NewKey(keyring.Random), 0o600); err != nil {
+	if err := atomicfile.IgnoreDirSync(atomicfile.Write(path, envelope.NewKey(keyring.Random))); err != nil {
 		return fault.Wrap(fault.Invalid, err, "cannot write %s", path)
 	}
 	return nil
