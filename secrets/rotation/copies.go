@@ -2,14 +2,19 @@ package rotation
 
 import (
 	"context"
+	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
+	"supercluster/secrets/store"
 )
 
 // Copies describes the copies of secrets in other regions. Package secrets/replica implements it.
@@ -35,11 +40,58 @@ func (noCopies) MayBeAhead(*pb.Secret) (bool, error) { return false, nil }
 // rotation ends the old credentials even if copies still serve them.
 func (a *attempt) urgent() bool { return a.Overlap != nil && *a.Overlap == 0 }
 
-// urgentRetirement reports whether an urgent rotation has yet to revoke the old credentials. Only such
-// a rotation schedules the cleanup for its own time.
-func urgentRetirement(m *pb.Secret) bool {
-	status := m.GetStatus().GetRotation()
-	return status.GetCleanup() != nil && proto.Equal(status.GetCleanup(), status.GetLast())
+// leakTime returns the time of an urgent rotation that has yet to revoke the old credentials, or zero.
+// Such a rotation schedules the cleanup for its own time. Any other cleanup is after the last rotation.
+func leakTime(m *pb.Secret) time.Time {
+	if status := m.GetStatus().GetRotation(); status.GetCleanup() != nil && !status.GetCleanup().AsTime().After(status.GetLast().AsTime()) {
+		return status.GetCleanup().AsTime().Truncate(time.Microsecond)
+	}
+	return time.Time{}
+}
+
+// awaitCopies finds out whether old credentials must stay valid for the copies, and stores the effect on
+// their overlap periods.
+func (j *job) awaitCopies(ctx context.Context) error {
+	status := j.latest.GetStatus().GetRotation()
+	j.overlapLimit = earlier(j.overlapLimit, leakTime(j.latest))
+	if j.urgent = status.GetCleanup() != nil && proto.Equal(status.GetCleanup(), status.GetLast()); j.urgent {
+		return nil
+	}
+	j.undelivered = j.withUrgentHint(j.cfg.Copies.AwaitDelivery(ctx, j.ref, j.latest))
+	if !deferOverlaps(proto.CloneOf(j.latest), j.undelivered == nil, time.Now()) {
+		return nil
+	}
+	_, err := j.update(ctx, record.Writer{}, func(d *store.Draft, _ *pb.SecretRotationStatus) error {
+		deferOverlaps(d.Secret, j.undelivered == nil, d.Now)
+		return nil
+	})
+	return err
+}
+
+// deferredMark is added to the stored end of an overlap period that waits for the copies. Other ends are
+// whole microseconds.
+const deferredMark = time.Nanosecond
+
+// deferOverlaps marks the overlap periods of undelivered rotations, and restarts them on delivery. A
+// restarted period is no longer than that of a later rotation.
+func deferOverlaps(m *pb.Secret, delivered bool, now time.Time) (changed bool) {
+	var successor *pb.SecretVersion
+	var restarted time.Time
+	for _, v := range slices.Backward(m.GetStatus().GetVersions()) {
+		if end := v.GetValidUntil().AsTime(); successor != nil && v.GetValidUntil() != nil && secretspec.Unrevoked(m, v) && end.After(leakTime(m)) {
+			switch marked := end.Sub(end.Truncate(time.Microsecond)) == deferredMark; {
+			case marked && delivered:
+				restarted = earlier(restarted, now.Add(end.Sub(successor.GetCreated().AsTime())))
+				v.ValidUntil, changed = timestamppb.New(later(end, restarted).Truncate(time.Microsecond)), true
+			case !marked && !delivered && successor.GetVersion() > m.GetStatus().GetRotation().GetCheckedVersion():
+				v.ValidUntil, changed = timestamppb.New(end.Truncate(time.Microsecond).Add(deferredMark)), true
+			}
+		}
+		if v.GetRotated() {
+			successor = v
+		}
+	}
+	return changed
 }
 
 // checkCopies returns the reason why only an urgent rotation can start, or nil.

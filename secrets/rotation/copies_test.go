@@ -2,14 +2,18 @@ package rotation
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
+	"supercluster/secrets/store"
 )
 
 type unreachableCopies struct{ noCopies }
@@ -38,6 +42,56 @@ func TestCopies_RetirementWaitsForARegion(t *testing.T) {
 	n.start()
 	n.check(n.attempt("api"))
 	s.wantOnlyCurrent()
+}
+
+func TestCopies_OverlapBeginsWithDelivery(t *testing.T) {
+	n := newNode(t)
+	newIssuer(n)
+	n.rotate("api", 0)
+	n.start(withUnreachableCopy)
+	_, err := n.request(Request{Name: "api", Overlap: new(2 * time.Hour)})
+	n.check(err)
+	n.stop()
+	n.edit("api", func(d *store.Draft) {
+		const outage = 3 * 3600
+		secretspec.Version(d.Secret, 1).ValidUntil.Seconds -= outage
+		secretspec.Version(d.Secret, 2).Created.Seconds -= outage
+		d.Secret.Status.Rotation.Attempted.Seconds -= outage
+	})
+	n.start()
+	n.settle("api")
+	m := proto.CloneOf(n.secret("api"))
+	if v := secretspec.Version(m, 1); v.GetRetired() || time.Until(v.GetValidUntil().AsTime()).Round(10*time.Minute) != 2*time.Hour {
+		t.Fatal("want two more hours for", v)
+	}
+	if deferOverlaps(m, false, time.Now()) || deferOverlaps(m, true, time.Now()) {
+		t.Fatal("a second outage restarts the overlap period")
+	}
+}
+
+func TestCopies_OnlyLeakedVersionsSkipDelivery(t *testing.T) {
+	n := newNode(t)
+	s := newIssuer(n)
+	s.attach("api", "/", "overlap {}")
+	n.rotate("api", 0)
+	n.start(withUnreachableCopy)
+	s.respond(func(w http.ResponseWriter, _ *http.Request, r *hookRequest) bool {
+		fails := r.Step == stepRetire && r.Version == 1
+		if fails {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+		return fails
+	})
+	_, err := n.request(Request{Name: "api", Overlap: new(time.Duration(0))})
+	n.check(err)
+	n.check(n.attempt("api"))
+	s.override.Store(nil)
+	n.check(n.attempt("api"))
+	for _, v := range n.secret("api").GetStatus().GetVersions() {
+		if v.GetRetired() != (v.GetVersion() == 1) {
+			t.Errorf("version %d: retired is %t", v.GetVersion(), v.GetRetired())
+		}
+	}
 }
 
 func TestCopies_BacklogLeavesRoomForALeak(t *testing.T) {

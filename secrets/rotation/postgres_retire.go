@@ -137,7 +137,7 @@ func (j *job) settleLogin(ctx context.Context, l *ledger, login account, now tim
 		c = &credential{end: now}
 	case l.current != nil && l.current.outcome == postponed: // it may be the only login that works
 		return nil
-	case j.undelivered != nil:
+	case j.undelivered != nil && leakTime(j.latest).IsZero():
 		l.waits = true
 		return nil
 	default: // for example, it is newer than the backup that the region was restored from
@@ -225,7 +225,7 @@ func (db *database) settleOther(ctx context.Context, c *credential, others []acc
 func (c *credential) expiryOf(role account) time.Time {
 	until := role.until
 	for _, v := range c.versions {
-		if v.GetValidUntil() != nil && v.GetValidUntil().AsTime().Equal(role.until) {
+		if v.GetValidUntil() != nil && v.GetValidUntil().AsTime().Truncate(time.Microsecond).Equal(role.until) {
 			until = time.Time{}
 		}
 	}

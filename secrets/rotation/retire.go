@@ -93,7 +93,7 @@ func (j *job) readLedger(ctx context.Context) (l *ledger, err error) {
 		return nil, err
 	}
 	for _, c := range l.credentials {
-		if j.undelivered != nil && !c.live {
+		if j.undelivered != nil && !c.live && c.end.After(leakTime(j.latest)) {
 			c.outcome, l.waits = postponed, true
 		}
 	}
@@ -170,12 +170,10 @@ func (j *job) retire() (err error) {
 	ctx, cancel := context.WithTimeout(j.ctx, stepTimeout)
 	defer cancel()
 	defer func() { j.count(stepRetire, err) }()
-	if j.urgent = urgentRetirement(j.latest); j.urgent {
-		j.overlapLimit = j.latest.GetStatus().GetRotation().GetLast().AsTime().Truncate(time.Microsecond)
-	} else {
-		// The rest of the work is still due. Above all, a login that is current again must lose its expiry.
-		j.undelivered = j.withUrgentHint(j.cfg.Copies.AwaitDelivery(ctx, j.ref, j.latest))
+	if err := j.awaitCopies(ctx); err != nil {
+		return err
 	}
+	// Some work is due even without delivery. Above all, a login that is current again must lose its expiry.
 	revoke := j.retireAtEndpoint
 	if j.began.GetRotation().GetPostgres() != nil {
 		revoke = j.retireLogins

@@ -229,8 +229,10 @@ func (j *job) commit(ctx context.Context, a *attempt) (uint64, error) {
 			return err
 		}
 		v.Rotated, v.RotationId, v.RevokedBy = true, a.ID, revokedBy
-		if external(d.Secret) && (a.urgent() || urgentRetirement(d.Secret)) {
+		if external(d.Secret) && a.urgent() {
 			status.Cleanup = timestamppb.New(d.Now)
+		} else if status.GetCleanup() != nil && leakTime(d.Secret).IsZero() { // an overdue cleanup must not look like a leak
+			status.Cleanup = timestamppb.New(later(status.GetCleanup().AsTime(), d.Now.Add(time.Nanosecond)))
 		}
 		status.Last, status.Attempted, status.Error, status.Failures = timestamppb.New(d.Now), timestamppb.New(d.Now), "", 0
 		status.RequestIds = appendRecent(status.GetRequestIds(), maxRequestIDs, a.RequestIDs...)
