@@ -204,6 +204,11 @@ func (f *Federation) Age(region [16]byte) (time.Duration, bool) {
 	return f.progress.Ages.Region(region)
 }
 
+// Silence returns how long ago any channel of another region was confirmed. It is unknown (false) after a start until the region was heard.
+func (f *Federation) Silence(region [16]byte) (time.Duration, bool) {
+	return f.progress.Ages.Silence(region)
+}
+
 // Ages returns the ages for a read. It is called before the read; the result is called afterwards and returns the greatest age that the data of a region may have.
 func (f *Federation) Ages() func(region [16]byte) (time.Duration, bool) { return f.progress.Ages.Now() }
 

@@ -145,6 +145,12 @@ func (a *Ages) Newest(id [16]byte) (time.Duration, bool) {
 	return newest.Sub(a.began), newest.After(a.began.Add(-NeverHeard))
 }
 
+// Silence returns the time since any channel of a region was confirmed; false if none was.
+func (a *Ages) Silence(id [16]byte) (time.Duration, bool) {
+	at, heard := a.Newest(id)
+	return time.Since(a.began.Add(at)), heard
+}
+
 // Cover stores the head of the position that a channel has reached.
 func (a *Ages) Cover(name feed.ChannelID, head *record.FeedHead) {
 	a.mu.Lock()

@@ -92,6 +92,9 @@ func TestAges_OfAMoment(t *testing.T) {
 		if age, ok := a.Region(region); !ok || age != time.Second {
 			t.Errorf("now it is %v, %v; want 1 s", age, ok)
 		}
+		if silence, ok := a.Silence(region); !ok || silence != 0 {
+			t.Errorf("the silence is %v, %v; want 0 despite the older channel", silence, ok)
+		}
 		a.Forget(func(n feed.ChannelID) bool { return n.Channel == 1 })
 		if age, ok := a.Region(region); !ok || age != 0 {
 			t.Errorf("without the older channel it is %v, %v; want 0", age, ok)

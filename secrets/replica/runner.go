@@ -43,7 +43,7 @@ type Config struct {
 	Level func() uint32
 	// Rejecting lists the peers that reject the connections of this region.
 	Rejecting func() [][16]byte
-	// Age returns the time since the data of a peer was last known to be current here.
+	// Age returns the time since the last sign of life from a peer.
 	Age func(region [16]byte) (_ time.Duration, known bool)
 
 	Log   *slog.Logger
