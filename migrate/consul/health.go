@@ -38,16 +38,25 @@ func (c *catalogCopy) rememberChecks(s subject, there *node) {
 	c.remember(subject{kindChecks, s.Name, s.Part}, string(text))
 }
 
+// forgetStatuses makes the last statuses of an item's checks unknown, but keeps which ones were imported.
+func (m *importer) forgetStatuses(s subject) {
+	var last map[string]string
+	checks := subject{kindChecks, s.Name, s.Part}
+	if s.Kind == KindIntention || json.Unmarshal([]byte(m.recorded(checks)), &last) != nil {
+		return
+	}
+	for id := range last {
+		last[id] = unknownVersion
+	}
+	text, _ := json.Marshal(last) // strings always have an encoding
+	m.remember(checks, string(text))
+}
+
 // followHealth updates the checks of an imported item whose other content is kept. It also updates them
 // in here.
 func (c *catalogCopy) followHealth(ctx context.Context, s subject, there, here *node) (failure string, err error) {
 	var last map[string]string
-	_ = json.Unmarshal([]byte(c.recorded(subject{kindChecks, s.Name, s.Part})), &last) // without an entry, all checks are new
-	if c.recorded(s) == unknownVersion {
-		for id := range last {
-			last[id] = unknownVersion
-		}
-	}
+	_ = json.Unmarshal([]byte(c.recorded(subject{kindChecks, s.Name, s.Part})), &last) // without an entry, no last status is known
 	merged, ops := mergeChecks(s.Name, there.checks[s.Part], here.checks[s.Part], last)
 	if len(ops) > 0 {
 		if failure, err = c.commit(ctx, ops); failure != "" || err != nil {
@@ -60,7 +69,8 @@ func (c *catalogCopy) followHealth(ctx context.Context, s subject, there, here *
 }
 
 // mergeChecks applies what has changed in Consul since its checks had the last statuses. It keeps the
-// changes that were made here, unless they make a check healthier than it is in Consul.
+// changes that were made here, unless they make a check healthier than it is in Consul. A check
+// whose last status is unknown can therefore only get worse.
 func mergeChecks(name string, there, here []*wire.Check, last map[string]string) (merged []*wire.Check, ops []operation) {
 	byID := map[string]*wire.Check{}
 	for _, have := range here {
@@ -74,10 +84,12 @@ func mergeChecks(name string, there, here []*wire.Check, last map[string]string)
 	for _, want := range there {
 		next := *want
 		next.Status, next.Indexes = "", wire.Indexes{}
+		was := last[want.CheckID]
+		changed := was != want.Status
 		if have := byID[want.CheckID]; have != nil {
-			next = *have
+			next, changed = *have, changed && was != "" && was != unknownVersion
 		}
-		if next.Status != want.Status && (last[want.CheckID] != want.Status || severity(want) > severity(&next)) {
+		if next.Status != want.Status && (changed || severity(want) > severity(&next)) {
 			next.Status, next.Output = want.Status, want.Output
 			byID[want.CheckID], ops = &next, append(ops, checkOperation("cas", name, next))
 		}

@@ -90,7 +90,9 @@ func TestMergeChecks(t *testing.T) {
 		{"a=critical", "a=critical", "a=passing", "a=critical", 1},
 		{"a=passing b=critical", "a=passing b=critical", "", "b=critical", 1},
 		{"a=critical", "b=passing", "a=critical own=critical", "b=passing own=critical", 2},
-		{"", "a=passing", "a=critical", "a=passing", 1},
+		{"", "a=passing", "a=critical", "a=critical", 0},
+		{"a=unknown", "a=warning", "a=critical", "a=critical", 0},
+		{"a=unknown", "a=critical b=warning", "a=passing b=passing", "a=critical b=warning", 2},
 	} {
 		last, got := map[string]string{}, ""
 		for _, check := range parse(c.last) {
@@ -103,5 +105,20 @@ func TestMergeChecks(t *testing.T) {
 		if strings.TrimSpace(got) != c.want || len(ops) != c.writes {
 			t.Errorf("%+v: got %q with %d writes", c, got, len(ops))
 		}
+	}
+}
+
+func TestFollowHealth_KeepsACriticalCheckAfterARestore(t *testing.T) {
+	s, checks := subject{Kind: KindNode, Name: "n"}, subject{Kind: kindChecks, Name: "n"}
+	c := &catalogCopy{importer: importerWith(Options{}, checks, `{"a":"critical"}`)}
+	with := func(status string) *node {
+		n := &node{checks: map[string][]*wire.Check{"": {{CheckID: "a", Status: status}}}}
+		n.Node = &wire.Node{Node: "n"}
+		return n
+	}
+	c.forgetStatuses(s)
+	here := with(wire.Critical)
+	if _, err := c.followHealth(t.Context(), s, with(wire.Passing), here); err != nil || here.serves("") || c.recorded(checks) != `{"a":"passing"}` {
+		t.Fatal(err, here.serves(""), c.recorded(checks))
 	}
 }

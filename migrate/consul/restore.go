@@ -50,6 +50,7 @@ func (m *importer) noticeRestore(ctx context.Context) error {
 		for s, version := range here {
 			if m.ledger.versions[s] != version {
 				m.remember(s, unknownVersion)
+				m.forgetStatuses(s)
 			}
 		}
 		m.remember(seen, now)
