@@ -93,9 +93,10 @@ type Agent struct {
 	state     *local.State
 	syncer    *antientropy.Syncer
 	cache     *cache.Cache
-	watchdog  *watchdog
 	authority authority
 	listeners listeners
+	// lockWatchdog guards the reads with the parameter consistent, and readWatchdog the others.
+	lockWatchdog, readWatchdog *watchdog
 
 	reloading sync.Mutex
 	// leaving is closed by a request to leave.
@@ -119,7 +120,7 @@ func Open(ctx context.Context, options Options) (_ *Agent, err error) {
 	servers.Addresses, servers.Log = s.HTTPServers, options.Log
 	servers.Default = func() upstream.Credential { return a.settings.Load().fallback }
 	a.servers = upstream.New(servers)
-	a.watchdog = newWatchdog(min(consistentHold, s.NodeTTL/4), a.reachesLeader)
+	a.lockWatchdog, a.readWatchdog = newWatchdogs(s.NodeTTL, a.reachesLeader)
 	a.checks = &checks.Host{Node: s.Node, Servers: a.servers, Request: a.request, Environ: options.Environ}
 	if err := a.open(ctx); err != nil {
 		a.Close()
@@ -193,7 +194,8 @@ func (a *Agent) Run(ctx context.Context, reread <-chan os.Signal, ready func()) 
 	group.Go(func() error { a.state.Run(running); return nil })
 	group.Go(func() error { return a.syncer.Run(running) })
 	group.Go(func() error { a.authority.keepSaved(running); return nil })
-	group.Go(func() error { a.watchdog.run(running); return nil })
+	group.Go(func() error { a.lockWatchdog.run(running); return nil })
+	group.Go(func() error { a.readWatchdog.run(running); return nil })
 	group.Go(func() error { a.reportTokens(running); return nil })
 	select {
 	case <-a.syncer.Attempted():
@@ -294,7 +296,8 @@ func (a *Agent) node() *wire.Node {
 
 func (a *Agent) joined(m agents.Membership) {
 	a.admit()
-	a.watchdog.answered()
+	a.lockWatchdog.answered()
+	a.readWatchdog.answered()
 	if before := a.membership.Swap(&m); before.Datacenter != m.Datacenter {
 		if err := a.directory.Write(datacenterFile, []byte(m.Datacenter)); err != nil {
 			a.options.Log.Warn("cannot save the name of the datacenter", "error", err)

@@ -28,6 +28,8 @@ const (
 	// consistentHold is how long a query that allows no stale data does so, unless a quarter
 	// of the node's TTL is less.
 	consistentHold = 7 * time.Second
+	// electionHold is the minimum for reads without the parameter consistent. Its last probe is after 2.25 s.
+	electionHold = 3 * time.Second
 	// cachedTimeout is how long a read waits for each server if the cache has an answer.
 	cachedTimeout = 3 * time.Second
 )
@@ -94,10 +96,13 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		deadline = deadline.Add(r.Wait)
 	}
 	var failed time.Time
-	maxStale := a.maxStale(r)
+	maxStale, watchdog := a.maxStale(r), a.readWatchdog
+	if r.Query.Has("consistent") {
+		watchdog = a.lockWatchdog
+	}
 	if maxStale == 0 {
 		var done func()
-		ctx, done = a.watchdog.guard(ctx)
+		ctx, done = watchdog.guard(ctx)
 		defer done()
 	}
 	for first := true; ; first = false {
@@ -127,7 +132,7 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 		if first {
 			failed = time.Now()
 		}
-		if left <= 0 || maxStale == 0 && time.Since(failed) >= a.watchdog.hold {
+		if left <= 0 || maxStale == 0 && time.Since(failed) >= watchdog.hold {
 			return a.relay(res, err)
 		}
 		if !lifecycle.Sleep(ctx, min(left, retry.Jitter(holdPause))) {

@@ -35,6 +35,13 @@ func newWatchdog(hold time.Duration, probe func(context.Context, bool) bool) *wa
 	return &watchdog{hold: hold, probe: probe, reads: map[context.Context]context.CancelCauseFunc{}}
 }
 
+// newWatchdogs returns a watchdog for the holders of locks, who must stop before the node's TTL ends, and
+// one for other reads, which outlasts an election however short that TTL is.
+func newWatchdogs(ttl time.Duration, probe func(context.Context, bool) bool) (locks, reads *watchdog) {
+	hold := min(consistentHold, ttl/4)
+	return newWatchdog(hold, probe), newWatchdog(max(hold, electionHold), probe)
+}
+
 // guard returns a context that an outage cancels with errCutOff. A read that starts during an outage
 // gets only a short attempt, because clients retry several times before they give up a lock.
 func (w *watchdog) guard(ctx context.Context) (_ context.Context, done func()) {

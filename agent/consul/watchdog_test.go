@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -55,6 +56,17 @@ func TestWatchdog_RecoversAndStopsProbing(t *testing.T) {
 		time.Sleep(time.Minute)
 		if sent, after := probes.Load(), cutOffAfter(t, w); during == 0 || sent != unanswered+1 || after != 0 {
 			t.Errorf("the reads ended after %v and %v, with %d probes before the second", during, after, sent)
+		}
+	})
+}
+
+func TestWatchdog_ReadsOutlastAnElectionWithAShortTTL(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		lost := sync.OnceValue(time.Now) // the worst case: just before a probe
+		locks, reads := newWatchdogs(4*time.Second, func(context.Context, bool) bool { return time.Since(lost()) > 2*time.Second })
+		go reads.run(t.Context())
+		if after := cutOffAfter(t, reads); after != 0 || locks.hold != time.Second {
+			t.Errorf("the read ended after %v, and the holder of a lock waits for %v", after, locks.hold)
 		}
 	})
 }
