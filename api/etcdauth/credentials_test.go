@@ -200,7 +200,7 @@ func TestAccount_Permissions(t *testing.T) {
 		f.put("role/app", role{[]permission{{tt.grant, []byte(tt.key), []byte(tt.end)}}})
 		reads, writes, elsewhere := keys(access.VerbGet, "default"), keys(access.VerbPut, "default"), keys(access.VerbGet, "other")
 		if reads != tt.reads || writes != tt.writes || elsewhere != "" {
-			t.Errorf("%q: reads %q, writes %q, reads %q in another namespace", tt, reads, writes, elsewhere)
+			t.Errorf("%+v: reads %q, writes %q, reads %q in another namespace", tt, reads, writes, elsewhere)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package procs
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,21 +16,19 @@ import (
 // FindEnvoy gives the path of an Envoy binary: the one given, that of ENVOY_BIN, that of `make tools` below the root of
 // the checkout, or the one on PATH; "" when there is none.
 func FindEnvoy(given, root string) string {
-	candidates := []string{given, os.Getenv("ENVOY_BIN"), filepath.Join(root, ".tools", "bin", "envoy")}
-	if found, err := exec.LookPath("envoy"); err == nil {
-		candidates = append(candidates, found)
+	chosen := cmp.Or(given, os.Getenv("ENVOY_BIN"))
+	candidates := []string{filepath.Join(root, ".tools", "bin", "envoy"), "envoy"}
+	if chosen != "" {
+		candidates = []string{chosen} // if it is missing, starting it must fail instead of testing another version
 	}
-	for _, path := range candidates {
-		if path == "" {
-			continue
-		}
-		if abs, err := filepath.Abs(path); err == nil {
-			if _, err := os.Stat(abs); err == nil {
+	for _, name := range candidates {
+		if found, err := exec.LookPath(name); err == nil {
+			if abs, err := filepath.Abs(found); err == nil {
 				return abs
 			}
 		}
 	}
-	return ""
+	return chosen
 }
 
 // StartEnvoy starts an Envoy in the group, with the given bootstrap document. It has one worker thread unless the
