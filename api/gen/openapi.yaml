@@ -8952,7 +8952,8 @@ components:
                     additionalProperties:
                         type: string
                     description: |-
-                        Additional headers for the request to the service. Each value is a template. Requires `path`.
+                        Additional headers for the request to the service. Each value is a template. `host` and `:method`
+                         replace those of the original request. Requires `path`.
                          Limit: at most 32 entries.
                 send_all:
                     type: boolean
@@ -15228,6 +15229,15 @@ components:
                     items:
                         type: string
                     description: The IDs of unfinished rotations whose credentials have yet to be revoked.
+                urgent:
+                    type: string
+                    description: The time of a rotation with `--overlap 0s` that has yet to revoke the old credentials.
+                    format: date-time
+                waiting_versions:
+                    type: array
+                    items:
+                        type: string
+                    description: The versions whose overlap period starts when the copies in other regions have the current version.
             description: SecretRotationStatus is the state of the rotation of a secret.
         SecretSettings:
             type: object

@@ -41,10 +41,9 @@ func (noCopies) MayBeAhead(*pb.Secret) (bool, error) { return false, nil }
 func (a *attempt) urgent() bool { return a.Overlap != nil && *a.Overlap == 0 }
 
 // leakTime returns the time of an urgent rotation that has yet to revoke the old credentials, or zero.
-// Such a rotation schedules the cleanup for its own time. Any other cleanup is after the last rotation.
 func leakTime(m *pb.Secret) time.Time {
-	if status := m.GetStatus().GetRotation(); status.GetCleanup() != nil && !status.GetCleanup().AsTime().After(status.GetLast().AsTime()) {
-		return status.GetCleanup().AsTime().Truncate(time.Microsecond)
+	if at := m.GetStatus().GetRotation().GetUrgent(); at != nil {
+		return at.AsTime().Truncate(time.Microsecond)
 	}
 	return time.Time{}
 }
@@ -54,7 +53,7 @@ func leakTime(m *pb.Secret) time.Time {
 func (j *job) awaitCopies(ctx context.Context) error {
 	status := j.latest.GetStatus().GetRotation()
 	j.overlapLimit = earlier(j.overlapLimit, leakTime(j.latest))
-	if j.urgent = status.GetCleanup() != nil && proto.Equal(status.GetCleanup(), status.GetLast()); j.urgent {
+	if j.urgent = status.GetUrgent() != nil && proto.Equal(status.GetUrgent(), status.GetLast()); j.urgent {
 		return nil
 	}
 	j.undelivered = j.withUrgentHint(j.cfg.Copies.AwaitDelivery(ctx, j.ref, j.latest))
@@ -68,30 +67,32 @@ func (j *job) awaitCopies(ctx context.Context) error {
 	return err
 }
 
-// deferredMark is added to the stored end of an overlap period that waits for the copies. Other ends are
-// whole microseconds.
-const deferredMark = time.Nanosecond
-
 // deferOverlaps marks the overlap periods of undelivered rotations, and restarts them on delivery. A
 // restarted period is no longer than that of a later rotation.
 func deferOverlaps(m *pb.Secret, delivered bool, now time.Time) (changed bool) {
 	var successor *pb.SecretVersion
 	var restarted time.Time
+	var waiting []uint64
+	status := m.GetStatus().GetRotation()
 	for _, v := range slices.Backward(m.GetStatus().GetVersions()) {
 		if end := v.GetValidUntil().AsTime(); successor != nil && v.GetValidUntil() != nil && secretspec.Unrevoked(m, v) && end.After(leakTime(m)) {
-			switch marked := end.Sub(end.Truncate(time.Microsecond)) == deferredMark; {
+			switch marked := slices.Contains(status.GetWaitingVersions(), v.GetVersion()); {
 			case marked && delivered:
 				restarted = earlier(restarted, now.Add(end.Sub(successor.GetCreated().AsTime())))
-				v.ValidUntil, changed = timestamppb.New(later(end, restarted).Truncate(time.Microsecond)), true
-			case !marked && !delivered && successor.GetVersion() > m.GetStatus().GetRotation().GetCheckedVersion():
-				v.ValidUntil, changed = timestamppb.New(end.Truncate(time.Microsecond).Add(deferredMark)), true
+				v.ValidUntil = timestamppb.New(later(end, restarted).Truncate(time.Microsecond))
+			case marked, !delivered && successor.GetVersion() > status.GetCheckedVersion():
+				waiting = append(waiting, v.GetVersion())
 			}
 		}
 		if v.GetRotated() {
 			successor = v
 		}
 	}
-	return changed
+	if status == nil || slices.Equal(waiting, status.GetWaitingVersions()) {
+		return false
+	}
+	status.WaitingVersions = waiting
+	return true
 }
 
 // checkCopies returns the reason why only an urgent rotation can start, or nil.

@@ -225,7 +225,7 @@ func (db *database) settleOther(ctx context.Context, c *credential, others []acc
 func (c *credential) expiryOf(role account) time.Time {
 	until := role.until
 	for _, v := range c.versions {
-		if v.GetValidUntil() != nil && v.GetValidUntil().AsTime().Truncate(time.Microsecond).Equal(role.until) {
+		if v.GetValidUntil() != nil && v.GetValidUntil().AsTime().Equal(role.until) {
 			until = time.Time{}
 		}
 	}

@@ -196,7 +196,7 @@ func (j *job) retire() (err error) {
 		}
 		status.Abandoned = slices.DeleteFunc(status.GetAbandoned(), func(id string) bool { return slices.Contains(l.discarded, id) })
 		if failure == nil {
-			status.CheckedVersion, status.Cleanup = l.version, timestamp(l.cleanup)
+			status.CheckedVersion, status.Cleanup, status.Urgent = l.version, timestamp(l.cleanup), nil
 			if !reached(rotationDue(d.Secret), d.Now) || !proto.Equal(status.GetLast(), j.began.GetStatus().GetRotation().GetLast()) {
 				status.Error, status.Failures = "", 0
 			}

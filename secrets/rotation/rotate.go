@@ -221,7 +221,7 @@ func (j *job) commit(ctx context.Context, a *attempt) (uint64, error) {
 			}
 			abandon(d)
 		}
-		startOverlap(d, a, revokedBy)
+		startOverlap(d, status, a, revokedBy)
 		next := rotatedValue(d.Secret.GetRotation(), current, a.Fields)
 		j.staleFields = staleFields(d.Secret.GetRotation(), next)
 		v, err := d.Add(next)
@@ -230,9 +230,7 @@ func (j *job) commit(ctx context.Context, a *attempt) (uint64, error) {
 		}
 		v.Rotated, v.RotationId, v.RevokedBy = true, a.ID, revokedBy
 		if external(d.Secret) && a.urgent() {
-			status.Cleanup = timestamppb.New(d.Now)
-		} else if status.GetCleanup() != nil && leakTime(d.Secret).IsZero() { // an overdue cleanup must not look like a leak
-			status.Cleanup = timestamppb.New(later(status.GetCleanup().AsTime(), d.Now.Add(time.Nanosecond)))
+			status.Urgent = timestamppb.New(d.Now)
 		}
 		status.Last, status.Attempted, status.Error, status.Failures = timestamppb.New(d.Now), timestamppb.New(d.Now), "", 0
 		status.RequestIds = appendRecent(status.GetRequestIds(), maxRequestIDs, a.RequestIDs...)
@@ -255,7 +253,7 @@ func (j *job) commit(ctx context.Context, a *attempt) (uint64, error) {
 // startOverlap gives the current version its end. With an external method, the versions that users
 // have replaced end too, because they may hold credentials that still work. An overlap period
 // that the request states also limits those of earlier versions.
-func startOverlap(d *store.Draft, a *attempt, revokedBy string) {
+func startOverlap(d *store.Draft, status *pb.SecretRotationStatus, a *attempt, revokedBy string) {
 	overlap := d.Secret.GetRotation().GetOverlap().AsDuration()
 	if a.Overlap != nil {
 		overlap = *a.Overlap
@@ -266,6 +264,7 @@ func startOverlap(d *store.Draft, a *attempt, revokedBy string) {
 		case v.GetValidUntil() != nil:
 			if a.Overlap != nil && v.GetValidUntil().AsTime().After(end) {
 				v.ValidUntil = timestamppb.New(end)
+				status.WaitingVersions = slices.DeleteFunc(status.GetWaitingVersions(), func(n uint64) bool { return n == v.GetVersion() })
 			}
 		case revokedBy != "":
 			v.ValidUntil, v.RevokedBy = timestamppb.New(end), revokedBy

@@ -65,8 +65,9 @@ func retirementDue(m *pb.Secret) (due time.Time) {
 	if len(status.GetAbandoned()) > 0 || status.GetCheckedVersion() != m.GetStatus().GetVersion() && slices.ContainsFunc(versions, unrevoked) {
 		return atOnce
 	}
+	due = leakTime(m)
 	if status.GetCleanup() != nil {
-		due = status.GetCleanup().AsTime()
+		due = earlier(due, status.GetCleanup().AsTime())
 	}
 	for _, v := range versions {
 		if unrevoked(v) && v.GetValidUntil() != nil {

@@ -675,7 +675,8 @@ type ExternalAuthorization struct {
 	// as `https://login.example/?next=${uri}`. Requires `path`.
 	// Limit: at most 4,096 characters.
 	LoginUrl string `protobuf:"bytes,9,opt,name=login_url,json=loginUrl,proto3" json:"login_url,omitempty"`
-	// Additional headers for the request to the service. Each value is a template. Requires `path`.
+	// Additional headers for the request to the service. Each value is a template. `host` and `:method`
+	// replace those of the original request. Requires `path`.
 	// Limit: at most 32 entries.
 	Headers map[string]string `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Sends all request headers to an HTTP service, except those that describe the connection or the

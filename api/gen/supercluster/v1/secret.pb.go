@@ -929,9 +929,13 @@ type SecretRotationStatus struct {
 	// The current version at the time when old credentials were last checked.
 	CheckedVersion uint64 `protobuf:"varint,9,opt,name=checked_version,json=checkedVersion,proto3" json:"checked_version,omitempty"`
 	// The IDs of unfinished rotations whose credentials have yet to be revoked.
-	Abandoned     []string `protobuf:"bytes,10,rep,name=abandoned,proto3" json:"abandoned,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Abandoned []string `protobuf:"bytes,10,rep,name=abandoned,proto3" json:"abandoned,omitempty"`
+	// The time of a rotation with `--overlap 0s` that has yet to revoke the old credentials.
+	Urgent *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=urgent,proto3" json:"urgent,omitempty"`
+	// The versions whose overlap period starts when the copies in other regions have the current version.
+	WaitingVersions []uint64 `protobuf:"varint,12,rep,packed,name=waiting_versions,json=waitingVersions,proto3" json:"waiting_versions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *SecretRotationStatus) Reset() {
@@ -1030,6 +1034,20 @@ func (x *SecretRotationStatus) GetCheckedVersion() uint64 {
 func (x *SecretRotationStatus) GetAbandoned() []string {
 	if x != nil {
 		return x.Abandoned
+	}
+	return nil
+}
+
+func (x *SecretRotationStatus) GetUrgent() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Urgent
+	}
+	return nil
+}
+
+func (x *SecretRotationStatus) GetWaitingVersions() []uint64 {
+	if x != nil {
+		return x.WaitingVersions
 	}
 	return nil
 }
@@ -1191,7 +1209,7 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\n" +
 	"revoked_by\x18\f \x01(\tR\trevokedBy\x12-\n" +
 	"\x10expires_from_ttl\x18\r \x01(\bH\x00R\x0eexpiresFromTtl\x88\x01\x01B\x13\n" +
-	"\x11_expires_from_ttl\"\x9a\x03\n" +
+	"\x11_expires_from_ttl\"\xf9\x03\n" +
 	"\x14SecretRotationStatus\x12.\n" +
 	"\x04last\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12.\n" +
 	"\x04next\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04next\x12\x18\n" +
@@ -1204,7 +1222,9 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\acleanup\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\acleanup\x12'\n" +
 	"\x0fchecked_version\x18\t \x01(\x04R\x0echeckedVersion\x12\x1c\n" +
 	"\tabandoned\x18\n" +
-	" \x03(\tR\tabandoned\"z\n" +
+	" \x03(\tR\tabandoned\x122\n" +
+	"\x06urgent\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\x06urgent\x12)\n" +
+	"\x10waiting_versions\x18\f \x03(\x04R\x0fwaitingVersions\"z\n" +
 	"\x13SecretReplicaStatus\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
@@ -1269,11 +1289,12 @@ var file_supercluster_v1_secret_proto_depIdxs = []int32{
 	14, // 23: supercluster.v1.SecretRotationStatus.next:type_name -> google.protobuf.Timestamp
 	14, // 24: supercluster.v1.SecretRotationStatus.attempted:type_name -> google.protobuf.Timestamp
 	14, // 25: supercluster.v1.SecretRotationStatus.cleanup:type_name -> google.protobuf.Timestamp
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	14, // 26: supercluster.v1.SecretRotationStatus.urgent:type_name -> google.protobuf.Timestamp
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_secret_proto_init() }
