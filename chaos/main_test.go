@@ -28,7 +28,7 @@ func TestScenes_AreInAPartOfTestFull(t *testing.T) {
 	parts, recipes := read("../tools/full.sh"), ""
 	for _, rule := range regexp.MustCompile(`(?m)^([a-z-]+):.*\n((?:\t.*\n)+)`).FindAllStringSubmatch(read("../Makefile"), -1) {
 		if regexp.MustCompile(`\| make ` + rule[1] + `\s`).MatchString(parts) {
-			recipes += rule[2]
+			recipes += strings.ReplaceAll(rule[2], "\n", " ")
 		}
 	}
 	for _, s := range scenes {
