@@ -111,7 +111,7 @@ func (s *Servers) Resolve(c Credential) Credential {
 	if c == (Credential{}) && s.cfg.Default != nil {
 		c = s.cfg.Default()
 	}
-	if t := s.own.TLSClientConfig; c.Own && s.cfg.Token == nil && (t == nil || len(t.Certificates) == 0 && t.GetClientCertificate == nil) {
+	if t := s.cfg.TLS; c.Own && s.cfg.Token == nil && (t == nil || len(t.Certificates) == 0 && t.GetClientCertificate == nil) {
 		return Credential{}
 	}
 	return c
