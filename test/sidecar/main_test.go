@@ -93,6 +93,7 @@ func newUser(t *testing.T) *user { t.Parallel(); return newUserOf(t, server) }
 func newUserOf(t *testing.T, address string) *user {
 	u := &user{t: t, dir: t.TempDir(), namespace: "ns" + strconv.FormatInt(namespaces.Add(1), 10)}
 	u.env = []string{
+		"GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin", "HOME=" + u.dir, "SC=" + binary,
 		"SUPERCLUSTER_SERVER=" + address, "SUPERCLUSTER_NAMESPACE=" + u.namespace,
 	}
