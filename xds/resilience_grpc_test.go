@@ -130,7 +130,7 @@ func TestGRPC_Resilience(t *testing.T) {
 	c = serve("bounds", &pb.Resilience{Bounds: &pb.Bounds{Requests: proto.Uint32(1)}}, func(context.Context) error { within.Add(1); <-release; return nil })
 	first := make(chan error, 1)
 	go func() { _, err := call(c); first <- err }()
-	wait.For(t, patience, "a call is under way", func() bool { return within.Load() == 1 })
+	wait.For(t, patience, "a call is in flight", func() bool { return within.Load() == 1 })
 	if _, err := call(c); status.Code(err) != codes.Unavailable || within.Load() != 1 {
 		t.Errorf("a second call: %v, want unavailable", err)
 	}

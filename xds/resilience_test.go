@@ -245,7 +245,7 @@ func testBounds(t *testing.T, s *tester) {
 	})
 	answered := make(chan map[int]int)
 	go func() { answered <- s.together(t, 2, "/bounds") }()
-	wait.For(t, patience, "two requests are under way", func() bool { return hits.Load() == 2 })
+	wait.For(t, patience, "two requests are in flight", func() bool { return hits.Load() == 2 })
 	if code, body := s.get("shop.example", "/bounds"); code != 503 || !strings.Contains(body, "overflow") {
 		t.Errorf("the third: %d %s, want 503 for an overflow", code, body)
 	}

@@ -200,7 +200,7 @@ func TestShape_CutDropsWhatIsUnderWayAndHeals(t *testing.T) {
 		case <-time.After(5 * time.Second):
 			t.Error("the other direction is cut too")
 		}
-		wait.For(t, 10*time.Second, "the end of what was under way", func() bool { return w.Stats("a", "b").CutOff == 2 })
+		wait.For(t, 10*time.Second, "the end of what was in flight", func() bool { return w.Stats("a", "b").CutOff == 2 })
 		if len(b.answers) != 0 {
 			t.Errorf("%q arrived after the cut", <-b.answers)
 		}

@@ -86,7 +86,7 @@ func Join(dir string, t *roster.Token, admit func(claim string) (*roster.Roster,
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, folderFault(dir, err)
 	}
-	_ = atomicfile.Sync(filepath.Dir(filepath.Clean(dir))) // a parent that can not be read has had the folder before
+	_ = atomicfile.Sync(filepath.Dir(filepath.Clean(dir))) // a parent that cannot be read has had the folder before
 	lock, err := lockFolder(dir)
 	if err != nil {
 		return 0, err

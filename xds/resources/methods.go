@@ -17,7 +17,7 @@ func InvalidMethods() *routev3.Route {
 	m.Headers = []*routev3.HeaderMatcher{ // the most common methods do not reach the expression
 		unless(methodName, envoyconf.Exactly("GET")), unless(methodName, envoyconf.Exactly("POST")), unless(methodName, envoyconf.Pattern(`[A-Z_-]+`)),
 	}
-	// With a name it is no barrier, and so does not make its host a protected one.
+	// The entry needs a name. Without one, its host would be treated as protected.
 	return &routev3.Route{Name: "(invalid method)", Match: m, Action: answering(400, "invalid method\n")}
 }
 
