@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // Ports are taken from below those that the system gives to connections, which would take one before its server opens it.
@@ -64,7 +65,11 @@ func (c *claimed) claim(port int) error {
 	return nil
 }
 
+// free returns an error if a port is in use. A process that is started meanwhile would hold copies of the
+// sockets until it calls exec, and the port would still be taken after free returns, so free delays forks.
 func free(port int) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
