@@ -105,6 +105,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return []byte(f.leaderAddress()), nil
 	case rpc.Addresses:
 		return f.peers.AnswerAddresses(ctx, peer, payload)
+	case rpc.SecretCopy:
+		return f.answerSecretCopy(peer, payload)
 	case rpc.Forward:
 		return f.answerForward(ctx, peer, payload)
 	default:

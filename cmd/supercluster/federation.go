@@ -18,6 +18,7 @@ import (
 	"supercluster/health"
 	"supercluster/internal/fault"
 	"supercluster/secrets/ca"
+	"supercluster/secrets/replica"
 )
 
 // makeFederation makes the exchange with other regions, if this region has an identity.
@@ -52,6 +53,9 @@ func (p *process) makeFederation() (err error) {
 		ProbeAddresses: p.probeAddresses, Probe: p.askProbe(),
 		View: p.live.View, Forward: p.answerForward, SendOnce: !c.Federation.Copies,
 		Problems: func() []*pb.FederationProblem { return p.secret.Replicas.Problems() },
+		CopyOutdated: func(home [16]byte, tenant uint32, m *pb.Secret) bool {
+			return replica.Outdated(p.live.View(), home, tenant, m)
+		},
 		Operator: p.mayAdopt, Log: log, Meter: t.Meter("federation"),
 	})
 	if err != nil {

@@ -209,6 +209,15 @@ func TestSecretRegions_RotationAfterRestore(t *testing.T) {
 		dc1.until("false", retired)
 	})
 	dc1.until("true", retired)
+
+	// A sealed region imports the new version, but cannot store it.
+	key := dc2.config.Secrets.Key
+	dc2.restart(func() { dc2.config.Secrets.Key = "" })
+	dc1.run("secret rotate db --overlap 1ms", "not revoked yet", "has not stored version")
+	dc1.until("false", retired)
+	dc2.restart(func() { dc2.config.Secrets.Key = key })
+	dc1.until("true", retired)
+
 	dc1.run("region peer remove dc2")
 	dc1.run("!secret rotate db", "is no longer a peer")
 }

@@ -26,8 +26,9 @@ const (
 	Shown   Method = 8 // check heads that the answering region signed according to others
 	Leader  Method = 9 // return the address of the leader
 
-	Addresses Method = 11 // exchange the addresses of both regions, and return those of others
-	Reserve   Method = 12 // reserve the next incarnation of the caller, which is healing
+	Addresses  Method = 11 // exchange the addresses of both regions, and return those of others
+	Reserve    Method = 12 // reserve the next incarnation of the caller, which is healing
+	SecretCopy Method = 13 // report whether the copy of one of the caller's secrets is outdated
 )
 
 // Message types on a stream of calls.

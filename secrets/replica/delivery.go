@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"encoding/hex"
 	"strings"
 	"time"
 
@@ -16,8 +17,12 @@ import (
 
 const (
 	// deliveryTime is how long a region must stay in contact after a version was written, for the
-	// version to count as delivered. Regions do not acknowledge secrets.
+	// version to count as delivered. That is the only evidence if the region cannot be asked.
 	deliveryTime = 500 * time.Millisecond
+	// recentContact is the longest silence of a region that cannot be asked, while credentials wait for
+	// copies. It may have reported an outdated copy before it became unreachable.
+	recentContact = 3 * time.Second
+	askTimeout    = 2 * time.Second
 	// deliveryWait is the age of a version up to which AwaitDelivery waits for it.
 	deliveryWait = 5 * time.Second
 	deliveryPoll = 50 * time.Millisecond
@@ -78,7 +83,7 @@ func (s *sending) checkSendable() error {
 // one of m. It waits a few seconds for a new version. It works on a nil Runner.
 func (r *Runner) AwaitDelivery(ctx context.Context, ref registry.Ref, m *pb.Secret) error {
 	v := secretspec.Version(m, 0)
-	ctx, cancel := context.WithTimeout(ctx, deliveryWait-max(time.Since(v.GetCreated().AsTime()), 0))
+	waiting, cancel := context.WithTimeout(ctx, deliveryWait-max(time.Since(v.GetCreated().AsTime()), 0))
 	defer cancel()
 	for {
 		s, err := r.inspect(ref)
@@ -88,25 +93,76 @@ func (r *Runner) AwaitDelivery(ctx context.Context, ref registry.Ref, m *pb.Secr
 		if err := s.checkSendable(); err != nil {
 			return err
 		}
-		if err := s.checkDelivered(v, time.Now()); err == nil || !lifecycle.Sleep(ctx, deliveryPoll) {
+		if err := s.checkDelivered(ctx, v, time.Now()); err == nil || !lifecycle.Sleep(waiting, deliveryPoll) {
 			return err
 		}
 	}
 }
 
-func (s *sending) checkDelivered(v *pb.SecretVersion, now time.Time) error {
+func (s *sending) checkDelivered(ctx context.Context, v *pb.SecretVersion, now time.Time) error {
+	status := s.secret.Message.GetStatus()
 	for i, d := range s.destinations {
-		sent, inContact := s.secret.Message.GetStatus().GetReplicas()[i], true
-		if s.cfg.Age != nil {
-			age, known := s.cfg.Age(d.id)
-			inContact = known && now.Add(-age).After(v.GetCreated().AsTime().Add(deliveryTime))
+		sent := status.GetReplicas()[i]
+		if sent.GetVersion() == 0 {
+			continue
 		}
-		if sent.GetVersion() > 0 && (!inContact || sent.GetVersion() < v.GetVersion() && d.obstacle == "") {
+		delivered := s.heardSince(d.id, v.GetCreated().AsTime().Add(deliveryTime), now) && (sent.GetVersion() >= v.GetVersion() || d.obstacle != "")
+		if delivered {
+			switch outdated, err := s.askOutdated(ctx, d.id, v); {
+			case err == nil && outdated:
+				return fault.New(fault.Conflict, "region %q has a copy, but has not stored version %d", sent.GetRegion(), v.GetVersion()).
+					WithHint("run `supercluster secret get %[1]s` and `supercluster doctor` in that region, or remove it with `supercluster secret put %[1]s --regions LIST`", s.ref.Name)
+			case err != nil && len(status.GetRotation().GetWaitingVersions()) > 0:
+				delivered = s.heardSince(d.id, now.Add(-recentContact), now) && cannotBeAsked(err)
+			case err != nil:
+				delivered = cannotBeAsked(err)
+			}
+		}
+		if !delivered {
 			return fault.New(fault.Conflict, "region %q has a copy, and may not have received version %d", sent.GetRegion(), v.GetVersion()).
 				WithHint("check `supercluster federation links`, or remove the region with `supercluster secret put %s --regions LIST`", s.ref.Name)
 		}
 	}
 	return nil
+}
+
+// cannotBeAsked reports whether an error means that a region has no direct link or runs release 0.3.0.
+func cannotBeAsked(err error) bool {
+	return fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Unsupported)
+}
+
+func (s *sending) heardSince(region [16]byte, since, now time.Time) bool {
+	if s.cfg.Age == nil {
+		return true
+	}
+	age, known := s.cfg.Age(region)
+	return known && now.Add(-age).After(since)
+}
+
+func (s *sending) askOutdated(ctx context.Context, region [16]byte, v *pb.SecretVersion) (bool, error) {
+	if s.cfg.AskOutdated == nil {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	return s.cfg.AskOutdated(ctx, region, s.id.tenant, &pb.Secret{Namespace: s.ref.Namespace, Name: s.ref.Name, Status: &pb.SecretStatus{
+		Version: v.GetVersion(), Versions: []*pb.SecretVersion{{Version: v.GetVersion(), Created: v.GetCreated()}},
+	}})
+}
+
+// Outdated reports whether a tenant has a copy of a secret from home, and that copy serves a version that
+// is older than the current one of m. The result reveals nothing about secrets of other regions.
+func Outdated(v *registry.View, home [16]byte, tenant uint32, m *pb.Secret) bool {
+	name, ok := v.TenantName(tenant)
+	if !ok {
+		return false
+	}
+	local, ok := v.Secret(registry.NamespaceOf(name, m.GetNamespace()), m.GetName())
+	if !ok || local.Message.GetStatus().GetHomeId() != hex.EncodeToString(home[:]) {
+		return false
+	}
+	// A restored home uses version numbers again, so the times are compared too.
+	return local.Message.GetStatus().GetVersion() < m.GetStatus().GetVersion() || olderThan(local.Message, m)
 }
 
 // MayBeAhead reports whether the copies of a secret may serve a version that this region has lost,

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,11 +11,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 
 func TestDelivery(t *testing.T) {
 	const unknown, behind = -1, "may not have received version 2"
+	noLink := fault.New(fault.Unavailable, "no link")
 	now := time.Now()
 	current := &pb.SecretVersion{Version: 2, Created: timestamppb.New(now.Add(-time.Minute))}
 	removed, excluded := destination{obstacle: "removed", removed: true}, destination{obstacle: "no channel"}
@@ -23,9 +26,12 @@ func TestDelivery(t *testing.T) {
 		sent          uint64
 		age           time.Duration
 		failure, want string
+		outdated      bool
+		unanswered    error
+		waiting       []uint64
 	}{
 		"in step":                     {sent: 2},
-		"unreachable after delivery":  {sent: 2, age: 30 * time.Second},
+		"unreachable after delivery":  {sent: 2, age: 30 * time.Second, unanswered: noLink},
 		"unreachable since the write": {sent: 2, age: time.Minute - time.Millisecond, want: behind},
 		"never heard":                 {sent: 2, age: unknown, want: behind},
 		"not sent yet":                {sent: 1, want: behind},
@@ -35,14 +41,23 @@ func TestDelivery(t *testing.T) {
 		"failed first send":           {failure: "any text"},
 		"excluded":                    {to: excluded, sent: 1, failure: "no channel"},
 		"excluded while unreachable":  {to: excluded, sent: 1, failure: "no channel", age: time.Hour, want: behind},
+		"sent but not stored":         {sent: 2, outdated: true, want: "has not stored version 2"},
+		"no response":                 {sent: 2, unanswered: fault.New(fault.OutcomeUnknown, "timeout"), want: behind},
+		"earlier release":             {sent: 2, unanswered: fault.New(fault.Unsupported, "call 13")},
+		"behind a relay":              {sent: 2, unanswered: noLink, waiting: []uint64{1}},
+		"lost while it was outdated":  {sent: 2, age: 30 * time.Second, unanswered: noLink, waiting: []uint64{1}, want: behind},
 	} {
 		s := &sending{
-			Runner:       &Runner{cfg: Config{Age: func([16]byte) (time.Duration, bool) { return c.age, c.age != unknown }}},
+			Runner: &Runner{cfg: Config{
+				Age:         func([16]byte) (time.Duration, bool) { return c.age, c.age != unknown },
+				AskOutdated: func(context.Context, [16]byte, uint32, *pb.Secret) (bool, error) { return c.outdated, c.unanswered },
+			}},
 			destinations: []destination{c.to},
 			secret:       &registry.SecretView{},
 		}
 		s.secret.Message = &pb.Secret{Status: &pb.SecretStatus{Replicas: []*pb.SecretReplicaStatus{{Region: "dc2", Version: c.sent, Error: c.failure}}}}
-		if err := cmp.Or(s.checkSendable(), s.checkDelivered(current, now)); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+		s.secret.Message.Status.Rotation = &pb.SecretRotationStatus{WaitingVersions: c.waiting}
+		if err := cmp.Or(s.checkSendable(), s.checkDelivered(t.Context(), current, now)); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/leading"
 	"supercluster/internal/lifecycle"
@@ -28,7 +29,7 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields except Rejecting and Age are required.
+// Config configures a Runner. All fields except Rejecting, Age and AskOutdated are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -45,6 +46,8 @@ type Config struct {
 	Rejecting func() [][16]byte
 	// Age returns the time since the last sign of life from a peer.
 	Age func(region [16]byte) (_ time.Duration, known bool)
+	// AskOutdated returns the result of Outdated in a peer.
+	AskOutdated func(ctx context.Context, region [16]byte, tenant uint32, m *pb.Secret) (bool, error)
 
 	Log   *slog.Logger
 	Meter metric.Meter
