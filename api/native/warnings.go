@@ -25,7 +25,7 @@ func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Res
 	if m := answer.GetRoute(); m != nil {
 		return api.routeWarnings(ctx, v, m, overlapsOf(v, m))
 	}
-	return slices.Concat(ownWarnings(ctx, v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
+	return slices.Concat(ownWarnings(ctx, v, answer), intention.InboundWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
 		ir.GapWarnings(v, registry.ResourceRecord(answer)), ir.BackendWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer),
 		api.olderPeerWarnings(v, answer))
 }
@@ -45,15 +45,12 @@ func (api *API) leftBehind(deleted registry.Ref) []string {
 
 // ownWarnings returns the warnings that depend on the kind of a record.
 func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []string {
-	if m := answer.GetIntention(); m != nil {
-		return intention.Warnings(v, m)
-	}
 	switch m := registry.ResourceRecord(answer).(type) {
 	case *pb.Service:
 		return append(resources.Warnings(m), registry.ProxylessWarnings(v, m)...)
 	case registry.TrafficPolicy:
 		ns := registry.NamespaceOf(m.GetTenant(), m.GetNamespace())
-		all := ir.PolicyWarnings(m, targetsIn(v, ns), func(kind record.Kind, name string) bool {
+		return ir.PolicyWarnings(m, targetsIn(v, ns), func(kind record.Kind, name string) bool {
 			if kind == record.KindGateway {
 				_, ok := v.Gateway(registry.GatewayKey{NamespaceKey: ns, Name: name})
 				return ok
@@ -61,10 +58,6 @@ func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []s
 			_, ok := v.Route(ns.Tenant, ns.Namespace, name)
 			return ok
 		})
-		if mesh := answer.GetMesh(); mesh != nil {
-			all = append(all, intention.MeshWarnings(v, mesh)...)
-		}
-		return all
 	case *pb.Gateway:
 		return append(missingCertificates(v, m), missingNamespaces(ctx, v, m)...)
 	case *pb.TLSCertificate:

@@ -32,6 +32,17 @@ func Assumed(v *registry.View, trust *workload.Trust) *workload.Trust {
 	return out
 }
 
+// InboundWarnings returns the warnings about a record of one of registry.InboundKinds, and nil for other kinds.
+func InboundWarnings(v *registry.View, r *pb.Resource) []string {
+	if m := r.GetIntention(); m != nil {
+		return Warnings(v, m)
+	}
+	if m := r.GetMesh(); m != nil {
+		return MeshWarnings(v, m)
+	}
+	return nil
+}
+
 // Warnings says what an intention does not do. The view has it already.
 func Warnings(v *registry.View, m *pb.Intention) (all []string) {
 	if !Readable(m) {
