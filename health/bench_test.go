@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 )
 
@@ -52,9 +53,7 @@ func BenchmarkHeartbeats(b *testing.B) {
 	r, targets := hundredThousand(b, 3600)
 	n := r.node("n1")
 	defer run(b, n)()
-	for count := 0; count < len(targets); count, _ = n.sessions.counts() {
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.For(b, time.Minute, "the sessions", func() bool { count, _ := n.sessions.counts(); return count >= len(targets) })
 	if _, err := n.Heartbeat(b.Context(), targets[:maxTargets]); err != nil {
 		b.Fatal(err)
 	}
@@ -63,9 +62,7 @@ func BenchmarkHeartbeats(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	for r.health("service-999", "instance-99") != passing {
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.For(b, time.Minute, "the last heartbeat", func() bool { return r.health("service-999", "instance-99") == passing })
 	const batch = 100
 	measure := func(name string, one func(at int)) {
 		b.Run(name, func(b *testing.B) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 )
@@ -249,9 +250,8 @@ func TestJoin_PowerLossWhileTheSnapshotIsLoaded(t *testing.T) {
 		r.cfg.State.FS = slowLoad{r.cfg.State.FS, func() {
 			if _, open := r.parts.Load().store.Published(); open {
 				loading.Store(true)
-				for m := r.cfg.Faults.(*machine); !m.cut.Load() && t.Context().Err() == nil; {
-					time.Sleep(time.Millisecond)
-				}
+				m := r.cfg.Faults.(*machine)
+				wait.Until(wait.NoTimeout, time.Millisecond, func() bool { return m.cut.Load() || t.Context().Err() != nil })
 			}
 		}}
 	}

@@ -426,9 +426,7 @@ func BenchmarkEnvoy(b *testing.B) {
 	for n := 0; b.Loop(); n++ {
 		before, begin := acked(), time.Now()
 		r.register(b, "web", two.port, func(in *pb.Instance) { in.Weight = uint32(1 + n%2) })
-		for acked() == before {
-			time.Sleep(50 * time.Microsecond)
-		}
+		wait.Until(wait.NoTimeout, 50*time.Microsecond, func() bool { return acked() != before })
 		took = append(took, time.Since(begin))
 		time.Sleep(5 * time.Millisecond)
 	}

@@ -45,17 +45,15 @@ func (r lockRegion) call(node int, method, path, body string) (status int, text,
 
 // insist repeats a request on one node after another until a server has decided it.
 func (r lockRegion) insist(node int, method, path, body string) (text, index string) {
-	for deadline := time.Now().Add(time.Minute); ; node++ {
-		status, text, index := r.call(node, method, path, body)
-		if status != 0 && status < http.StatusTooManyRequests {
-			return text, index
-		}
-		if time.Now().After(deadline) {
-			r.Errorf("%s %s: %d %s", method, path, status, text)
-			return text, index
-		}
-		time.Sleep(20 * time.Millisecond)
+	var status int
+	if !wait.Until(time.Minute, 20*time.Millisecond, func() bool {
+		status, text, index = r.call(node, method, path, body)
+		node++
+		return status != 0 && status < http.StatusTooManyRequests
+	}) {
+		r.Errorf("%s %s: %d %s", method, path, status, text)
 	}
+	return text, index
 }
 
 func (r lockRegion) session(node int, body string) string {
@@ -117,9 +115,7 @@ func TestConsulLock_LeaderIsKilled(t *testing.T) {
 		session := r.session(node, `{"TTL":"5m"}`)
 		contenders.Go(func() { r.contend(node, session, &holders, &turns, total) })
 	}
-	for turns.Load() < total/3 && !t.Failed() {
-		time.Sleep(time.Millisecond)
-	}
+	wait.Until(wait.NoTimeout, time.Millisecond, func() bool { return turns.Load() >= total/3 || t.Failed() })
 	r.check(r.region.Servers[leader].Kill())
 	contenders.Wait()
 	if text, _ := r.insist(leader+1, http.MethodGet, "kv/lock", ""); !strings.Contains(text, fmt.Sprintf(`"LockIndex":%d,`, turns.Load())) {
@@ -150,10 +146,11 @@ func (r lockRegion) checkOutage(leader int, kept, deletedAt string) {
 	}
 	r.check(r.region.Restart(leader))
 	for path, want := range map[string]string{"kv/kept": kept, "session/info/" + kept: kept, "event/list": "before", "kv/abandoned": "@" + deletedAt + "."} {
-		status, text, index := r.call(leader, http.MethodGet, path, "")
-		for deadline := time.Now().Add(time.Minute); (status == 0 || status == http.StatusInternalServerError) && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		status, text, index := 0, "", ""
+		wait.Until(time.Minute, 50*time.Millisecond, func() bool {
 			status, text, index = r.call(leader, http.MethodGet, path, "")
-		}
+			return status != 0 && status != http.StatusInternalServerError
+		})
 		if !strings.Contains(text+"@"+index+".", want) {
 			r.Errorf("after a restart, %s is %d %s at index %s, want %s", path, status, text, index, want)
 		}

@@ -18,6 +18,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // regionClient is what a client of one region has.
@@ -113,18 +114,17 @@ func (c regionClient) put(ctx context.Context, name, value, id string) (*pb.Writ
 }
 
 // putUntil is put again and again while the link to the home is not up.
-func (c regionClient) putUntil(ctx context.Context, t *testing.T, name, value, id string) *pb.WriteHeader {
+func (c regionClient) putUntil(ctx context.Context, t *testing.T, name, value, id string) (h *pb.WriteHeader) {
 	t.Helper()
-	for {
-		h, err := c.put(within(t, 2*time.Second), name, value, id)
-		if err == nil {
-			return h
+	if err := wait.Poll(ctx, wait.NoTimeout, 20*time.Millisecond, func() (err error) {
+		if h, err = c.put(within(t, 2*time.Second), name, value, id); err != nil && !fault.KindOf(err).Retryable() && !fault.Is(err, fault.Deadline) {
+			return wait.Stop(err)
 		}
-		if kind := fault.KindOf(err); !kind.Retryable() && kind != fault.Deadline || ctx.Err() != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(20 * time.Millisecond)
+		return err
+	}); err != nil {
+		t.Fatal(err)
 	}
+	return h
 }
 
 func (c regionClient) get(ctx context.Context, name string, o *pb.ReadOptions) (*pb.GetConfigResponse, error) {
@@ -211,9 +211,7 @@ func TestRegions_Forward(t *testing.T) {
 	if err := place(ctx, p, "odd/", id); err != nil {
 		t.Fatal(err)
 	}
-	for p.federation.Homes().Home(tenant, namespace, "odd/a").Region != id { // soon
-		time.Sleep(time.Millisecond)
-	}
+	wait.For(t, time.Minute, "the new home", func() bool { return p.federation.Homes().Home(tenant, namespace, "odd/a").Region == id })
 	_, err = dc3.put(ctx, "odd/a", "1", "")
 	requireKind(t, err, fault.NotHome, "dc1")
 }
@@ -230,12 +228,13 @@ func TestRegions_HomeIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A copy has no age before each channel of its region was heard of once.
-	for got, err := dc2.get(ctx, "a", nil); got.GetConfig().GetSource().GetAge() == nil; got, err = dc2.get(ctx, "a", nil) {
+	wait.For(t, time.Minute, "the age of the copy", func() bool {
+		got, err := dc2.get(ctx, "a", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return got.GetConfig().GetSource().GetAge() != nil
+	})
 	if err := d.setCut("dc1", "dc2", true); err != nil {
 		t.Fatal(err)
 	}

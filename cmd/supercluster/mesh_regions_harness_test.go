@@ -180,9 +180,8 @@ func withoutFailures(t *testing.T, call func() string, change func()) {
 		})
 	}
 	more := func() {
-		for until := calls.Load() + 50; calls.Load() < until && ctx.Err() == nil; {
-			time.Sleep(time.Millisecond)
-		}
+		goal := calls.Load() + 50
+		wait.Until(wait.NoTimeout, time.Millisecond, func() bool { return calls.Load() >= goal || ctx.Err() != nil })
 	}
 	more()
 	change()

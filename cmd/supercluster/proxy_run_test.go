@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // sidecarRig is a development server, and the commands that use it.
@@ -190,9 +191,8 @@ func (r *sidecarRig) drainsUnderLoad(t *testing.T) {
 	var holding, released atomic.Bool
 	inbound := r.instance(t, "db", "db-1", func(w http.ResponseWriter, req *http.Request) {
 		if served[0].Add(1); req.URL.Path == "/slow" {
-			for holding.Store(true); !released.Load() && t.Context().Err() == nil; {
-				time.Sleep(time.Millisecond)
-			}
+			holding.Store(true)
+			wait.Until(wait.NoTimeout, time.Millisecond, func() bool { return released.Load() || t.Context().Err() != nil })
 			_, _ = io.WriteString(w, "slow "+postVia(req.Context(), pooled, outbound, "db", "/second"))
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/wait"
 )
 
 // TestRegions_Six: six regions over real sockets. What is written in each, config, service definitions, instances and
@@ -34,22 +35,24 @@ func TestRegions_Six(t *testing.T) {
 				t.Fatal(err)
 			}
 			beat := &pb.HeartbeatTarget{Service: "web", Instance: web.GetId(), Health: health}
-			for unknown := true; unknown; time.Sleep(5 * time.Millisecond) { // until the view has the instance
+			wait.For(t, time.Minute, "the instance in the view", func() bool {
 				answer, err := r.registry.Heartbeat(ctx, &pb.HeartbeatRequest{Targets: []*pb.HeartbeatTarget{beat}})
 				if err != nil {
 					t.Fatal(err)
 				}
-				unknown = len(answer.GetUnknown()) > 0
-			}
+				return len(answer.GetUnknown()) == 0
+			})
 		}
 	}
 	began := time.Now()
 	for i, r := range all {
-		for problem := "?"; problem != ""; time.Sleep(20 * time.Millisecond) {
-			if problem = r.lacks(n, name); problem != "" && ctx.Err() != nil {
+		wait.Until(wait.NoTimeout, 20*time.Millisecond, func() bool {
+			problem := r.lacks(n, name)
+			if problem != "" && ctx.Err() != nil {
 				t.Fatalf("%s: %s", name(i), problem)
 			}
-		}
+			return problem == ""
+		})
 	}
 	t.Logf("all is everywhere %v after the last write", time.Since(began))
 	for i, r := range d.all {

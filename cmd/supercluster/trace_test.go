@@ -112,13 +112,13 @@ func TestTrace_AWriteIsOneTraceAcrossRegions(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, other := range r[1:] {
-			for listed := 0; listed == 0; time.Sleep(20 * time.Millisecond) {
+			wait.Until(wait.NoTimeout, 20*time.Millisecond, func() bool {
 				answer, err := other.registry.ListInstances(ctx, &pb.ListInstancesRequest{Service: "web"})
 				if err != nil && status.Code(err) != codes.NotFound { // until it has come
 					t.Fatal(err)
 				}
-				listed = len(answer.GetInstances())
-			}
+				return len(answer.GetInstances()) > 0
+			})
 		}
 	})
 	const registry, config = "supercluster.v1.RegistryService/", "supercluster.v1.ConfigService/"
