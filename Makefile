@@ -10,7 +10,7 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -37,7 +37,7 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
 TIERS := $(addprefix tier-,long race race-servers race-commands seeds)
-TESTS := lean-build demo test test-all test-ui test-clients test-programs test-etcd test-etcd-differential test-consul cover fuzz $(TIERS)
+TESTS := lean-build released demo test test-all test-ui test-clients test-programs test-etcd test-etcd-differential test-consul cover fuzz $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -46,6 +46,9 @@ $(TESTS): export GOFLAGS := $(shell go env GOFLAGS) $(LEAN_FLAGS)
 endif
 
 lean-build: build # keeps the settings above out of the environment of `make run`
+
+released: # the earlier releases, from which tests upgrade
+	tools/test.sh compile
 
 lean-flags: # for .ci/run, in which the linters and tools share these packages too
 	@echo "$(LEAN_FLAGS)"
@@ -121,14 +124,11 @@ generate-check: ## fail when the committed generated code is stale
 bench: build ## run a benchmark against its baseline: make bench BENCH=write|read|etcd|registry|xds|fleet|envoy|traffic|features|mesh|guard|client|secrets|start|federation|ui|gate
 	tools/bench.sh $(BENCH)
 
-chaos: build tools ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
+chaos: build tools released ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
 	go run -pgo="$(PGO)" ./chaos inproc --seeds 20
 	go run -pgo="$(PGO)" ./chaos leaders --binary bin/supercluster
-	test -x bin/supercluster-released || tools/released.sh bin/supercluster-released
 	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster
-	test -x bin/supercluster-level5 || tools/released.sh bin/supercluster-level5 810831a
 	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster --released bin/supercluster-level5
-	test -x bin/supercluster-level6 || tools/released.sh bin/supercluster-level6 5ca196e
 	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster --released bin/supercluster-level6
 	go run -pgo="$(PGO)" ./chaos catch-up --binary bin/supercluster --records 100000
 	go run -pgo="$(PGO)" ./chaos rates --binary bin/supercluster --rate 500 --window 8s
