@@ -158,8 +158,8 @@ func TestShape_LossIsCounted(t *testing.T) {
 			if _, err := a.conn.WriteToUDP(fmt.Appendf(nil, "#%d", i), b.public); err != nil {
 				t.Fatal(err)
 			}
-			if i%20 == 0 {
-				time.Sleep(time.Millisecond) // not faster than sockets take it: what they drop is not ours
+			if i%20 == 0 { // a longer burst could overflow the buffer of a socket
+				wait.For(t, 10*time.Second, "the receiver", func() bool { return w.Stats("a", "b").Lost+int64(len(b.answers)) > int64(i) })
 			}
 		}
 		wait.For(t, 10*time.Second, "the fate of every datagram", func() bool { s := w.Stats("a", "b"); return s.Lost+s.Delivered >= sent })
