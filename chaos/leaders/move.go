@@ -58,7 +58,7 @@ func (r *runner) moveEnvoy(ctx context.Context) error {
 		killed := time.Now()
 		name, err := r.replaceBackend(ctx)
 		if err != nil {
-			return err
+			return fmt.Errorf("%w\n%s", err, r.describeProxy(ctx))
 		}
 		took := time.Since(killed)
 		to, err := r.serverOfEnvoy(ctx, from)
@@ -75,6 +75,17 @@ func (r *runner) moveEnvoy(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// describeProxy returns the instances on each server, the recent requests and the end of Envoy's log.
+func (r *runner) describeProxy(ctx context.Context) (text string) {
+	for i, conn := range r.writers.servers.Conns {
+		asking, stop := context.WithTimeout(ctx, tryFor)
+		answer, err := pb.NewRegistryServiceClient(conn).ListInstances(asking, &pb.ListInstancesRequest{Service: "web"})
+		stop()
+		text += fmt.Sprintf("%s: %v %v\n", r.region.Nodes[i], answer.GetInstances(), err)
+	}
+	return fmt.Sprintf("%srequests: %+v\n%s", text, r.proxy.load.Between(time.Now().Add(-followWithin), time.Now()), r.proxy.process.Tail())
 }
 
 // serverOfEnvoy waits until a node, not the one that is dead, says that Envoy is connected to it.

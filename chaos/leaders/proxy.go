@@ -34,6 +34,7 @@ const (
 type proxy struct {
 	load     *load.Load
 	region   *procs.Region
+	process  *procs.Process
 	backends []*http.Server // all there ever were: they end with the run
 	serving  string
 	listen   string
@@ -70,8 +71,7 @@ func startProxy(ctx context.Context, group *procs.Group, region *procs.Region, b
 	if err != nil {
 		return nil, fmt.Errorf("proxy bootstrap: %w", err)
 	}
-	process, err := procs.StartEnvoy(group, "envoy", envoy, bootstrap)
-	if err != nil {
+	if p.process, err = procs.StartEnvoy(group, "envoy", envoy, bootstrap); err != nil {
 		return nil, err
 	}
 	p.listen = listen
@@ -81,7 +81,7 @@ func startProxy(ctx context.Context, group *procs.Group, region *procs.Region, b
 		p.load.Once()
 		return p.load.Between(from, from.Add(time.Hour)).Failed == 0
 	}
-	return p, procs.WaitUntil(ctx, "Envoy", serving, process)
+	return p, procs.WaitUntil(ctx, "Envoy", serving, p.process)
 }
 
 // register makes the service, with one backend, and the route to it.
