@@ -178,7 +178,12 @@ func TestCall_UnderDelayAndDuplicates(t *testing.T) {
 func TestCall_PeerRestartsOnTheSameAddress(t *testing.T) {
 	m := newMesh(t, "n1", "n2")
 	n1 := m.run(m.config("n1"))
-	block := func(ctx context.Context, _ string, _ []byte) ([]byte, error) { <-ctx.Done(); return nil, nil }
+	received := make(chan struct{})
+	block := func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+		close(received)
+		<-ctx.Done()
+		return nil, nil
+	}
 	w, err := New(m.config("n2"))
 	if err != nil {
 		t.Fatal(err)
@@ -191,12 +196,11 @@ func TestCall_PeerRestartsOnTheSameAddress(t *testing.T) {
 		_, err := n1.Call(context.Background(), "n2", 2, nil)
 		broken <- err
 	}()
-	wait.For(t, time.Second, "the call was sent", func() bool {
-		l := n1.link("n2")
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return len(l.waiting) == 1
-	})
+	select {
+	case <-received:
+	case err := <-broken:
+		t.Fatalf("the call did not arrive: %v", err)
+	}
 	w.mu.Lock()
 	for c := range w.conns {
 		c.Close()
