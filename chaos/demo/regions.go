@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"time"
@@ -57,7 +56,7 @@ func (r *regions) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	offset, err := freeOffset()
+	offset, err := procs.FreeDevOffset(len(sites))
 	if err != nil {
 		return err
 	}
@@ -92,27 +91,6 @@ func (r *regions) begin(ctx context.Context) error {
 	}
 	r.equal(ctx, time.Now())
 	return nil
-}
-
-// freeOffset claims the ports of three regions at an offset where they are free: none is the admin port, which was drawn before.
-func freeOffset() (int, error) {
-	for range 100 {
-		offset := 1000 + 100*rand.IntN(150)
-		if procs.ClaimPorts(portsAt(offset)...) == nil {
-			return offset, nil
-		}
-	}
-	return 0, errors.New("cannot find free ports for three regions")
-}
-
-// portsAt are what the regions listen on at an offset.
-func portsAt(offset int) (ports []int) {
-	for i := range sites {
-		for _, port := range []int{8300, 8302, 8303, 8500, 8502, 8600} {
-			ports = append(ports, port+offset+10*i)
-		}
-	}
-	return ports
 }
 
 // addresses asks the program where its regions are.

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -39,7 +38,10 @@ func startDemo(t *testing.T, envoy string, args ...string) *demoRun {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &demoRun{T: t, offset: freeDevOffset(t)}
+	d := &demoRun{T: t}
+	if d.offset, err = procs.FreeDevOffset(3); err != nil {
+		t.Fatal(err)
+	}
 	d.cmd = exec.Command(program, append([]string{"dev", "--demo", "--port-offset", strconv.Itoa(d.offset)}, args...)...)
 	// The demo must not use the client settings of the user.
 	d.cmd.Env = []string{"PATH=" + path, "TMPDIR=" + t.TempDir(), "SUPERCLUSTER_NAMESPACE=other", "SUPERCLUSTER_CONTEXT=missing", "GOCOVERDIR=" + os.Getenv("GOCOVERDIR")}
@@ -51,22 +53,6 @@ func startDemo(t *testing.T, envoy string, args ...string) *demoRun {
 	t.Cleanup(func() { _ = d.end(syscall.SIGKILL) })
 	d.until("it is ready", func() bool { return strings.Contains(d.out.String(), "\nready in ") })
 	return d
-}
-
-// freeDevOffset claims the ports of three regions.
-func freeDevOffset(t *testing.T) int {
-	for range 50 {
-		offset := 3_600 + rand.IntN(200)*100
-		ports := []int{8505 + offset, 8508 + offset}
-		for _, port := range []int{8300, 8302, 8303, 8500, 8502, 8600} {
-			ports = append(ports, port+offset, port+offset+10, port+offset+20)
-		}
-		if procs.ClaimPorts(ports...) == nil {
-			return offset
-		}
-	}
-	t.Fatal("no free ports")
-	return 0
 }
 
 func (d *demoRun) end(signal syscall.Signal) error {

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -33,13 +31,12 @@ func startRegions(t *testing.T, n int, flags map[string][]string) (*devRegions, 
 	var logs lockedBuffer
 	var d *devRegions
 	for attempt := 1; ; attempt++ {
-		offset := 3_600 + rand.IntN(200)*100 // from 12,000, below the ports of connections
-		var err error
-		if d, err = newDevRegions(flags, n, offset, 0, t.TempDir(), &logs); err != nil {
+		offset, err := procs.FreeDevOffset(n)
+		if err != nil {
 			t.Fatal(err)
 		}
-		if claimPorts(t, d) != nil && attempt < 20 {
-			continue
+		if d, err = newDevRegions(flags, n, offset, 0, t.TempDir(), &logs); err != nil {
+			t.Fatal(err)
 		}
 		admin, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -78,26 +75,6 @@ func startRegions(t *testing.T, n int, flags map[string][]string) (*devRegions, 
 		all = append(all, regionClient{pb.NewConfigServiceClient(conn), pb.NewRegistryServiceClient(conn)})
 	}
 	return d, all
-}
-
-// claimPorts keeps what the regions listen on from other tests, also while a region is down.
-func claimPorts(t *testing.T, d *devRegions) error {
-	var ports []int
-	for _, r := range d.all {
-		l := r.config.Listen
-		for _, addr := range []string{l.HTTP, l.GRPC, l.DNS, l.Raft, l.Probe, l.Federation} {
-			_, text, err := net.SplitHostPort(addr)
-			if err != nil {
-				t.Fatal(err)
-			}
-			port, err := strconv.Atoi(text)
-			if err != nil {
-				t.Fatal(err)
-			}
-			ports = append(ports, port)
-		}
-	}
-	return procs.ClaimPorts(ports...)
 }
 
 func within(t *testing.T, d time.Duration) context.Context {

@@ -141,7 +141,10 @@ func TestConsulServers_EnvoyAndFederation(t *testing.T) {
 	envoy := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hello")) }))
 	defer backend.Close()
-	offset := claimOffset(t)
+	offset, err := procs.FreeDevOffset(3) // the gateway uses a port of the third region
+	if err != nil {
+		t.Fatal(err)
+	}
 	at := func(port int) string { return fmt.Sprint("127.0.0.1:", port+offset) }
 	dev, err := s.Start("dev", s.binary, "dev", "--regions", "2", "--data-dir", filepath.Join(s.Dir, "data"), "--port-offset", fmt.Sprint(offset))
 	must(t, err)
@@ -152,19 +155,4 @@ func TestConsulServers_EnvoyAndFederation(t *testing.T) {
 	s.cli("route", "put", "all", "--host", "*", "--service", "web", "--server", at(8502))
 	proxy := procs.RunEnvoy(t, envoy, s.cli("proxy", "bootstrap", "edge", "--listen", at(8520), "--server", at(8502)))
 	newSide(t, at(8520), "").await(proxy, get("/"), "hello")
-}
-
-// claimOffset returns a port offset at which the ports of two regions and a gateway are free.
-func claimOffset(t *testing.T) int {
-	for range 100 {
-		offset, ports := 2000+25*rand.IntN(300), []int{}
-		for _, port := range []int{8300, 8302, 8303, 8500, 8502, 8505, 8600} {
-			ports = append(ports, port+offset, port+offset+10)
-		}
-		if procs.ClaimPorts(append(ports, 8520+offset)...) == nil {
-			return offset
-		}
-	}
-	t.Fatal("no ports are free")
-	return 0
 }

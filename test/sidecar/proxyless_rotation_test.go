@@ -22,18 +22,9 @@ func startDev(t *testing.T, regions int, flags ...string) (users []*user) {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	t.Parallel()
-	free := func(offset int) bool {
-		var ports []int
-		for n := range regions {
-			for _, port := range []int{8300, 8302, 8303, 8500, 8502, 8505, 8600} {
-				ports = append(ports, port+offset+10*n)
-			}
-		}
-		return procs.ClaimPorts(ports...) == nil
-	}
-	offset := 11000 + os.Getpid()%100*40
-	for !free(offset) {
-		offset += 20
+	offset, err := procs.FreeDevOffset(regions)
+	if err != nil {
+		t.Fatal(err)
 	}
 	for n := range regions {
 		u := &user{t: t, dir: t.TempDir(), namespace: "default"}

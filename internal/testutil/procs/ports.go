@@ -28,14 +28,22 @@ func FreePorts(n int) ([]int, error) {
 	return ports, nil
 }
 
-// ClaimPorts claims ports that were chosen otherwise: it fails when one of them is not free. Those before it stay claimed.
-func ClaimPorts(ports ...int) error {
-	for _, port := range ports {
-		if err := claims.claim(port); err != nil {
-			return err
+// FreeDevOffset claims the ports of `supercluster dev --regions N --demo`, and returns their --port-offset.
+func FreeDevOffset(regions int) (offset int, err error) {
+	const lowest, highest = 8300, 8700
+	for _, n := range rand.Perm(lastPort - firstPort - (highest - lowest)) {
+		offset = firstPort - lowest + n
+		ports := []int{8505 + offset, 8508 + offset}
+		for region := range regions {
+			for _, port := range []int{8300, 8302, 8303, 8500, 8502, 8600} {
+				ports = append(ports, port+offset+10*region)
+			}
+		}
+		if err = claims.claim(ports...); err == nil {
+			break
 		}
 	}
-	return nil
+	return offset, err
 }
 
 // claims are the ports that this process handed out.
@@ -49,19 +57,25 @@ type claimed struct {
 	names []net.Listener // never closed
 }
 
-func (c *claimed) claim(port int) error {
+// claim claims all of some ports, or none.
+func (c *claimed) claim(ports ...int) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// A name that is taken, here or elsewhere, is refused by the system.
-	name, err := net.Listen("unix", fmt.Sprintf("@supercluster-procs-%d", port))
-	if err != nil {
-		return fmt.Errorf("port %d is claimed by another test: %w", port, err)
+	held := len(c.names)
+	for _, port := range ports {
+		// A name that is taken, here or elsewhere, is refused by the system.
+		var name net.Listener
+		if name, err = net.Listen("unix", fmt.Sprintf("@supercluster-procs-%d", port)); err == nil {
+			c.names, err = append(c.names, name), free(port)
+		}
+		if err != nil {
+			for _, name := range c.names[held:] {
+				_ = name.Close()
+			}
+			c.names = c.names[:held]
+			return fmt.Errorf("port %d is not free: %w", port, err)
+		}
 	}
-	if err := free(port); err != nil {
-		_ = name.Close()
-		return err
-	}
-	c.names = append(c.names, name)
 	return nil
 }
 

@@ -35,6 +35,18 @@ func TestFreePorts_WhileProcessesStart(t *testing.T) {
 	}
 }
 
+// One package starts dozens of development regions, and its claims last until it ends.
+func TestFreeDevOffset_IsNotExhausted(t *testing.T) {
+	taken := map[int]bool{}
+	for range 50 {
+		offset, err := FreeDevOffset(3)
+		if err != nil || taken[offset] || claims.claim(8620+offset) == nil {
+			t.Fatalf("offset %d after %d others: %v", offset, len(taken), err)
+		}
+		taken[offset] = true
+	}
+}
+
 // TestFreePorts_OtherProcess plays its own second process: it finds the port claimed that the first one drew.
 func TestFreePorts_OtherProcess(t *testing.T) {
 	const drawn = "PROCS_TEST_DRAWN"
@@ -43,7 +55,7 @@ func TestFreePorts_OtherProcess(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ClaimPorts(port) == nil {
+		if claims.claim(port) == nil {
 			t.Fatalf("port %d was drawn twice", port)
 		}
 		return
@@ -54,7 +66,7 @@ func TestFreePorts_OtherProcess(t *testing.T) {
 	}
 	seen := map[int]bool{}
 	for _, port := range ports {
-		if seen[port] || ClaimPorts(port) == nil {
+		if seen[port] || claims.claim(port) == nil {
 			t.Errorf("port %d was given twice", port)
 		}
 		seen[port] = true
