@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -204,6 +205,24 @@ func TestRetention_ByAge(t *testing.T) {
 			t.Errorf("entries %v, problems %q", got, n.online())
 		}
 	})
+}
+
+func TestRetention_FileWithoutEntriesExpiresByItsAge(t *testing.T) {
+	n := newNode(t, newFakeRegion(), "n1", fiveToAFile, func(c *Config) { c.Retention = time.Hour })
+	n.record(1, 12)
+	_, err := n.checkpoint(t.Context())
+	must(t, err)
+	files := n.files()
+	must(t, os.Truncate(files[0], 0))
+	for _, c := range []struct {
+		age  time.Duration
+		kept []string
+	}{{time.Minute, files}, {2 * time.Hour, files[1:]}} {
+		must(t, os.Chtimes(files[0], time.Time{}, time.Now().Add(-c.age)))
+		if must(t, n.expire(t.Context())); !slices.Equal(n.files(), c.kept) {
+			t.Fatalf("at the age of %v, the files are %v", c.age, n.files())
+		}
+	}
 }
 
 func TestClockSetBack(t *testing.T) {

@@ -69,6 +69,24 @@ func TestUpdate(t *testing.T) {
 	}
 }
 
+// A server that may no longer follow the consumers would never learn that a key was revoked.
+func TestForget_AcceptsNoKey(t *testing.T) {
+	s := newServer(t, Config{})
+	s.Update(&pb.FollowConsumersResponse{Replace: true, Consumers: withKey("a", "k")})
+	s.Forget()
+	if c, err := s.consumers.find(credential{keyHash: registry.HashKey("k")}); c != nil || !fault.Is(err, fault.Unavailable) {
+		t.Errorf("got %v, %v", c, err)
+	}
+}
+
+func TestAdmitClaims_RejectsWhatCannotBeForwarded(t *testing.T) {
+	for _, payload := range []string{`["sub"]`, `{"sub": "ann\r\nX-Role: admin"}`} {
+		if res, err := new(request).admitClaims([]byte(payload)); res != nil || !fault.Is(err, fault.Unauthenticated) {
+			t.Errorf("%s: got %v, %v", payload, res, err)
+		}
+	}
+}
+
 // setPassword writes the consumer ann.
 func setPassword(s *Server, password string) *consumer {
 	hash, _ := bcrypt.GenerateFromPassword([]byte(password), 5)

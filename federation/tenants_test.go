@@ -1,11 +1,14 @@
 package federation
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
+	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/registry"
 )
@@ -35,6 +38,31 @@ func TestTenants(t *testing.T) {
 			}
 			if slices.Sort(names); !slices.Equal(names, want) {
 				t.Errorf("asked for %q: %q, want %q", name, names, want)
+			}
+		}
+	})
+}
+
+func TestTenants_AnUnlinkedOneHasNoAccess(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 20*time.Millisecond)
+		defer w.close()
+		a, b, _ := w.three()
+		w.converge(15 * time.Second)
+		home := &Federation{here: a.fed().here, peers: a.fed().peers, cfg: Config{
+			Forward:      func(context.Context, *ForwardedCall) ([]byte, error) { return nil, nil },
+			CopyOutdated: func([16]byte, uint32, *pb.Secret) bool { return true },
+		}}
+		for tenant, linked := range map[[16]byte]bool{b.id: true, {0xee}: false} {
+			call, err := local.Encode(&pb.ForwardedCall{Tenant: tenant[:]})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := home.answerForward(t.Context(), b.id, call); linked != (err == nil) || linked == fault.Is(err, fault.Denied) {
+				t.Errorf("a call for tenant %x: %v", tenant, err)
+			}
+			if got, err := home.answerSecretCopy(b.id, tenant[:]); err != nil || linked != slices.Equal(got, copyOutdated) {
+				t.Errorf("a question for tenant %x: %v, %v", tenant, got, err)
 			}
 		}
 	})

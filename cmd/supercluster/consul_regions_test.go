@@ -136,3 +136,31 @@ func TestRegions_ConsulCatalog(t *testing.T) {
 	}
 	want(dc1, remote, "", "10.2.0.3")
 }
+
+func TestRegions_ConsulIntentionsAreWrittenInTheirHome(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	t.Parallel()
+	d, regions := startRegions(t, 2, nil)
+	ctx := within(t, 2*time.Minute)
+	regions[1].putUntil(ctx, t, "link", "up", "link")
+	for _, step := range []struct{ sources, allowed string }{
+		{`{"Name": "web", "Action": "allow"}, {"Name": "api", "Action": "deny"}, {"Name": "*", "Action": "deny"}`, "web"},
+		{`{"Name": "api", "Action": "allow"}, {"Name": "*", "Action": "deny"}`, "api"},
+		{`{"Name": "web", "Action": "deny"}`, "api other"},
+	} {
+		entry := `{"Kind": "service-intentions", "Name": "db", "Sources": [` + step.sources + `]}`
+		if res := askCatalog(ctx, d.all[1], "/v1/config", entry); res.status != http.StatusOK {
+			t.Fatalf("%s: got %d %s", entry, res.status, res.body)
+		}
+		for _, source := range []string{"web", "api", "other"} {
+			want := fmt.Sprintf(`"Allowed":%v`, strings.Contains(step.allowed, source))
+			for _, r := range d.all {
+				wait.For(t, time.Minute, source+" has "+want+" in "+r.config.Region, func() bool {
+					return strings.Contains(askCatalog(ctx, r, "/v1/connect/intentions/check?destination=db&source="+source, "").body, want)
+				})
+			}
+		}
+	}
+}

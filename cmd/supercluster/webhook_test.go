@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -79,6 +80,7 @@ func TestWebhooks(t *testing.T) {
 	t.Run("commands", func(t *testing.T) { testWebhookCommands(at(t, 0), dc1.Listen.HTTP) })
 	t.Run("secrets", func(t *testing.T) { testWebhookSecrets(at(t, 0), dc1.Listen.GRPC) })
 	t.Run("permissions", func(t *testing.T) { testWebhookPermissions(at(t, 0)) })
+	t.Run("allowed only", func(t *testing.T) { testStatusOfAllowedNames(at(t, 0), dc1.Listen.HTTP) })
 	t.Run("regions", func(t *testing.T) { testWebhookRegions(at(t, 0), at(t, 1)) })
 	t.Run("advance", func(t *testing.T) { testAdvance(t, d, regions) })
 	files := 0
@@ -200,6 +202,42 @@ func testWebhookPermissions(root webhookCLI) {
 	ci.expect(false, "must not connect to a loopback address", webhookDocument("b", r.URL, "kinds: [config], prefix: public/, "+withSecret), "apply -f -")
 	ci.expect(false, "list webhook", "", "webhook status")
 	root.expect(false, "is not empty", "", "tenant delete shop")
+}
+
+// testStatusOfAllowedNames lists the status of webhooks and discovery providers with a role for some names.
+func testStatusOfAllowedNames(root webhookCLI, server string) {
+	root.ok("", "tenant create bank")
+	admin := root.with("-t", "bank")
+	for _, name := range []string{"mine", "theirs"} {
+		admin.apply(webhookDocument(name, "https://hooks.example", "paused: true, kinds: [config], "+withSecret))
+		admin.apply(`{kind: discovery, name: ` + name + `, dns: {names: [{name: web.test, port: 80}], servers: ["127.0.0.1:9"]}}`)
+	}
+	admin.apply(`{kind: role, name: some, rules: [{verbs: [list], kinds: [webhook, discovery], names: [mine]}]}`)
+	admin.apply("{kind: binding, name: some, roles: [some], subjects: [{token: some}]}")
+	token := regexp.MustCompile(`sct_\w+`).FindString(admin.ok("sct_", "token create some"))
+	for _, path := range []string{"/api/v1/webhook-status", "/api/v1/discovery-status"} {
+		var body []byte
+		wait.For(root.T, time.Minute, path, func() bool {
+			req, err := http.NewRequestWithContext(root.Context(), http.MethodGet, "http://"+server+path+"?tenant=bank&allowed_only=true", nil)
+			if err != nil {
+				root.Fatal(err)
+			}
+			req.Header.Set("Authorization", "Bearer "+token)
+			req.Close = true
+			res, err := http.DefaultClient.Do(req)
+			if err != nil {
+				root.Fatal(err)
+			}
+			defer res.Body.Close()
+			if body, err = io.ReadAll(res.Body); err != nil || res.StatusCode != http.StatusOK {
+				root.Fatalf("%s: %s %s %v", path, res.Status, body, err)
+			}
+			return bytes.Contains(body, []byte(`"mine"`))
+		})
+		if bytes.Contains(body, []byte("theirs")) {
+			root.Errorf("%s shows too much: %s", path, body)
+		}
+	}
 }
 
 func testWebhookRegions(dc1, dc2 webhookCLI) {
