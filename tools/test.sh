@@ -33,7 +33,7 @@ race() { at_once=2 with_cgo run -race "$@"; }
 
 # These packages start no goroutines, or only read the source, so the race detector finds nothing in them.
 pure='^supercluster/(api/(origin|refusal|status)|client/flags|cmd/supercluster/(doctor|cli/(auditing|catalog|federation|resource|security))'
-pure+='|federation/(feed|link/protocol|liveness|local|placement)|health/check|limits/rule|region/(backup|record|roster|state)|secrets/envelope'
+pure+='|federation/(feed|internal/move|link/protocol|liveness|local|placement)|health/check|limits/rule|region/(backup|record|roster|state)|secrets/envelope'
 pure+='|internal/(chunks|config|dev/(kindref|lint|testlines)|dialguard|fault|pemtext|syntax|telemetry/otelenv)|waf/engine|xds/(envoyconf|httpfilters|ir|resources)'
 pure+='|registry(/access|/canary|/format|/plan|/policy|/rbac|/secretspec|/valid)?)$'
 # These packages share no memory between goroutines themselves, so only the long tier runs their tests under the race detector.
@@ -102,6 +102,7 @@ seeds_tier() {
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
 	SUPERCLUSTER_LEAF_ROTATIONS=1000 run -run TestMeshCA_RotationUnderLoad ./cmd/supercluster
 	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./test/differential
+	SUPERCLUSTER_MOVE_SEEDS=3000 run ./federation/internal/move
 	FEED_SEEDS=3000 run -run Property ./federation/feed
 	SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 1h -run TestOperatorActions ./federation
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region

@@ -1,0 +1,73 @@
+package move
+
+import "slices"
+
+// Region is the ID of a region.
+type Region [16]byte
+
+// Kind says how a region became the home.
+type Kind uint8
+
+// The kinds of steps.
+const (
+	Planned  Kind = iota // the former home released the placement, or there was none
+	Majority             // a takeover for which most regions voted
+	Forced               // a takeover without votes
+)
+
+// Step is one change of the home.
+type Step struct {
+	// ID is random and not zero.
+	ID   uint64
+	Kind Kind
+	Home Region
+	// Revision is the revision of the former home up to which the new one adopted its changes.
+	Revision uint64
+	// Overrules lists the steps of other chains that the region knew when it forced a takeover.
+	Overrules []uint64
+}
+
+// Chain lists the homes of a placement, oldest first. All chains of a placement have the same first step.
+type Chain []Step
+
+// Head returns the step of the current home.
+func (c Chain) Head() Step { return c[len(c)-1] }
+
+// fork returns the steps of two chains that follow those that they share.
+func (c Chain) fork(other Chain) (own, theirs Chain) {
+	n := 0
+	for n < min(len(c), len(other)) && c[n].ID == other[n].ID {
+		n++
+	}
+	return c[n:], other[n:]
+}
+
+// Covers reports whether a region that has the other chain must change to this one, or has it already.
+func (c Chain) Covers(other Chain) bool {
+	own, theirs := c.fork(other)
+	if len(theirs) == 0 {
+		return true
+	}
+	overruled := func(s Step) bool {
+		return slices.ContainsFunc(own, func(by Step) bool { return slices.Contains(by.Overrules, s.ID) })
+	}
+	if slices.ContainsFunc(theirs, func(s Step) bool { return s.Kind != Planned && !overruled(s) }) {
+		return false
+	}
+	// A home that is cut off can still move the placement within its minority.
+	return overruled(theirs[0]) || slices.ContainsFunc(own, func(s Step) bool { return s.Kind == Majority })
+}
+
+// Competes reports whether only an operator can decide between two chains.
+func (c Chain) Competes(other Chain) bool { return !c.Covers(other) && !other.Covers(c) }
+
+// Keeps returns the revision up to which a copy that belongs to another chain also belongs to this one.
+func (c Chain) Keeps(other Chain, revision uint64) uint64 {
+	own, theirs := c.fork(other)
+	for _, branch := range []Chain{own, theirs} {
+		if len(branch) > 0 {
+			revision = min(revision, branch[0].Revision)
+		}
+	}
+	return revision
+}
