@@ -2,8 +2,14 @@ package move
 
 import "slices"
 
-// Region is the ID of a region.
+// Region is the ID of a region. It is not zero.
 type Region [16]byte
+
+// Attempt identifies a move or a takeover by the region that started it. Numbers begin at 1.
+type Attempt struct {
+	Region Region
+	Number uint64
+}
 
 // Kind says how a region became the home.
 type Kind uint8
@@ -17,14 +23,13 @@ const (
 
 // Step is one change of the home.
 type Step struct {
-	// ID is random and not zero.
-	ID   uint64
+	ID   Attempt
 	Kind Kind
 	Home Region
 	// Revision is the revision of the former home up to which the new one adopted its changes.
 	Revision uint64
 	// Overrules lists the steps of other chains that the region knew when it forced a takeover.
-	Overrules []uint64
+	Overrules []Attempt
 }
 
 // Chain lists the homes of a placement, oldest first. All chains of a placement have the same first step.
@@ -32,6 +37,10 @@ type Chain []Step
 
 // Head returns the step of the current home.
 func (c Chain) Head() Step { return c[len(c)-1] }
+
+func (c Chain) hasTakeover() bool {
+	return slices.ContainsFunc(c, func(s Step) bool { return s.Kind != Planned })
+}
 
 // fork returns the steps of two chains that follow those that they share.
 func (c Chain) fork(other Chain) (own, theirs Chain) {

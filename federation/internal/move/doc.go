@@ -1,12 +1,12 @@
 // Package move decides which region is the home of a placement, through planned moves and takeovers.
 // docs/adr/0043-order-homes-in-a-chain.md describes the protocol. No server uses it yet.
 //
-// A region commits each change of its State to its Raft log, and publishes the result. It sees the
-// states of its peers late, but each in order. The caller copies the records.
+// A region commits each change of its State to its Raft log, and publishes the result. The states
+// of its peers may arrive late, repeatedly and in any order. The caller copies the records.
 //
 // Invariants:
 //
-//	I1 at most one region accepts writes, unless there has been a takeover
+//	I1 two regions accept writes only if a takeover separates their chains
 //	I2 a move sets no change aside
 //	I3 two chains compete only after a forced takeover
 //	I4 a region that leaves a chain knows which of its changes the new chain lacks

@@ -9,23 +9,16 @@ import (
 	"testing"
 )
 
-func (w *world) tookAnyOver() bool {
-	return slices.ContainsFunc(w.sites, func(s *site) bool {
-		return slices.ContainsFunc(s.Chain, func(step Step) bool { return step.Kind != Planned })
-	})
-}
-
 // check verifies what must hold at every moment.
 func (w *world) check() {
-	writable := 0
 	for _, s := range w.sites {
-		if s.Writable() {
-			writable++
-		}
 		if n := len(s.changes); n > 1 && s.last().after != s.changes[n-2].request {
 			w.failf("a condition matched a value that its writer had not read")
 		}
 		for _, other := range w.sites {
+			if s != other && s.Writable() && other.Writable() && !takeoverBetween(s.Chain, other.Chain) {
+				w.failf("two regions accept writes")
+			}
 			if s.Chain.Competes(other.Chain) && !w.force {
 				w.failf("chains compete without a forced takeover")
 			}
@@ -34,44 +27,57 @@ func (w *world) check() {
 			}
 		}
 	}
-	if writable > 1 && !w.tookAnyOver() {
-		w.failf("two regions accept writes")
-	}
 }
 
-// finish settles the federation, with one forced takeover if chains compete, and verifies the result.
+// finish settles the federation, with one forced takeover if a region is lost or chains compete. It then
+// makes a last move, and verifies the result.
 func (w *world) finish() {
 	w.settle()
-	if s := w.sites[w.IntN(len(w.sites))]; slices.ContainsFunc(w.sites, func(o *site) bool { return s.Chain.Competes(o.Chain) }) {
-		s.Force(w.Uint64(), w.peers(s))
+	all := w.survivors()
+	if s := all[w.IntN(len(all))]; w.lost != nil || slices.ContainsFunc(all, func(o *site) bool { return s.Chain.Competes(o.Chain) }) {
+		w.takeOver(s, "decision", s.Force)
 		s.publish()
-		w.counts["decision"]++
 		w.settle()
 	}
-	home := w.sites[w.sites[0].Chain.Head().Home[0]-1]
-	var superseded, surviving []change
-	for _, s := range w.sites {
-		if s.Chain.Head().ID != home.Chain.Head().ID || !slices.Equal(s.changes, home.changes) || !home.Writable() || s.Vote.ID != 0 {
+	home := all[w.IntN(len(all))]
+	for _, s := range all {
+		_ = s.Offer(home.Self) // only the home can
+		s.publish()
+	}
+	w.settle()
+	kept := slices.Clone(home.changes)
+	for _, s := range all {
+		if s.Chain.Head().ID != home.Chain.Head().ID || !slices.Equal(s.changes, home.changes) || !home.Writable() || s.Vote != (Attempt{}) {
 			w.failf("the regions do not agree on a writable home")
 		}
-		if superseded = append(superseded, s.superseded...); s != w.lost {
-			surviving = append(surviving, s.superseded...)
-		}
+		kept = append(kept, s.superseded...)
 	}
-	w.counts["superseded"] += len(superseded)
+	w.counts["superseded"] += len(kept) - len(home.changes)
 	w.counts["write"] += len(w.acknowledged)
-	if len(superseded) > 0 && !w.tookAnyOver() {
-		w.failf("a move has set changes aside")
-	}
 	for _, request := range w.acknowledged {
-		if !slices.ContainsFunc(slices.Concat(home.changes, superseded), func(c change) bool { return c.request == request }) {
+		if w.lost == nil && !slices.ContainsFunc(kept, func(c change) bool { return c.request == request }) {
 			w.failf("an acknowledged write is lost")
 		}
 	}
-	for _, c := range w.reached {
-		if !slices.Contains(home.changes, c) && !slices.Contains(surviving, c) {
-			w.failf("a change that reached a survivor is lost")
+	for _, s := range all {
+		for c := range s.held {
+			if !slices.Contains(kept, c) {
+				w.failf("a change that reached a survivor is lost")
+			}
 		}
+	}
+}
+
+// A target that cannot follow the chain, for example because it is full, must not leave the home paused.
+func TestRefuse_ByATargetThatIsBehind(t *testing.T) {
+	first := Chain{{Home: Region{1}}}
+	a, b, c := State{Self: Region{1}, Chain: first}, State{Self: Region{2}, Chain: first}, State{Self: Region{3}, Chain: first}
+	if a.Offer(b.Self) != nil || !b.Accept(&a) || b.Offer(c.Self) != nil || b.Writable() {
+		t.Fatalf("%+v", b)
+	}
+	c.Refuse(&b)
+	if b.Observe(&c); !b.Writable() {
+		t.Errorf("the home is still paused: %+v", b)
 	}
 }
 
@@ -93,7 +99,7 @@ func TestProperty_Protocol(t *testing.T) {
 	}{
 		{rules{}, "move write"},
 		{rules{takeovers: true}, "move write takeover superseded"},
-		{rules{takeovers: true, force: true}, "move write takeover superseded forced decision"},
+		{rules{takeovers: true, force: true}, "move write takeover superseded forced decision loss"},
 	} {
 		counts := map[string]int{}
 		for seed := range uint64(seeds) {
@@ -109,7 +115,7 @@ func TestProperty_Protocol(t *testing.T) {
 	}
 }
 
-func TestProperty_NoRuleIsRedundant(t *testing.T) {
+func TestProperty_FindsSeededFaults(t *testing.T) {
 	for _, c := range []struct {
 		rules
 		want string
@@ -122,6 +128,7 @@ func TestProperty_NoRuleIsRedundant(t *testing.T) {
 		{rules{takeovers: true, forgetVotes: true}, "chains compete"},
 		{rules{takeovers: true, ignoreOutcomes: true}, "chains compete"},
 		{rules{force: true, equalJumps: true}, "a condition matched"},
+		{rules{force: true, ignoreLocal: true}, "a condition matched"},
 		{rules{force: true, onlyHomesList: true}, "reached a survivor is lost"},
 	} {
 		found := false

@@ -16,8 +16,8 @@ type change struct {
 
 // records is a copy of the placement.
 type records struct {
-	step    uint64 // the head of the chain that it belongs to
-	upTo    uint64 // the revision of the home
+	step    Attempt // the head of the chain that it belongs to
+	upTo    uint64  // the revision of the home
 	changes []change
 }
 
@@ -27,9 +27,9 @@ func (r records) last() change { return r.changes[len(r.changes)-1] }
 type site struct {
 	State
 	records
-	// counter is the revision of the region, which its other records also advance.
-	counter    uint64
 	superseded []change
+	// held has every change that the region's copy has had.
+	held map[change]bool
 	// states and copies are everything that the region has published, and seenState and seenCopy the
 	// indexes of the newest ones that it has received from each region.
 	states              []State
@@ -43,12 +43,12 @@ type write struct {
 	read    change
 }
 
-// rules select the operator's actions, and each of the others removes one rule of the protocol.
+// rules select the operator's actions, and each of the others seeds a fault.
 type rules struct {
 	takeovers, force bool
 
 	resumeOnTimeout, forgetRefusals, acceptBehind, forgetVotes, ignoreOutcomes bool
-	forgetRequests, releaseLastChange, equalJumps, onlyHomesList               bool
+	forgetRequests, releaseLastChange, equalJumps, ignoreLocal, onlyHomesList  bool
 }
 
 type world struct {
@@ -58,21 +58,20 @@ type world struct {
 	pending []write
 	// acknowledged has the requests that succeeded.
 	acknowledged []int
-	// reached has the changes that a region other than their writer has imported.
-	reached []change
-	// lost is the region whose disk never returns, or nil.
-	lost   *site
-	nextID int
-	counts map[string]int
-	err    error
+	// lost is the region that has stopped for good, or nil.
+	lost     *site
+	settling bool
+	nextID   int
+	counts   map[string]int
+	err      error
 }
 
 func newWorld(seed uint64, r rules, counts map[string]int) *world {
 	w := &world{rules: r, Rand: rand.New(rand.NewPCG(seed, 0)), nextID: 1, counts: counts}
 	n := 2 + w.IntN(4)
 	for i := range n {
-		s := &site{State: State{Self: Region{byte(i + 1)}, Chain: Chain{{ID: 1, Home: Region{1}}}}, seenState: make([]int, n), seenCopy: make([]int, n)}
-		s.Revision, s.counter, s.changes = 1, uint64(1+w.IntN(5)), []change{{revision: 1}}
+		s := &site{State: State{Self: Region{byte(i + 1)}, Chain: Chain{{Home: Region{1}}}}, held: map[change]bool{}, seenState: make([]int, n), seenCopy: make([]int, n)}
+		s.Revision, s.Local, s.changes = 1, seed%2<<41+w.Uint64N(5), []change{{revision: 1}}
 		s.publish()
 		w.sites = append(w.sites, s)
 	}
@@ -88,17 +87,33 @@ func (w *world) failf(format string, args ...any) {
 }
 
 func (s *site) publish() {
+	for _, c := range s.changes {
+		s.held[c] = true
+	}
 	s.step, s.upTo = s.Chain.Head().ID, s.Revision
 	s.states, s.copies = append(s.states, s.State), append(s.copies, s.records)
 }
 
+// heard returns a state that a region has received from another. It is sometimes an earlier one.
+func (w *world) heard(s *site, from int) State {
+	at := s.seenState[from]
+	if !w.settling && w.IntN(8) == 0 {
+		at = w.IntN(at + 1)
+	}
+	return w.sites[from].states[at]
+}
+
 func (w *world) peers(s *site) (all []State) {
 	for i, p := range w.sites {
-		if p != s {
-			all = append(all, p.states[s.seenState[i]])
+		if p != s && p != w.lost {
+			all = append(all, w.heard(s, i))
 		}
 	}
 	return all
+}
+
+func (w *world) survivors() []*site {
+	return slices.DeleteFunc(slices.Clone(w.sites), func(s *site) bool { return s == w.lost })
 }
 
 // receive delivers some or all of what a region has published.
@@ -116,26 +131,11 @@ func (w *world) receive(s *site, from int, all bool) {
 
 // lead runs the leader task of a region for what it has received from a peer.
 func (w *world) lead(s *site, from int) {
-	peer, theirs := w.sites[from].states[s.seenState[from]], w.sites[from].copies[s.seenCopy[from]]
-	s.Observe(&peer)
-	wasHome := s.Chain.Head().Home == s.Self
-	if theirs.step == peer.Chain.Head().ID {
-		if kept, ok := s.Follow(peer.Chain, theirs.upTo); ok {
-			for _, c := range s.changes {
-				if (c.revision <= kept) != slices.Contains(theirs.changes, c) {
-					w.failf("a region misjudges which of its changes are superseded")
-				}
-				if c.revision > kept && (wasHome || !w.onlyHomesList) {
-					s.superseded = append(s.superseded, c)
-				}
-			}
-		}
+	peer := w.heard(s, from)
+	if s.Observe(&peer); w.ignoreOutcomes && s.Vote.Region == peer.Self && peer.Attempts >= s.Vote.Number && peer.Vote != s.Vote {
+		s.Vote = Attempt{}
 	}
-	if theirs.step == s.Chain.Head().ID && theirs.upTo >= s.Revision {
-		if s.changes, s.Revision = theirs.changes, theirs.upTo; s != w.lost {
-			w.reached = append(w.reached, s.last())
-		}
-	}
+	w.copyRecords(s, peer.Chain, w.sites[from].copies[s.seenCopy[from]])
 	if w.acceptBehind {
 		peer.Release.Revision = s.Revision
 	}
@@ -144,26 +144,52 @@ func (w *world) lead(s *site, from int) {
 			s.Revision = s.last().revision
 		}
 	}
-	if peer.Vote.Candidate == peer.Self {
-		_ = s.Support(peer.Vote, w.known(s)) // a region that cannot vote now may do so later
+	s.Support(&peer)
+	w.takeOver(s, "takeover", func(peers []State) error { return s.TakeOver(peers, len(w.sites)) })
+}
+
+// copyRecords follows a chain if the records belong to it, and imports them if they are newer.
+func (w *world) copyRecords(s *site, chain Chain, theirs records) {
+	if before := s.Chain; theirs.step == chain.Head().ID {
+		kept, followed := s.Follow(chain, theirs.upTo)
+		for _, c := range s.changes {
+			if followed && (c.revision <= kept) != slices.Contains(theirs.changes, c) {
+				w.failf("a region misjudges which of its changes are superseded")
+			}
+			if c.revision > kept && !takeoverBetween(before, chain) {
+				w.failf("a move has set changes aside")
+			}
+			if c.revision > kept && (before.Head().Home == s.Self || !w.onlyHomesList) {
+				s.superseded = append(s.superseded, c)
+			}
+		}
 	}
-	if s.TakeOver(w.known(s), len(w.sites)) == nil {
-		w.tookOver(s, "takeover")
+	if theirs.step == s.Chain.Head().ID && theirs.upTo >= s.Revision {
+		s.changes, s.Revision = theirs.changes, theirs.upTo
 	}
 }
 
-// known returns the states on which a region bases its votes.
-func (w *world) known(s *site) []State {
-	all := w.peers(s)
-	if w.ignoreOutcomes {
-		all = slices.DeleteFunc(all, func(p State) bool { return !s.Chain.Covers(p.Chain) })
-	}
-	return all
+func takeoverBetween(a, b Chain) bool {
+	own, theirs := a.fork(b)
+	return own.hasTakeover() || theirs.hasTakeover()
 }
 
-func (w *world) tookOver(s *site, kind string) {
+func (w *world) takeOver(s *site, kind string, complete func([]State) error) {
+	before, peers := s.State, w.peers(s)
+	if w.ignoreLocal {
+		s.Local = 0
+	}
+	err := complete(peers)
+	if s.Local = before.Local; err != nil {
+		return
+	}
+	if slices.ContainsFunc(peers, func(p State) bool {
+		return p.Chain.Head().ID == before.Chain.Head().ID && p.Revision > s.Chain.Head().Revision
+	}) {
+		w.failf("a takeover has ignored a newer copy")
+	}
 	if w.counts[kind]++; w.equalJumps {
-		s.Revision = s.Chain.Head().Revision + minJump
+		s.Revision = max(before.Revision, s.Local) + minJump
 	}
 }
 
@@ -179,8 +205,8 @@ func (w *world) send(s *site, at int) {
 	}
 	succeeded := slices.ContainsFunc(known, func(c change) bool { return c.request == op.request })
 	if !succeeded && s.last().revision == op.read.revision {
-		s.counter = max(s.counter, s.Revision) + 1
-		s.Revision = s.counter
+		s.Local = max(s.Local, s.Revision) + 1
+		s.Revision = s.Local
 		s.changes, succeeded = append(slices.Clip(s.changes), change{op.request, s.Revision, op.read.request}), true
 	}
 	if w.IntN(3) == 0 {
@@ -195,33 +221,31 @@ func (w *world) send(s *site, at int) {
 
 // operate performs a random action of an operator, or makes the mistake that the rules allow.
 func (w *world) operate(s *site, other int) {
-	peer := w.sites[other].states[s.seenState[other]]
+	peer := w.heard(s, other)
 	switch n := w.IntN(20); {
 	case n < 10:
-		_ = s.Offer(w.Uint64(), peer.Self) // it is rejected in most regions
+		_ = s.Offer(peer.Self) // it is rejected in most regions
 	case n < 12:
 		s.Refuse(&peer)
 	case n < 15 && w.takeovers:
-		_ = s.Support(Ballot{w.Uint64(), s.Self}, w.known(s)) // likewise
+		_ = s.Start() // it is rejected during another takeover
 	case n == 15:
 		s.Withdraw()
 	case n == 16 && w.force:
-		s.Force(w.Uint64(), w.peers(s))
-		w.tookOver(s, "forced")
+		w.takeOver(s, "forced", s.Force)
+	case n == 17:
+		s.Local += w.Uint64N(3) // another record is written
 	case w.resumeOnTimeout:
 		s.Release = Step{}
 	case w.forgetRefusals:
-		s.Refused = 0
-	case w.forgetVotes && s.Vote.Candidate != s.Self:
-		s.Vote = Ballot{}
+		s.Refused = nil
+	case w.forgetVotes && s.Vote.Region != s.Self:
+		s.Vote = Attempt{}
 	}
 }
 
 // run performs random steps. The regions are split into two sides that change now and then.
 func (w *world) run(steps int) {
-	if w.force && len(w.sites) > 2 && w.IntN(2) == 0 {
-		w.lost = w.sites[0]
-	}
 	var sides uint
 	for ; steps > 0 && w.err == nil; steps-- {
 		if w.IntN(60) == 0 {
@@ -229,7 +253,12 @@ func (w *world) run(steps int) {
 		}
 		i := w.IntN(len(w.sites))
 		s, other := w.sites[i], (i+1+w.IntN(len(w.sites)-1))%len(w.sites)
+		if w.force && w.lost == nil && w.IntN(600) == 0 {
+			w.lost = s
+			w.counts["loss"]++
+		}
 		switch n := w.IntN(20); {
+		case s == w.lost:
 		case n < 6 && sides>>i&1 == sides>>other&1:
 			w.receive(s, other, false)
 			continue
@@ -247,17 +276,21 @@ func (w *world) run(steps int) {
 	}
 }
 
-// settle connects the regions, and lets them exchange everything a few times.
+// settle connects the regions, and lets them exchange everything a few times. Takeovers that have no
+// majority by then time out.
 func (w *world) settle() {
-	for range 2 * len(w.sites) {
-		for _, s := range w.sites {
+	w.settling = true
+	for round := range 4 * len(w.sites) {
+		for _, s := range w.survivors() {
 			for from, p := range w.sites {
-				if p != s {
+				if p != s && p != w.lost {
 					w.receive(s, from, true)
 					w.lead(s, from)
 				}
 			}
-			s.Withdraw()
+			if round >= 2*len(w.sites) {
+				s.Withdraw()
+			}
 			s.publish()
 			w.check()
 		}
