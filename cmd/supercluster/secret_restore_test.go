@@ -218,6 +218,12 @@ func TestSecretRegions_RotationAfterRestore(t *testing.T) {
 	dc2.restart(func() { dc2.config.Secrets.Key = key })
 	dc1.until("true", retired)
 
+	// A region that unlinks the tenant has no copy to wait for.
+	dc2.run("tenant link default --region dc1 --as default --remove")
+	dc2.reads("db", 0, "there is no secret")
+	dc1.run("secret rotate db --overlap 1ms")
+	dc1.until("true", retired)
+
 	dc1.run("region peer remove dc2")
 	dc1.run("!secret rotate db", "is no longer a peer")
 }

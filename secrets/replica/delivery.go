@@ -3,8 +3,11 @@ package replica
 import (
 	"context"
 	"encoding/hex"
+	"math"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -20,7 +23,7 @@ const (
 	// version to count as delivered. That is the only evidence if the region cannot be asked.
 	deliveryTime = 500 * time.Millisecond
 	// recentContact is the longest silence of a region that cannot be asked, while credentials wait for
-	// copies. It may have reported an outdated copy before it became unreachable.
+	// copies. It may have reported an outdated copy to a former leader.
 	recentContact = 3 * time.Second
 	askTimeout    = 2 * time.Second
 	// deliveryWait is the age of a version up to which AwaitDelivery waits for it.
@@ -102,20 +105,22 @@ func (r *Runner) AwaitDelivery(ctx context.Context, ref registry.Ref, m *pb.Secr
 func (s *sending) checkDelivered(ctx context.Context, v *pb.SecretVersion, now time.Time) error {
 	status := s.secret.Message.GetStatus()
 	for i, d := range s.destinations {
-		sent := status.GetReplicas()[i]
-		if sent.GetVersion() == 0 {
+		sent, last := status.GetReplicas()[i], s.answers.get(s.id, d.id)
+		if sent.GetVersion() == 0 || last.confirmed != nil && proto.Equal(last.confirmed, v.GetCreated()) {
 			continue
 		}
 		delivered := s.heardSince(d.id, v.GetCreated().AsTime().Add(deliveryTime), now) && (sent.GetVersion() >= v.GetVersion() || d.obstacle != "")
 		if delivered {
-			switch outdated, err := s.askOutdated(ctx, d.id, v); {
+			switch outdated, err := s.askOutdated(ctx, d, v); {
 			case err == nil && outdated:
+				s.answers.set(s.id, d.id, answer{outdated: true})
 				return fault.New(fault.Conflict, "region %q has a copy, but has not stored version %d", sent.GetRegion(), v.GetVersion()).
 					WithHint("run `supercluster secret get %[1]s` and `supercluster doctor` in that region, or remove it with `supercluster secret put %[1]s --regions LIST`", s.ref.Name)
-			case err != nil && len(status.GetRotation().GetWaitingVersions()) > 0:
-				delivered = s.heardSince(d.id, now.Add(-recentContact), now) && cannotBeAsked(err)
-			case err != nil:
-				delivered = cannotBeAsked(err)
+			case err == nil:
+				s.answers.set(s.id, d.id, answer{confirmed: v.GetCreated()})
+			default:
+				waiting := len(status.GetRotation().GetWaitingVersions()) > 0
+				delivered = cannotBeAsked(err) && !last.outdated && (!waiting || s.heardSince(d.id, now.Add(-recentContact), now))
 			}
 		}
 		if !delivered {
@@ -139,13 +144,16 @@ func (s *sending) heardSince(region [16]byte, since, now time.Time) bool {
 	return known && now.Add(-age).After(since)
 }
 
-func (s *sending) askOutdated(ctx context.Context, region [16]byte, v *pb.SecretVersion) (bool, error) {
+func (s *sending) askOutdated(ctx context.Context, d destination, v *pb.SecretVersion) (bool, error) {
 	if s.cfg.AskOutdated == nil {
 		return false, nil
 	}
+	if d.obstacle != "" { // the region may not learn of versions, and any copy that it has left is outdated
+		v = &pb.SecretVersion{Version: math.MaxUint64}
+	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return s.cfg.AskOutdated(ctx, region, s.id.tenant, &pb.Secret{Namespace: s.ref.Namespace, Name: s.ref.Name, Status: &pb.SecretStatus{
+	return s.cfg.AskOutdated(ctx, d.id, s.id.tenant, &pb.Secret{Namespace: s.ref.Namespace, Name: s.ref.Name, Status: &pb.SecretStatus{
 		Version: v.GetVersion(), Versions: []*pb.SecretVersion{{Version: v.GetVersion(), Created: v.GetCreated()}},
 	}})
 }

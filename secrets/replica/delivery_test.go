@@ -29,33 +29,44 @@ func TestDelivery(t *testing.T) {
 		outdated      bool
 		unanswered    error
 		waiting       []uint64
+		last          answer
 	}{
-		"in step":                     {sent: 2},
-		"unreachable after delivery":  {sent: 2, age: 30 * time.Second, unanswered: noLink},
-		"unreachable since the write": {sent: 2, age: time.Minute - time.Millisecond, want: behind},
-		"never heard":                 {sent: 2, age: unknown, want: behind},
-		"not sent yet":                {sent: 1, want: behind},
-		"removed peer":                {to: removed, sent: 2, want: "is no longer a peer"},
-		"removed peer without a copy": {to: removed, age: unknown},
-		"failed send":                 {sent: 1, failure: "any text", want: "has a copy, but any text"},
-		"failed first send":           {failure: "any text"},
-		"excluded":                    {to: excluded, sent: 1, failure: "no channel"},
-		"excluded while unreachable":  {to: excluded, sent: 1, failure: "no channel", age: time.Hour, want: behind},
-		"sent but not stored":         {sent: 2, outdated: true, want: "has not stored version 2"},
-		"no response":                 {sent: 2, unanswered: fault.New(fault.OutcomeUnknown, "timeout"), want: behind},
-		"earlier release":             {sent: 2, unanswered: fault.New(fault.Unsupported, "call 13")},
-		"behind a relay":              {sent: 2, unanswered: noLink, waiting: []uint64{1}},
-		"lost while it was outdated":  {sent: 2, age: 30 * time.Second, unanswered: noLink, waiting: []uint64{1}, want: behind},
+		"in step":                         {sent: 2},
+		"unreachable after delivery":      {sent: 2, age: 30 * time.Second, unanswered: noLink},
+		"unreachable since the write":     {sent: 2, age: time.Minute - time.Millisecond, want: behind},
+		"never heard":                     {sent: 2, age: unknown, want: behind},
+		"not sent yet":                    {sent: 1, want: behind},
+		"removed peer":                    {to: removed, sent: 2, want: "is no longer a peer"},
+		"removed peer without a copy":     {to: removed, age: unknown},
+		"failed send":                     {sent: 1, failure: "any text", want: "has a copy, but any text"},
+		"failed first send":               {failure: "any text"},
+		"excluded":                        {to: excluded, sent: 1, failure: "no channel"},
+		"excluded while unreachable":      {to: excluded, sent: 1, failure: "no channel", age: time.Hour, want: behind},
+		"sent but not stored":             {sent: 2, outdated: true, want: "has not stored version 2"},
+		"no response":                     {sent: 2, unanswered: fault.New(fault.OutcomeUnknown, "timeout"), want: behind},
+		"earlier release":                 {sent: 2, unanswered: fault.New(fault.Unsupported, "call 13")},
+		"behind a relay":                  {sent: 2, unanswered: noLink, waiting: []uint64{1}},
+		"lost while it was outdated":      {sent: 2, age: 30 * time.Second, unanswered: noLink, waiting: []uint64{1}, want: behind},
+		"lost just after it was outdated": {sent: 2, unanswered: noLink, last: answer{outdated: true}, want: behind},
+		"current after it was outdated":   {sent: 2, last: answer{outdated: true}},
+		"lost after it confirmed":         {sent: 2, age: 30 * time.Second, unanswered: noLink, waiting: []uint64{1}, last: answer{confirmed: current.GetCreated()}},
+		"confirmed another version":       {sent: 2, outdated: true, last: answer{confirmed: timestamppb.New(now.Add(-time.Hour))}, want: "has not stored"},
 	} {
 		s := &sending{
 			Runner: &Runner{cfg: Config{
-				Age:         func([16]byte) (time.Duration, bool) { return c.age, c.age != unknown },
-				AskOutdated: func(context.Context, [16]byte, uint32, *pb.Secret) (bool, error) { return c.outdated, c.unanswered },
+				Age: func([16]byte) (time.Duration, bool) { return c.age, c.age != unknown },
+				AskOutdated: func(_ context.Context, _ [16]byte, _ uint32, m *pb.Secret) (bool, error) {
+					if c.to.obstacle != "" && m.GetStatus().GetVersions()[0].GetCreated() != nil {
+						t.Errorf("%s: the region learns of a version", name)
+					}
+					return c.outdated, c.unanswered
+				},
 			}},
 			destinations: []destination{c.to},
 			secret:       &registry.SecretView{},
 		}
 		s.secret.Message = &pb.Secret{Status: &pb.SecretStatus{Replicas: []*pb.SecretReplicaStatus{{Region: "dc2", Version: c.sent, Error: c.failure}}}}
+		s.answers.set(s.id, c.to.id, c.last)
 		s.secret.Message.Status.Rotation = &pb.SecretRotationStatus{WaitingVersions: c.waiting}
 		if err := cmp.Or(s.checkSendable(), s.checkDelivered(t.Context(), current, now)); (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)

@@ -59,6 +59,7 @@ type Runner struct {
 	metrics   *metrics
 	current   atomic.Pointer[term]       // nil unless this node leads
 	rejecting atomic.Pointer[[][16]byte] // the last result of Config.Rejecting
+	answers   answers                    // empty unless this node leads
 
 	keyMu   sync.Mutex
 	private hpke.PrivateKey
@@ -82,6 +83,7 @@ func (r *Runner) Run(ctx context.Context) error {
 // lead runs terms until ctx ends. A term fails if it cannot read the store or falls behind compaction.
 func (r *Runner) lead(ctx context.Context) {
 	defer r.current.Store(nil)
+	defer r.answers.forgetAll()
 	for {
 		t := newTerm(r)
 		r.current.Store(t)

@@ -272,6 +272,7 @@ func (t *term) step(ctx context.Context, id secretID) {
 	t.problems[now.problem.reason]++
 	if t.tracked[id] = now; err == nil && now == (outcome{}) {
 		delete(t.tracked, id)
+		t.answers.forget(id)
 	}
 }
 
