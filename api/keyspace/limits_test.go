@@ -17,7 +17,7 @@ import (
 
 func TestTxn_BoundsRepeatedScans(t *testing.T) {
 	t.Parallel()
-	n, ctx := startNodes(t, 1)[0], within(t)
+	n, ctx := startNodes(t, 1)[0], t.Context() // under the race detector, the scans can take over a minute
 	n.do(t, put("big", strings.Repeat("x", 1<<20)))
 	count := Op{Read: &Read{Span: Prefix("b"), CountOnly: true}}
 	many := slices.Repeat([]Op{count}, maxExaminedRows/(1<<20/record.RowBytes)+record.FreeScans)
