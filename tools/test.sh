@@ -93,8 +93,8 @@ long_tier() {
 	at_once=2 run -timeout 40m -run "$long" $(packages_of long)
 }
 
-# race_tier runs every test of the given packages under the race detector.
-race_tier() { race -timeout 40m -skip '^TestDemo$' "$@"; }
+# race_tier runs the tests of the given packages under the race detector, except those that must run alone.
+race_tier() { race -timeout 40m -skip "$alone" "$@"; }
 
 seeds_tier() {
 	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run ./client/scenario
@@ -135,6 +135,7 @@ long) long_tier ;;
 race)
 	build_releases
 	race_tier $(go list ./... | grep -vE "$pure|$largest")
+	race -run '^TestKillLeader$' ./chaos/leaders
 	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
 	;;
 race-servers) race_tier ./api/server ./federation ./xds ;;
