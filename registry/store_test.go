@@ -157,7 +157,11 @@ func dump(v *View) string {
 			dumpInstance(&b, i)
 		}
 		for at, p := range pairs(tree.Of(s.policies).KeyValues()) {
-			r := p.(*RouteView)
+			r, ok := p.(*RouteView)
+			if !ok {
+				fmt.Fprintf(&b, "  policy %q %T\n", at, p)
+				continue
+			}
 			fmt.Fprintf(&b, "  route %q %+v %s %+v %s\n", at, r.Key, wire(r.Route), r.Meta, origin(r.Origin))
 		}
 		for name, all := range pairs(tree.Of(s.summaries).KeyValues()) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -237,6 +238,9 @@ func FuzzApply(f *testing.F) {
 		}
 		kv := w.kv.Snapshot()
 		out, err := state.Apply(kv, w.index+1, e)
+		if fault.Is(err, fault.Unsupported) && slices.ContainsFunc(e.Ops, func(op record.Op) bool { return op.Raise != nil && op.Raise.Level > record.FeatureLevel }) {
+			return // the replica must stop, because a later version would apply the entry
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
