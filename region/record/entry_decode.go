@@ -222,7 +222,7 @@ func (c *cursor) txnOp(op *TxnOp) error {
 	case TxnStep:
 		return c.step(op, StepVerb(flags))
 	case TxnNested:
-		op.Txn = &Txn{}
+		op.Txn, op.Previous = &Txn{}, false // it has no flags
 	default:
 		return errUnsupported("a log entry has a transaction with an operation of unknown type %d", op.Type)
 	}
