@@ -107,18 +107,21 @@ func TestTrace_AWriteIsOneTraceAcrossRegions(t *testing.T) {
 				}
 			}
 		}
-		web := &pb.Instance{Service: "web", Id: "a", Address: "10.0.0.1", Port: 80}
-		if _, err := r[0].registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: web}); err != nil {
-			t.Fatal(err)
-		}
-		for _, other := range r[1:] {
-			wait.Until(wait.NoTimeout, 20*time.Millisecond, func() bool {
-				answer, err := other.registry.ListInstances(ctx, &pb.ListInstancesRequest{Service: "web"})
-				if err != nil && status.Code(err) != codes.NotFound { // until it has come
-					t.Fatal(err)
-				}
-				return len(answer.GetInstances()) > 0
-			})
+		// The first instance can also arrive in a snapshot, and the spans of the last may not have ended at shutdown.
+		for i := range 3 {
+			web := &pb.Instance{Service: "web", Id: fmt.Sprint("web-", i), Address: "10.0.0.1", Port: uint32(80 + i)}
+			if _, err := r[0].registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: web}); err != nil {
+				t.Fatal(err)
+			}
+			for _, other := range r[1:] {
+				wait.Until(wait.NoTimeout, 20*time.Millisecond, func() bool {
+					answer, err := other.registry.ListInstances(ctx, &pb.ListInstancesRequest{Service: "web"})
+					if err != nil && status.Code(err) != codes.NotFound { // until it has come
+						t.Fatal(err)
+					}
+					return len(answer.GetInstances()) > i
+				})
+			}
 		}
 	})
 	const registry, config = "supercluster.v1.RegistryService/", "supercluster.v1.ConfigService/"
