@@ -4,6 +4,7 @@
 #   tools/test.sh          every package, except the tests in tools/slow-tests.txt and tools/long-tests.txt
 #   tools/test.sh all      the slow tests, upgrades from each release, and the race detector (see tools/race-tests.txt)
 #   tools/test.sh compile  only builds the releases that `all` needs
+#   tools/test.sh prepare  also compiles what `all` runs under the race detector
 #   tools/test.sh cover    the default and the slow tests, with a report of their coverage
 #
 # long, race, race-servers, race-commands and seeds are parts of `make test-full`; see tools/full.sh.
@@ -67,19 +68,20 @@ packages_of() {
 		sed 's,/[^/]*$,,' | sort -u
 }
 
+raced() { go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev|test)"; }
+compile_race() { with_cgo nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $(raced) >/dev/null; }
+
 slow_tier() {
 	build_releases
-	local raced
-	raced=$(go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev|test)")
 	# The slow tests mostly wait, which leaves time to compile the race build.
-	with_cgo nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $raced >/dev/null &
+	compile_race &
 	# `make test-clients` runs TestScenarios, with every library.
 	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(released|released_[a-z0-9_]+)$" -skip "^TestScenarios$|$alone" ./cmd/supercluster $(packages_of slow)
 	wait
 	at_once=1 run -run "$alone" ./chaos/demo ./chaos/leaders
 	race -run "$(pattern race)" -skip "$slow|$long" ./api/server ./xds ./federation ./cmd/supercluster
 	# By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
-	GORACE="atexit_sleep_ms=0 ${GORACE:-}" race -skip "$slow|$long" ./region $raced
+	GORACE="atexit_sleep_ms=0 ${GORACE:-}" race -skip "$slow|$long" ./region $(raced)
 }
 
 build_next_release() {
@@ -130,6 +132,10 @@ case "${1:-}" in
 '') fast_tier ;;
 all) slow_tier ;;
 compile) build_releases ;;
+prepare)
+	build_releases
+	compile_race
+	;;
 cover) cover_tier ;;
 long) long_tier ;;
 race)
@@ -145,5 +151,5 @@ race-commands)
 	race_tier ./cmd/supercluster
 	;;
 seeds) seeds_tier ;;
-*) echo "usage: tools/test.sh [all|compile|cover|long|race|race-servers|race-commands|seeds]" >&2 && exit 2 ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-commands|seeds]" >&2 && exit 2 ;;
 esac
