@@ -34,6 +34,9 @@ func (c Class) Name() string {
 	return "unknown"
 }
 
+// Places reports whether the channels of a class carry placed records.
+func (c Class) Places() bool { return c == ClassConfig || c == ClassServices }
+
 // FeedKey identifies a record in every region. Tenant and namespace are those of the home; each receiver links them
 // to its own.
 type FeedKey struct {

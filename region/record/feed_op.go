@@ -141,6 +141,8 @@ func appendFeedOp(dst []byte, op *Op) ([]byte, bool) {
 		return binary.AppendUvarint(appendChannelName(dst, op.TrimFeed.RegionID, op.TrimFeed.Channel), op.TrimFeed.Through), true
 	case op.Type == OpWithdraw && op.Withdraw != nil:
 		return appendBytes(appendChannelName(dst, op.Withdraw.RegionID, op.Withdraw.Channel), op.Withdraw.Document), true
+	case op.Type == OpRecall && op.Recall != nil:
+		return appendRecall(dst, op.Recall), true
 	}
 	return dst, false
 }
@@ -226,6 +228,8 @@ func (c *cursor) feedOp(op *Op) (ok bool, err error) {
 		op.TrimFeed = &TrimFeed{RegionID: c.id(), Channel: c.uint32(), Through: c.uint64()}
 	case OpWithdraw:
 		op.Withdraw = &Withdraw{RegionID: c.id(), Channel: c.uint32(), Document: c.bytes()}
+	case OpRecall:
+		op.Recall = c.recallOp()
 	default:
 		return false, nil
 	}
@@ -274,6 +278,8 @@ func (op *Op) Level() uint32 {
 		return op.Txn.level(t)
 	case op.Raise != nil:
 		return max(op.Raise.Level, LevelRaise)
+	case t == OpRecall || op.Place != nil && op.Place.State != 0:
+		return LevelMoves
 	case t >= OpSetQuota:
 		return LevelHardened
 	case op.Place != nil && op.Place.From != [16]byte{}:
@@ -351,6 +357,8 @@ func (op *Op) FeedBytes() int {
 		size = overhead + op.lastWriter().bytes()
 	case op.Withdraw != nil:
 		size = overhead + len(op.Withdraw.Document)
+	case op.Recall != nil:
+		size = overhead + len(op.Recall.Requests)*(MaxRequestID+2*binary.MaxVarintLen64)
 	case op.SetFence != nil:
 		size = overhead + len(op.SetFence.Proof) + len(op.SetFence.Reason)
 	}

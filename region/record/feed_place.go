@@ -109,6 +109,10 @@ type Place struct {
 	Trace     Trace
 	// From is the former home whose records the new one adopts; zero if records stay behind.
 	From [16]byte
+	// State is not zero for a step of a move or a takeover. Such a step is applied only if the record of
+	// the placement that covers Prefix is at Revision.
+	State    PlacementState
+	Revision uint64
 }
 
 func appendPlace(dst []byte, b *Place) []byte {
@@ -117,8 +121,11 @@ func appendPlace(dst []byte, b *Place) []byte {
 	dst = append(append(dst, b.Home[:]...), flag(b.Removed, 1))
 	dst = appendWriter(appendBytes(dst, b.Value), &b.Writer)
 	dst = appendOptionalTrace(dst, &b.Trace)
-	if b.From != [16]byte{} {
+	if b.From != [16]byte{} || b.State != 0 {
 		dst = append(dst, b.From[:]...)
+	}
+	if b.State != 0 {
+		dst = binary.AppendUvarint(append(dst, byte(b.State)), b.Revision)
 	}
 	return dst
 }
@@ -129,8 +136,10 @@ func (c *cursor) placeOp() *Place {
 		Removed: c.uint8() != 0, Value: c.bytes(), Writer: c.writer(), Trace: c.optionalTrace(),
 	}
 	if len(c.b) > 0 {
-		b.From = c.id()
-		c.bad = c.bad || b.From == [16]byte{}
+		if b.From = c.id(); len(c.b) > 0 || b.From == [16]byte{} {
+			b.State, b.Revision = PlacementState(c.uint8()), c.uint64()
+			c.bad = c.bad || !b.State.Has(PlacementTracked)
+		}
 	}
 	return b
 }
@@ -141,6 +150,7 @@ type Placement struct {
 	Home   uint32 // alias
 	Epoch  uint64 // increases with each change of the home
 	From   uint32 // alias of the former home if its records were adopted, else 0
+	State  PlacementState
 }
 
 // FederatedNamespace is a namespace whose records may leave the region: its name between regions, and the homes of
@@ -175,8 +185,11 @@ func DecodeFederatedKey(b []byte) (tenant, namespace uint32, err error) {
 	return binary.BigEndian.Uint32(b[1:]), binary.BigEndian.Uint32(b[5:]), nil
 }
 
-// adoptedFormat is the format of a federated namespace in which each placement has its former home.
-const adoptedFormat = 2
+// In these formats of a federated namespace, each placement also has its former home, or that and its state.
+const (
+	adoptedFormat = 2
+	trackedFormat = 3
+)
 
 // AppendFederated appends the value of a federated namespace's row.
 func AppendFederated(dst []byte, s *FederatedNamespace) []byte {
@@ -184,14 +197,20 @@ func AppendFederated(dst []byte, s *FederatedNamespace) []byte {
 	if slices.ContainsFunc(s.Placements, func(p Placement) bool { return p.From != 0 }) {
 		format = adoptedFormat
 	}
+	if slices.ContainsFunc(s.Placements, func(p Placement) bool { return p.State != 0 }) {
+		format = trackedFormat
+	}
 	dst = appendString(append(append(dst, format), s.Tenant[:]...), s.Namespace)
 	dst = binary.AppendUvarint(dst, uint64(len(s.Placements)))
 	for i := range s.Placements {
 		p := &s.Placements[i]
 		dst = binary.AppendUvarint(appendString(dst, p.Prefix), uint64(p.Home))
 		dst = binary.AppendUvarint(dst, p.Epoch)
-		if format == adoptedFormat {
+		if format >= adoptedFormat {
 			dst = binary.AppendUvarint(dst, uint64(p.From))
+		}
+		if format == trackedFormat {
+			dst = append(dst, byte(p.State))
 		}
 	}
 	return dst
@@ -200,7 +219,7 @@ func AppendFederated(dst []byte, s *FederatedNamespace) []byte {
 // DecodeFederated reads the value of a federated namespace's row.
 func DecodeFederated(b []byte) (s FederatedNamespace, err error) {
 	var c cursor
-	adopted := len(b) > 0 && b[0] == adoptedFormat
+	adopted := len(b) > 0 && (b[0] == adoptedFormat || b[0] == trackedFormat)
 	if adopted {
 		c.b = b[1:]
 	} else if c, err = rowCursor(b, "federated namespace"); err != nil {
@@ -214,6 +233,9 @@ func DecodeFederated(b []byte) (s FederatedNamespace, err error) {
 		s.Placements[i] = Placement{Prefix: c.string(), Home: c.uint32(), Epoch: c.uint64()}
 		if adopted {
 			s.Placements[i].From = c.uint32()
+		}
+		if b[0] == trackedFormat {
+			s.Placements[i].State = PlacementState(c.uint8())
 		}
 	}
 	return s, c.endOf("federated namespace", len(b))

@@ -46,6 +46,9 @@ const (
 	OpRenew       OpType = 29
 	OpCompactKeys OpType = 30
 	OpAdvance     OpType = 31
+
+	// OpRecall remembers the request IDs of former homes. It requires LevelMoves.
+	OpRecall OpType = 32
 )
 
 // Op is one operation of a log entry. Only the field for its Type is set.
@@ -83,6 +86,7 @@ type Op struct {
 	Backfill   *Backfill
 	Import     *Import
 	Replace    *Replace
+	Recall     *Recall
 	SetFence   *SetFence
 	Mint       *Mint
 	TrimFeed   *TrimFeed
@@ -318,7 +322,7 @@ type Result struct {
 	Txn *TxnResult
 	// ID is the numeric id of a created tenant or namespace.
 	ID uint32
-	// Home is the home of the record, with StatusNotHome; zero for a duplicate.
+	// Home is the home of the record, with StatusNotHome; zero for a duplicate, and for a home that moves.
 	Home [16]byte
 }
 

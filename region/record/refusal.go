@@ -42,8 +42,15 @@ func (r *Result) Fault(op *Op) error {
 	} else if r.Detail != "" {
 		text = detailReplacer.Replace(r.Detail)
 	}
-	return fault.New(kind, "%s", text).WithRevision(r.Revision)
+	e := fault.New(kind, "%s", text).WithRevision(r.Revision)
+	if r.Status == StatusNotHome && r.Home == [16]byte{} && !r.Duplicate {
+		e.RetryAfter = MoveRetryNanos
+	}
+	return e
 }
+
+// MoveRetryNanos is the RetryAfter that marks an error of the kind NotHome as the result of a move.
+const MoveRetryNanos = 100e6
 
 // race reports whether a stale operation only lost a race, which is normal for ticks, claims and operations of
 // federation. A stale write belongs to a group that is too old, or to an earlier start of its node, and it is unknown

@@ -351,6 +351,8 @@ func (m *machine) dispatchFeed(op *record.Op, r *record.Result) (bool, error) {
 		return true, m.trimFeed(op.TrimFeed, r)
 	case op.Type == record.OpWithdraw && op.Withdraw != nil:
 		return true, m.withdraw(op.Withdraw, r)
+	case op.Type == record.OpRecall && op.Recall != nil:
+		return true, moves{m}.recall(op, r)
 	}
 	return false, nil
 }

@@ -139,6 +139,9 @@ func (m *machine) planSuperseded(c *shownChange, rec *record.Record) error {
 	if err != nil || bytes.Equal(rec.Value, c.entry.Value) {
 		return err
 	}
+	if p, err := m.placementOf(rec.Key); err != nil || p.State.Has(record.PlacementHandedOver) {
+		return err
+	}
 	return m.planCopy(record.SupersededKey(rec.Key, rec.ModifyRevision), rec)
 }
 

@@ -43,6 +43,9 @@ func (m *machine) exportPlan() error {
 		return nil
 	}
 	rec := record.FeedRecord{Revision: m.plan.revision, Writer: m.plan.writer, Trace: m.plan.trace}
+	if m.plan.request != "" && m.head.Level >= record.LevelMoves && slices.ContainsFunc(exports, func(e export) bool { return !e.key.Regional }) {
+		rec.SetRequest(m.plan.request, m.plan.holds)
+	}
 	for i := range f.channels {
 		if err := m.exportTo(&f.channels[i], exports, rec); err != nil {
 			return err

@@ -40,6 +40,16 @@ func (m *machine) place(op *record.Op, r *record.Result) error {
 	if err != nil {
 		return err
 	}
+	switch {
+	case b.State != 0:
+		return moves{m}.place(op, ns, home, r)
+	case ns == nil || b.Writer.Recovers():
+	case ns.Home(b.Prefix).State != 0 && ns.Home(b.Prefix).Prefix == b.Prefix && ns.Home(b.Prefix).Home == home && !b.Removed:
+		return nil // the record must keep the state of the protocol
+	case b.From == [16]byte{} && slices.ContainsFunc(ns.Placements, func(p record.Placement) bool { return p.State.Has(record.PlacementHeld) }):
+		refuse(r, record.StatusStale, "a home in namespace %q is moving; try again when that has finished", b.Name)
+		return nil
+	}
 	from, err := m.formerHome(ns, b, home, r)
 	if err != nil || r.Status != record.StatusOK {
 		return err
@@ -106,7 +116,7 @@ func withPlacement(ns *record.FederatedNamespace, b *record.Place, home, from ui
 	case found && next.Placements[at].Home == home:
 		return nil, true
 	case found:
-		next.Placements[at].Home, next.Placements[at].From = home, from
+		next.Placements[at].Home, next.Placements[at].From, next.Placements[at].State = home, from, 0
 		next.Placements[at].Epoch++
 	case len(next.Placements) >= record.MaxPlacements:
 		refuse(r, record.StatusTooLarge, "a namespace has %d placements; that is the limit", record.MaxPlacements)

@@ -10,6 +10,7 @@ type plan struct {
 	writer   record.Writer
 	trace    record.Trace
 	request  string
+	holds    bool // the comparisons of the request held
 	changes  []change
 	index    map[record.Key]int // index in changes; only used for many changes
 	removed  int                // records removed by ranges
@@ -70,6 +71,9 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	m.beginPlan(t.Shard, t.Writer, t.Trace, op.RequestID)
 	m.cleared = m.cleared[:0]
 	m.plan.extended, m.meter = t.Extended(), Meter{Reader: m.kv}
+	if ok, err := (moves{m}).admit(op, r); err != nil || !ok {
+		return err
+	}
 	if err := m.prefetchTxn(t); err != nil {
 		return err
 	}
@@ -112,7 +116,7 @@ func (m *machine) runTxn(op *record.Op, r *record.Result) error {
 	}
 	m.txnResults = append(m.txnResults, record.TxnResult{Succeeded: holds, Changed: len(m.plan.changes) > 0 && m.plan.extended, Ops: answers})
 	r.Txn = &m.txnResults[len(m.txnResults)-1]
-	m.answered += m.plan.answered
+	m.answered, m.plan.holds = m.answered+m.plan.answered, holds
 	if err := (retention{m}).uncover(); err != nil {
 		return err
 	}

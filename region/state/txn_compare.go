@@ -68,6 +68,13 @@ func (m *machine) compareOne(c *record.Compare) (bool, error) {
 	if c.Target == record.CompareValue {
 		_, err = record.DecodeVersion(row, &rec)
 	}
+	equality := c.Operator == record.CompareEqual || c.Operator == record.CompareNotEqual
+	if c.Target == record.CompareModifyRevision && equality && c.Key.Scope == record.ScopePlaced && c.Number > 0 && c.Number < v.revision {
+		var had bool
+		if had, err = (moves{m}).hadRevision(c.Key, c.Number); had {
+			rec.ModifyRevision = c.Number
+		}
+	}
 	return c.Holds(&rec), err
 }
 
