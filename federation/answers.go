@@ -107,6 +107,10 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.peers.AnswerAddresses(ctx, peer, payload)
 	case rpc.SecretCopy:
 		return f.answerSecretCopy(peer, payload)
+	case rpc.Move:
+		return f.adopter.Answer(ctx, peer, payload)
+	case rpc.Leave:
+		return nil, f.adopter.AnswerLeave(ctx, peer, payload)
 	case rpc.Forward:
 		return f.answerForward(ctx, peer, payload)
 	default:

@@ -146,7 +146,7 @@ func (f *Federation) makeParts() (err error) {
 		return err
 	}
 	f.admission.Judge = f.fence.Judge
-	f.adopter = adoption.New(adoption.Config{Here: here, Peers: f.peers, Operator: f.operator, Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) }})
+	f.adopter = f.newAdopter()
 	if f.uplinks, err = imports.New(imports.Config{
 		Here: here, Peers: f.peers, Ages: f.progress.Ages, Judge: f.checkHead, Handover: f.adopter.Handover,
 		NewLink: func(c link.LinkConfig) (*link.Link, error) { return f.endpoint.NewLink(c) },
@@ -227,15 +227,3 @@ const MethodAges = progress.MethodAges
 
 // MethodReach is the method of the node channel by which the leader sends the reachability of other regions to the other nodes.
 const MethodReach = reach.MethodReach
-
-// Adopter returns the part that takes over the names of a lost home; nil for a nil Federation.
-func (f *Federation) Adopter() *adoption.Adopter {
-	if f == nil {
-		return nil
-	}
-	return f.adopter
-}
-
-func (f *Federation) operator(region [16]byte, principal string) bool {
-	return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal})
-}

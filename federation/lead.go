@@ -9,7 +9,6 @@ import (
 	"supercluster/federation/channels"
 	"supercluster/federation/placement"
 	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 )
 
 // lead runs term each time this node becomes the leader, until ctx ends.
@@ -61,6 +60,7 @@ func (f *Federation) duties(ctx context.Context) error {
 	said := ""
 	sums := channels.NewSummaries(f.here, f.cfg.View)
 	deletions := placement.NewDeletions(f.placements, f.Age)
+	moves := &movePace{f: f}
 	for {
 		err := f.duty(ctx)
 		if err == nil {
@@ -77,7 +77,7 @@ func (f *Federation) duties(ctx context.Context) error {
 		case err == nil:
 			said = ""
 		}
-		if !lifecycle.Sleep(ctx, f.here.Tuning.DutyEvery) {
+		if !moves.pause(ctx) {
 			return nil
 		}
 	}

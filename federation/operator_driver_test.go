@@ -90,7 +90,7 @@ func (d *worldDriver) Do(a operator.Action) (operator.Result, error) {
 		d.applyPartitions()
 	default:
 		err := d.administer(s, a)
-		return operator.Result{Err: err, Uncertain: a.Verb == operator.Adopt && fault.Is(err, fault.Deadline)}, nil
+		return operator.Result{Err: err, Uncertain: (a.Verb == operator.Adopt || a.Verb >= operator.MoveHome) && fault.Is(err, fault.Deadline)}, nil
 	}
 	return operator.Result{}, nil
 }
@@ -112,6 +112,10 @@ func (d *worldDriver) administer(s *site, a operator.Action) (err error) {
 	switch a.Verb {
 	case operator.Adopt:
 		_, err = s.fed().Adopter().Adopt(ctx, adoption.Order{Space: defaultSpace, Prefix: a.Name, Home: d.sites[a.Peer].id, Force: a.Force, Writer: w})
+	case operator.MoveHome:
+		err = s.tryMove(adoption.MoveOrder{Prefix: a.Name, To: d.sites[a.Peer].id}, 6*time.Second)
+	case operator.TakeOver:
+		err = s.tryTakeOver(d.sites[a.Peer], a.Force, 10*time.Second)
 	case operator.Remove:
 		err = admin.RemovePeer(ctx, a.Peer, w)
 	case operator.Invite:

@@ -15,6 +15,7 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 	for _, source := range []problemSource{
 		f.healer.Problems,
 		f.adopter.Problems,
+		f.adopter.MoveProblems,
 		cloneProblem,
 		f.sharedNameProblems,
 		f.placements.DisagreementProblems,

@@ -16,9 +16,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
 	"supercluster/internal/fault"
+	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
-	"supercluster/registry/compat"
 )
 
 // Wish is what a caller wants to become of a call that another region would answer.
@@ -63,6 +63,9 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 		return nil, nil
 	}
 	p, ok := placedOf(c.Request)
+	if ok && p.write == nil && !p.regional && c.Forwarded() && consistencyOf(p.read) != pb.Consistency_CONSISTENCY_HOME {
+		return &Away{federation.Home{Here: true}, p}, nil // the origin takes this region for the home: see Confirm
+	}
 	if !ok || p.write == nil && consistencyOf(p.read) != pb.Consistency_CONSISTENCY_HOME {
 		return nil, nil
 	}
@@ -70,10 +73,18 @@ func (f *Forwards) Elsewhere(ctx context.Context, c Call) (tried *Away, err erro
 	if err := p.authorize(c.Caller, f.cfg.Views.View()); err != nil {
 		return nil, err
 	}
-	if homes := f.homesOfList(&p); len(homes) > 1 && f.records.reads.tracker != nil {
-		return nil, f.catchUpWith(ctx, &c, &p, homes)
+	if p.prefix && f.records.reads.tracker != nil {
+		if several, err := f.prepareList(ctx, c, p); several || err != nil {
+			return nil, err
+		}
 	}
 	home, err := f.homeOf(&p)
+	if home.State.Has(record.PlacementHeld) {
+		return nil, errMoving(&p)
+	}
+	if err == nil && home.Here && home.Epoch > 0 && p.write == nil {
+		return &Away{home, p}, nil // for Confirm
+	}
 	if err != nil || home.Here {
 		return nil, err
 	}
@@ -162,7 +173,7 @@ func (f *Forwards) homeOf(p *placed) (federation.Home, error) {
 // Redirect answers a call that failed here by asking the region that can answer it, if that is another one.
 func (f *Forwards) Redirect(ctx context.Context, c Call, tried *Away, err error) (any, error) {
 	away := tried
-	if errors.As(err, &away) || away != nil && f.clearedNothing(ctx, away, err) {
+	if errors.As(err, &away) || away != nil && !away.home.Here && f.clearedNothing(ctx, away, err) {
 		return f.forward(ctx, &c, &away.placed, away.home)
 	}
 	p, ok := placedOf(c.Request)
@@ -282,55 +293,6 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	}
 	called(resp, ns.Tenant)
 	return resp, nil
-}
-
-// explainOlder replaces the errors with which a home on an older release rejects a call.
-func explainOlder(err error, home federation.Home, call *federation.ForwardedCall, guarded bool) error {
-	e, ok := fault.As(err)
-	switch {
-	case !ok:
-		return err
-	case e.Kind == fault.Unsupported && strings.HasPrefix(e.Message, "there is no method "):
-		return fault.Wrap(fault.Unsupported, err, "region %q runs a version that does not support this call", home.Name).
-			WithHint("upgrade that region, or use a kind-specific command such as `config put`")
-	case e.Kind == fault.Unsupported && strings.HasSuffix(e.Message, " is not forwarded"): // it does not know the kind
-		return fault.Wrap(fault.Unsupported, err, "the home, region %q, runs a version that does not support this kind of resource", home.Name).
-			WithHint("upgrade that region first")
-	case guarded && e.Field == "route.hosts":
-		return fault.Wrap(fault.Unsupported, err, "region %q runs a version that supports only the route fields hosts, prefix, service and port", home.Name).
-			WithHint("upgrade that region first")
-	case call.Role == access.RoleAnonymous.String() && strings.Contains(e.Message, ": role anonymous may not "):
-		return fault.Wrap(fault.Unsupported, err, "region %q runs a version that cannot limit this call to the permissions of %q; nothing was changed", home.Name, call.Principal).
-			WithHint("upgrade that region, or send the request directly to one of its servers")
-	}
-	return err
-}
-
-// guardRoutes has a home that does not know all of a route refuse it, where it would store one that takes more requests than are meant.
-func guardRoutes(request proto.Message) bool {
-	var at **pb.Route
-	switch r := request.(type) {
-	case *pb.PutRouteRequest:
-		at = &r.Route
-	case *pb.PutResourceRequest:
-		if in, ok := r.GetResource().GetValue().(*pb.Resource_Route); ok {
-			at = &in.Route
-		}
-		if in, ok := r.GetResource().GetValue().(*pb.Resource_Gateway); ok {
-			plain := in.Gateway
-			in.Gateway = compat.Guard(plain)
-			return in.Gateway != plain
-		}
-		if in, ok := r.GetResource().GetValue().(*pb.Resource_Access); ok {
-			in.Access = compat.Guard(in.Access)
-		}
-	}
-	if at == nil {
-		return false
-	}
-	plain := *at
-	*at = registry.GuardRoute(plain)
-	return *at != plain
 }
 
 // exactlyOnce gives a write what makes it safe to send again: its request id, one of its own if the client brought none,

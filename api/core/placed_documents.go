@@ -48,6 +48,7 @@ func (f *Forwards) HomeOfItem(x registry.Item) (federation.Home, error) {
 	}
 	home, err := f.cfg.Homes.FreshHome(tenant, namespace, x.Name)
 	if home.Here {
+		here.State = home.State
 		home = here
 	}
 	return home, err
@@ -84,6 +85,8 @@ func (f *Forwards) CheckAtHome(ctx context.Context, c Call, home federation.Home
 	}
 	p := &placed{tenant: &items[0].Tenant, namespace: &items[0].Namespace, name: items[0].Name, items: items}
 	switch {
+	case c.Forwarded() && home.State != 0:
+		return nil, errMoving(p)
 	case c.Forwarded():
 		return nil, notHome(p, home, placementsDiffer)
 	case !home.Known:

@@ -940,6 +940,31 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/adopt-region:
+        post:
+            tags:
+                - MoveService
+            description: AdoptRegion makes this region the home of all placements of a lost region.
+            operationId: MoveService_AdoptRegion
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/AdoptRegionRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/AdoptRegionResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/channels:
         get:
             tags:
@@ -1098,6 +1123,31 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/ListLinksResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/federation/move:
+        post:
+            tags:
+                - MoveService
+            description: MoveHome gives a placement to another region without losing a write. Any region can be called.
+            operationId: MoveService_MoveHome
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/MoveHomeRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/MoveHomeResponse'
                 default:
                     description: Default error response
                     content:
@@ -1380,6 +1430,31 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/retire:
+        post:
+            tags:
+                - MoveService
+            description: RetireRegion moves all homes of this region to another, and has every peer remove this region.
+            operationId: MoveService_RetireRegion
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/RetireRegionRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/RetireRegionResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/superseded:
         get:
             tags:
@@ -1407,6 +1482,11 @@ paths:
                   description: The `next_page_token` of the previous response.
                   schema:
                     type: string
+                - name: deletions
+                  in: query
+                  description: Also lists deletions. A client that sets this must look at `deleted`.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -6020,6 +6100,23 @@ components:
                 replaced_replica:
                     type: string
                     description: The replica ID of the replaced node.
+        AdoptRegionRequest:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The name or ID of the lost region.
+                force:
+                    type: boolean
+                    description: Proceeds without a majority of the regions, or with a partial copy.
+                dry_run:
+                    type: boolean
+                    description: Runs the checks and changes nothing.
+        AdoptRegionResponse:
+            type: object
+            properties:
+                progress:
+                    $ref: '#/components/schemas/MoveProgress'
         AdoptRequest:
             type: object
             properties:
@@ -12287,6 +12384,77 @@ components:
                          feature level 6.
                          Default: `false`.
             description: Request mirroring. The proxy sends copies of requests to a service and discards its responses.
+        MoveHomeRequest:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                prefix:
+                    type: string
+                    description: The prefix of the names. Empty for all names that no longer prefix covers.
+                to:
+                    type: string
+                    description: The name or ID of the new home.
+                dry_run:
+                    type: boolean
+                    description: Runs the checks and changes nothing.
+                id:
+                    type: string
+                    description: The `id` of the placement in the previous response. The call then only waits for that move.
+        MoveHomeResponse:
+            type: object
+            properties:
+                progress:
+                    $ref: '#/components/schemas/MoveProgress'
+        MoveProgress:
+            type: object
+            properties:
+                done:
+                    type: boolean
+                waiting:
+                    type: string
+                    description: What the operation is waiting for, unless it is done.
+                placements:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MovedPlacement'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                remaining:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RecordCount'
+                    description: |-
+                        For a retirement, the records that exist only in this region. For a takeover, the copies of the lost
+                         region's secrets, which the caller adopts with SecretService.PutSecret.
+                requires_force:
+                    type: boolean
+                    description: Set in a dry run if the operation requires `force`.
+            description: MoveProgress is the state of a move, a takeover or a retirement, or of its dry run.
+        MovedPlacement:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                prefix:
+                    type: string
+                from:
+                    type: string
+                    description: The names of the former and the new home.
+                to:
+                    type: string
+                records:
+                    type: string
+                    description: The number of records. It is set in a dry run, and when the operation is done.
+                id:
+                    type: string
+                    description: Identifies the change of the home, once it has begun.
         Namespace:
             type: object
             properties:
@@ -13507,6 +13675,18 @@ components:
                 deleted:
                     type: boolean
             description: RecordChange names a record that was written or deleted.
+        RecordCount:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: Both are empty for records of the whole region.
+                namespace:
+                    type: string
+                kind:
+                    type: string
+                count:
+                    type: string
         RecoveredIncarnation:
             type: object
             properties:
@@ -14160,6 +14340,26 @@ components:
                         One of `peer-removed`, `tenant-unlinked`, `home-changed`, `not-selected`, `not-exported` and
                          `lost`.
             description: Retained is a record that stays in force without updates from its home.
+        RetireRegionRequest:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The name or ID of this region, which guards against a call to the wrong one.
+                to:
+                    type: string
+                    description: The name or ID of the new home.
+                force:
+                    type: boolean
+                    description: Proceeds although keys or secrets exist only in this region.
+                dry_run:
+                    type: boolean
+                    description: Runs the checks and changes nothing.
+        RetireRegionResponse:
+            type: object
+            properties:
+                progress:
+                    $ref: '#/components/schemas/MoveProgress'
         Retry:
             type: object
             properties:
@@ -16021,6 +16221,9 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Resource'
                     description: The record in effect. Absent if no record has this name.
+                deleted:
+                    type: boolean
+                    description: Set if the former home had deleted the record. `kept` is absent then.
             description: Superseded pairs a record of a former home with the record that is in effect.
         TLSCertificate:
             type: object
@@ -17732,6 +17935,10 @@ tags:
          is safe to repeat.
     - name: MeshCAService
       description: MeshCAService shows and rotates the workload CA of the region. It never returns a key.
+    - name: MoveService
+      description: |-
+        MoveService changes homes in all regions at once. Each call works for a few seconds at most. Repeat it
+         until `progress.done` is set.
     - name: ProxyService
       description: ProxyService reports on xDS clients and provides their bootstrap settings.
     - name: QuotaService

@@ -121,6 +121,10 @@ func (c *documentCheck) remote() ([]*remoteItems, error) {
 
 // atHomes has other regions validate the items that they would write.
 func (c *documentCheck) atHomes(ctx context.Context) error {
+	return core.AfterMove(ctx, func() error { return c.askHomes(ctx) })
+}
+
+func (c *documentCheck) askHomes(ctx context.Context) error {
 	groups, err := c.remote()
 	if err != nil {
 		return err
@@ -131,7 +135,7 @@ func (c *documentCheck) atHomes(ctx context.Context) error {
 			items[n] = c.items[i]
 		}
 		results, err := c.api.core.Forwards.CheckAtHome(ctx, *core.CallFrom(ctx), g.home, items, c.atOnce)
-		if fault.KindOf(err).Retryable() {
+		if fault.KindOf(err).Retryable() || core.IsMoving(err) {
 			return err
 		}
 		for n, i := range g.indexes {

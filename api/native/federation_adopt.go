@@ -7,6 +7,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/move"
 	"supercluster/federation/adoption"
 	"supercluster/federation/placement"
 	"supercluster/internal/fault"
@@ -85,8 +86,11 @@ func (a adoptionService) ListSuperseded(ctx context.Context, req *pb.ListSuperse
 		return resourceService{api: a.api}.answer(v, ref, rec)
 	}
 	for i := range all {
-		one := &pb.Superseded{Region: all[i].Region}
-		if one.Kept, err = show(&all[i].Kept); err == nil && all[i].Current != nil {
+		one := &pb.Superseded{Region: all[i].Region, Deleted: all[i].Kept.Deleted}
+		if !one.GetDeleted() {
+			one.Kept, err = show(&all[i].Kept)
+		}
+		if err == nil && all[i].Current != nil {
 			one.Current, err = show(all[i].Current)
 		}
 		if err != nil {
@@ -105,7 +109,7 @@ func (a adoptionService) supersededPage(space adoption.Space, req *pb.ListSupers
 		return nil, nil, err
 	}
 	before := p.revision
-	all, total, err := a.api.cfg.Adopter.SupersededAfter(space, req.GetPrefix(), before)
+	all, total, err := a.api.cfg.Adopter.SupersededChanges(space, req.GetPrefix(), before, req.GetDeletions())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -126,6 +130,17 @@ func (a adoptionService) DiscardSuperseded(ctx context.Context, req *pb.DiscardS
 	}
 	n, err := a.api.cfg.Adopter.Discard(ctx, space, req.GetPrefix(), a.writer(ctx))
 	return &pb.DiscardSupersededResponse{Discarded: n}, err
+}
+
+func (api *API) moveService() *move.Service {
+	f := federationService{api: api}
+	return &move.Service{
+		Adopter: api.cfg.Adopter, AskLeader: api.askLeader, Region: f.regionNamed, Namespace: adoptionService{api: api}.begin,
+		Decide: func(ctx context.Context, r access.Request) error {
+			_, _, err := f.begin(ctx, r)
+			return err
+		},
+	}
 }
 
 type retentionService struct {

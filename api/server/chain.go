@@ -96,8 +96,13 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		c.tried, err = s.core.Forwards.Elsewhere(ctx, c.shared)
 		return err
 	}, nil)
+	if c.tried != nil {
+		err = s.core.Forwards.Confirm(c.tried, err)
+	}
 	if err != nil && s.cfg.Homes != nil && !c.row.etcd {
-		resp, err = s.core.Forwards.Redirect(ctx, c.shared, c.tried, err)
+		if resp, err = s.core.Forwards.Redirect(ctx, c.shared, c.tried, err); fault.Is(err, fault.NotHome) {
+			resp, err = s.core.Forwards.FollowMove(ctx, c.shared, err, func() (any, error) { return u.repeat(ctx, c) })
+		}
 	}
 	if err == nil && c.row.Verb == access.VerbReveal {
 		if err := s.auditReveal(ctx, c, resp); err != nil {
@@ -113,6 +118,14 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		}
 	}
 	return resp, err
+}
+
+// repeat runs the handler again with the request that handle has decoded and checked.
+func (u *unaryMethod) repeat(ctx context.Context, c *call) (any, error) {
+	return u.call(u.impl, ctx, func(req any) error {
+		proto.Merge(req.(proto.Message), c.shared.Request.(proto.Message))
+		return nil
+	}, nil)
 }
 
 // admit authenticates and authorizes a call and charges its quota, before the request is decoded.

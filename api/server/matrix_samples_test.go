@@ -201,6 +201,9 @@ var samples = []sample{
 	{"RetentionService/ListRetained", `{` + inTenant + `}`, "list placement"},
 	{"RetentionService/DiscardRetained", `{` + inTenant + `}`, "delete placement"},
 	{"AdoptionService/Adopt", `{"placement":{` + inTenant + `,"home":"dc1"}}`, "put placement"},
+	{"MoveService/MoveHome", `{` + inTenant + `,"to":"dc1"}`, "put placement"},
+	{"MoveService/AdoptRegion", `{"region":"dc9"}`, "admin region"},
+	{"MoveService/RetireRegion", `{"region":"dc9","to":"dc2"}`, "admin region"},
 	{"AdoptionService/ListSuperseded", `{` + inTenant + `}`, "list placement"},
 	{"AdoptionService/DiscardSuperseded", `{` + inTenant + `}`, "delete placement"},
 

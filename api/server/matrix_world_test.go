@@ -18,6 +18,7 @@ import (
 	"supercluster/api/secrets"
 	"supercluster/federation/adoption"
 	"supercluster/federation/local"
+	"supercluster/federation/peering"
 	"supercluster/limits"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -55,7 +56,7 @@ func newWorld(t *testing.T) *world {
 		Region: auditedRegion{h.region, log}, Views: h.views, Audit: Audit{Log: log}, Principal: tokens.Or(nobody), RegionName: "dc1", Node: "n1",
 		Proxies: bothTenants{}, Rollouts: bothTenants{}, Heartbeats: unknownSecond{},
 		Federation:  placedTenants{&fakeFederation{node: "n1"}},
-		Adopter:     adoption.New(adoption.Config{Here: &local.Region{Store: pinnedRegion{r: h.region}}}),
+		Adopter:     adoption.New(adoption.Config{Here: &local.Region{Store: pinnedRegion{r: h.region}}, Peers: peering.New(peering.Config{Here: &local.Region{}})}),
 		SecretParts: secrets.Parts{Store: store.New(h.region, h.views, &clearKeys{})},
 		Metrics:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, shopMarker, rivalMarker) }),
 		Limits:      Limits{Limits: core.Limits{OpenRate: 1e6}}, ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/internal/move"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/federation/placement"
+	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
@@ -33,6 +35,14 @@ type Config struct {
 	Age func(region [16]byte) (time.Duration, bool)
 	// Operator reports whether an operator of another region is one here, too.
 	Operator func(region [16]byte, principal string) bool
+	// TenantOperator is Operator for one tenant of this region. If it is set, it takes precedence.
+	TenantOperator func(region [16]byte, principal string, tenant uint32) bool
+
+	// Moves, takeovers and retirements also need the time since any channel of a region was confirmed, calls
+	// to peers, and whether a peer rejects the connections of this region.
+	Silence func(region [16]byte) (time.Duration, bool)
+	Ask     func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error)
+	Rejects func(region [16]byte) bool
 }
 
 // Adopter carries out adoptions.
@@ -40,16 +50,28 @@ type Adopter struct {
 	cfg Config
 	// idle is the system revision at which Duty last found nothing to do or to wait for.
 	idle uint64
-	// swept has the times of the adoptions under which Duty has found no own records left.
-	swept map[int64]bool
+	// swept has the time of the adoption under which Duty has found no own records left in a placement.
+	swept map[placementID]int64
+	// since has the times at which Duty began to wait for moves and takeovers.
+	since map[move.Attempt]time.Time
+	// hurry is set if the last call of Duty left work for which writers may be waiting.
+	hurry   bool
+	started time.Time
 	// nextPrune is the earliest time at which Duty looks at the dropped copies again.
 	nextPrune time.Time
 	handovers handovers
 }
 
+type placementID struct {
+	Space
+	prefix string
+}
+
 // New returns the Adopter of this region.
 func New(cfg Config) *Adopter {
-	return &Adopter{cfg: cfg, swept: map[int64]bool{}, handovers: handovers{last: map[[16]byte]handover{}}}
+	return &Adopter{
+		cfg: cfg, swept: map[placementID]int64{}, since: map[move.Attempt]time.Time{}, started: time.Now(), handovers: handovers{last: map[[16]byte]handover{}},
+	}
 }
 
 // Order asks for the names with a prefix to get a new home.

@@ -27,7 +27,7 @@ func (s *space) current(prefix string) *pb.StoredAdoption {
 
 // stepsTo returns the history of an adoption that this region starts.
 func (s *space) stepsTo(c *claim) ([]*pb.AdoptionStep, error) {
-	home, from, before := s.id(c.home), s.id(c.from), s.current(c.prefix)
+	home, from, before := s.id(c.home), s.id(c.from), s.history(c.prefix)
 	steps := slices.Clone(before.GetSteps())
 	if before != nil && len(steps) == 0 { // adopted by a release without steps
 		steps = append(steps, &pb.AdoptionStep{From: before.GetFrom(), Home: from[:], Time: before.GetTime(), Principal: before.GetPrincipal()})
@@ -69,6 +69,8 @@ func (s *space) succeeds(c *claim) bool {
 	switch {
 	case home == c.home || hasStep(current, c.stored.GetTime()):
 		return false
+	case ordered(c.stored) || ordered(current):
+		return s.replaces(c) || s.followedBy(home, c) != nil
 	case home == c.from:
 		return !s.overtaken(c)
 	case s.find(home, c.home, c.prefix) != nil: // the home has given way, as after two concurrent adoptions
@@ -87,14 +89,25 @@ func (s *space) followedBy(region uint32, c *claim) *claim {
 }
 
 // authorized reports whether this region may follow a claim: one of its operators has ordered it, or
-// the home has followed it, or a region to which one of its operators had moved the names has.
+// the home has followed it, or a region has to which the home or one of its operators had given the names.
 func (a *Adopter) authorized(s *space, c *claim) bool {
 	home := s.Home(c.prefix).Home
-	if s.find(home, c.home, c.prefix) != nil || a.cfg.Operator(s.id(c.by), c.stored.GetPrincipal()) {
+	if s.find(home, c.home, c.prefix) != nil || a.operator(s, c.by, c.stored.GetPrincipal()) {
+		return true
+	}
+	if release := s.governing(home, c.prefix).release(); hasStep(c.stored, release.GetTime()) && s.followedBy(s.aliasOf(release.GetHome()), c) != nil {
 		return true
 	}
 	// The claimant could invent its history, so the step counts only as the region in between signed it.
 	between := s.alias(hex.EncodeToString(stepFrom(c.stored, s.id(home)).GetHome()))
 	theirs := s.followedBy(between, c)
-	return theirs != nil && a.cfg.Operator(s.id(between), stepFrom(theirs.stored, s.id(home)).GetPrincipal())
+	return theirs != nil && a.operator(s, between, stepFrom(theirs.stored, s.id(home)).GetPrincipal())
+}
+
+// operator reports whether an operator of a peer may change the homes of a namespace here.
+func (a *Adopter) operator(s *space, peer uint32, principal string) bool {
+	if a.cfg.TenantOperator != nil {
+		return a.cfg.TenantOperator(s.id(peer), principal, s.Space.Tenant)
+	}
+	return a.cfg.Operator(s.id(peer), principal)
 }

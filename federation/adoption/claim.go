@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -22,20 +23,39 @@ type space struct {
 	*record.FederatedNamespace
 	rows    state.Reader
 	regions []record.Region
-	claims  []claim
+	level   uint32
+	// placed has the placement records of all regions, and claims those that are adoptions.
+	placed map[placedBy]*claim
+	claims []claim
+	// tracked are the prefixes that have taken part in a move or a takeover in any region. unknown are the
+	// records of those for which this region has no placement.
+	tracked map[string]bool
+	unknown []*claim
 }
 
-func (s *space) id(alias uint32) [16]byte { return s.regions[alias-1].ID }
+type placedBy struct {
+	region uint32
+	prefix string
+}
+
+// id returns zero for the alias 0.
+func (s *space) id(alias uint32) (id [16]byte) {
+	if alias > 0 {
+		id = s.regions[alias-1].ID
+	}
+	return id
+}
 
 // alias returns 0 for a region that is not known.
 func (s *space) alias(id string) uint32 {
 	return uint32(1 + slices.IndexFunc(s.regions, func(g record.Region) bool { return hex.EncodeToString(g.ID[:]) == id }))
 }
 
-// claim is an adopted placement in the records of a region. Regions are aliases.
+// claim is a placement in the records of a region. Regions are aliases.
 type claim struct {
 	by, home, from uint32
-	prefix         string
+	prefix, tenant string
+	revision       uint64 // of the record
 	stored         *pb.StoredAdoption
 	// arrived: the region has announced that its channels have all records, and this region has imported that far.
 	arrived bool
@@ -63,7 +83,10 @@ func readSpace(r state.Reader, in Space) (*space, error) {
 	if err != nil || !found {
 		return nil, err
 	}
-	s := &space{Space: in, FederatedNamespace: ns, rows: r}
+	s := &space{Space: in, FederatedNamespace: ns, rows: r, placed: map[placedBy]*claim{}, tracked: map[string]bool{}}
+	if s.level, err = state.AppliedLevel(r); err != nil {
+		return nil, err
+	}
 	if s.regions, err = state.Regions(r); err != nil {
 		return nil, err
 	}
@@ -84,12 +107,20 @@ func (s *space) readClaims(r state.Reader, by uint32, tenant [16]byte) error {
 	known := proto.UnmarshalOptions{DiscardUnknown: true}
 	for i := 0; err == nil && i < len(all.Records); i++ {
 		rec, p, stored := &all.Records[i], &pb.Placement{}, &pb.StoredAdoption{}
-		if known.Unmarshal(rec.Value, p) != nil || known.Unmarshal(rec.Value, stored) != nil || len(stored.GetFrom()) == 0 {
+		if known.Unmarshal(rec.Value, p) != nil || known.Unmarshal(rec.Value, stored) != nil {
 			continue
 		}
-		c := claim{by: by, home: s.alias(p.GetHome()), from: s.alias(hex.EncodeToString(stored.GetFrom())), prefix: rec.Key.Name[len(front):], stored: stored}
-		c.arrived, err = s.arrived(r, &c)
-		s.claims = append(s.claims, c)
+		c := claim{by: by, home: s.alias(p.GetHome()), from: s.aliasOf(stored.GetFrom()), prefix: rec.Key.Name[len(front):], stored: stored}
+		c.tenant, c.revision, s.placed[placedBy{by, c.prefix}] = p.GetTenant(), rec.ModifyRevision, &c
+		if len(stored.GetFrom()) > 0 {
+			c.arrived, err = s.arrived(r, &c)
+			s.claims = append(s.claims, c)
+		}
+		if stored.GetMove() != nil {
+			if s.tracked[c.prefix] = true; s.Home(c.prefix).Prefix != c.prefix {
+				s.unknown = append(s.unknown, &c)
+			}
+		}
 	}
 	return err
 }
@@ -102,22 +133,26 @@ func (s *space) arrived(r state.Reader, c *claim) (bool, error) {
 	return state.ImportedThrough(r, c.by, c.stored.GetIncarnation(), c.stored.GetSequences())
 }
 
-// place returns the operation that makes a claim this region's placement. Its record is a Placement followed by a StoredAdoption, which versions
-// without adoption skip as unknown fields.
-func (s *space) place(c *claim, w record.Writer) (record.Op, error) {
-	ns, home, from := s.FederatedNamespace, s.id(c.home), s.id(c.from)
-	stored := proto.CloneOf(c.stored)
-	stored.From = from[:]
-	value, err := proto.Marshal(&pb.Placement{Namespace: ns.Namespace, Prefix: c.prefix, Home: hex.EncodeToString(home[:])})
-	if err == nil && c.home == state.AliasSelf && c.by == 0 { // a new adoption, not the announcement of one
-		stored.Steps, err = s.stepsTo(c)
+// place returns the operation that makes a claim this region's placement.
+func (s *space) place(c *claim, w record.Writer) (_ record.Op, err error) {
+	next, p := *c, record.Placement{Home: c.home, From: c.from}
+	next.stored = proto.CloneOf(c.stored)
+	if from := s.id(c.from); c.from != 0 {
+		next.stored.From = from[:]
 	}
-	if err == nil {
-		value, err = proto.MarshalOptions{}.MarshalAppend(value, stored)
+	if c.home == state.AliasSelf && c.by == 0 { // a new adoption, not the announcement of one
+		if next.stored.Steps, err = s.stepsTo(c); err != nil {
+			return record.Op{}, err
+		}
 	}
-	return record.Op{Type: record.OpPlace, Place: &record.Place{
-		Tenant: s.Space.Tenant, Namespace: s.Space.Namespace, UID: ns.Tenant, Name: ns.Namespace, Prefix: c.prefix, Home: home, From: from, Value: value, Writer: w,
-	}}, err
+	m, handedOver, err := s.stateAfter(&next)
+	if err != nil {
+		return record.Op{}, err
+	}
+	if next.stored.Move = m; handedOver {
+		p.State = record.PlacementHandedOver
+	}
+	return s.store(c.prefix, p, next.stored, w)
 }
 
 // settled reports whether no backfill or remap is under way.
@@ -136,11 +171,16 @@ func (in Space) records(kind record.Kind, scope uint32, prefix string) record.Ra
 	return record.Range{Shard: record.ShardData, Tenant: in.Tenant, Namespace: in.Namespace, Kind: kind, Scope: scope, From: prefix, To: record.PrefixEnd(prefix)}
 }
 
+// covers reports whether the placement of a prefix governs a name, or would if it existed.
+func (s *space) covers(prefix, name string) bool {
+	return strings.HasPrefix(name, prefix) && len(s.Home(name).Prefix) <= len(prefix)
+}
+
 // each calls fn with the records that the placement of a prefix governs, without their values.
 func (s *space) each(r state.Reader, prefix string, fn func(*record.Record)) error {
 	for _, kind := range record.PlacedKinds() {
 		if err := state.EachHead(r, s.records(kind, record.ScopePlaced, prefix), func(rec *record.Record) error {
-			if s.Home(rec.Key.Name).Prefix == prefix {
+			if s.covers(prefix, rec.Key.Name) {
 				fn(rec)
 			}
 			return nil

@@ -40,17 +40,23 @@ func (a *Adopter) propose(ctx context.Context, op record.Op) error {
 
 // write commits changes in transactions of bounded size.
 func (a *Adopter) write(ctx context.Context, ops []record.TxnOp, w record.Writer) error {
+	for _, op := range transactions(ops, w) {
+		if _, err := a.cfg.Here.Propose(ctx, op); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func transactions(ops []record.TxnOp, w record.Writer) (all []record.Op) {
 	for len(ops) > 0 {
 		n := 0
 		for size := 0; n < min(len(ops), txnRecords) && size < txnBytes; n++ {
 			size += len(ops[n].Value) + len(ops[n].Key.Name)
 		}
-		if _, err := a.cfg.Here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData, Then: ops[:n], Writer: w}}); err != nil {
-			return err
-		}
-		ops = ops[n:]
+		all, ops = append(all, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData, Then: ops[:n], Writer: w}}), ops[n:]
 	}
-	return nil
+	return all
 }
 
 // notAdopted returns puts for the records of the former home that the adopter may not have had.
@@ -62,6 +68,9 @@ func (s *space) notAdopted(r state.Reader, p *record.Place) (puts []record.TxnOp
 	remote, linked, err := state.LinkedTenant(r, from, p.Tenant)
 	if err != nil || !linked || s.id(from) != p.From || proto.Unmarshal(p.Value, adoption) != nil {
 		return nil, err
+	}
+	if step := stepFrom(adoption, p.From); step.GetKind() == pb.AdoptionStep_KIND_MOVE && step.GetTime() > s.current(p.Prefix).GetTime() {
+		return nil, nil
 	}
 	governing := s.Home(p.Prefix).Prefix
 	seen, adopted := map[record.Key]bool{}, stepFrom(adoption, p.From).GetAdopted()
@@ -112,6 +121,13 @@ func (a *Adopter) eachDropped(r state.Reader, in Space, prefix string, visit fun
 	return state.EachHead(r, in.records(record.KindDropped, record.ScopeRegion, prefix), func(head *record.Record) (err error) {
 		if regions == nil {
 			regions, err = state.Regions(r)
+		}
+		if original, by, ok := deletionOf(head.Key); ok && by > 0 && int(by) <= len(regions) {
+			lost, err := undone(r, original, a.cfg.Peers.Name(regions[by-1].ID))
+			if err == nil {
+				visit(head.Key, lost)
+			}
+			return err
 		}
 		d, ok := record.DroppedOf(head.Key)
 		if err != nil || !ok || d.Alias == 0 || int(d.Alias) > len(regions) || !slices.Contains(record.PlacedKinds(), d.Record.Kind) {

@@ -16,6 +16,8 @@ type round struct {
 	ops []record.Op
 	// waits: something is under way that does not move the system revision.
 	waits bool
+	// tracked is set if a placement of the namespace has moved.
+	tracked bool
 }
 
 // Duty announces adoptions that have ended here, follows those of other regions, and sets aside what this region has left under them.
@@ -32,6 +34,7 @@ func (a *Adopter) Duty(ctx context.Context) error {
 		})
 	})
 	busy := false
+	a.hurry = false
 	for _, in := range spaces {
 		d := round{Adopter: a}
 		failed := a.read(in, d.plan)
@@ -39,16 +42,22 @@ func (a *Adopter) Duty(ctx context.Context) error {
 			failed = a.propose(ctx, d.ops[i])
 		}
 		err, busy = errors.Join(err, failed), busy || d.waits || len(d.ops) > 0
+		a.hurry = a.hurry || d.tracked && (d.waits || len(d.ops) > 0)
 	}
 	if err == nil && !busy {
 		a.idle = at.System
+		clear(a.since)
 	}
 	return errors.Join(err, a.prune(ctx))
 }
 
+// Hurries reports whether Duty should run again soon, because a move or a takeover is in progress. Only the
+// caller of Duty may use it.
+func (a *Adopter) Hurries() bool { return a.hurry }
+
 // plan finds the next step. This region's claims come first, so one adoption ends before the next begins.
 func (d *round) plan(r state.Reader, s *space) error {
-	if len(s.claims) == 0 {
+	if d.tracked = len(s.tracked) > 0; len(s.claims) == 0 && !d.tracked {
 		return nil
 	}
 	if row, _, err := state.ReadFederation(r); err != nil || row.Fence == record.FenceHealing {
@@ -61,14 +70,20 @@ func (d *round) plan(r state.Reader, s *space) error {
 		switch c := &s.claims[i]; {
 		case c.by == state.AliasSelf && !c.arrived:
 			err = d.announce(r, s, c)
-		case c.by == state.AliasSelf && s.Home(c.prefix).From == state.AliasSelf && !d.swept[c.stored.GetTime()]:
-			d.ops, err = s.leftovers(r, c.prefix, d.writer("superseded by an adoption"))
-			d.swept[c.stored.GetTime()] = err == nil && len(d.ops) == 0
+		case c.by == state.AliasSelf && c.stored.GetMove().GetFollowedAt() != 0:
+			err = d.listDeletions(s, c)
+		case c.by == state.AliasSelf && s.Home(c.prefix).From == state.AliasSelf && d.swept[placementID{s.Space, c.prefix}] != c.stored.GetTime():
+			if d.ops, err = s.leftovers(r, c.prefix, d.writer("superseded by an adoption")); err == nil && len(d.ops) == 0 {
+				d.swept[placementID{s.Space, c.prefix}] = c.stored.GetTime()
+			}
 		case c.by != state.AliasSelf && c.by == c.home && c.from != c.home:
 			err = d.follow(r, s, c)
 		}
 	}
-	return err
+	if !settled || err != nil || len(d.ops) > 0 {
+		return err
+	}
+	return d.planMoves(s)
 }
 
 func (d *round) writer(why string) record.Writer {
@@ -119,6 +134,9 @@ func (d *round) follow(r state.Reader, s *space, c *claim) error {
 	case !c.arrived:
 		d.waits = true
 	default:
+		if err := d.split(s, c.by, c.prefix); err != nil || len(d.ops) > 0 {
+			return err
+		}
 		op, err := s.place(&claim{home: c.home, from: s.Home(c.prefix).Home, prefix: c.prefix, stored: c.stored}, w)
 		d.ops = append(d.ops, op)
 		return err

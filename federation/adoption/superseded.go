@@ -32,8 +32,9 @@ func (s *space) leftovers(r state.Reader, prefix string, w record.Writer) (ops [
 	step := stepFrom(s.current(prefix), s.id(state.AliasSelf))
 	channels, err := state.Channels(r)
 	var protection state.Protection
+	handedOver := s.Home(prefix).State.Has(record.PlacementHandedOver) // then the new home has deleted them
 	stays := func(head *record.Record) bool {
-		if !state.Retainable(head.Key.Kind) || adoptedOwn(head, step, channels, s.FederatedNamespace, row.Incarnation) {
+		if handedOver || !state.Retainable(head.Key.Kind) || adoptedOwn(head, step, channels, s.FederatedNamespace, row.Incarnation) {
 			return false
 		}
 		rec, _, getErr := state.Get(r, head.Key, 0)
@@ -62,6 +63,9 @@ func (s *space) leftovers(r state.Reader, prefix string, w record.Writer) (ops [
 			// If the new home's record arrives first, the delete is refused, and the whole transaction with it.
 			if !stays(&rec) {
 				txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: rec.Key})
+			}
+			if handedOver {
+				continue
 			}
 			txn.Then = append(txn.Then, record.TxnOp{
 				Type: record.TxnPut, Key: record.SupersededKey(rec.Key, rec.ModifyRevision), Value: rec.Value, Attributes: record.Attributes{Format: rec.Attributes.Format},
@@ -97,9 +101,15 @@ func (a *Adopter) Superseded(in Space, prefix string) (all []Superseded, total u
 
 // SupersededAfter is Superseded without the first skip records.
 func (a *Adopter) SupersededAfter(in Space, prefix string, skip uint64) (all []Superseded, total uint64, err error) {
+	return a.SupersededChanges(in, prefix, skip, false)
+}
+
+// SupersededChanges is SupersededAfter, and can include the deletions that a takeover has undone. In those,
+// Kept.Deleted is set.
+func (a *Adopter) SupersededChanges(in Space, prefix string, skip uint64, deletions bool) (all []Superseded, total uint64, err error) {
 	size := 0
 	add := func(_ record.Key, one *Superseded) {
-		if one == nil {
+		if one == nil || one.Kept.Deleted && !deletions {
 			return
 		}
 		if total++; total > skip && len(all) < listRecords && size < listBytes {
@@ -127,6 +137,9 @@ func (a *Adopter) SupersededAfter(in Space, prefix string, skip uint64) (all []S
 
 // superseded returns nil for a version that is the last one which this region imported from its home, and for a kind that it does not know.
 func superseded(r state.Reader, k record.Key, home [16]byte) (*Superseded, error) {
+	if original, _, ok := deletionOf(k); ok {
+		return undone(r, original, "")
+	}
 	kept, _, err := state.Get(r, k, 0)
 	original, ok := record.SupersededOf(k)
 	if err != nil || !ok || !slices.Contains(record.PlacedKinds(), original.Kind) {

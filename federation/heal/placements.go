@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -132,6 +133,12 @@ func (s *lostSetup) recoverPlacement(ctx context.Context, in *localSpace, p *los
 			if op.From = regions[now.Home-1].ID; !created {
 				due, err = s.successorsArrived(r, in, p)
 			}
+		}
+		if now := ns.Home(p.prefix); err == nil && (now.State != 0 || p.adoption.GetMove() != nil) && (op.From != [16]byte{} || regions[now.Home-1].ID == p.home) {
+			// A release must be in force again before the fence ends.
+			stored, _, err = state.Get(r, placementKey(space{in.Tenant, in.Namespace}, now.Prefix), 0)
+			op.State, op.Revision = local.PlacementState(p.adoption, p.home == s.f.here.Identity.RegionID), stored.ModifyRevision
+			due = due || regions[now.Home-1].ID == p.home && op.State != now.State&^record.PlacementHandedOver
 		}
 		return err
 	})

@@ -18,6 +18,8 @@ type Home struct {
 	Known bool
 	// Epoch counts the changes of the placement.
 	Epoch uint64
+	// State tells whether the placement is moving or has moved.
+	State record.PlacementState
 }
 
 // placedSpace is a federated namespace. The store has homes as aliases, which are resolved here once.
@@ -30,6 +32,7 @@ func (s *placedSpace) at(n int, g *Registry) Home {
 	id := s.homes[n]
 	return Home{
 		Region: id, Name: g.Name(id), Here: id == g.self, Known: id == g.self || g.Find(id) != nil, Epoch: s.placements[n].Epoch,
+		State: s.placements[n].State,
 	}
 }
 

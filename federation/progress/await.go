@@ -24,21 +24,25 @@ func (t *Tracker) AwaitWrite(ctx context.Context, w Write, s Subject, classes []
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/5, 500*time.Millisecond)))
 		defer cancel()
 	}
-	for {
+	for began := time.Now(); ; {
 		changed, heard := t.here.Store.Changed(), t.Ages.heard()
-		var visible bool
+		var visible, moving bool
 		err := t.here.Read(func(r state.Reader) (err error) {
 			check := sessionCheck{t: t, rows: r, write: w, subject: s, classes: classes}
 			visible, err = check.visible()
+			moving = fault.Is(err, fault.Unavailable) && time.Since(began) < followWithin && check.moving()
 			return err
 		})
-		if err != nil || visible {
+		if !moving && (err != nil || visible) {
 			return err
 		}
 		select {
 		case <-changed:
 		case <-heard:
 		case <-ctx.Done():
+			if err != nil {
+				return err
+			}
 			return fault.Wrap(fault.Deadline, ctx.Err(), "the local copy of region %q has not reached revision %d yet: the write is delayed, or was lost with that region", t.peers.Name(w.Region), w.Revision).
 				WithHint("check the links with `supercluster federation links`; read level local responds immediately")
 		}

@@ -2,6 +2,7 @@ package progress
 
 import (
 	"slices"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
@@ -98,4 +99,27 @@ func (c *sessionCheck) checkMoved() error {
 		}
 	}
 	return nil
+}
+
+// followWithin is how long a read waits for this region to follow a move.
+const followWithin = 30 * time.Second
+
+// moving reports whether a move explains a disagreement about the subject's home, which then ends by itself.
+func (c *sessionCheck) moving() bool {
+	regions, err := state.Regions(c.rows)
+	if _, healing := c.t.peers.HealingSince(); healing || err != nil {
+		return false
+	}
+	tracked := func(p record.Placement) bool { return p.State != 0 }
+	return slices.ContainsFunc(c.subject.placements(c.space), func(p record.Placement) bool {
+		if tracked(p) || p.Home == state.AliasSelf {
+			return tracked(p)
+		}
+		home := &sessionCheck{t: c.t, rows: c.rows, write: Write{Region: regions[p.Home-1].ID}, subject: c.subject, space: c.space}
+		if home.loadPeer() != nil {
+			return false
+		}
+		theirs, err := home.claimed()
+		return err == nil && slices.ContainsFunc(c.subject.placements(theirs), tracked)
+	})
 }

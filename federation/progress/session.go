@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/feed"
+	"supercluster/federation/local"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -314,6 +315,16 @@ func (c *sessionCheck) adoptedFrom(step *pb.AdoptionStep, channel uint32) bool {
 // which therefore was not lost to it. Without the milestone, the region has not followed yet, unless
 // it is the home again or its release publishes no milestones.
 func (c *sessionCheck) writtenAfter(step *pb.AdoptionStep, homeAgain bool) bool {
+	if step.GetKind() == pb.AdoptionStep_KIND_MOVE { // the region accepted no write between its release and following
+		for channel, at := range step.GetAdopted() {
+			if channel&local.AdopterChannel == 0 && at.GetIncarnation() == c.write.Incarnation { // a restore can forget a release
+				return c.write.Revision > at.GetRevision()
+			}
+		}
+		if len(step.GetAdopted()) == 0 {
+			return true // it has taken the placement back from a lost target
+		}
+	}
 	if m := milestone(c.document(), adoptionEvent(step)); m != nil {
 		return c.write.after(m.GetIncarnation(), m.GetRevision())
 	}

@@ -57,7 +57,12 @@ func (t *Tracker) HomesOf(s Subject) (all []peering.Home, err error) {
 		}
 		for _, p := range s.placements(space) {
 			home := t.peers.Home(s.Tenant, s.Namespace, p.Prefix)
-			if !slices.ContainsFunc(all, func(h peering.Home) bool { return h.Region == home.Region }) {
+			if home.State = p.State; p.State != 0 && home.Here != (p.Home == state.AliasSelf) {
+				home.State |= record.PlacementHeld // the registry has yet to load the move
+			}
+			if at := slices.IndexFunc(all, func(h peering.Home) bool { return h.Region == home.Region }); at >= 0 {
+				all[at].State |= home.State
+			} else {
 				all = append(all, home)
 			}
 		}
@@ -243,8 +248,12 @@ func (c *sessionCheck) claimed() (*record.FederatedNamespace, error) {
 		if proto.Unmarshal(rec.Value, stored) == nil && stored.GetHome() == hex.EncodeToString(c.write.Region[:]) {
 			p.Home = c.alias
 		}
-		if adoption := new(pb.StoredAdoption); proto.Unmarshal(rec.Value, adoption) == nil && len(adoption.GetFrom()) > 0 {
+		adoption := new(pb.StoredAdoption)
+		if proto.Unmarshal(rec.Value, adoption) == nil && len(adoption.GetFrom()) > 0 {
 			p.From = c.alias
+		}
+		if adoption.GetMove() != nil {
+			p.State = record.PlacementTracked
 		}
 		theirs.Placements = append(theirs.Placements, p)
 	}

@@ -10,7 +10,7 @@ import (
 // eu, except for the prefix `us-`. The routes belong to us and the access policy to eu, so the
 // protected route would open in any region that lost the records of eu.
 func TestFederationRunbook(t *testing.T) {
-	r := newRig(t, "docs/operations/runbook-federation.md", "docs/operations/regions.md")
+	r := newRig(t, "docs/operations/runbook-federation.md", "docs/operations/regions.md", "docs/operations/homes.md")
 	r.federate()
 	r.next("Federation runbook", "us")
 	r.removeAndRejoin()
@@ -144,8 +144,10 @@ func (r *rig) replaceKeys() {
 
 // loseAndReconcile loses eu with a write that no peer has, and afterwards makes it the home again.
 func (r *rig) loseAndReconcile() {
+	r.sh("eu", "supercluster config put app/revoked old")
+	r.awaitValue("app/revoked", "old", "us", "ap")
 	r.crash("us", "ap")
-	r.sh("eu", "supercluster config put app/limit late")
+	r.sh("eu", "supercluster config put app/limit late; supercluster config delete app/revoked")
 	r.crash("eu")
 	r.start("us", "ap")
 	r.awaitProxies()
@@ -153,10 +155,13 @@ func (r *rig) loseAndReconcile() {
 	r.awaitHome("us", "ap")
 	r.start("eu")
 	r.awaitHome("us", "eu")
-	r.await("us", "federation superseded", `app/limit +"late"`)
+	r.await("us", "federation superseded", `app/limit +"late".*\n.*app/revoked +\(deleted\)`)
+	r.want(r.sh("us", "supercluster federation superseded app/revoked --restore"), "app/revoked deleted")
 	r.next("Reconcile a returning region", "us", "--server eu.example.org:8502", "--context eu")
 	r.awaitValue("app/limit", "late", "eu", "us", "ap")
-	r.sh("eu", "supercluster namespace federate default --home eu --adopt --force; supercluster placement put team/ --home eu --adopt --force")
+	r.sh("us", "supercluster secret put db/main password=adopted")
+	r.converge("eu", "us", "ap")
+	r.next("Move a home", "ap")
 	r.awaitHome("eu", "us", "ap")
 }
 
@@ -182,15 +187,17 @@ func (r *rig) addRegion() {
 
 func (r *rig) retireRegion() {
 	const heading = "Retire a region"
-	r.next(heading, "us")
+	r.sh("eu", "supercluster secret put db/other password=first --regions us; supercluster kv put only here")
+	r.await("us", "secret list", "db/other")
+	r.want(r.next(heading, "us"), `(?s)team/ +eu +us.*1 kv record in default/default.*requires --force`)
+	r.sh("eu", "supercluster kv delete only")
 	r.next(heading, "us")
 	r.awaitHome("us", "eu", "ap", "sa")
-	r.converge("us")
-	r.want(r.next(heading, "us"), "^0 of 0$")
+	r.want(r.sh("us", "supercluster federation superseded"), "^0 of 0$")
 	r.next(heading, "us")
 	r.crash("eu")
 	r.awaitValue("team/size", "new", "us", "ap", "sa")
-	r.sh("us", "supercluster secret put db/main password=second")
+	r.sh("us", "supercluster secret put db/other password=second")
 	r.sh("sa", "supercluster config put app/limit last")
 	r.awaitValue("app/limit", "last", "us", "ap", "sa")
 	r.converge("us", "ap", "sa")

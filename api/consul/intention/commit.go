@@ -25,11 +25,13 @@ func (t *Intentions) edit(ctx context.Context, r *endpoint.Request, ns registry.
 	if err := r.Caller.Decide(anywhere); err != nil { // before an error reveals what exists
 		return err
 	}
-	remote, err := t.editHere(ctx, r, ns, build)
-	if err != nil || remote == nil {
-		return err
-	}
-	return t.forward(ctx, remote)
+	return core.AfterMove(ctx, func() error {
+		remote, err := t.editHere(ctx, r, ns, build)
+		if err != nil || remote == nil {
+			return err
+		}
+		return t.forward(ctx, remote)
+	})
 }
 
 // editHere is edit for records whose home is this region. For others, it returns the plan.

@@ -80,3 +80,21 @@ func (c Chain) Keeps(other Chain, revision uint64) uint64 {
 	}
 	return revision
 }
+
+// Complete returns another chain with the beginning of this one, so that the two can be compared. Stored
+// chains keep their first step and the last limit others. Chains that no longer share any of those are
+// ordered by the numbers of their attempts, which the caller must increase along a chain.
+func (c Chain) Complete(other Chain, limit int) Chain {
+	for j := len(other) - 1; j > 0; j-- {
+		if i := slices.IndexFunc(c, func(s Step) bool { return s.ID == other[j].ID }); i > 0 {
+			return slices.Concat(c[:i], other[j:])
+		}
+	}
+	switch {
+	case len(other) > limit && other[1].ID.Number > c.Head().ID.Number:
+		return slices.Concat(c, other[1:])
+	case len(c) > limit && c[1].ID.Number > other.Head().ID.Number:
+		return c[:1]
+	}
+	return other
+}

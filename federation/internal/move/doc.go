@@ -1,5 +1,5 @@
 // Package move decides which region is the home of a placement, through planned moves and takeovers.
-// docs/adr/0043-order-homes-in-a-chain.md describes the protocol. No server uses it yet.
+// docs/adr/0043-order-homes-in-a-chain.md describes the protocol. Package adoption runs it.
 //
 // A region commits each change of its State to its Raft log, and publishes the result. The states
 // of its peers may arrive late, repeatedly and in any order. The caller copies the records.

@@ -28,6 +28,8 @@ const (
 	Rename                // Name
 	Unfence
 	Wait
+	MoveHome // Name is the prefix and Peer the new home
+	TakeOver // Peer is the lost region; Force
 	verbCount
 )
 
@@ -72,6 +74,14 @@ func (a Action) Args() []string {
 		if a.Force {
 			line += " --force"
 		}
+	case MoveHome:
+		line = "placement move " + a.Name
+		if a.Name == "" {
+			line = "namespace move default"
+		}
+		line += " --wait 5s --to " + a.Peer
+	case TakeOver:
+		line = fmt.Sprintf("region adopt %s --wait 5s --force=%t", a.Peer, a.Force)
 	case Remove:
 		line = "region peer remove " + a.Peer
 	case Rename:

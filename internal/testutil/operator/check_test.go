@@ -97,6 +97,13 @@ func TestGenerate_TenSeedsUseEveryVerb(t *testing.T) {
 			used[a.Verb] = true
 		}
 	}
+	for seed := range uint64(10) {
+		for _, a := range Generate(FirstMoveSeed+seed, true).Actions {
+			if a.Verb >= MoveHome {
+				used[a.Verb] = true
+			}
+		}
+	}
 	if len(used) != int(verbCount) {
 		t.Errorf("only these verbs are used: %v", used)
 	}

@@ -117,6 +117,19 @@ func (m *model) apply(a Action, r Result) {
 		m.destroy(a)
 	case Adopt:
 		m.adopt(a)
+	case MoveHome: // it forfeits nothing
+		m.adopters[a.Name] = append(m.adopters[a.Name], a.Peer)
+		for _, v := range m.versions {
+			if prefixOf(v.Name) == a.Name {
+				clear(v.secretFrom)
+			}
+		}
+	case TakeOver:
+		for _, p := range Placements() {
+			if m.anyRegion(func(_ string, s *State) bool { return s.Homes[p.Prefix] == a.Peer }) {
+				m.adopt(Action{Name: p.Prefix, Peer: a.Region})
+			}
+		}
 	case Unfence:
 		m.acceptLoss(a.Region)
 	case Remove:

@@ -51,6 +51,29 @@ func Generate(seed uint64, secrets bool) Plan {
 			last.Pause = pick(g, 0, 100*time.Millisecond, time.Second, time.Second, 3*time.Second)
 		}
 	}
+	if seed >= FirstMoveSeed {
+		return g.withMoves(seed)
+	}
+	return g.Plan
+}
+
+// FirstMoveSeed is the first seed whose plan has moves and takeovers.
+const FirstMoveSeed = 1001
+
+// withMoves returns a plan with planned moves between its actions, and with takeovers in place of
+// most adoptions.
+func (p Plan) withMoves(seed uint64) Plan {
+	g := &generator{random: rand.New(rand.NewPCG(seed, 1)), Plan: Plan{Regions: p.Regions}}
+	for _, a := range p.Actions {
+		if a.Verb == Adopt && !g.oneIn(4) {
+			a.Verb, a.Peer = TakeOver, g.region(a.Region)
+			g.add(Action{Verb: Partition, Region: a.Peer, Pause: time.Second})
+			g.add(Action{Verb: pick(g, Write, Delete), Region: a.Peer, Name: pick(g, "app/a", "us/a")})
+		}
+		if g.add(a); g.oneIn(4) {
+			g.add(Action{Verb: MoveHome, Region: g.region(""), Peer: pick(g, p.Regions...), Name: pick(g, Placements()...).Prefix, Pause: pick(g, 0, time.Second)})
+		}
+	}
 	return g.Plan
 }
 

@@ -25,6 +25,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type AdoptionStep_Kind int32
+
+const (
+	// An adoption of one placement.
+	AdoptionStep_KIND_UNSPECIFIED AdoptionStep_Kind = 0
+	AdoptionStep_KIND_MOVE        AdoptionStep_Kind = 1
+	AdoptionStep_KIND_MAJORITY    AdoptionStep_Kind = 2
+	AdoptionStep_KIND_FORCED      AdoptionStep_Kind = 3
+)
+
+// Enum value maps for AdoptionStep_Kind.
+var (
+	AdoptionStep_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_MOVE",
+		2: "KIND_MAJORITY",
+		3: "KIND_FORCED",
+	}
+	AdoptionStep_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_MOVE":        1,
+		"KIND_MAJORITY":    2,
+		"KIND_FORCED":      3,
+	}
+)
+
+func (x AdoptionStep_Kind) Enum() *AdoptionStep_Kind {
+	p := new(AdoptionStep_Kind)
+	*p = x
+	return p
+}
+
+func (x AdoptionStep_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AdoptionStep_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_adoption_proto_enumTypes[0].Descriptor()
+}
+
+func (AdoptionStep_Kind) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_adoption_proto_enumTypes[0]
+}
+
+func (x AdoptionStep_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AdoptionStep_Kind.Descriptor instead.
+func (AdoptionStep_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{11, 0}
+}
+
 type AdoptRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Placement *Placement             `protobuf:"bytes,1,opt,name=placement,proto3" json:"placement,omitempty"`
@@ -155,7 +208,9 @@ type ListSupersededRequest struct {
 	// Includes only names with this prefix.
 	Prefix string `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// The `next_page_token` of the previous response.
-	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Also lists deletions. A client that sets this must look at `deleted`.
+	Deletions     bool `protobuf:"varint,5,opt,name=deletions,proto3" json:"deletions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -216,6 +271,13 @@ func (x *ListSupersededRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListSupersededRequest) GetDeletions() bool {
+	if x != nil {
+		return x.Deletions
+	}
+	return false
 }
 
 type ListSupersededResponse struct {
@@ -296,7 +358,9 @@ type Superseded struct {
 	// The version that the former home set aside.
 	Kept *Resource `protobuf:"bytes,2,opt,name=kept,proto3" json:"kept,omitempty"`
 	// The record in effect. Absent if no record has this name.
-	Current       *Resource `protobuf:"bytes,3,opt,name=current,proto3" json:"current,omitempty"`
+	Current *Resource `protobuf:"bytes,3,opt,name=current,proto3" json:"current,omitempty"`
+	// Set if the former home had deleted the record. `kept` is absent then.
+	Deleted       bool `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +414,13 @@ func (x *Superseded) GetCurrent() *Resource {
 		return x.Current
 	}
 	return nil
+}
+
+func (x *Superseded) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
 }
 
 type DiscardSupersededRequest struct {
@@ -472,7 +543,9 @@ type StoredAdoption struct {
 	// The sequence number of each channel of the new home at that point.
 	Sequences map[uint32]uint64 `protobuf:"bytes,104,rep,name=sequences,proto3" json:"sequences,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The adoptions that led to this placement, oldest first. The last one is this adoption.
-	Steps         []*AdoptionStep `protobuf:"bytes,105,rep,name=steps,proto3" json:"steps,omitempty"`
+	Steps []*AdoptionStep `protobuf:"bytes,105,rep,name=steps,proto3" json:"steps,omitempty"`
+	// What this region has committed to. Unlike the other fields, it is not copied from the new home.
+	Move          *MoveState `protobuf:"bytes,106,opt,name=move,proto3" json:"move,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -549,6 +622,243 @@ func (x *StoredAdoption) GetSteps() []*AdoptionStep {
 	return nil
 }
 
+func (x *StoredAdoption) GetMove() *MoveState {
+	if x != nil {
+		return x.Move
+	}
+	return nil
+}
+
+// MoveState is the state of one region in the protocol for moves and takeovers.
+type MoveState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of the last move or takeover that the region has started.
+	Attempts int64        `protobuf:"varint,1,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	Release  *MoveRelease `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
+	// The last release of each region that this one has refused.
+	Refused []*MoveAttempt `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`
+	// The takeover that the region supports.
+	Vote *MoveAttempt `protobuf:"bytes,4,opt,name=vote,proto3" json:"vote,omitempty"`
+	// The revision at which the region followed a takeover, until it has listed the deletions that this undid.
+	FollowedAt    uint64 `protobuf:"varint,5,opt,name=followed_at,json=followedAt,proto3" json:"followed_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveState) Reset() {
+	*x = MoveState{}
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveState) ProtoMessage() {}
+
+func (x *MoveState) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveState.ProtoReflect.Descriptor instead.
+func (*MoveState) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *MoveState) GetAttempts() int64 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+func (x *MoveState) GetRelease() *MoveRelease {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+func (x *MoveState) GetRefused() []*MoveAttempt {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+func (x *MoveState) GetVote() *MoveAttempt {
+	if x != nil {
+		return x.Vote
+	}
+	return nil
+}
+
+func (x *MoveState) GetFollowedAt() uint64 {
+	if x != nil {
+		return x.FollowedAt
+	}
+	return 0
+}
+
+// MoveRelease is the promise of a home to accept no further write.
+type MoveRelease struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Step  *AdoptionStep          `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
+	// The position of the home after the promise. A second commit adds these fields.
+	Incarnation   uint64            `protobuf:"varint,2,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Revision      uint64            `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Sequences     map[uint32]uint64 `protobuf:"bytes,4,rep,name=sequences,proto3" json:"sequences,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveRelease) Reset() {
+	*x = MoveRelease{}
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveRelease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveRelease) ProtoMessage() {}
+
+func (x *MoveRelease) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveRelease.ProtoReflect.Descriptor instead.
+func (*MoveRelease) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MoveRelease) GetStep() *AdoptionStep {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *MoveRelease) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
+	}
+	return 0
+}
+
+func (x *MoveRelease) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *MoveRelease) GetSequences() map[uint32]uint64 {
+	if x != nil {
+		return x.Sequences
+	}
+	return nil
+}
+
+// MoveAttempt identifies a move or a takeover by the region that started it.
+type MoveAttempt struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Region []byte                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Number int64                  `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// For a takeover: the ID of the lost region, and who requested it.
+	Lost      []byte `protobuf:"bytes,3,opt,name=lost,proto3" json:"lost,omitempty"`
+	Principal string `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
+	// For a refusal: its cause.
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MoveAttempt) Reset() {
+	*x = MoveAttempt{}
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MoveAttempt) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MoveAttempt) ProtoMessage() {}
+
+func (x *MoveAttempt) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MoveAttempt.ProtoReflect.Descriptor instead.
+func (*MoveAttempt) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *MoveAttempt) GetRegion() []byte {
+	if x != nil {
+		return x.Region
+	}
+	return nil
+}
+
+func (x *MoveAttempt) GetNumber() int64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *MoveAttempt) GetLost() []byte {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
+func (x *MoveAttempt) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *MoveAttempt) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 // AdoptionStep is one change of the home in the history of a placement.
 type AdoptionStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -561,14 +871,16 @@ type AdoptionStep struct {
 	// How far the new home had imported each channel of the former home, by channel ID. Later writes
 	// of the former home were not adopted. Keys with bit 31 set are channels of the new home, with the
 	// position at which they had all adopted records.
-	Adopted       map[uint32]*AdoptedPosition `protobuf:"bytes,5,rep,name=adopted,proto3" json:"adopted,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Adopted map[uint32]*AdoptedPosition `protobuf:"bytes,5,rep,name=adopted,proto3" json:"adopted,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// If it is specified, `time` is greater than that of the step before, whatever the clocks show.
+	Kind          AdoptionStep_Kind `protobuf:"varint,6,opt,name=kind,proto3,enum=supercluster.v1.AdoptionStep_Kind" json:"kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AdoptionStep) Reset() {
 	*x = AdoptionStep{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +892,7 @@ func (x *AdoptionStep) String() string {
 func (*AdoptionStep) ProtoMessage() {}
 
 func (x *AdoptionStep) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[8]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +905,7 @@ func (x *AdoptionStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptionStep.ProtoReflect.Descriptor instead.
 func (*AdoptionStep) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AdoptionStep) GetFrom() []byte {
@@ -631,6 +943,13 @@ func (x *AdoptionStep) GetAdopted() map[uint32]*AdoptedPosition {
 	return nil
 }
 
+func (x *AdoptionStep) GetKind() AdoptionStep_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return AdoptionStep_KIND_UNSPECIFIED
+}
+
 // AdoptedPosition is a revision in an incarnation of a former home.
 type AdoptedPosition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -642,7 +961,7 @@ type AdoptedPosition struct {
 
 func (x *AdoptedPosition) Reset() {
 	*x = AdoptedPosition{}
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -654,7 +973,7 @@ func (x *AdoptedPosition) String() string {
 func (*AdoptedPosition) ProtoMessage() {}
 
 func (x *AdoptedPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_adoption_proto_msgTypes[9]
+	mi := &file_supercluster_v1_adoption_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -667,7 +986,7 @@ func (x *AdoptedPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptedPosition.ProtoReflect.Descriptor instead.
 func (*AdoptedPosition) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_adoption_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AdoptedPosition) GetIncarnation() uint64 {
@@ -696,48 +1015,78 @@ const file_supercluster_v1_adoption_proto_rawDesc = "" +
 	"\tplacement\x18\x01 \x01(\v2\x1a.supercluster.v1.PlacementR\tplacement\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x18\n" +
 	"\arecords\x18\x03 \x01(\x04R\arecords\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xaa\x01\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xc8\x01\n" +
 	"\x15ListSupersededRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
 	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\x12'\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xc2\x01\n" +
+	"page_token\x18\x04 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x12\x1c\n" +
+	"\tdeletions\x18\x05 \x01(\bR\tdeletions\"\xc2\x01\n" +
 	"\x16ListSupersededResponse\x125\n" +
 	"\arecords\x18\x01 \x03(\v2\x1b.supercluster.v1.SupersededR\arecords\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x123\n" +
 	"\x06header\x18\x03 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12&\n" +
-	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\"\x88\x01\n" +
+	"\x0fnext_page_token\x18\x04 \x01(\tR\rnextPageToken\"\xa2\x01\n" +
 	"\n" +
 	"Superseded\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12-\n" +
 	"\x04kept\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\x04kept\x123\n" +
-	"\acurrent\x18\x03 \x01(\v2\x19.supercluster.v1.ResourceR\acurrent\"\x84\x01\n" +
+	"\acurrent\x18\x03 \x01(\v2\x19.supercluster.v1.ResourceR\acurrent\x12\x18\n" +
+	"\adeleted\x18\x04 \x01(\bR\adeleted\"\x84\x01\n" +
 	"\x18DiscardSupersededRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
 	"\x06prefix\x18\x03 \x01(\tB\b\xbaH\x05r\x03\x18\x80\x04R\x06prefix\"9\n" +
 	"\x19DiscardSupersededResponse\x12\x1c\n" +
-	"\tdiscarded\x18\x01 \x01(\x04R\tdiscarded\"\xb9\x02\n" +
+	"\tdiscarded\x18\x01 \x01(\x04R\tdiscarded\"\xe9\x02\n" +
 	"\x0eStoredAdoption\x12\x12\n" +
 	"\x04from\x18d \x01(\fR\x04from\x12\x12\n" +
 	"\x04time\x18e \x01(\x03R\x04time\x12\x1c\n" +
 	"\tprincipal\x18f \x01(\tR\tprincipal\x12 \n" +
 	"\vincarnation\x18g \x01(\x04R\vincarnation\x12L\n" +
 	"\tsequences\x18h \x03(\v2..supercluster.v1.StoredAdoption.SequencesEntryR\tsequences\x123\n" +
-	"\x05steps\x18i \x03(\v2\x1d.supercluster.v1.AdoptionStepR\x05steps\x1a<\n" +
+	"\x05steps\x18i \x03(\v2\x1d.supercluster.v1.AdoptionStepR\x05steps\x12.\n" +
+	"\x04move\x18j \x01(\v2\x1a.supercluster.v1.MoveStateR\x04move\x1a<\n" +
 	"\x0eSequencesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x8c\x02\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xea\x01\n" +
+	"\tMoveState\x12\x1a\n" +
+	"\battempts\x18\x01 \x01(\x03R\battempts\x126\n" +
+	"\arelease\x18\x02 \x01(\v2\x1c.supercluster.v1.MoveReleaseR\arelease\x126\n" +
+	"\arefused\x18\x03 \x03(\v2\x1c.supercluster.v1.MoveAttemptR\arefused\x120\n" +
+	"\x04vote\x18\x04 \x01(\v2\x1c.supercluster.v1.MoveAttemptR\x04vote\x12\x1f\n" +
+	"\vfollowed_at\x18\x05 \x01(\x04R\n" +
+	"followedAt\"\x87\x02\n" +
+	"\vMoveRelease\x121\n" +
+	"\x04step\x18\x01 \x01(\v2\x1d.supercluster.v1.AdoptionStepR\x04step\x12 \n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12I\n" +
+	"\tsequences\x18\x04 \x03(\v2+.supercluster.v1.MoveRelease.SequencesEntryR\tsequences\x1a<\n" +
+	"\x0eSequencesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x87\x01\n" +
+	"\vMoveAttempt\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\fR\x06region\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x03R\x06number\x12\x12\n" +
+	"\x04lost\x18\x03 \x01(\fR\x04lost\x12\x1c\n" +
+	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\x95\x03\n" +
 	"\fAdoptionStep\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\fR\x04from\x12\x12\n" +
 	"\x04home\x18\x02 \x01(\fR\x04home\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x1c\n" +
 	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12D\n" +
-	"\aadopted\x18\x05 \x03(\v2*.supercluster.v1.AdoptionStep.AdoptedEntryR\aadopted\x1a\\\n" +
+	"\aadopted\x18\x05 \x03(\v2*.supercluster.v1.AdoptionStep.AdoptedEntryR\aadopted\x126\n" +
+	"\x04kind\x18\x06 \x01(\x0e2\".supercluster.v1.AdoptionStep.KindR\x04kind\x1a\\\n" +
 	"\fAdoptedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x126\n" +
 	"\x05value\x18\x02 \x01(\v2 .supercluster.v1.AdoptedPositionR\x05value:\x028\x01\"O\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tKIND_MOVE\x10\x01\x12\x11\n" +
+	"\rKIND_MAJORITY\x10\x02\x12\x0f\n" +
+	"\vKIND_FORCED\x10\x03\"O\n" +
 	"\x0fAdoptedPosition\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision2\x9d\x03\n" +
@@ -759,46 +1108,59 @@ func file_supercluster_v1_adoption_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_adoption_proto_rawDescData
 }
 
-var file_supercluster_v1_adoption_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_supercluster_v1_adoption_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_supercluster_v1_adoption_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_supercluster_v1_adoption_proto_goTypes = []any{
-	(*AdoptRequest)(nil),              // 0: supercluster.v1.AdoptRequest
-	(*AdoptResponse)(nil),             // 1: supercluster.v1.AdoptResponse
-	(*ListSupersededRequest)(nil),     // 2: supercluster.v1.ListSupersededRequest
-	(*ListSupersededResponse)(nil),    // 3: supercluster.v1.ListSupersededResponse
-	(*Superseded)(nil),                // 4: supercluster.v1.Superseded
-	(*DiscardSupersededRequest)(nil),  // 5: supercluster.v1.DiscardSupersededRequest
-	(*DiscardSupersededResponse)(nil), // 6: supercluster.v1.DiscardSupersededResponse
-	(*StoredAdoption)(nil),            // 7: supercluster.v1.StoredAdoption
-	(*AdoptionStep)(nil),              // 8: supercluster.v1.AdoptionStep
-	(*AdoptedPosition)(nil),           // 9: supercluster.v1.AdoptedPosition
-	nil,                               // 10: supercluster.v1.StoredAdoption.SequencesEntry
-	nil,                               // 11: supercluster.v1.AdoptionStep.AdoptedEntry
-	(*Placement)(nil),                 // 12: supercluster.v1.Placement
-	(*ReadHeader)(nil),                // 13: supercluster.v1.ReadHeader
-	(*Resource)(nil),                  // 14: supercluster.v1.Resource
+	(AdoptionStep_Kind)(0),            // 0: supercluster.v1.AdoptionStep.Kind
+	(*AdoptRequest)(nil),              // 1: supercluster.v1.AdoptRequest
+	(*AdoptResponse)(nil),             // 2: supercluster.v1.AdoptResponse
+	(*ListSupersededRequest)(nil),     // 3: supercluster.v1.ListSupersededRequest
+	(*ListSupersededResponse)(nil),    // 4: supercluster.v1.ListSupersededResponse
+	(*Superseded)(nil),                // 5: supercluster.v1.Superseded
+	(*DiscardSupersededRequest)(nil),  // 6: supercluster.v1.DiscardSupersededRequest
+	(*DiscardSupersededResponse)(nil), // 7: supercluster.v1.DiscardSupersededResponse
+	(*StoredAdoption)(nil),            // 8: supercluster.v1.StoredAdoption
+	(*MoveState)(nil),                 // 9: supercluster.v1.MoveState
+	(*MoveRelease)(nil),               // 10: supercluster.v1.MoveRelease
+	(*MoveAttempt)(nil),               // 11: supercluster.v1.MoveAttempt
+	(*AdoptionStep)(nil),              // 12: supercluster.v1.AdoptionStep
+	(*AdoptedPosition)(nil),           // 13: supercluster.v1.AdoptedPosition
+	nil,                               // 14: supercluster.v1.StoredAdoption.SequencesEntry
+	nil,                               // 15: supercluster.v1.MoveRelease.SequencesEntry
+	nil,                               // 16: supercluster.v1.AdoptionStep.AdoptedEntry
+	(*Placement)(nil),                 // 17: supercluster.v1.Placement
+	(*ReadHeader)(nil),                // 18: supercluster.v1.ReadHeader
+	(*Resource)(nil),                  // 19: supercluster.v1.Resource
 }
 var file_supercluster_v1_adoption_proto_depIdxs = []int32{
-	12, // 0: supercluster.v1.AdoptRequest.placement:type_name -> supercluster.v1.Placement
-	12, // 1: supercluster.v1.AdoptResponse.placement:type_name -> supercluster.v1.Placement
-	4,  // 2: supercluster.v1.ListSupersededResponse.records:type_name -> supercluster.v1.Superseded
-	13, // 3: supercluster.v1.ListSupersededResponse.header:type_name -> supercluster.v1.ReadHeader
-	14, // 4: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
-	14, // 5: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
-	10, // 6: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
-	8,  // 7: supercluster.v1.StoredAdoption.steps:type_name -> supercluster.v1.AdoptionStep
-	11, // 8: supercluster.v1.AdoptionStep.adopted:type_name -> supercluster.v1.AdoptionStep.AdoptedEntry
-	9,  // 9: supercluster.v1.AdoptionStep.AdoptedEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	0,  // 10: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
-	2,  // 11: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
-	5,  // 12: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
-	1,  // 13: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
-	3,  // 14: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
-	6,  // 15: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
-	13, // [13:16] is the sub-list for method output_type
-	10, // [10:13] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	17, // 0: supercluster.v1.AdoptRequest.placement:type_name -> supercluster.v1.Placement
+	17, // 1: supercluster.v1.AdoptResponse.placement:type_name -> supercluster.v1.Placement
+	5,  // 2: supercluster.v1.ListSupersededResponse.records:type_name -> supercluster.v1.Superseded
+	18, // 3: supercluster.v1.ListSupersededResponse.header:type_name -> supercluster.v1.ReadHeader
+	19, // 4: supercluster.v1.Superseded.kept:type_name -> supercluster.v1.Resource
+	19, // 5: supercluster.v1.Superseded.current:type_name -> supercluster.v1.Resource
+	14, // 6: supercluster.v1.StoredAdoption.sequences:type_name -> supercluster.v1.StoredAdoption.SequencesEntry
+	12, // 7: supercluster.v1.StoredAdoption.steps:type_name -> supercluster.v1.AdoptionStep
+	9,  // 8: supercluster.v1.StoredAdoption.move:type_name -> supercluster.v1.MoveState
+	10, // 9: supercluster.v1.MoveState.release:type_name -> supercluster.v1.MoveRelease
+	11, // 10: supercluster.v1.MoveState.refused:type_name -> supercluster.v1.MoveAttempt
+	11, // 11: supercluster.v1.MoveState.vote:type_name -> supercluster.v1.MoveAttempt
+	12, // 12: supercluster.v1.MoveRelease.step:type_name -> supercluster.v1.AdoptionStep
+	15, // 13: supercluster.v1.MoveRelease.sequences:type_name -> supercluster.v1.MoveRelease.SequencesEntry
+	16, // 14: supercluster.v1.AdoptionStep.adopted:type_name -> supercluster.v1.AdoptionStep.AdoptedEntry
+	0,  // 15: supercluster.v1.AdoptionStep.kind:type_name -> supercluster.v1.AdoptionStep.Kind
+	13, // 16: supercluster.v1.AdoptionStep.AdoptedEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	1,  // 17: supercluster.v1.AdoptionService.Adopt:input_type -> supercluster.v1.AdoptRequest
+	3,  // 18: supercluster.v1.AdoptionService.ListSuperseded:input_type -> supercluster.v1.ListSupersededRequest
+	6,  // 19: supercluster.v1.AdoptionService.DiscardSuperseded:input_type -> supercluster.v1.DiscardSupersededRequest
+	2,  // 20: supercluster.v1.AdoptionService.Adopt:output_type -> supercluster.v1.AdoptResponse
+	4,  // 21: supercluster.v1.AdoptionService.ListSuperseded:output_type -> supercluster.v1.ListSupersededResponse
+	7,  // 22: supercluster.v1.AdoptionService.DiscardSuperseded:output_type -> supercluster.v1.DiscardSupersededResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_adoption_proto_init() }
@@ -814,13 +1176,14 @@ func file_supercluster_v1_adoption_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_adoption_proto_rawDesc), len(file_supercluster_v1_adoption_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   12,
+			NumEnums:      1,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_supercluster_v1_adoption_proto_goTypes,
 		DependencyIndexes: file_supercluster_v1_adoption_proto_depIdxs,
+		EnumInfos:         file_supercluster_v1_adoption_proto_enumTypes,
 		MessageInfos:      file_supercluster_v1_adoption_proto_msgTypes,
 	}.Build()
 	File_supercluster_v1_adoption_proto = out.File

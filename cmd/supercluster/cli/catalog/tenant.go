@@ -68,7 +68,7 @@ func tenantDeleteCommand(a *cli.App) *cobra.Command {
 // NamespaceCommand returns the `namespace` command.
 func NamespaceCommand(a *cli.App) *cobra.Command {
 	return cli.Group("namespace", "Manage the namespaces of a tenant", "  supercluster namespace create staging -t shop\n  supercluster namespace ls -t shop",
-		namespaceCreateCommand(a), namespaceListCommand(a), namespaceDeleteCommand(a), federation.NamespaceFederateCommand(a))
+		namespaceCreateCommand(a), namespaceListCommand(a), namespaceDeleteCommand(a), federation.NamespaceFederateCommand(a), federation.NamespaceMoveCommand(a))
 }
 
 func namespaceCreateCommand(a *cli.App) *cobra.Command {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -40,14 +41,22 @@ func adoptPlacement(ctx context.Context, a *cli.App, c *cli.Client, p *pb.Placem
 func supersededCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "superseded [PREFIX]", Short: "List the records that an adoption or a recovery set aside, with the current records",
-		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --export | supercluster apply -f -\n  supercluster federation superseded --discard",
-		Args:    cli.Args(0, 1),
+		Example: "  supercluster federation superseded\n  supercluster federation superseded app/limit --restore\n" +
+			"  supercluster federation superseded app/ --export | supercluster apply -f -\n  supercluster federation superseded --discard",
+		Args: cli.Args(0, 1),
 	}
 	export := cmd.Flags().Bool("export", false, "print the records that were set aside as apply documents")
 	discard := cmd.Flags().Bool("discard", false, "delete the records that this region has set aside")
+	restore := cmd.Flags().Bool("restore", false, "apply the put or the deletion of the record whose name is PREFIX")
+	kind, from := cmd.Flags().String("kind", "", "select only the changes of this kind"), cmd.Flags().String("from", "", "select only the changes of the region with this name")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if *export && *discard {
+		switch {
+		case *export && *discard:
 			return fault.Field("--export", "cannot be used with --discard")
+		case *restore && (*export || *discard || len(args) == 0):
+			return fault.Field("--restore", "requires the name of a record, and cannot be used with --export or --discard")
+		case *discard && *kind+*from != "":
+			return fault.Field("--discard", "cannot be used with --kind or --from")
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			service, prefix := pb.NewAdoptionServiceClient(c.Conn), cmp.Or(args...)
@@ -61,9 +70,17 @@ func supersededCommand(a *cli.App) *cobra.Command {
 				})
 			}
 			r, err := listSuperseded(ctx, c, prefix)
-			switch {
-			case err != nil:
+			if err != nil {
 				return err
+			}
+			listed := len(r.GetRecords())
+			r.Records = slices.DeleteFunc(r.Records, func(s *pb.Superseded) bool {
+				its, _ := subjectOf(s)
+				return *kind != "" && its != cli.KindName(*kind) || *from != "" && s.GetRegion() != *from
+			})
+			switch r.Total -= uint64(listed - len(r.GetRecords())); {
+			case *restore:
+				return restoreSuperseded(ctx, a, c, r.GetRecords(), prefix)
 			case *export:
 				return exportSuperseded(a, r)
 			}
@@ -78,7 +95,7 @@ func listSuperseded(ctx context.Context, c *cli.Client, prefix string) (*pb.List
 	var last *pb.ListSupersededResponse
 	all, err := cli.Pages(func(token string) (_ []*pb.Superseded, next string, err error) {
 		last, err = pb.NewAdoptionServiceClient(c.Conn).ListSuperseded(ctx, &pb.ListSupersededRequest{
-			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, PageToken: token,
+			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: prefix, PageToken: token, Deletions: true,
 		})
 		return last.GetRecords(), last.GetNextPageToken(), err
 	})
@@ -97,6 +114,10 @@ func exportSuperseded(a *cli.App, r *pb.ListSupersededResponse) error {
 		a.Remark("warning: no superseded records to export")
 	}
 	for _, s := range r.GetRecords() {
+		if kind, name := subjectOf(s); s.GetDeleted() {
+			a.Remark("warning: the deletion of %s %s is not exported; apply it with --restore", kind, name)
+			continue
+		}
 		kind, m, _, _ := resource.Unwrap(s.GetKept())
 		text, err := resource.Describe(kind, m)
 		if err != nil {
@@ -123,8 +144,12 @@ func supersededTable(t *cli.Table, r *pb.ListSupersededResponse) {
 	}
 	t.Header = []string{"REGION", "KIND", "NAME", "IT HAD", "CURRENT"}
 	for _, s := range r.GetRecords() {
-		kind, _, name, _ := resource.Unwrap(s.GetKept())
-		t.Add(s.GetRegion(), kind, name, brief(s.GetKept()), brief(s.GetCurrent()))
+		kind, name := subjectOf(s)
+		had := brief(s.GetKept())
+		if s.GetDeleted() {
+			had = "(deleted)"
+		}
+		t.Add(s.GetRegion(), kind, name, had, brief(s.GetCurrent()))
 	}
 	t.Note("%d of %d", len(r.GetRecords()), r.GetTotal())
 }

@@ -16,13 +16,13 @@ import (
 func PlacementCommand(a *cli.App) *cobra.Command {
 	return cli.Group("placement", "Manage which region is the home of config entries, services, routes, policies and gateways",
 		"  supercluster placement put app/eu/ --home dc2\n  supercluster placement ls",
-		placementPutCommand(a), placementListCommand(a), placementDeleteCommand(a))
+		placementPutCommand(a), placementMoveCommand(a), placementListCommand(a), placementDeleteCommand(a))
 }
 
 // movedHelp is what each command that may change a home says of the records that exist.
 const movedHelp = `Changing the home does not move records: the new home starts without them, and the records of the old home are no longer
-visible in other regions. If that would hide records, the command fails and reports how many. Save the records that you
-need, repeat the command with --force, and write them again.`
+visible in other regions. If that would hide records, the command fails and reports how many. To keep the records, use
+` + "`namespace move` or `placement move`" + `. To give them up, repeat the command with --force.`
 
 // putPlacement puts a placement; an empty prefix declares the namespace federated.
 func putPlacement(a *cli.App, g *guard, p *pb.Placement, force, adopt bool) error {

@@ -25,23 +25,14 @@ The secret keeps its readable versions, and no longer follows its home. It has n
 			return fault.New(fault.Invalid, "specify either NAME or --from")
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
-			names := args
-			if *from != "" {
-				if names, err = copiesFrom(ctx, c, *from); err != nil {
-					return err
-				}
-			}
 			var all []*pb.Secret
-			for _, name := range names {
-				req := &pb.PutSecretRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Adopt: true}
-				if req.Options, err = c.PartOptions(ctx, *message, req); err != nil {
-					return err
-				}
-				r, err := pb.NewSecretServiceClient(c.Writes).PutSecret(ctx, req)
-				if err != nil {
-					return err
-				}
-				all = append(all, r.GetSecret())
+			if *from != "" {
+				all, err = AdoptFrom(ctx, c, *from, *message)
+			} else {
+				all, err = adopt(ctx, c, args, *message)
+			}
+			if err != nil {
+				return err
 			}
 			return cli.PrintList(a, all, func(t *cli.Table) {
 				for _, m := range all {
@@ -51,6 +42,30 @@ The secret keeps its readable versions, and no longer follows its home. It has n
 		})
 	}
 	return cmd
+}
+
+// AdoptFrom adopts every copy from a region in the namespace of the client.
+func AdoptFrom(ctx context.Context, c *cli.Client, home, message string) ([]*pb.Secret, error) {
+	names, err := copiesFrom(ctx, c, home)
+	if err != nil {
+		return nil, err
+	}
+	return adopt(ctx, c, names, message)
+}
+
+func adopt(ctx context.Context, c *cli.Client, names []string, message string) (all []*pb.Secret, err error) {
+	for _, name := range names {
+		req := &pb.PutSecretRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Adopt: true}
+		if req.Options, err = c.PartOptions(ctx, message, req); err != nil {
+			return nil, err
+		}
+		r, err := pb.NewSecretServiceClient(c.Writes).PutSecret(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, r.GetSecret())
+	}
+	return all, nil
 }
 
 // copiesFrom lists the names of the copies from a region.

@@ -1,0 +1,113 @@
+// Package move serves MoveService. It authorizes each request in this region and passes it to the leader,
+// which has the links to the other regions. A Service is safe for concurrent use.
+package move
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/rpc"
+	"supercluster/federation/adoption"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+// Service implements MoveService.
+type Service struct {
+	pb.UnimplementedMoveServiceServer
+	Adopter *adoption.Adopter
+	// Decide authorizes a request, and fails if the region cannot federate.
+	Decide func(context.Context, access.Request) error
+	// Namespace is Decide for the placements with a prefix, and finds their namespace.
+	Namespace func(ctx context.Context, verb access.Verb, in registry.NamespaceKey, prefix string) (adoption.Space, error)
+	// Region finds a region by its name or ID.
+	Region func(ctx context.Context, field, name string) ([16]byte, error)
+	// AskLeader has the leader answer the call, unless this node is the leader.
+	AskLeader func(ctx context.Context, c *core.Call, req, resp proto.Message) (asked bool, err error)
+}
+
+// Describe returns the service with its routes and authorization rows.
+func (s *Service) Describe() rpc.Service {
+	return rpc.Service{
+		Desc: &pb.MoveService_ServiceDesc, Impl: s,
+		HTTP: rpc.Gateway(pb.RegisterMoveServiceHandlerClient, pb.NewMoveServiceClient),
+		Methods: []rpc.Method{
+			rpc.Row("MoveHome", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+			rpc.Row("AdoptRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+			rpc.Row("RetireRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+		},
+	}
+}
+
+// MoveHome begins a move or waits for it.
+func (s *Service) MoveHome(ctx context.Context, req *pb.MoveHomeRequest) (_ *pb.MoveHomeResponse, err error) {
+	c, resp, in := core.CallFrom(ctx), &pb.MoveHomeResponse{}, registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
+	o := adoption.MoveOrder{Prefix: strings.TrimPrefix(req.GetPrefix(), "/"), Principal: c.Principal.Name, DryRun: req.GetDryRun(), ID: req.GetId()}
+	if o.Space, err = s.Namespace(ctx, access.VerbPut, in, o.Prefix); err != nil {
+		return nil, err
+	}
+	if o.To, err = s.Region(ctx, "to", req.GetTo()); err != nil {
+		return nil, err
+	}
+	if _, err := registry.Normal(record.KindPlacement, &pb.Placement{Tenant: in.Tenant, Namespace: in.Namespace, Prefix: req.GetPrefix(), Home: req.GetTo()}); err != nil {
+		return nil, err
+	}
+	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
+		return resp, err
+	}
+	resp.Progress, err = s.Adopter.Move(ctx, o)
+	return resp, err
+}
+
+// AdoptRegion takes over a lost region.
+func (s *Service) AdoptRegion(ctx context.Context, req *pb.AdoptRegionRequest) (_ *pb.AdoptRegionResponse, err error) {
+	c, resp := core.CallFrom(ctx), &pb.AdoptRegionResponse{}
+	o := adoption.RegionOrder{Principal: c.Principal.Name, Force: req.GetForce(), DryRun: req.GetDryRun()}
+	if o.Region, err = s.authorizeRegion(ctx, req.GetRegion()); fault.Is(err, fault.NotFound) {
+		o.Region, err = s.Adopter.FormerPeer(req.GetRegion())
+	}
+	if err != nil {
+		return nil, err
+	}
+	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
+		return resp, err
+	}
+	resp.Progress, err = s.Adopter.TakeOver(ctx, o)
+	return resp, err
+}
+
+// RetireRegion retires this region.
+func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest) (*pb.RetireRegionResponse, error) {
+	c, resp := core.CallFrom(ctx), &pb.RetireRegionResponse{}
+	retiring, err := s.authorizeRegion(ctx, req.GetRegion())
+	if err != nil {
+		return nil, err
+	}
+	o := adoption.RegionOrder{Principal: c.Principal.Name, Force: req.GetForce(), DryRun: req.GetDryRun()}
+	if o.Region, err = s.Region(ctx, "to", req.GetTo()); err != nil {
+		return nil, err
+	}
+	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
+		return resp, err
+	}
+	resp.Progress, err = s.Adopter.Retire(ctx, retiring, o)
+	return resp, err
+}
+
+// authorizeRegion authorizes a change to all placements of a region, and finds that region.
+func (s *Service) authorizeRegion(ctx context.Context, name string) (id [16]byte, err error) {
+	if err := s.Decide(ctx, access.Request{Verb: access.VerbAdmin, Kind: access.KindRegion, Name: name}); err != nil {
+		return id, err
+	}
+	if err := s.Decide(ctx, access.Request{Verb: access.VerbPut, Kind: access.KindPlacement, Match: access.MatchPrefix}); err != nil {
+		return id, err
+	}
+	return s.Region(ctx, "region", name)
+}

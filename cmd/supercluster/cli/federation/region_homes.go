@@ -1,0 +1,96 @@
+package federation
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/secrets"
+	"supercluster/internal/fault"
+)
+
+func regionAdoptCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "adopt REGION", Short: "Take over all homes of a lost region",
+		Long: `Make this region the home of everything whose home was a lost region, from the newest copy in any region. It also
+adopts the secrets of which it has a copy.
+
+The command fails while any region hears the lost one. It requires the votes of a majority of the regions or --force,
+so with two regions it always requires --force. If the lost region returns, it follows, and the changes that only it
+had appear in ` + "`federation superseded`.",
+		Example: "  supercluster region adopt dc1 --dry-run\n  supercluster region adopt dc1", Args: cli.Args(1, 1),
+	}
+	force, o := cmd.Flags().Bool("force", false, "proceed without a majority of the regions, or with a partial copy"), newOperation(a, cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		o.call = func(ctx context.Context, c *cli.Client, dryRun bool, _ *pb.MoveProgress) (*pb.MoveProgress, error) {
+			r, err := pb.NewMoveServiceClient(c.Conn).AdoptRegion(ctx, &pb.AdoptRegionRequest{Region: args[0], Force: *force, DryRun: dryRun})
+			return r.GetProgress(), err
+		}
+		o.finish = func(c *cli.Client, _, result *pb.MoveProgress) error { return o.adoptSecrets(c, args[0], result) }
+		o.notes = func(t *cli.Table, p *pb.MoveProgress, done bool) {
+			for _, n := range p.GetRemaining() {
+				t.Note("%s/%s: %s, without rotation settings and regions", n.GetTenant(), n.GetNamespace(), cli.CountText(n.GetCount(), "secret"))
+			}
+			if len(p.GetPlacements())+len(p.GetRemaining()) == 0 {
+				t.Note("region %s is the home of nothing that this region can take over", args[0])
+			} else if done {
+				t.Note("took over region %s; if it returns, check `supercluster federation superseded`", args[0])
+			}
+		}
+		return o.run()
+	}
+	return cmd
+}
+
+func (o *operation) adoptSecrets(c *cli.Client, lost string, result *pb.MoveProgress) error {
+	for _, n := range result.GetRemaining() {
+		c.Tenant, c.Namespace = n.GetTenant(), n.GetNamespace()
+		ctx, cancel := context.WithTimeout(o.cmd.Context(), max(o.a.Flags.Timeout, *o.stall))
+		_, err := secrets.AdoptFrom(ctx, c, lost, "take over region "+lost)
+		if cancel(); err != nil {
+			return fault.Wrap(fault.KindOf(err), err, "the placements were taken over, but not all secrets of %s/%s: %v", c.Tenant, c.Namespace, err).
+				WithHint("repeat the command to continue")
+		}
+	}
+	return nil
+}
+
+func regionRetireCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "retire REGION --to REGION", Short: "Move all homes of this region to another, and leave the federation",
+		Long: `Move all homes of this region to another one, wait until the peers have followed, and have each of them remove this
+region. Run the command in the region that retires. All of its peers must be reachable.
+
+The command lists what exists only in this region, and requires --force if that includes keys or secrets. It deletes
+nothing here, but the other regions stop sending traffic to the instances of this region.`,
+		Example: "  supercluster region retire dc1 --to dc2 --dry-run\n  supercluster region retire dc1 --to dc2", Args: cli.Args(1, 1),
+	}
+	to := cmd.Flags().String("to", "", "the new home, by name or ID")
+	force, o := cmd.Flags().Bool("force", false, "proceed although keys or secrets exist only in this region"), newOperation(a, cmd)
+	o.finish = func(_ *cli.Client, plan, result *pb.MoveProgress) error {
+		result.Placements = plan.GetPlacements()
+		return nil
+	}
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if *to == "" {
+			return errNoTarget()
+		}
+		o.call = func(ctx context.Context, c *cli.Client, dryRun bool, _ *pb.MoveProgress) (*pb.MoveProgress, error) {
+			r, err := pb.NewMoveServiceClient(c.Conn).RetireRegion(ctx, &pb.RetireRegionRequest{Region: args[0], To: *to, Force: *force, DryRun: dryRun})
+			return r.GetProgress(), err
+		}
+		o.notes = func(t *cli.Table, p *pb.MoveProgress, done bool) {
+			t.Note("only in %s: its tokens, roles, bindings and audit log", args[0])
+			for _, n := range p.GetRemaining() {
+				t.Note("only in %s: %s in %s/%s", args[0], cli.CountText(n.GetCount(), n.GetKind()+" record"), n.GetTenant(), n.GetNamespace())
+			}
+			if done {
+				t.Note("all peers have removed region %s; copies of its secrets are read-only until you run `supercluster secret adopt --from %[1]s`", args[0])
+			}
+		}
+		return o.run()
+	}
+	return cmd
+}

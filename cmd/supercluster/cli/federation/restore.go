@@ -1,0 +1,75 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/internal/fault"
+)
+
+// subjectOf returns the record that a superseded change is about.
+func subjectOf(s *pb.Superseded) (kind, name string) {
+	kind, _, name, _ = resource.Unwrap(cmp.Or(s.GetKept(), s.GetCurrent()))
+	return kind, name
+}
+
+// pickSuperseded returns the one change of a record. Several regions can list the same change.
+func pickSuperseded(all []*pb.Superseded, name string) (picked *pb.Superseded, _ error) {
+	var distinct []string
+	for _, s := range all {
+		kind, its := subjectOf(s)
+		if its != name {
+			continue
+		}
+		var text []byte
+		if !s.GetDeleted() {
+			_, m, _, _ := resource.Unwrap(s.GetKept())
+			var err error
+			if text, err = resource.Describe(kind, m); err != nil {
+				return nil, err
+			}
+		}
+		if picked = s; !slices.Contains(distinct, kind+string(text)) {
+			distinct = append(distinct, kind+string(text))
+		}
+	}
+	switch len(distinct) {
+	case 0:
+		return nil, fault.New(fault.NotFound, "no superseded change has the name %q", name).WithHint("`supercluster federation superseded` lists them; --restore takes a whole name")
+	case 1:
+		return picked, nil
+	}
+	return nil, fault.New(fault.Conflict, "%d superseded changes have the name %q", len(distinct), name).WithHint("select one with --kind or --from, or use --export")
+}
+
+// restoreSuperseded applies a change, unless the record has changed since it was listed.
+func restoreSuperseded(ctx context.Context, a *cli.App, c *cli.Client, all []*pb.Superseded, name string) error {
+	s, err := pickSuperseded(all, name)
+	if err != nil {
+		return err
+	}
+	options, err := c.WriteOptions(ctx, "restore a superseded change of region "+s.GetRegion())
+	if err != nil {
+		return err
+	}
+	kind, _ := subjectOf(s)
+	_, _, _, revision := resource.Unwrap(s.GetCurrent())
+	if s.GetDeleted() {
+		r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, ExpectRevision: revision, Options: options})
+		if err != nil {
+			return err
+		}
+		return a.Print(r, func(t *cli.Table) { t.Note("%s %s deleted at revision %s", kind, name, cli.WrittenAt(r.GetHeader())) })
+	}
+	r, err := c.Resources.PutResource(ctx, &pb.PutResourceRequest{
+		Resource: &pb.Resource{Value: s.GetKept().GetValue()}, ExpectRevision: revision, CreateOnly: s.GetCurrent() == nil, Options: options,
+	})
+	if err != nil {
+		return err
+	}
+	return a.Print(r, func(t *cli.Table) { t.Note("%s %s restored at revision %s", kind, name, cli.WrittenAt(r.GetHeader())) })
+}

@@ -1,0 +1,85 @@
+package adoption
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// A takeover undoes the deletions that its copy lacked. They are listed with the superseded records,
+// under a name that record.SupersededOf rejects, so that older releases do not take them for empty values.
+const deletionMark = "\x00deleted."
+
+// deletionKey returns the key of a deletion by a region. Only that region exports it.
+func deletionKey(k record.Key, by uint32) record.Key {
+	k.Name, k.Scope, k.Kind = fmt.Sprintf("%s%s%d.%d", k.Name, deletionMark, uint16(k.Kind), by), record.ScopeRegion, record.KindSuperseded
+	if by != state.AliasSelf {
+		k.Kind = record.KindDropped
+	}
+	return k
+}
+
+// deletionOf reverses deletionKey.
+func deletionOf(k record.Key) (original record.Key, by uint32, ok bool) {
+	name, numbers, _ := strings.Cut(k.Name, deletionMark)
+	var kind uint16
+	_, err := fmt.Sscanf(numbers, "%d.%d", &kind, &by)
+	k.Name, k.Scope, k.Kind = name, record.ScopePlaced, record.Kind(kind)
+	return k, by, err == nil && slices.Contains(record.PlacedKinds(), k.Kind)
+}
+
+// undone returns the entry for a deletion, or nil if the record no longer exists.
+func undone(r state.Reader, original record.Key, region string) (*Superseded, error) {
+	current, found, err := state.Get(r, original, 0)
+	if err != nil || !found {
+		return nil, err
+	}
+	return &Superseded{Region: region, Kept: record.Record{Key: original, Deleted: true}, Current: &current}, nil
+}
+
+// listDeletions finds the records that reappeared when this region followed a takeover.
+func (d *round) listDeletions(s *space, c *claim) error {
+	former, m := s.Home(c.prefix).From, s.moveState(c.prefix)
+	var origin [16]byte
+	if former != state.AliasSelf {
+		origin = s.id(former)
+	}
+	// Later deletions may be missing in the new home. A restore reuses revisions, so then all of them may.
+	adopted := map[record.Class]uint64{}
+	err := s.eachPlacing(former, func(channel *record.Channel, f *record.FeedState) error {
+		if at := stepFrom(c.stored, s.id(former)).GetAdopted()[channel.ID]; at.GetIncarnation() == f.Position.Incarnation {
+			adopted[channel.Class] = min(cmp.Or(adopted[channel.Class], at.GetRevision()), at.GetRevision())
+		}
+		return nil
+	})
+	var puts []record.TxnOp
+	failed := s.each(s.rows, c.prefix, func(rec *record.Record) {
+		if err != nil || rec.CreateRevision <= m.GetFollowedAt() {
+			return
+		}
+		var versions []record.Record
+		versions, err = state.History(s.rows, rec.Key, record.ConfigVersions)
+		at := slices.IndexFunc(versions, func(v record.Record) bool { return v.Origin.Home == origin })
+		if at < 0 || !versions[at].Deleted {
+			return
+		}
+		revision := versions[at].Origin.HomeRevision // 0 after a compaction
+		if former == state.AliasSelf {
+			revision = versions[at].ModifyRevision
+		}
+		if revision == 0 || revision > adopted[rec.Key.Kind.Row().Class] {
+			puts = append(puts, record.TxnOp{Type: record.TxnPut, Key: deletionKey(rec.Key, former)})
+		}
+	})
+	if err := errors.Join(err, failed); err != nil {
+		return err
+	}
+	w := d.writer("superseded by a takeover")
+	d.ops, m.FollowedAt = transactions(puts, w), 0
+	return d.add(s.update(c.prefix, m, w))
+}

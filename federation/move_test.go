@@ -1,0 +1,467 @@
+package federation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/adoption"
+	"supercluster/federation/progress"
+	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// withMembers runs fn with three regions that trust each other's operators. The first is the home of "app".
+func withMembers(t *testing.T, fn func(w *world, a, b, c *site)) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 80*time.Millisecond)
+		defer w.close()
+		w.operator = func(c *ForwardedCall) bool { return c.Principal == "ops" && c.Tenant == 1 }
+		a, b, c := w.three()
+		for _, s := range w.regions {
+			s.do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}})
+		}
+		a.put(config("app"), "old")
+		w.converge(time.Minute)
+		fn(w, a, b, c)
+	})
+}
+
+// untilDone repeats a call as the CLI does.
+func untilDone(within time.Duration, call func(last *pb.MoveProgress) (*pb.MoveProgress, error)) (p *pb.MoveProgress, err error) {
+	for began := time.Now(); err == nil && !p.GetDone(); p, err = call(p) {
+		if time.Since(began) > within {
+			return p, fault.New(fault.Deadline, "still waiting: %s", p.GetWaiting())
+		}
+	}
+	return p, err
+}
+
+func (s *site) tryMove(o adoption.MoveOrder, within time.Duration) error {
+	o.Space, o.Principal = defaultSpace, cmp.Or(o.Principal, "ops")
+	_, err := untilDone(within, func(last *pb.MoveProgress) (*pb.MoveProgress, error) {
+		o.ID = cmp.Or(last.GetPlacements()...).GetId()
+		return s.fed().Adopter().Move(context.Background(), o)
+	})
+	return err
+}
+
+func (s *site) tryTakeOver(lost *site, force bool, within time.Duration) error {
+	_, err := untilDone(within, func(*pb.MoveProgress) (*pb.MoveProgress, error) {
+		return s.fed().Adopter().TakeOver(context.Background(), adoption.RegionOrder{Region: lost.id, Principal: "ops", Force: force})
+	})
+	return err
+}
+
+// ends checks that an error has a text, or is nil for "".
+func (w *world) ends(err error, want string) {
+	w.t.Helper()
+	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		w.t.Fatalf("got %v, want %q", err, want)
+	}
+}
+
+func (s *site) moves(prefix string, to *site, want string) {
+	s.w.t.Helper()
+	s.w.ends(s.tryMove(adoption.MoveOrder{Prefix: prefix, To: to.id}, 20*time.Second), want)
+}
+
+func (s *site) takesOver(lost *site, force bool, want string) {
+	s.w.t.Helper()
+	s.w.ends(s.tryTakeOver(lost, force, 30*time.Second), want)
+}
+
+// writable lists the regions that accept a write of a name.
+func (w *world) writable(name string) string {
+	var names []string
+	for _, s := range w.regions {
+		if _, err := s.store.apply(writing(putOf(config(name+"-probe"), "x"))); err == nil {
+			names = append(names, s.name)
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+func (w *world) wantWritable(name, want string) {
+	w.t.Helper()
+	if got := w.writable(name); got != want {
+		w.t.Fatalf("%q is writable in %q, want %q", name, got, want)
+	}
+}
+
+func (s *site) awaitHome(name string, home *site) {
+	s.w.t.Helper()
+	s.w.until(time.Minute, s.name+" has the home "+home.name, func() bool {
+		h := s.fed().Homes().Home(1, 1, name)
+		return h.Region == home.id && !h.State.Has(record.PlacementHeld)
+	})
+}
+
+func (s *site) superseded() string {
+	all, _, err := s.fed().Adopter().SupersededChanges(defaultSpace, "", 0, true)
+	s.w.ends(err, "")
+	var out []string
+	for _, one := range all {
+		out = append(out, one.Kept.Key.Name+"="+cmp.Or(string(one.Kept.Value), "deleted"))
+	}
+	slices.Sort(out)
+	return strings.Join(slices.Compact(out), " ")
+}
+
+func putIf(name, value string, revision uint64, id string) record.Op {
+	op := writing(putOf(config(name), value))
+	op.RequestID, op.Txn.Compare = id, []record.Compare{{Key: config(name), Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: revision}}
+	return op
+}
+
+func TestMoveHome_KeepsConditionsRequestsAndSessions(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.do(record.Op{Type: record.OpAdvance, Advance: &record.Advance{Revision: 5000}})
+		first := a.do(putIf("n", "1", 0, "first")).Revision
+		second := a.do(putIf("n", "2", first, "second")).Revision
+		before, _, _ := state.Get(c.store.pin(), config("app"), 0)
+		c.moves("", b, "")
+		a.moves("", c, "")
+		a.moves("", c, "")
+		w.wantWritable("n", "gamma")
+		c.keptThroughout(&before)
+		for _, s := range w.regions {
+			subject := progress.Subject{Tenant: 1, Namespace: 1, Kind: record.KindConfig, Name: "n"}
+			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			w.ends(s.fed().progress.AwaitWrite(ctx, progress.Write{Region: a.id, Incarnation: 1, Revision: second}, subject, []record.Class{record.ClassConfig}), "")
+			cancel()
+		}
+		if r := c.do(putIf("n", "2", first, "second")); !r.Duplicate || !r.Txn.Succeeded || r.Revision != second {
+			t.Errorf("the retry got %+v", r)
+		}
+		for _, tt := range []struct {
+			revision uint64
+			holds    bool
+		}{{first, false}, {second, true}, {second, false}} {
+			if r := c.do(putIf("n", "2", tt.revision, "")); r.Txn.Succeeded != tt.holds || r.Revision <= second {
+				t.Errorf("a write if at revision %d: %+v, %+v", tt.revision, r, r.Txn)
+			}
+		}
+		_, err := a.store.apply(putIf("n", "3", first, "")) // a former home must not report a conflict
+		w.ends(err, "has moved")
+	})
+}
+
+func TestMoveHome_SetsNothingAside(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.put(placed(record.KindAccess, "gone"), "old")
+		moved := make(chan error)
+		go func() { moved <- c.tryMove(adoption.MoveOrder{To: b.id}, time.Minute) }()
+		a.delays(10*time.Second, func(op *record.Op) bool { return op.Place != nil && op.Place.Home == b.id })
+		b.awaitHome("app", b)
+		b.put(config("app"), "new")
+		b.delete(placed(record.KindAccess, "gone"))
+		w.wantWritable("app", "beta")
+		if home, _, _ := a.fed().Homes().Route(1, 1, "app"); home.Region != b.id {
+			t.Errorf("the former home sends writes to %+v", home)
+		}
+		w.ends(<-moved, "")
+		b.moves("", a, "")
+		for _, s := range w.regions {
+			if _, found := s.of(a, placed(record.KindAccess, "gone")); found || !s.has(a, config("app"), "new") || s.superseded() != "" {
+				t.Errorf("%s: has the deleted policy: %t, superseded: %q", s.name, found, s.superseded())
+			}
+		}
+	})
+}
+
+func TestMoveHome_RegionThatWasAwayFollows(t *testing.T) {
+	for _, moves := range []int{1, 2, 35} {
+		withMembers(t, func(w *world, a, b, c *site) {
+			a.put(config("eu/x"), "old")
+			w.converge(time.Minute)
+			before, _, _ := state.Get(c.store.pin(), config("eu/x"), 0)
+			w.isolate(c, true)
+			time.Sleep(5 * time.Second) // virtual
+			a.moves("eu/", b, "")
+			a.moves("eu/", a, "")
+			home := a
+			for n := range moves {
+				home = []*site{b, a}[n%2]
+				a.moves("", home, "")
+			}
+			w.isolate(c, false)
+			c.awaitHome("app", home)
+			w.until(time.Minute, "all have caught up", func() bool { return c.behind(a)+c.behind(b) == "" && c.direct(a) && c.direct(b) })
+			c.moves("", c, "")
+			w.wantWritable("app", "gamma")
+			w.wantWritable("eu/x", "alpha")
+			c.keptThroughout(&before)
+		})
+	}
+}
+
+func TestMoveHome_BadInputChangesNothing(t *testing.T) {
+	only := record.Selector{{Name: "a"}}
+	for want, prepare := range map[string]func(w *world, a, b, c *site, o *adoption.MoveOrder){
+		"":                      func(_ *world, _, _, _ *site, o *adoption.MoveOrder) { o.DryRun = true },
+		"there is no region":    func(_ *world, _, _, _ *site, o *adoption.MoveOrder) { o.To[0]++ },
+		"does not allow intern": func(_ *world, _, _, _ *site, o *adoption.MoveOrder) { o.Principal = "intern" },
+		"beta is unreachable":   func(w *world, _, b, _ *site, _ *adoption.MoveOrder) { w.isolate(b, true) },
+		"differ":                func(_ *world, _, b, c *site, _ *adoption.MoveOrder) { b.place("x/", c) },
+		"out of disk space": func(_ *world, _, b, _ *site, _ *adoption.MoveOrder) {
+			b.do(record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}})
+		},
+		"partial copy": func(_ *world, a, b, _ *site, _ *adoption.MoveOrder) {
+			b.do(record.Op{Type: record.OpTake, Take: &record.Take{RegionID: a.id, Selector: only}})
+		},
+		"gamma would get less": func(_ *world, _, b, c *site, _ *adoption.MoveOrder) {
+			c.do(record.Op{Type: record.OpTake, Take: &record.Take{RegionID: b.id, Selector: only}})
+		},
+		"withholds": func(_ *world, a, b, _ *site, _ *adoption.MoveOrder) {
+			channels, _ := state.Channels(a.store.pin())
+			channels[1].Audience, channels[1].Generation = [][16]byte{b.id}, 0
+			a.do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: channels[1]}})
+		},
+		"must be upgraded": func(w *world, a, b, c *site, o *adoption.MoveOrder) {
+			old := w.region("delta")
+			w.mesh(a, b, c, old)
+			old.federate(a)
+			w.converge(time.Minute)
+			o.To = old.id
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			withMembers(t, func(w *world, a, b, c *site) {
+				o := adoption.MoveOrder{To: b.id}
+				prepare(w, a, b, c, &o)
+				time.Sleep(5 * time.Second) // virtual
+				before := a.store.counted(record.OpPlace) + b.store.counted(record.OpPlace)
+				w.ends(a.tryMove(o, 20*time.Second), want)
+				if w.wantWritable("app", "alpha"); a.store.counted(record.OpPlace)+b.store.counted(record.OpPlace) != before {
+					t.Error("a placement was written")
+				}
+			})
+		})
+	}
+}
+
+// stallsMove begins a move that its target does not accept for some time.
+func (s *site) stallsMove(to *site, d time.Duration) {
+	to.delays(d, func(op *record.Op) bool { return op.Advance != nil })
+	s.w.ends(s.tryMove(adoption.MoveOrder{To: to.id}, time.Second), "still waiting")
+	s.w.wantWritable("app", "")
+}
+
+func TestMoveHome_OverlapAndInterruption(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.stallsMove(b, 15*time.Second)
+		c.moves("", c, "already moving to region beta")
+		c.moves("app", c, "already moving to region beta")
+		_, err := a.store.apply(record.Op{Type: record.OpPlace, Place: &record.Place{Tenant: 1, Namespace: 1, UID: a.id, Name: "default", Prefix: "app", Home: a.id}})
+		w.ends(err, "is moving")
+		a.place("", a)
+		w.wantWritable("app", "")
+		c.moves("", b, "")
+		w.wantWritable("app", "beta")
+	})
+}
+
+func TestMoveHome_RefusalResumesTheHome(t *testing.T) {
+	withMembers(t, func(w *world, a, b, _ *site) {
+		a.stallsMove(b, 40*time.Second)
+		w.ends(a.tryMove(adoption.MoveOrder{To: b.id}, time.Minute), "beta refused it")
+		time.Sleep(15 * time.Second) // virtual
+		w.wantWritable("app", "alpha")
+		a.moves("", b, "")
+	})
+}
+
+func TestMoveHome_LostTarget(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.stallsMove(b, 5*time.Second)
+		w.isolate(b, true)
+		b.awaitHome("app", b)
+		b.put(config("app"), "late")
+		w.until(time.Minute, "the home reports the move", func() bool { return a.hasProblem("move-stalled", "beta") })
+		a.takesOver(b, false, "")
+		a.put(config("other"), "new")
+		w.isolate(b, false)
+		w.until(time.Minute, "the late write is listed", func() bool { return c.superseded() == "app=late" })
+		w.wantWritable("app", "alpha")
+	})
+}
+
+func TestMoveHome_RestoreFromBefore(t *testing.T) {
+	for _, restored := range []string{"home", "home, during the move", "target"} {
+		t.Run(restored, func(t *testing.T) {
+			withMembers(t, func(w *world, a, b, _ *site) {
+				s := map[bool]*site{false: a, true: b}[restored == "target"]
+				backup, want := s.store.pin(), "beta"
+				if strings.HasSuffix(restored, "move") {
+					a.stallsMove(b, time.Hour)
+					want = "alpha" // the target refuses the release of an earlier incarnation
+				} else {
+					a.moves("", b, "")
+				}
+				s.servers[0].stop()
+				rows, err := rowsAfterRestore(backup, s.store.index)
+				w.ends(err, "")
+				s.store.restore(rows)
+				s.start("n1")
+				w.until(time.Minute, "the region has healed", func() bool {
+					row, _, _ := state.ReadFederation(s.store.pin())
+					if got := w.writable("app"); got != "" && got != want {
+						t.Fatalf("writable in %q", got)
+					}
+					return row.Fence == record.FenceNone && w.writable("app") == want
+				})
+			})
+		})
+	}
+}
+
+func TestTakeOver_FromTheNewestCopy(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.put(config("revoked"), "x")
+		a.moves("eu/", c, "")
+		a.moves("eu/", a, "")
+		b.takesOver(a, true, "beta still hears it")
+		w.cut(a, b)
+		time.Sleep(20 * time.Second) // virtual
+		b.takesOver(a, true, "still hears it")
+		w.cut(b, c)
+		replicated := a.do(putIf("n", "1", 0, "once")).Revision
+		w.until(time.Minute, "the third region has the write", func() bool { return c.has(a, config("n"), "1") })
+		w.isolate(a, true)
+		b.takesOver(a, false, "only 1 of 3")
+		w.heal(b, c)
+		w.until(time.Minute, "the survivors are connected", func() bool { d, _ := b.fed().Silence(c.id); return d < time.Second })
+		b.takesOver(a, false, "")
+		b.takesOver(a, false, "")
+		c.takesOver(a, true, "beta has already taken over")
+		late := a.do(writing(putOf(config("app"), "late"), deletionOf(config("revoked")))).Revision
+		if !b.do(putIf("n", "1", 0, "once")).Duplicate || !b.do(putIf("n", "2", replicated, "")).Txn.Succeeded || b.do(putIf("app", "x", late, "")).Txn.Succeeded {
+			t.Error("a request ID or a condition has changed its meaning")
+		}
+		w.isolate(a, false)
+		w.until(time.Minute, "the lost changes are listed", func() bool { return b.superseded() == "app=late revoked=deleted" })
+		a.awaitHome("eu/", b)
+		w.wantWritable("app", "beta")
+		if all, _, _ := b.fed().Adopter().Superseded(defaultSpace, ""); len(all) != 1 {
+			t.Errorf("a client that knows no deletions gets %+v", all)
+		}
+	})
+}
+
+func TestTakeOver_SecondDuringTheFirst(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		w.isolate(a, true)
+		b.delays(10*time.Second, func(op *record.Op) bool { return op.Advance != nil })
+		b.takesOver(a, false, "delayed")
+		c.takesOver(a, true, "a takeover by region beta is in progress")
+		time.Sleep(70 * time.Second) // virtual: the candidate gives up
+		c.takesOver(a, false, "")
+		w.wantWritable("app", "alpha gamma")
+	})
+}
+
+func TestTakeOver_CompetingForcedOnes(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		w.isolate(a, true)
+		w.cut(b, c)
+		for _, s := range []*site{b, c} {
+			s.takesOver(a, true, "")
+			s.put(config("app"), s.name)
+		}
+		w.heal(b, c)
+		w.until(time.Minute, "both report it", func() bool {
+			return b.hasProblem("home-disagreement", "gamma") && c.hasProblem("home-disagreement", "beta")
+		})
+		time.Sleep(10 * time.Second) // virtual
+		if !b.has(b, config("app"), "beta") || !c.has(c, config("app"), "gamma") {
+			t.Fatal("a side has lost its data")
+		}
+		c.adopts(b, time.Minute, "")
+		w.until(time.Minute, "the other side's write is listed", func() bool { return b.superseded() == "app=gamma" })
+	})
+}
+
+func TestTakeOver_ThirdRegionListsWhatTheAdopterLacked(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		w.isolate(b, true)
+		a.do(writing(putOf(config("new"), "1"), deletionOf(config("app"))))
+		b.takesOver(a, true, "")
+		w.isolate(a, true)
+		w.heal(b, c)
+		w.until(time.Minute, "the changes are listed", func() bool { return c.superseded() == "app=deleted new=1" })
+	})
+}
+
+func TestTakeOver_ReplacesAMoveThatItDidNotKnow(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.refusing(func(op *record.Op) error {
+			if op.Place != nil {
+				w.isolate(a, true)
+			}
+			return nil
+		})
+		w.ends(a.tryMove(adoption.MoveOrder{Prefix: "app", To: b.id}, time.Second), "still waiting")
+		a.refusing(nil)
+		c.takesOver(a, false, "")
+		w.isolate(a, false)
+		a.awaitHome("app", c)
+		w.wantWritable("app", "gamma")
+	})
+}
+
+func TestTakeOver_KeepsTheWritesOfALostTarget(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		w.isolate(c, true)
+		time.Sleep(5 * time.Second) // virtual
+		a.delays(time.Hour, importsPlacements)
+		w.ends(a.tryMove(adoption.MoveOrder{To: b.id}, time.Second), "still waiting")
+		b.put(config("app"), "new")
+		time.Sleep(time.Second) // virtual
+		w.isolate(b, true)
+		if a.takesOver(b, true, ""); a.superseded() != "app=new" {
+			t.Errorf("superseded: %q", a.superseded())
+		}
+	})
+}
+
+func TestRetire(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		retire := func(region *site, force bool) error {
+			_, err := untilDone(time.Minute, func(*pb.MoveProgress) (*pb.MoveProgress, error) {
+				return a.fed().Adopter().Retire(context.Background(), region.id, adoption.RegionOrder{Region: b.id, Principal: "ops", Force: force})
+			})
+			return err
+		}
+		for _, s := range w.regions {
+			s.place("eu/", a)
+		}
+		key := instance("key")
+		key.Kind = record.KindKV
+		a.put(key, "x")
+		before, _, _ := state.Get(c.store.pin(), config("app"), 0)
+		w.ends(retire(c, true), "this is region alpha, not gamma")
+		w.ends(retire(a, false), "kv: 1 in default/default")
+		w.isolate(c, true)
+		w.ends(retire(a, true), "gamma")
+		w.wantWritable("app", "alpha")
+		w.isolate(c, false)
+		w.until(time.Minute, "the peer responds", func() bool { _, err := a.fed().Admin().Tenants(context.Background(), c.id, ""); return err == nil })
+		w.converge(time.Minute)
+		w.ends(retire(a, true), "")
+		w.ends(retire(a, true), "")
+		w.wantWritable("app", "beta")
+		w.wantWritable("eu/", "beta")
+		w.converge(time.Minute, b, c)
+		if c.keptThroughout(&before); b.fed().peers.Find(a.id) != nil || c.fed().peers.Find(a.id) != nil || !a.has(b, config("app"), "old") {
+			t.Error("a peer has kept the region, or the region has lost its copy")
+		}
+	})
+}

@@ -1,0 +1,85 @@
+package federation
+
+import (
+	"context"
+	"time"
+
+	"supercluster/federation/adoption"
+	"supercluster/federation/link"
+	"supercluster/federation/rpc"
+	"supercluster/internal/fault"
+)
+
+// Adopter returns the part that changes homes; nil for a nil Federation.
+func (f *Federation) Adopter() *adoption.Adopter {
+	if f == nil {
+		return nil
+	}
+	return f.adopter
+}
+
+func (f *Federation) newAdopter() *adoption.Adopter {
+	return adoption.New(adoption.Config{
+		Here: f.here, Peers: f.peers, Silence: f.Silence,
+		Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) },
+		TenantOperator: func(region [16]byte, principal string, tenant uint32) bool {
+			return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal, Tenant: tenant})
+		},
+		Ask: func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
+			return f.uplinks.Ask(ctx, region, method, payload)
+		},
+		Rejects: func(region [16]byte) bool {
+			s, _ := f.uplinks.Status(region)
+			return s.State == link.Refused && (fault.Is(s.Err, fault.Denied) || fault.Is(s.Err, fault.Unauthenticated))
+		},
+	})
+}
+
+// Route returns where the writes of a name go while its home moves, and a channel that is closed when
+// that may have changed.
+func (h Homes) Route(tenant, namespace uint32, name string) (Home, <-chan struct{}, error) {
+	_, changed := h.List()
+	home, err := h.f.adopter.Route(tenant, namespace, name)
+	return home, changed, err
+}
+
+// A move that waits for records is continued every hurryEvery, until the placements have not changed for hurryFor.
+const (
+	hurryEvery = 10 * time.Millisecond
+	hurryFor   = 2 * time.Second
+)
+
+// movePace continues moves between two rounds of the leader's duties, because writers wait for each step.
+type movePace struct {
+	f       *Federation
+	changed <-chan struct{}
+	last    time.Time // when changed was closed
+}
+
+// pause waits for the next round. It returns false if ctx has ended.
+func (p *movePace) pause(ctx context.Context) bool {
+	round := time.NewTimer(p.f.here.Tuning.DutyEvery)
+	defer round.Stop()
+	for failed := false; ; {
+		var soon <-chan time.Time
+		if p.changed == nil {
+			_, p.changed = p.f.peers.List()
+		}
+		if !failed && p.f.adopter.Hurries() && time.Since(p.last) < hurryFor {
+			soon = time.After(hurryEvery)
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-round.C:
+			return true
+		case <-soon:
+		case <-p.changed:
+			_, p.changed = p.f.peers.List()
+			p.last = time.Now()
+		}
+		if p.f.adopter.Expects() {
+			failed = p.f.adopt(ctx) != nil // the next round tries again, and logs the error
+		}
+	}
+}
