@@ -10,7 +10,7 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -147,6 +147,9 @@ chaos-power: build ## inject 100 power losses and 100 corrupted bytes under writ
 
 chaos-operator: build ## run 10 sequences of operator actions against real three-node regions (30 minutes): FROM=seed make chaos-operator
 	go run -pgo="$(PGO)" ./chaos operator --binary bin/supercluster --seeds 10 --from $(FROM)
+
+chaos-moves: build ## move a home 200 times under 16 conditional writers, with packet loss and killed leaders
+	go run -pgo="$(PGO)" ./chaos federation --binary bin/supercluster --kills 0 --keys 0 --relays 0 --moves 200
 
 soak: build tools ## use every feature in three regions under random faults, and check for lost writes and leaks (30 minutes): DURATION=2m FROM=seed make soak
 	go run -pgo="$(PGO)" ./chaos soak --binary bin/supercluster --duration $(DURATION) --seed $(FROM)

@@ -25,6 +25,7 @@ chaos-full     | fault plans on real processes, and seeded bugs  | make chaos-fu
 chaos-scenes   | lost regions and long partitions                | make chaos-scenes
 chaos-power    | power loss and corrupted files                  | make chaos-power
 chaos-operator | restores, adoptions and removals of regions     | make chaos-operator
+chaos-moves    | moves of a home under writes                    | make chaos-moves
 soak           | every feature under random faults               | make soak
 '
 command_of() { awk -F ' *[|] ' -v name="$1" '$1 == name { print $3 }' <<<"$parts"; }

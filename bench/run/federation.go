@@ -69,6 +69,9 @@ func delayOf(a, b string) time.Duration {
 }
 
 func benchFederation(ctx context.Context, opt options) ([]measure.Row, error) {
+	if opt.moves {
+		return benchMoves(ctx, opt)
+	}
 	if opt.servers > 0 {
 		rows, err := federationStage(ctx, opt, opt.servers, []int{opt.rate})
 		if err != nil || !opt.mirror {
@@ -88,7 +91,11 @@ func benchFederation(ctx context.Context, opt options) ([]measure.Row, error) {
 		return nil, fmt.Errorf("three regions of three servers: %w", err)
 	}
 	rows = append(rows, three...)
-	return withMirror(ctx, opt, rows)
+	moves, err := benchMoves(ctx, opt)
+	if err != nil {
+		return nil, fmt.Errorf("moves: %w", err)
+	}
+	return withMirror(ctx, opt, append(rows, moves...))
 }
 
 // crowded reports whether regions of so many servers, ours or the peer's, share out the processors: each server has one, as on

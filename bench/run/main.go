@@ -31,6 +31,7 @@ type options struct {
 	profile  string        // folder of the profiles of our server
 	round    time.Duration // length of one load round
 	servers  int           // of a region; 0: each kind
+	moves    bool
 	mirror   bool
 	rate     int  // with servers: changes a second
 	rounds   int  // rounds of each side
@@ -81,6 +82,7 @@ func main() {
 	flag.BoolVar(&opt.gate, "gate", false, "fail when a count is wrong, or when ours is not ahead of the peer in two measurements")
 	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; write, read and registry: only clusters of so many servers; 0: all")
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
+	flag.BoolVar(&opt.moves, "moves", false, "federation: measure only the pause of a move")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
 	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet and start: write profiles of our server to this folder")
 	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")

@@ -40,7 +40,7 @@ func (d *demo) thirdAct(ctx context.Context, envoy string) error {
 }
 
 func (m *mesh) join(ctx context.Context) error {
-	m.say("25. Start new regions. Run db in dc1 and dc2, and web in dc1, each with a sidecar.")
+	m.say("26. Start new regions. Run db in dc1 and dc2, and web in dc1, each with a sidecar.")
 	if err := m.start(ctx); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (m *mesh) await(ctx context.Context, status int, backend string) (last repl
 }
 
 func (m *mesh) encrypt(ctx context.Context) error {
-	m.say("26. Call db from web, then require mutual TLS.")
+	m.say("27. Call db from web, then require mutual TLS.")
 	r, err := m.await(ctx, http.StatusOK, m.backends[0])
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (m *mesh) encrypt(ctx context.Context) error {
 }
 
 func (m *mesh) deny(ctx context.Context) error {
-	m.say("27. Deny the call with an intention, then allow it.")
+	m.say("28. Deny the call with an intention, then allow it.")
 	const intention = "{kind: intention, name: web-db, source: web, destination: db, action: %s}"
 	if err := m.apply(ctx, fmt.Sprintf(intention, "deny")); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (m *mesh) deny(ctx context.Context) error {
 }
 
 func (m *mesh) failOver(ctx context.Context) error {
-	m.say("28. Kill db in dc1 (kill -9).")
+	m.say("29. Kill db in dc1 (kill -9).")
 	from := time.Now()
 	if err := m.running[0].Kill(); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"supercluster/chaos/load"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 // regions is the second act: an instance in each of three regions, and Envoy and a gRPC client in the first one.
@@ -41,7 +43,7 @@ func (d *demo) secondAct(ctx context.Context, envoy string) error {
 	if err := r.startCaller(ctx); err != nil {
 		return err
 	}
-	return d.underLoad(ctx, r.local, r.fail, r.cut, r.lose)
+	return d.underLoad(ctx, r.local, r.fail, r.cut, r.lose, r.takeOver)
 }
 
 // in runs a command of ours in a region.
@@ -288,4 +290,28 @@ func (r *regions) lose(ctx context.Context) error {
 	b = r.meanwhile(ctx, from, time.Second, func() bool { return r.answered(from, 0) })
 	r.back(b, sites[lost]+" has recovered, dc1 serves its own clients again, and no request fails")
 	return r.read(ctx, from)
+}
+
+func (r *regions) takeOver(ctx context.Context) error {
+	r.say("25. Move the home of the route to dc3, lose that region, take it over in dc2, and let it return.")
+	from := time.Now()
+	run := func(site, command string) error {
+		_, err := r.in(ctx, site, strings.Fields(command)...)
+		return err
+	}
+	if err := cmp.Or(run("dc1", "namespace move default --to dc3"), r.dev(ctx, "cut", "dc3", "dc1"), r.dev(ctx, "cut", "dc3", "dc2"),
+		run("dc3", "config put dc1/limit 20")); err != nil {
+		return err
+	}
+	r.Check(run("dc2", "region adopt dc3") == nil && run("dc1", "config put shop/open yes") == nil, "dc2 is the new home, and accepts the writes of dc1")
+	if err := r.dev(ctx, "heal"); err != nil {
+		return err
+	}
+	listed := wait.Until(time.Minute, 200*time.Millisecond, func() bool {
+		out, _ := r.quietly(ctx, "federation", "superseded")
+		return strings.Contains(out, "dc1/limit")
+	})
+	r.Check(listed && run("dc1", "federation superseded dc1/limit --restore") == nil, "dc3 follows, and the write that only it had is restored")
+	r.ownOnly(r.meanwhile(ctx, from, time.Second, nil), "no request fails")
+	return nil
 }

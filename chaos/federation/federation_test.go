@@ -23,6 +23,14 @@ func TestKilling(t *testing.T) {
 	}
 }
 
+// A tenth of `make chaos-moves`. No server is killed, so no call may fail.
+func TestMovingHome(t *testing.T) {
+	r := &runner{options: options{binary: need.Server(t), moves: 20}}
+	if err := r.run(t.Context()); err != nil || r.Failed() > 0 || r.Passed() == 0 {
+		t.Errorf("%d checks passed, %d failed: %v", r.Passed(), r.Failed(), err)
+	}
+}
+
 // The judge sees what the run is about: a lost entry, one applied twice, and a version seen twice by a watch.
 func TestSame(t *testing.T) {
 	a := map[string]entry{"x": {"1", 1}, "y": {"2", 3}}

@@ -3,7 +3,8 @@
 // acknowledged may be missing anywhere, nothing may be applied twice, and all regions must be equal by digest at the end.
 // In its second part a region is cut off while 100,000 of its keys change, and must be equal soon after healing while local
 // writes go on. In its third part what a region writes comes to another through one of two others, and that one is killed again
-// and again: how long until the next change arrives is printed.
+// and again: how long until the next change arrives is printed. In its fourth part a prefix moves between the regions while counters
+// in it are incremented.
 package federation
 
 import (
@@ -25,6 +26,8 @@ type options struct {
 	keys   int
 	cut    time.Duration
 	relays int
+
+	moves, moveKills int
 }
 
 // Scene kills servers and relays, and cuts a region off.
@@ -36,6 +39,8 @@ func Scene(f *flag.FlagSet) func(context.Context) error {
 	f.IntVar(&r.keys, "keys", 100_000, "how many keys change while a region is cut off; 0 leaves that part out")
 	f.DurationVar(&r.cut, "cut", 25*time.Second, "how long the cut is at least: links are dead after 10 s, and their pauses have grown after 10 more")
 	f.IntVar(&r.relays, "relays", 4, "how many relays are killed; 0 leaves that part out")
+	f.IntVar(&r.moves, "moves", 0, "how often a home moves under conditional writes; 0 leaves that part out")
+	f.IntVar(&r.moveKills, "move-kills", 10, "a leader is killed during one of this many moves; with 0, regions have one node and no call may fail")
 	return func(ctx context.Context) error { return r.End(r.run(ctx), "chaos federation:") }
 }
 
@@ -54,6 +59,11 @@ func (r *runner) run(ctx context.Context) error {
 	if r.keys > 0 {
 		if err := r.cutting(ctx); err != nil {
 			return fmt.Errorf("cutting a region off: %w", err)
+		}
+	}
+	if r.moves > 0 {
+		if err := r.moving(ctx); err != nil {
+			return fmt.Errorf("moving a home: %w", err)
 		}
 	}
 	if r.relays > 0 {
