@@ -103,6 +103,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.healer.Reserve(ctx, peer, payload)
 	case rpc.Leader:
 		return []byte(f.leaderAddress()), nil
+	case rpc.Introduce:
+		return nil, f.members.Answer(ctx, peer, payload)
 	case rpc.Addresses:
 		return f.peers.AnswerAddresses(ctx, peer, payload)
 	case rpc.SecretCopy:

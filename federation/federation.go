@@ -18,6 +18,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/heal"
 	"supercluster/federation/imports"
+	"supercluster/federation/internal/membership"
 	"supercluster/federation/link"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
@@ -92,6 +93,7 @@ type Federation struct {
 	endpoint   *link.Endpoint
 	peers      *peering.Registry
 	admission  *peering.Admission
+	members    *membership.Members
 	progress   *progress.Tracker
 	reach      *reach.Monitor
 	exports    *exports.Server
@@ -161,6 +163,8 @@ func (f *Federation) makeParts() (err error) {
 	f.healer, f.verifier = heal.New(here, f.peers, f.uplinks, f.fence), heal.NewVerifier(here, f.peers, f.uplinks)
 	f.progress.BackupRevision = f.healer.BackupRevision
 	f.channels, f.placements = channels.New(here, f.peers, f.progress.Ages, f.uplinks), placement.New(here, f.peers)
+	f.members = membership.New(membership.Config{Here: here, Peers: f.peers, Admission: f.admission, Placements: f.placements, Ask: f.uplinks.Ask})
+	f.admission.Apply = f.members.Welcome
 	if f.gauges, err = newGauges(here.Meter, f); err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		f.placements.DisagreementProblems,
 		f.quarantineProblems,
 		f.contact.problems,
+		f.members.Problems,
 		f.placements.RemovedHomeProblems,
 		f.placements.RetentionProblems,
 	} {

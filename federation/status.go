@@ -61,6 +61,9 @@ func (a Admin) Status(context.Context) (*pb.GetFederationResponse, error) {
 		if out.Recovery, err = a.f.healer.Recovery(r); err != nil {
 			return err
 		}
+		if out.Grants, err = a.f.members.Grants(r); err != nil {
+			return err
+		}
 		out.Disagreements, err = a.Table.Disagreements(r)
 		out.Disagreements = append(a.f.peers.SharedNames(), out.Disagreements...)
 		if err != nil {

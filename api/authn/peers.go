@@ -23,6 +23,8 @@ type PeerCallers struct {
 	Region string
 	// MapRole evaluates the built-in bindings. If it is nil, all calls are rejected.
 	MapRole RoleMapper
+	// Shared reports whether this region shares a tenant with another as a member. It may be nil.
+	Shared func(region [16]byte, tenant uint32) bool
 	// Policy returns the current policy of this node.
 	Policy func() *rbac.Policy
 	// CatchUp waits until Policy covers all acknowledged writes.
@@ -93,7 +95,8 @@ func PeerIdentity(f *federation.ForwardedCall) *pb.Identity {
 }
 
 func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal) *access.Rights {
-	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace))
+	grant := p.memberGrant(policy, f)
+	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace, grant.Tenant, grant.Role))
 	p.mu.Lock()
 	if !policy.SameRules(p.policy) || p.size >= maxCached {
 		p.policy, p.rights, p.size = policy, map[[sha256.Size]byte]*access.Rights{}, 0
@@ -102,7 +105,7 @@ func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall,
 	rights := cache[key]
 	p.mu.Unlock()
 	if rights == nil {
-		rights = RightsOf(policy, who)
+		rights = rightsWith(policy, who, grant)
 		p.mu.Lock()
 		cache[key] = rights
 		p.size += rights.Size()
@@ -138,7 +141,7 @@ func (p *PeerCallers) Hint(f *federation.ForwardedCall) string {
 	region, why := f.OriginName, ""
 	if f.RuleName != f.OriginName {
 		region = hex.EncodeToString(f.Origin[:])
-		why = "; the region is identified by its ID because its name is ambiguous or has changed since it joined"
+		why = "; the region is identified by its ID because its name is ambiguous or has changed since it joined, or because a member introduced it"
 	}
 	role := "reader"
 	if claimed := peerRole(f); claimed >= access.RoleOperator {

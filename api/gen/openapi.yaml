@@ -1104,6 +1104,60 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/members:invite:
+        post:
+            tags:
+                - FederationService
+            description: |-
+                InviteMember creates a single-use, expiring invitation to share tenants with this region and
+                 the other members. The first one for a tenant federates its namespaces with their home here.
+            operationId: FederationService_InviteMember
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/InviteMemberRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/InviteMemberResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/federation/members:join:
+        post:
+            tags:
+                - FederationService
+            description: |-
+                JoinFederation peers this region with every member, links the shared tenants and copies their
+                 placements. Repeating the call continues an interrupted join.
+            operationId: FederationService_JoinFederation
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/JoinFederationRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/JoinFederationResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/name:
         post:
             tags:
@@ -9741,6 +9795,11 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Recovery'
                     description: The progress of the healing. Absent unless the fence is FENCE_HEALING.
+                grants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MemberGrant'
+                    description: The shared tenants and their members.
         GetIssuerResponse:
             type: object
             properties:
@@ -10690,7 +10749,55 @@ components:
                         For an invitation with `replace_keys`: the public feed key that is replaced.
                          It is absent otherwise, because earlier releases reject an invitation with an unknown field.
                     format: bytes
+                share:
+                    allOf:
+                        - $ref: '#/components/schemas/InvitationShare'
+                    description: Set only in an invitation from InviteMember.
             description: Invitation is the content of the file that an operator transfers to the other region.
+        InvitationShare:
+            type: object
+            properties:
+                tenants:
+                    type: array
+                    items:
+                        type: string
+                    description: The names of the tenants in the inviting region.
+            description: InvitationShare states what a region agrees to share by joining.
+        InviteMemberRequest:
+            type: object
+            properties:
+                tenants:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The tenants to share.
+                         Limit: 1 to 64.
+                lifetime:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long the invitation is valid.
+                         Default: 10m.
+                         Limit: at most 24h.
+        InviteMemberResponse:
+            type: object
+            properties:
+                invitation:
+                    $ref: '#/components/schemas/Invitation'
+                grants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MemberGrant'
+                placements:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Placement'
+                    description: The placements that the call created.
+                warnings:
+                    type: array
+                    items:
+                        type: string
         IssueCertificateRequest:
             type: object
             properties:
@@ -10823,6 +10930,54 @@ components:
                          Default: `12h` if `client_id` is set, otherwise `1h`.
                          Limit: 1s to 12h.
             description: An issuer is an identity provider, CI system or Kubernetes cluster whose JWTs a region accepts.
+        JoinFederationRequest:
+            type: object
+            properties:
+                invitation:
+                    $ref: '#/components/schemas/Invitation'
+                dry_run:
+                    type: boolean
+                    description: Checks the join and reports its effect, without changing anything or using the invitation.
+        JoinFederationResponse:
+            type: object
+            properties:
+                members:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/JoinedMember'
+                    description: The other members, starting with the inviting region.
+                grants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MemberGrant'
+                placements:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Placement'
+                    description: The placements of the shared tenants.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                fingerprint:
+                    type: string
+                    description: The fingerprint of this region's CA.
+        JoinedMember:
+            type: object
+            properties:
+                region:
+                    type: string
+                region_id:
+                    type: string
+                fingerprints:
+                    type: array
+                    items:
+                        type: string
+                    description: The fingerprints of the member's CA certificates.
+                confirmed:
+                    type: boolean
+                    description: True if the member has confirmed the join. The others are introduced when they are reachable.
+            description: JoinedMember is another member, as a joining region sees it.
         Jwt:
             type: object
             properties:
@@ -12096,6 +12251,17 @@ components:
                 progress:
                     type: string
                     description: For a joining or leaving member, its progress or the condition that it is waiting for.
+        MemberGrant:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: The names of the other members.
+            description: MemberGrant lists the regions that may write, move, adopt and drain a tenant of this region.
         MemberReport:
             type: object
             properties:
@@ -13689,6 +13855,11 @@ components:
                     description: |-
                         The positions by which the region's healings had ended and it had followed adoptions of its
                          records. Session reads use them to tell lost writes from later ones.
+                shared_tenants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SharedTenant'
+                    description: The tenants that the region shares through `federation invite` or `federation join`.
             description: Region describes this region or one of its peers.
         RegionCost:
             type: object
@@ -15746,6 +15917,24 @@ components:
                     items:
                         type: string
                     description: A human-readable warning for each limit that is below its usage.
+        SharedTenant:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name of the tenant in that region.
+                uid:
+                    type: string
+                    description: The UID of the tenant in that region.
+                members:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        The UID of the tenant in each other member, by region ID. An entry stays after its peer or its
+                         link is removed, so that it is not introduced again. The UID is empty if the region had already
+                         been removed when it was introduced.
+            description: SharedTenant is a tenant that a region shares with the other members of a federation.
         Source:
             type: object
             properties:

@@ -2,10 +2,12 @@ package native
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/rpc"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
@@ -281,4 +283,81 @@ func (f federationService) Unfence(ctx context.Context, req *pb.UnfenceRequest) 
 		return nil, err
 	}
 	return &pb.UnfenceResponse{Incarnation: incarnation, Recovery: status.GetRecovery()}, nil
+}
+
+// joiner is implemented by a Federation that can share tenants with members.
+type joiner interface {
+	InviteMember(ctx context.Context, req *pb.InviteMemberRequest, w record.Writer) (*pb.InviteMemberResponse, error)
+	JoinFederation(ctx context.Context, req *pb.JoinFederationRequest, w record.Writer) (*pb.JoinFederationResponse, error)
+}
+
+// beginSharing requires the permissions for the manual steps that a join replaces. They cover all
+// names, because later members are admitted without another call.
+func (f federationService) beginSharing(ctx context.Context) (*core.Call, joiner, error) {
+	if err := core.CallFrom(ctx).DecideAll([]access.Request{
+		{Verb: access.VerbAdmin, Kind: access.KindTenant, Match: access.MatchPrefix},
+		{Verb: access.VerbPut, Kind: access.KindPlacement, Match: access.MatchPrefix},
+		{Verb: access.VerbPut, Kind: record.KindBinding, Match: access.MatchPrefix},
+	}); err != nil {
+		return nil, nil, err
+	}
+	c, fed, err := f.begin(ctx, access.Request{Verb: access.VerbCreate, Kind: access.KindRegion, Match: access.MatchPrefix})
+	members, ok := fed.(joiner)
+	if err == nil && !ok {
+		err = fault.New(fault.Unsupported, "this server cannot share tenants")
+	}
+	return c, members, err
+}
+
+func (f federationService) InviteMember(ctx context.Context, req *pb.InviteMemberRequest) (*pb.InviteMemberResponse, error) {
+	c, members, err := f.beginSharing(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return members.InviteMember(ctx, req, f.api.core.Writes.Of(ctx, c.Caller, nil).Writer)
+}
+
+func (f federationService) JoinFederation(ctx context.Context, req *pb.JoinFederationRequest) (*pb.JoinFederationResponse, error) {
+	c, members, err := f.beginSharing(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pb.JoinFederationResponse{}
+	asked, err := f.api.askLeader(ctx, c, req, resp)
+	if err == nil && !asked {
+		resp, err = members.JoinFederation(ctx, req, f.api.core.Writes.Of(ctx, c.Caller, nil).Writer)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return resp, f.api.core.Reads.CatchUp(ctx)
+}
+
+var federationEntry = serviceEntry{
+	desc: &pb.FederationService_ServiceDesc,
+	impl: func(api *API) any { return federationService{api: api} },
+	http: rpc.Gateway(pb.RegisterFederationServiceHandlerClient, pb.NewFederationServiceClient),
+	// Changes are logged with their principal. Requests are never logged, because an invitation is a secret.
+	methods: []rpc.Method{
+		rpc.Row("GetFederation", access.VerbGet, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+		rpc.Row("ListLinks", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+		rpc.Row("ListChannels", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+		rpc.Row("PutChannel", access.VerbPut, access.KindFederation, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+		rpc.Row("Verify", access.VerbGet, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+		rpc.Row("PutImport", access.VerbPut, access.KindFederation, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+		rpc.Row("ListQuarantine", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug),
+		rpc.Row("CreateInvitation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+		rpc.Row("InviteMember", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Medium, slog.LevelInfo),
+		rpc.Row("JoinFederation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Medium, slog.LevelInfo).WithRelay(),
+		rpc.Row("AcceptInvitation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Medium, slog.LevelInfo).WithRelay(),
+		rpc.Row("ListPeers", access.VerbList, access.KindRegion, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
+		rpc.Row("RemovePeer", access.VerbDelete, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		rpc.Row("SetRegionCost", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		rpc.Row("RenameRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		rpc.Row("Unfence", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+		rpc.Row("LinkTenant", access.VerbAdmin, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
+		rpc.Row("PutPlacement", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		rpc.Row("DeletePlacement", access.VerbDelete, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		rpc.Row("ListPlacements", access.VerbList, access.KindPlacement, core.ClassRead, rpc.Small, slog.LevelDebug),
+	},
 }

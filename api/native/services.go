@@ -30,12 +30,7 @@ func (api *API) Services() []rpc.Service {
 // services lists the native services other than those of packages kv and discovery. The gRPC server, the HTTP gateway,
 // request validation, metrics and authorization are all derived from the list. Each RPC needs a row,
 // which is checked before the request is decoded. Its handler authorizes again for the specific resource.
-var services = []struct {
-	desc    *grpc.ServiceDesc
-	impl    func(*API) any
-	http    rpc.Routes
-	methods []rpc.Method
-}{
+var services = []serviceEntry{
 	{
 		desc: &pb.TenantService_ServiceDesc,
 		impl: func(api *API) any { return tenantService{api: api} },
@@ -311,32 +306,7 @@ var services = []struct {
 			rpc.Row("Diagnose", access.VerbGet, access.KindCluster, core.ClassRead, rpc.Small, slog.LevelDebug),
 		},
 	},
-	{
-		desc: &pb.FederationService_ServiceDesc,
-		impl: func(api *API) any { return federationService{api: api} },
-		http: rpc.Gateway(pb.RegisterFederationServiceHandlerClient, pb.NewFederationServiceClient),
-		// Changes are logged with their principal. Requests are never logged, because an invitation is a secret.
-		methods: []rpc.Method{
-			rpc.Row("GetFederation", access.VerbGet, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
-			rpc.Row("ListLinks", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
-			rpc.Row("ListChannels", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
-			rpc.Row("PutChannel", access.VerbPut, access.KindFederation, core.ClassWrite, rpc.Medium, slog.LevelInfo),
-			rpc.Row("Verify", access.VerbGet, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
-			rpc.Row("PutImport", access.VerbPut, access.KindFederation, core.ClassWrite, rpc.Medium, slog.LevelInfo),
-			rpc.Row("ListQuarantine", access.VerbList, access.KindFederation, core.ClassRead, rpc.Small, slog.LevelDebug),
-			rpc.Row("CreateInvitation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
-			rpc.Row("AcceptInvitation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Medium, slog.LevelInfo).WithRelay(),
-			rpc.Row("ListPeers", access.VerbList, access.KindRegion, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
-			rpc.Row("RemovePeer", access.VerbDelete, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("SetRegionCost", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("RenameRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("Unfence", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
-			rpc.Row("LinkTenant", access.VerbAdmin, access.KindTenant, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
-			rpc.Row("PutPlacement", access.VerbPut, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("DeletePlacement", access.VerbDelete, access.KindPlacement, core.ClassWrite, rpc.Small, slog.LevelInfo),
-			rpc.Row("ListPlacements", access.VerbList, access.KindPlacement, core.ClassRead, rpc.Small, slog.LevelDebug),
-		},
-	},
+	federationEntry,
 	{
 		desc: &pb.RolloutService_ServiceDesc,
 		impl: func(api *API) any { return rolloutService{api: api} },
@@ -396,4 +366,11 @@ var services = []struct {
 			rpc.Row("ListFirewallEvents", access.VerbList, access.KindProxy, core.ClassRead, rpc.Small, slog.LevelDebug),
 		},
 	},
+}
+
+type serviceEntry struct {
+	desc    *grpc.ServiceDesc
+	impl    func(*API) any
+	http    rpc.Routes
+	methods []rpc.Method
 }

@@ -187,6 +187,8 @@ var samples = []sample{
 	{"FederationService/ListQuarantine", `{}`, "list federation"},
 	{"FederationService/CreateInvitation", `{}`, "create region"},
 	{"FederationService/AcceptInvitation", `{"invitation":{"region":"dc2"}}`, "create region"},
+	{"FederationService/InviteMember", `{"tenants":["$T"]}`, ""},
+	{"FederationService/JoinFederation", `{"invitation":{"region":"dc2"}}`, ""},
 	{"FederationService/ListPeers", `{}`, "list region"},
 	{"FederationService/RemovePeer", `{"region":"dc3"}`, "delete region dc3"},
 	{"FederationService/SetRegionCost", `{"region":"dc2"}`, "admin region"},

@@ -93,6 +93,8 @@ func (w *world) smallRoles(t *testing.T) {
 	w.steps(t,
 		step{"inviter", "FederationService/CreateInvitation", `{}`, "ok", "", ""},
 		step{"inviter", "FederationService/CreateInvitation", `{"replace_keys":"dc2"}`, "denied", `delete region "dc2"`, ""},
+		step{"inviter", "FederationService/InviteMember", `{"tenants":["shop"]}`, "denied", "admin tenant", ""},
+		step{"inviter", "FederationService/JoinFederation", `{"invitation":{"region":"dc2"}}`, "denied", "admin tenant", ""},
 		step{"inviter", "FederationService/AcceptInvitation", `{"invitation":{"region":"dc2"},"replace_keys":"dc2"}`, "denied", `delete region "dc2"`, ""},
 	)
 	const route = `{"documents":[{"resource":{"route":{` + webRoute + `,"service":"web"}}}]}`

@@ -44,8 +44,8 @@ and with --port-offset. --vault chooses another address, and --vault "" disables
 API on 127.0.0.1:2379 and --etcd.
 
 With --regions, the command runs regions dc1, dc2, ... in one process, connected by QUIC on loopback. Region n uses the
-default ports + 10 x (n-1), and all regions share one admin listener. The regions are peers, their "default" tenants are
-linked, and the "default" namespace is federated with its home in dc1. --delay adds a one-way delay to each packet
+default ports + 10 x (n-1), and all regions share one admin listener. The regions are joined and share the "default"
+tenant, and the "default" namespace is federated with its home in dc1. --delay adds a one-way delay to each packet
 between regions. The subcommands partition, stop and restart regions.
 
 With --demo, the command loads an example shop into the "default" namespace: services with loopback backends and health

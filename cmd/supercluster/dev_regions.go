@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -256,58 +255,60 @@ func portOf(addr string) int {
 	return n
 }
 
-// federate makes the regions peers, links their tenants `default`, and declares the namespace `default` federated with
-// its home in the first region. What is there already stays.
+// federate has the first region share its tenant `default` with the others. Regions that joined in an
+// earlier run stay as they are.
 func (d *devRegions) federate(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second+time.Duration(20*len(d.all))*d.delay)
 	defer cancel()
-	for i, a := range d.all {
-		for _, b := range d.all[i+1:] {
-			if err := introduce(ctx, a.running(), b.running()); err != nil {
-				return fmt.Errorf("regions %s and %s: %w", a.config.Region, b.config.Region, err)
-			}
+	first := d.all[0].running()
+	tenant, _, err := defaultIDs(ctx, first) // the same number in every region
+	if err != nil {
+		return err
+	}
+	if len(d.all) == 1 {
+		return place(ctx, first, "", first.identity.RegionID)
+	}
+	var added []*process
+	for _, r := range d.all[1:] {
+		p := r.running()
+		doc, revision, err := p.federation.Admin().StoredSelf()
+		if err == nil && len(doc.GetSharedTenants()) == 0 {
+			err = joinDevRegion(ctx, first, p)
+		}
+		switch isNew := revision == 0; {
+		case err != nil && isNew:
+			return fmt.Errorf("region %s: %w", r.config.Region, err)
+		case err != nil:
+			p.telemetry.Log().Warn("the region keeps its peers, but cannot join the federation", "error", err)
+		case isNew:
+			added = append(added, p)
 		}
 	}
-	for _, r := range d.all {
-		if err := d.share(ctx, r.running()); err != nil {
-			return fmt.Errorf("region %s: %w", r.config.Region, err)
+	for _, p := range added {
+		for _, r := range d.all {
+			other := r.running()
+			for first.federation.SharedWith(other.identity.RegionID, tenant) && other != p && !other.federation.SharedWith(p.identity.RegionID, tenant) {
+				if !lifecycle.Sleep(ctx, 10*time.Millisecond) {
+					return fault.Wrap(fault.Unavailable, ctx.Err(), "region %s was not introduced to region %s", p.config.Region, r.config.Region)
+				}
+			}
 		}
 	}
 	return nil
 }
 
-func introduce(ctx context.Context, a, b *process) error {
-	peers, err := a.federation.Admin().Peers()
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(peers, func(p *pb.Peer) bool { return p.GetRegion().GetId() == hex.EncodeToString(b.identity.RegionID[:]) }) {
-		return nil
-	}
-	invitation, err := a.federation.Admin().Invite(ctx, 0, record.Writer{Actor: "dev"})
-	if err != nil {
-		return err
-	}
-	_, err = b.federation.Admin().Accept(ctx, invitation, record.Writer{Actor: "dev"})
-	return err
-}
-
-// share links the tenant `default` of every other region to that of one, and places its namespace `default`.
-func (d *devRegions) share(ctx context.Context, p *process) error {
-	tenant, _, err := defaultIDs(ctx, p)
-	if err != nil {
-		return err
-	}
-	for _, other := range d.all {
-		id := other.running().identity.RegionID
-		if id == p.identity.RegionID {
-			continue
+// joinDevRegion joins a region, after waiting for both to raise their feature level.
+func joinDevRegion(ctx context.Context, inviter, p *process) error {
+	for {
+		w := record.Writer{Time: time.Now().UnixNano(), Actor: "dev"}
+		invited, err := inviter.federation.Admin().InviteMember(ctx, &pb.InviteMemberRequest{Tenants: []string{registry.DefaultTenant}}, w)
+		if err == nil {
+			_, err = p.federation.Admin().JoinFederation(ctx, &pb.JoinFederationRequest{Invitation: invited.GetInvitation()}, w)
 		}
-		if err := p.federation.Admin().LinkTenant(ctx, id, id, tenant, record.Writer{Actor: "dev"}); err != nil { // the uid of the first tenant is its region's id
+		if !fault.Is(err, fault.Unsupported) || !lifecycle.Sleep(ctx, 50*time.Millisecond) {
 			return err
 		}
 	}
-	return place(ctx, p, "", d.all[0].running().identity.RegionID)
 }
 
 // place makes a region the home of the names in the namespace `default` that begin with a prefix, as region p has it.

@@ -117,7 +117,7 @@ func (s *lostSetup) recoverPeers(ctx context.Context, found *survey) error {
 	})
 }
 
-// recoverNames restores the name, the former names and the costs.
+// recoverNames restores the name, the former names, the costs and the shared tenants.
 func (s *lostSetup) recoverNames(ctx context.Context) error {
 	if s.doc.GetName() == "" {
 		return nil
@@ -133,6 +133,9 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 				return slices.Contains(known, name)
 			})), func(name string) bool { return name == doc.GetName() })
 			doc.Costs = s.doc.GetCosts()
+			for _, lost := range s.doc.GetSharedTenants() {
+				doc.SharedTenants = append(slices.DeleteFunc(doc.SharedTenants, func(t *pb.SharedTenant) bool { return t.GetUid() == lost.GetUid() }), lost)
+			}
 			return nil
 		})
 		return err

@@ -3,7 +3,6 @@ package peering
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/link"
@@ -36,6 +34,9 @@ type Admission struct {
 	// Judge is called with a head that this region signed, according to a region that has joined. It
 	// may be nil, and must be set before the Admission is used.
 	Judge func(ctx context.Context, head []byte)
+	// Apply handles a verified request that concerns shared tenants, and returns nil and no error for
+	// any other. It may be nil, and must be set before the Admission is used.
+	Apply func(ctx context.Context, doc *pb.Region, m *pb.JoinRequest) (*pb.Roster, error)
 
 	here  *local.Region
 	peers *Registry
@@ -53,28 +54,15 @@ func (a *Admission) Invite(ctx context.Context, lifetime time.Duration, w record
 }
 
 func (a *Admission) invite(ctx context.Context, lifetime time.Duration, newKeys []byte, w record.Writer) (*pb.Invitation, error) {
-	if lifetime == 0 {
-		lifetime = defaultLifetime
-	}
-	if lifetime < 0 || lifetime > maxLifetime {
-		return nil, fault.Field("lifetime", "is %s; an invitation is valid for at most %s", lifetime, maxLifetime)
-	}
-	secret := make([]byte, secretBytes)
-	if _, err := rand.Read(secret); err != nil {
-		return nil, fault.Wrap(fault.Internal, err, "cannot generate random bytes")
-	}
-	expires := a.here.Now().Add(lifetime)
-	put := record.TxnOp{
-		Type: record.TxnPut, Key: invitationKey(secret), Value: append(binary.BigEndian.AppendUint64(nil, uint64(expires.UnixNano())), newKeys...),
-	}
-	if err := a.peers.system(ctx, w, nil, put); err != nil {
+	inv, err := a.NewInvitation(lifetime)
+	if err != nil {
 		return nil, err
 	}
-	id := a.here.Identity
-	return &pb.Invitation{
-		RegionId: hex.EncodeToString(id.RegionID[:]), Region: a.peers.ownDocument().GetName(), Addresses: a.peers.cfg.Addresses(),
-		Fingerprint: id.Fingerprint, CaCertificates: id.Roots, Secret: secret, Expires: timestamppb.New(expires),
-	}, nil
+	value := append(binary.BigEndian.AppendUint64(nil, uint64(inv.GetExpires().AsTime().UnixNano())), newKeys...)
+	if err := a.peers.system(ctx, w, nil, record.TxnOp{Type: record.TxnPut, Key: invitationKey(inv.GetSecret()), Value: value}); err != nil {
+		return nil, err
+	}
+	return inv, nil
 }
 
 func invitationKey(secret []byte) record.Key {
@@ -176,6 +164,9 @@ func (a *Admission) welcome(ctx context.Context, c *link.Conn, payload []byte) (
 	if hex.EncodeToString(who.Region[:]) != doc.GetId() {
 		return nil, fault.New(fault.Denied, "the certificate of the joining region belongs to region %x, not %s", who.Region, doc.GetId())
 	}
+	if response, err := a.welcomeMember(ctx, who.Region, doc, m); response != nil || err != nil {
+		return response, err
+	}
 	if err := a.mayJoin(ctx, who.Region, doc, m); err != nil {
 		return nil, err
 	}
@@ -240,6 +231,10 @@ func sameCA(a, b [][]byte) bool {
 
 // addPeer writes a region into the peers, with the name by which rules refer to it.
 func (g *Registry) addPeer(ctx context.Context, id [16]byte, doc *pb.Region, w record.Writer) error {
+	return g.addPeerAs(ctx, id, doc, doc.GetName(), w)
+}
+
+func (g *Registry) addPeerAs(ctx context.Context, id [16]byte, doc *pb.Region, ruleName string, w record.Writer) error {
 	value, err := registry.RegionValue(doc)
 	if err != nil {
 		return err
@@ -247,7 +242,7 @@ func (g *Registry) addPeer(ctx context.Context, id [16]byte, doc *pb.Region, w r
 	if err := g.markReplaced(ctx, id, doc, w); err != nil {
 		return err
 	}
-	if err := g.keepJoinedName(ctx, id, doc.GetName(), w); err != nil {
+	if err := g.keepJoinedName(ctx, id, ruleName, w); err != nil {
 		return err
 	}
 	_, err = g.here.Propose(ctx, record.Op{Type: record.OpPeer, Peer: &record.Peer{
@@ -263,19 +258,12 @@ func (a *Admission) Accept(ctx context.Context, inv *pb.Invitation, w record.Wri
 
 // accept is Accept. newKeys is the region that has new keys according to the operator, or zero.
 func (a *Admission) accept(ctx context.Context, inv *pb.Invitation, newKeys [16]byte, w record.Writer) (*pb.Peer, error) {
-	var region [16]byte
-	id, err := hex.DecodeString(inv.GetRegionId())
-	if err != nil || len(id) != len(region) || len(inv.GetCaCertificates()) == 0 || len(inv.GetAddresses()) == 0 || len(inv.GetSecret()) == 0 {
-		return nil, fault.New(fault.Invalid, "the invitation is incomplete").WithHint("create a new invitation with `supercluster region peer invite`")
+	if inv.GetShare() != nil {
+		return nil, fault.New(fault.Invalid, "the invitation shares tenants").WithHint("use it with `supercluster federation join`")
 	}
-	copy(region[:], id)
-	if prints := a.here.Identity.Fingerprints(inv.GetCaCertificates()); len(prints) == 0 || prints[0] != inv.GetFingerprint() {
-		return nil, fault.New(fault.Denied, "the fingerprint in the invitation does not match its certificate: the invitation was modified")
-	}
-	// Whether its time is over says the region that made it: the clock of this one may be another.
-	if region == a.here.Identity.RegionID {
-		return nil, fault.New(fault.Invalid, "the invitation was created by this region").
-			WithHint("accept it in the other region")
+	region, err := a.inviter(inv)
+	if err != nil {
+		return nil, err
 	}
 	if err := a.mayAccept(region, inv, newKeys == region); err != nil {
 		return nil, err
@@ -283,7 +271,7 @@ func (a *Admission) accept(ctx context.Context, inv *pb.Invitation, newKeys [16]
 	if err := a.peers.confirmFormerKey(ctx, inv.GetReplacedKey(), newKeys == a.peers.self); err != nil {
 		return nil, err
 	}
-	response, err := a.knock(ctx, region, inv)
+	response, err := a.knock(ctx, region, inv, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -304,6 +292,25 @@ func (a *Admission) accept(ctx context.Context, inv *pb.Invitation, newKeys [16]
 	return &pb.Peer{Region: doc, Fingerprints: a.here.Identity.Fingerprints(doc.GetCaCertificates())}, nil
 }
 
+// inviter checks an invitation, and returns the region that made it.
+func (a *Admission) inviter(inv *pb.Invitation) ([16]byte, error) {
+	var region [16]byte
+	id, err := hex.DecodeString(inv.GetRegionId())
+	if err != nil || len(id) != len(region) || len(inv.GetCaCertificates()) == 0 || len(inv.GetAddresses()) == 0 || len(inv.GetSecret()) == 0 {
+		return region, fault.New(fault.Invalid, "the invitation is incomplete").WithHint("create a new invitation with `supercluster region peer invite`")
+	}
+	copy(region[:], id)
+	if prints := a.here.Identity.Fingerprints(inv.GetCaCertificates()); len(prints) == 0 || prints[0] != inv.GetFingerprint() {
+		return region, fault.New(fault.Denied, "the fingerprint in the invitation does not match its certificate: the invitation was modified")
+	}
+	// Whether its time is over says the region that made it: the clock of this one may be another.
+	if region == a.here.Identity.RegionID {
+		return region, fault.New(fault.Invalid, "the invitation was created by this region").
+			WithHint("accept it in the other region")
+	}
+	return region, nil
+}
+
 // mayAccept judges the inviting region before the invitation is sent there: the answer uses the invitation up and makes this region a peer of the
 // other one, so it is too late to refuse then. If the other region was renamed after it made the invitation, its new name is not checked.
 func (a *Admission) mayAccept(region [16]byte, inv *pb.Invitation, newKeys bool) error {
@@ -317,10 +324,10 @@ func (a *Admission) mayAccept(region [16]byte, inv *pb.Invitation, newKeys bool)
 }
 
 // knock sends the invitation to the first of its addresses that answers, and returns the response of the inviting region.
-func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitation) (*pb.JoinResponse, error) {
+func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitation, application *pb.MemberApplication) (*pb.JoinResponse, error) {
 	var last error
 	for _, address := range inv.GetAddresses() {
-		response, reached, err := a.knockAt(ctx, region, address, inv)
+		response, reached, err := a.knockAt(ctx, region, address, inv, application)
 		if err == nil {
 			return response, nil
 		}
@@ -333,7 +340,7 @@ func (a *Admission) knock(ctx context.Context, region [16]byte, inv *pb.Invitati
 }
 
 // knockAt sends the invitation to one address. reached reports that a server of the region got it, so that trying others is useless.
-func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string, inv *pb.Invitation) (_ *pb.JoinResponse, reached bool, err error) {
+func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string, inv *pb.Invitation, application *pb.MemberApplication) (_ *pb.JoinResponse, reached bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, rpc.Timeout)
 	defer cancel()
 	c, err := a.dial(ctx, region, address)
@@ -354,7 +361,7 @@ func (a *Admission) knockAt(ctx context.Context, region [16]byte, address string
 	if err != nil {
 		return nil, false, err
 	}
-	request := &pb.JoinRequest{Secret: inv.GetSecret(), Region: own, Head: a.importedHead(region)}
+	request := &pb.JoinRequest{Secret: inv.GetSecret(), Region: own, Head: a.importedHead(region), Application: application}
 	if p := a.peers.Find(region); p.hasCA() && !sameCA(p.Doc.GetCaCertificates(), inv.GetCaCertificates()) {
 		request.ReplacedKey = p.Doc.GetFeedKey()
 	}

@@ -28,6 +28,7 @@ var (
 	// regionCommands are about the region as a whole.
 	regionCommands = []string{
 		"status", "members", "upgrade", "backup", "doctor", "support-bundle", "region", "tenant", "proxy ls", "proxy status",
+		"federation invite", "federation join",
 		"federation status", "federation links", "federation lag", "federation channels", "federation channel", "federation verify",
 		"federation import", "federation quarantine", "audit verify", "whoami", "login", "logout", "issuer", "mesh ca",
 		"kv advance-revision",

@@ -197,7 +197,9 @@ type GetFederationResponse struct {
 	// The states that need an operator.
 	Problems []*FederationProblem `protobuf:"bytes,12,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The progress of the healing. Absent unless the fence is FENCE_HEALING.
-	Recovery      *Recovery `protobuf:"bytes,13,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	Recovery *Recovery `protobuf:"bytes,13,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// The shared tenants and their members.
+	Grants        []*MemberGrant `protobuf:"bytes,30,rep,name=grants,proto3" json:"grants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -319,6 +321,13 @@ func (x *GetFederationResponse) GetProblems() []*FederationProblem {
 func (x *GetFederationResponse) GetRecovery() *Recovery {
 	if x != nil {
 		return x.Recovery
+	}
+	return nil
+}
+
+func (x *GetFederationResponse) GetGrants() []*MemberGrant {
+	if x != nil {
+		return x.Grants
 	}
 	return nil
 }
@@ -2675,7 +2684,9 @@ type Invitation struct {
 	CaCertificates [][]byte `protobuf:"bytes,7,rep,name=ca_certificates,json=caCertificates,proto3" json:"ca_certificates,omitempty"`
 	// For an invitation with `replace_keys`: the public feed key that is replaced.
 	// It is absent otherwise, because earlier releases reject an invitation with an unknown field.
-	ReplacedKey   []byte `protobuf:"bytes,8,opt,name=replaced_key,json=replacedKey,proto3,oneof" json:"replaced_key,omitempty"`
+	ReplacedKey []byte `protobuf:"bytes,8,opt,name=replaced_key,json=replacedKey,proto3,oneof" json:"replaced_key,omitempty"`
+	// Set only in an invitation from InviteMember.
+	Share         *InvitationShare `protobuf:"bytes,9,opt,name=share,proto3,oneof" json:"share,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2766,6 +2777,626 @@ func (x *Invitation) GetReplacedKey() []byte {
 	return nil
 }
 
+func (x *Invitation) GetShare() *InvitationShare {
+	if x != nil {
+		return x.Share
+	}
+	return nil
+}
+
+// InvitationShare states what a region agrees to share by joining.
+type InvitationShare struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The names of the tenants in the inviting region.
+	Tenants       []string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InvitationShare) Reset() {
+	*x = InvitationShare{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InvitationShare) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InvitationShare) ProtoMessage() {}
+
+func (x *InvitationShare) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InvitationShare.ProtoReflect.Descriptor instead.
+func (*InvitationShare) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *InvitationShare) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+// MemberGrant lists the regions that may write, move, adopt and drain a tenant of this region.
+type MemberGrant struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The names of the other members.
+	Regions       []string `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberGrant) Reset() {
+	*x = MemberGrant{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberGrant) ProtoMessage() {}
+
+func (x *MemberGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberGrant.ProtoReflect.Descriptor instead.
+func (*MemberGrant) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *MemberGrant) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *MemberGrant) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+type InviteMemberRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The tenants to share.
+	// Limit: 1 to 64.
+	Tenants []string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// How long the invitation is valid.
+	// Default: 10m.
+	// Limit: at most 24h.
+	Lifetime      *durationpb.Duration `protobuf:"bytes,2,opt,name=lifetime,proto3" json:"lifetime,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InviteMemberRequest) Reset() {
+	*x = InviteMemberRequest{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InviteMemberRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InviteMemberRequest) ProtoMessage() {}
+
+func (x *InviteMemberRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InviteMemberRequest.ProtoReflect.Descriptor instead.
+func (*InviteMemberRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *InviteMemberRequest) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+func (x *InviteMemberRequest) GetLifetime() *durationpb.Duration {
+	if x != nil {
+		return x.Lifetime
+	}
+	return nil
+}
+
+type InviteMemberResponse struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Invitation *Invitation            `protobuf:"bytes,1,opt,name=invitation,proto3" json:"invitation,omitempty"`
+	Grants     []*MemberGrant         `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
+	// The placements that the call created.
+	Placements    []*Placement `protobuf:"bytes,3,rep,name=placements,proto3" json:"placements,omitempty"`
+	Warnings      []string     `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InviteMemberResponse) Reset() {
+	*x = InviteMemberResponse{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InviteMemberResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InviteMemberResponse) ProtoMessage() {}
+
+func (x *InviteMemberResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InviteMemberResponse.ProtoReflect.Descriptor instead.
+func (*InviteMemberResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *InviteMemberResponse) GetInvitation() *Invitation {
+	if x != nil {
+		return x.Invitation
+	}
+	return nil
+}
+
+func (x *InviteMemberResponse) GetGrants() []*MemberGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *InviteMemberResponse) GetPlacements() []*Placement {
+	if x != nil {
+		return x.Placements
+	}
+	return nil
+}
+
+func (x *InviteMemberResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+type JoinFederationRequest struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Invitation *Invitation            `protobuf:"bytes,1,opt,name=invitation,proto3" json:"invitation,omitempty"`
+	// Checks the join and reports its effect, without changing anything or using the invitation.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinFederationRequest) Reset() {
+	*x = JoinFederationRequest{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinFederationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinFederationRequest) ProtoMessage() {}
+
+func (x *JoinFederationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinFederationRequest.ProtoReflect.Descriptor instead.
+func (*JoinFederationRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *JoinFederationRequest) GetInvitation() *Invitation {
+	if x != nil {
+		return x.Invitation
+	}
+	return nil
+}
+
+func (x *JoinFederationRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type JoinFederationResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The other members, starting with the inviting region.
+	Members []*JoinedMember `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
+	Grants  []*MemberGrant  `protobuf:"bytes,2,rep,name=grants,proto3" json:"grants,omitempty"`
+	// The placements of the shared tenants.
+	Placements []*Placement `protobuf:"bytes,3,rep,name=placements,proto3" json:"placements,omitempty"`
+	Warnings   []string     `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The fingerprint of this region's CA.
+	Fingerprint   string `protobuf:"bytes,5,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinFederationResponse) Reset() {
+	*x = JoinFederationResponse{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinFederationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinFederationResponse) ProtoMessage() {}
+
+func (x *JoinFederationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinFederationResponse.ProtoReflect.Descriptor instead.
+func (*JoinFederationResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *JoinFederationResponse) GetMembers() []*JoinedMember {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *JoinFederationResponse) GetGrants() []*MemberGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+func (x *JoinFederationResponse) GetPlacements() []*Placement {
+	if x != nil {
+		return x.Placements
+	}
+	return nil
+}
+
+func (x *JoinFederationResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *JoinFederationResponse) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+// JoinedMember is another member, as a joining region sees it.
+type JoinedMember struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Region   string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	RegionId string                 `protobuf:"bytes,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	// The fingerprints of the member's CA certificates.
+	Fingerprints []string `protobuf:"bytes,3,rep,name=fingerprints,proto3" json:"fingerprints,omitempty"`
+	// True if the member has confirmed the join. The others are introduced when they are reachable.
+	Confirmed     bool `protobuf:"varint,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JoinedMember) Reset() {
+	*x = JoinedMember{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JoinedMember) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JoinedMember) ProtoMessage() {}
+
+func (x *JoinedMember) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JoinedMember.ProtoReflect.Descriptor instead.
+func (*JoinedMember) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *JoinedMember) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *JoinedMember) GetRegionId() string {
+	if x != nil {
+		return x.RegionId
+	}
+	return ""
+}
+
+func (x *JoinedMember) GetFingerprints() []string {
+	if x != nil {
+		return x.Fingerprints
+	}
+	return nil
+}
+
+func (x *JoinedMember) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
+// StoredMemberInvitation is the record of an invitation from InviteMember. It never appears in
+// responses.
+type StoredMemberInvitation struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Expires *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=expires,proto3" json:"expires,omitempty"`
+	// The UIDs of the tenants.
+	Tenants []string `protobuf:"bytes,2,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// The caller that created the invitation.
+	Inviter string `protobuf:"bytes,3,opt,name=inviter,proto3" json:"inviter,omitempty"`
+	// The ID and the feed key of the region that has used the invitation.
+	UsedBy        []byte `protobuf:"bytes,4,opt,name=used_by,json=usedBy,proto3" json:"used_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredMemberInvitation) Reset() {
+	*x = StoredMemberInvitation{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredMemberInvitation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredMemberInvitation) ProtoMessage() {}
+
+func (x *StoredMemberInvitation) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredMemberInvitation.ProtoReflect.Descriptor instead.
+func (*StoredMemberInvitation) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *StoredMemberInvitation) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+func (x *StoredMemberInvitation) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+func (x *StoredMemberInvitation) GetInviter() string {
+	if x != nil {
+		return x.Inviter
+	}
+	return ""
+}
+
+func (x *StoredMemberInvitation) GetUsedBy() []byte {
+	if x != nil {
+		return x.UsedBy
+	}
+	return nil
+}
+
+// Roster introduces the members of shared tenants to another member. Used between regions.
+type Roster struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sender's tenants. A member that the sender has removed has an empty UID.
+	Tenants []*SharedTenant `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	// The names, addresses and keys of the members.
+	Regions []*Region `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty"`
+	// In a JoinResponse, the placements of the tenants, with region IDs as their homes.
+	Placements    []*Placement `protobuf:"bytes,3,rep,name=placements,proto3" json:"placements,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Roster) Reset() {
+	*x = Roster{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Roster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Roster) ProtoMessage() {}
+
+func (x *Roster) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Roster.ProtoReflect.Descriptor instead.
+func (*Roster) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *Roster) GetTenants() []*SharedTenant {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+func (x *Roster) GetRegions() []*Region {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *Roster) GetPlacements() []*Placement {
+	if x != nil {
+		return x.Placements
+	}
+	return nil
+}
+
+// MemberApplication is the part of a JoinRequest that asks to share tenants.
+type MemberApplication struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The UIDs of the joining region's tenants, by the UIDs of the inviting region's. If it is empty,
+	// the inviting region only checks the request and returns the roster.
+	Tenants       map[string]string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MemberApplication) Reset() {
+	*x = MemberApplication{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MemberApplication) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MemberApplication) ProtoMessage() {}
+
+func (x *MemberApplication) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MemberApplication.ProtoReflect.Descriptor instead.
+func (*MemberApplication) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *MemberApplication) GetTenants() map[string]string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
 type CreateInvitationResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Invitation    *Invitation            `protobuf:"bytes,1,opt,name=invitation,proto3" json:"invitation,omitempty"`
@@ -2775,7 +3406,7 @@ type CreateInvitationResponse struct {
 
 func (x *CreateInvitationResponse) Reset() {
 	*x = CreateInvitationResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +3418,7 @@ func (x *CreateInvitationResponse) String() string {
 func (*CreateInvitationResponse) ProtoMessage() {}
 
 func (x *CreateInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[33]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +3431,7 @@ func (x *CreateInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateInvitationResponse.ProtoReflect.Descriptor instead.
 func (*CreateInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{33}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *CreateInvitationResponse) GetInvitation() *Invitation {
@@ -2823,7 +3454,7 @@ type AcceptInvitationRequest struct {
 
 func (x *AcceptInvitationRequest) Reset() {
 	*x = AcceptInvitationRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +3466,7 @@ func (x *AcceptInvitationRequest) String() string {
 func (*AcceptInvitationRequest) ProtoMessage() {}
 
 func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[34]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +3479,7 @@ func (x *AcceptInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationRequest.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{34}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AcceptInvitationRequest) GetInvitation() *Invitation {
@@ -2874,7 +3505,7 @@ type AcceptInvitationResponse struct {
 
 func (x *AcceptInvitationResponse) Reset() {
 	*x = AcceptInvitationResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2886,7 +3517,7 @@ func (x *AcceptInvitationResponse) String() string {
 func (*AcceptInvitationResponse) ProtoMessage() {}
 
 func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[35]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2899,7 +3530,7 @@ func (x *AcceptInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptInvitationResponse.ProtoReflect.Descriptor instead.
 func (*AcceptInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{35}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AcceptInvitationResponse) GetPeer() *Peer {
@@ -2917,7 +3548,7 @@ type ListPeersRequest struct {
 
 func (x *ListPeersRequest) Reset() {
 	*x = ListPeersRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2929,7 +3560,7 @@ func (x *ListPeersRequest) String() string {
 func (*ListPeersRequest) ProtoMessage() {}
 
 func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[36]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2942,7 +3573,7 @@ func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersRequest.ProtoReflect.Descriptor instead.
 func (*ListPeersRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{36}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{46}
 }
 
 type ListPeersResponse struct {
@@ -2954,7 +3585,7 @@ type ListPeersResponse struct {
 
 func (x *ListPeersResponse) Reset() {
 	*x = ListPeersResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2966,7 +3597,7 @@ func (x *ListPeersResponse) String() string {
 func (*ListPeersResponse) ProtoMessage() {}
 
 func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[37]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2979,7 +3610,7 @@ func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersResponse.ProtoReflect.Descriptor instead.
 func (*ListPeersResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{37}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListPeersResponse) GetPeers() []*Peer {
@@ -2998,7 +3629,7 @@ type RemovePeerRequest struct {
 
 func (x *RemovePeerRequest) Reset() {
 	*x = RemovePeerRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3641,7 @@ func (x *RemovePeerRequest) String() string {
 func (*RemovePeerRequest) ProtoMessage() {}
 
 func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[38]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3654,7 @@ func (x *RemovePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerRequest.ProtoReflect.Descriptor instead.
 func (*RemovePeerRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{38}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemovePeerRequest) GetRegion() string {
@@ -3044,7 +3675,7 @@ type RemovePeerResponse struct {
 
 func (x *RemovePeerResponse) Reset() {
 	*x = RemovePeerResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3687,7 @@ func (x *RemovePeerResponse) String() string {
 func (*RemovePeerResponse) ProtoMessage() {}
 
 func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[39]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3700,7 @@ func (x *RemovePeerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovePeerResponse.ProtoReflect.Descriptor instead.
 func (*RemovePeerResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{39}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemovePeerResponse) GetWarnings() []string {
@@ -3092,7 +3723,7 @@ type SetRegionCostRequest struct {
 
 func (x *SetRegionCostRequest) Reset() {
 	*x = SetRegionCostRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3104,7 +3735,7 @@ func (x *SetRegionCostRequest) String() string {
 func (*SetRegionCostRequest) ProtoMessage() {}
 
 func (x *SetRegionCostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[40]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3117,7 +3748,7 @@ func (x *SetRegionCostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionCostRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionCostRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{40}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetRegionCostRequest) GetRegion() string {
@@ -3144,7 +3775,7 @@ type SetRegionCostResponse struct {
 
 func (x *SetRegionCostResponse) Reset() {
 	*x = SetRegionCostResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3787,7 @@ func (x *SetRegionCostResponse) String() string {
 func (*SetRegionCostResponse) ProtoMessage() {}
 
 func (x *SetRegionCostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[41]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3800,7 @@ func (x *SetRegionCostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionCostResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionCostResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{41}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetRegionCostResponse) GetCosts() []*RegionCost {
@@ -3188,7 +3819,7 @@ type RenameRegionRequest struct {
 
 func (x *RenameRegionRequest) Reset() {
 	*x = RenameRegionRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3200,7 +3831,7 @@ func (x *RenameRegionRequest) String() string {
 func (*RenameRegionRequest) ProtoMessage() {}
 
 func (x *RenameRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[42]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3213,7 +3844,7 @@ func (x *RenameRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRegionRequest.ProtoReflect.Descriptor instead.
 func (*RenameRegionRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{42}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RenameRegionRequest) GetName() string {
@@ -3232,7 +3863,7 @@ type RenameRegionResponse struct {
 
 func (x *RenameRegionResponse) Reset() {
 	*x = RenameRegionResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3244,7 +3875,7 @@ func (x *RenameRegionResponse) String() string {
 func (*RenameRegionResponse) ProtoMessage() {}
 
 func (x *RenameRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[43]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3257,7 +3888,7 @@ func (x *RenameRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRegionResponse.ProtoReflect.Descriptor instead.
 func (*RenameRegionResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{43}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RenameRegionResponse) GetRegion() *Region {
@@ -3275,7 +3906,7 @@ type UnfenceRequest struct {
 
 func (x *UnfenceRequest) Reset() {
 	*x = UnfenceRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3287,7 +3918,7 @@ func (x *UnfenceRequest) String() string {
 func (*UnfenceRequest) ProtoMessage() {}
 
 func (x *UnfenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[44]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3300,7 +3931,7 @@ func (x *UnfenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceRequest.ProtoReflect.Descriptor instead.
 func (*UnfenceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{44}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
 }
 
 type UnfenceResponse struct {
@@ -3314,7 +3945,7 @@ type UnfenceResponse struct {
 
 func (x *UnfenceResponse) Reset() {
 	*x = UnfenceResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3957,7 @@ func (x *UnfenceResponse) String() string {
 func (*UnfenceResponse) ProtoMessage() {}
 
 func (x *UnfenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[45]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3970,7 @@ func (x *UnfenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceResponse.ProtoReflect.Descriptor instead.
 func (*UnfenceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{45}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *UnfenceResponse) GetIncarnation() uint64 {
@@ -3370,7 +4001,7 @@ type LinkTenantRequest struct {
 
 func (x *LinkTenantRequest) Reset() {
 	*x = LinkTenantRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +4013,7 @@ func (x *LinkTenantRequest) String() string {
 func (*LinkTenantRequest) ProtoMessage() {}
 
 func (x *LinkTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[46]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +4026,7 @@ func (x *LinkTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkTenantRequest.ProtoReflect.Descriptor instead.
 func (*LinkTenantRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{46}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LinkTenantRequest) GetTenant() string {
@@ -3436,7 +4067,7 @@ type LinkTenantResponse struct {
 
 func (x *LinkTenantResponse) Reset() {
 	*x = LinkTenantResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3448,7 +4079,7 @@ func (x *LinkTenantResponse) String() string {
 func (*LinkTenantResponse) ProtoMessage() {}
 
 func (x *LinkTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[47]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3461,7 +4092,7 @@ func (x *LinkTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkTenantResponse.ProtoReflect.Descriptor instead.
 func (*LinkTenantResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{47}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LinkTenantResponse) GetWarnings() []string {
@@ -3506,7 +4137,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3518,7 +4149,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[48]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3531,7 +4162,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{48}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Placement) GetTenant() string {
@@ -3588,7 +4219,7 @@ type PutPlacementRequest struct {
 
 func (x *PutPlacementRequest) Reset() {
 	*x = PutPlacementRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3600,7 +4231,7 @@ func (x *PutPlacementRequest) String() string {
 func (*PutPlacementRequest) ProtoMessage() {}
 
 func (x *PutPlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[49]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3613,7 +4244,7 @@ func (x *PutPlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPlacementRequest.ProtoReflect.Descriptor instead.
 func (*PutPlacementRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{49}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PutPlacementRequest) GetPlacement() *Placement {
@@ -3641,7 +4272,7 @@ type PutPlacementResponse struct {
 
 func (x *PutPlacementResponse) Reset() {
 	*x = PutPlacementResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +4284,7 @@ func (x *PutPlacementResponse) String() string {
 func (*PutPlacementResponse) ProtoMessage() {}
 
 func (x *PutPlacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +4297,7 @@ func (x *PutPlacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPlacementResponse.ProtoReflect.Descriptor instead.
 func (*PutPlacementResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{50}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PutPlacementResponse) GetPlacement() *Placement {
@@ -3697,7 +4328,7 @@ type DeletePlacementRequest struct {
 
 func (x *DeletePlacementRequest) Reset() {
 	*x = DeletePlacementRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3709,7 +4340,7 @@ func (x *DeletePlacementRequest) String() string {
 func (*DeletePlacementRequest) ProtoMessage() {}
 
 func (x *DeletePlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3722,7 +4353,7 @@ func (x *DeletePlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePlacementRequest.ProtoReflect.Descriptor instead.
 func (*DeletePlacementRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{51}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *DeletePlacementRequest) GetTenant() string {
@@ -3763,7 +4394,7 @@ type DeletePlacementResponse struct {
 
 func (x *DeletePlacementResponse) Reset() {
 	*x = DeletePlacementResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3775,7 +4406,7 @@ func (x *DeletePlacementResponse) String() string {
 func (*DeletePlacementResponse) ProtoMessage() {}
 
 func (x *DeletePlacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3788,7 +4419,7 @@ func (x *DeletePlacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePlacementResponse.ProtoReflect.Descriptor instead.
 func (*DeletePlacementResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{52}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DeletePlacementResponse) GetWarnings() []string {
@@ -3807,7 +4438,7 @@ type ListPlacementsRequest struct {
 
 func (x *ListPlacementsRequest) Reset() {
 	*x = ListPlacementsRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +4450,7 @@ func (x *ListPlacementsRequest) String() string {
 func (*ListPlacementsRequest) ProtoMessage() {}
 
 func (x *ListPlacementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +4463,7 @@ func (x *ListPlacementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPlacementsRequest.ProtoReflect.Descriptor instead.
 func (*ListPlacementsRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListPlacementsRequest) GetTenant() string {
@@ -3851,7 +4482,7 @@ type ListPlacementsResponse struct {
 
 func (x *ListPlacementsResponse) Reset() {
 	*x = ListPlacementsResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +4494,7 @@ func (x *ListPlacementsResponse) String() string {
 func (*ListPlacementsResponse) ProtoMessage() {}
 
 func (x *ListPlacementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +4507,7 @@ func (x *ListPlacementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPlacementsResponse.ProtoReflect.Descriptor instead.
 func (*ListPlacementsResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ListPlacementsResponse) GetPlacements() []*Placement {
@@ -3923,7 +4554,7 @@ type ForwardedCall struct {
 
 func (x *ForwardedCall) Reset() {
 	*x = ForwardedCall{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3935,7 +4566,7 @@ func (x *ForwardedCall) String() string {
 func (*ForwardedCall) ProtoMessage() {}
 
 func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3948,7 +4579,7 @@ func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedCall.ProtoReflect.Descriptor instead.
 func (*ForwardedCall) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ForwardedCall) GetPrincipal() string {
@@ -4057,7 +4688,7 @@ type ForwardedScope struct {
 
 func (x *ForwardedScope) Reset() {
 	*x = ForwardedScope{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4700,7 @@ func (x *ForwardedScope) String() string {
 func (*ForwardedScope) ProtoMessage() {}
 
 func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4713,7 @@ func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedScope.ProtoReflect.Descriptor instead.
 func (*ForwardedScope) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{56}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ForwardedScope) GetRole() string {
@@ -4115,14 +4746,16 @@ type JoinRequest struct {
 	ReplacedKey []byte `protobuf:"bytes,4,opt,name=replaced_key,json=replacedKey,proto3" json:"replaced_key,omitempty"`
 	// The signed head of the inviting region's first channel, if the joining region has imported it.
 	// A region that was rebuilt fences itself for it before the join is complete.
-	Head          []byte `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
+	Head []byte `protobuf:"bytes,5,opt,name=head,proto3" json:"head,omitempty"`
+	// Set for an invitation from InviteMember.
+	Application   *MemberApplication `protobuf:"bytes,6,opt,name=application,proto3" json:"application,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4767,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4780,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{57}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *JoinRequest) GetSecret() []byte {
@@ -4178,18 +4811,27 @@ func (x *JoinRequest) GetHead() []byte {
 	return nil
 }
 
+func (x *JoinRequest) GetApplication() *MemberApplication {
+	if x != nil {
+		return x.Application
+	}
+	return nil
+}
+
 type JoinResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Region *SignedRegion          `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	// The signed head of the joining region's first channel, as in JoinRequest.
-	Head          []byte `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
+	Head []byte `protobuf:"bytes,3,opt,name=head,proto3" json:"head,omitempty"`
+	// The response to `application`.
+	Roster        *Roster `protobuf:"bytes,4,opt,name=roster,proto3" json:"roster,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4201,7 +4843,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4214,7 +4856,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{58}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *JoinResponse) GetRegion() *SignedRegion {
@@ -4227,6 +4869,13 @@ func (x *JoinResponse) GetRegion() *SignedRegion {
 func (x *JoinResponse) GetHead() []byte {
 	if x != nil {
 		return x.Head
+	}
+	return nil
+}
+
+func (x *JoinResponse) GetRoster() *Roster {
+	if x != nil {
+		return x.Roster
 	}
 	return nil
 }
@@ -4245,7 +4894,7 @@ type AddressExchange struct {
 
 func (x *AddressExchange) Reset() {
 	*x = AddressExchange{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4906,7 @@ func (x *AddressExchange) String() string {
 func (*AddressExchange) ProtoMessage() {}
 
 func (x *AddressExchange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4919,7 @@ func (x *AddressExchange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressExchange.ProtoReflect.Descriptor instead.
 func (*AddressExchange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{59}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AddressExchange) GetRegion() *SignedRegion {
@@ -4301,7 +4950,7 @@ type SignedRegion struct {
 
 func (x *SignedRegion) Reset() {
 	*x = SignedRegion{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4313,7 +4962,7 @@ func (x *SignedRegion) String() string {
 func (*SignedRegion) ProtoMessage() {}
 
 func (x *SignedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4326,7 +4975,7 @@ func (x *SignedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedRegion.ProtoReflect.Descriptor instead.
 func (*SignedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{60}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SignedRegion) GetDocument() []byte {
@@ -4348,7 +4997,7 @@ var File_supercluster_v1_federation_proto protoreflect.FileDescriptor
 const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
 	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\"\x16\n" +
-	"\x14GetFederationRequest\"\x98\x05\n" +
+	"\x14GetFederationRequest\"\xce\x05\n" +
 	"\x15GetFederationResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12 \n" +
@@ -4363,7 +5012,8 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	" \x01(\v2\x18.supercluster.v1.HealingR\ahealing\x12A\n" +
 	"\freachability\x18\v \x01(\v2\x1d.supercluster.v1.ReachabilityR\freachability\x12>\n" +
 	"\bproblems\x18\f \x03(\v2\".supercluster.v1.FederationProblemR\bproblems\x125\n" +
-	"\brecovery\x18\r \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"s\n" +
+	"\brecovery\x18\r \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\x124\n" +
+	"\x06grants\x18\x1e \x03(\v2\x1c.supercluster.v1.MemberGrantR\x06grants\"s\n" +
 	"\x11FederationProblem\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x18\n" +
@@ -4562,7 +5212,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\"|\n" +
 	"\x17CreateInvitationRequest\x125\n" +
 	"\blifetime\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\blifetime\x12*\n" +
-	"\freplace_keys\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\vreplaceKeys\"\xba\x02\n" +
+	"\freplace_keys\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\vreplaceKeys\"\x81\x03\n" +
 	"\n" +
 	"Invitation\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\tR\bregionId\x12\x16\n" +
@@ -4572,8 +5222,61 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x06secret\x18\x05 \x01(\fR\x06secret\x124\n" +
 	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12'\n" +
 	"\x0fca_certificates\x18\a \x03(\fR\x0ecaCertificates\x12/\n" +
-	"\freplaced_key\x18\b \x01(\fB\a\xbaH\x04z\x02\x18 H\x00R\vreplacedKey\x88\x01\x01B\x0f\n" +
-	"\r_replaced_key\"W\n" +
+	"\freplaced_key\x18\b \x01(\fB\a\xbaH\x04z\x02\x18 H\x00R\vreplacedKey\x88\x01\x01\x12;\n" +
+	"\x05share\x18\t \x01(\v2 .supercluster.v1.InvitationShareH\x01R\x05share\x88\x01\x01B\x0f\n" +
+	"\r_replaced_keyB\b\n" +
+	"\x06_share\"5\n" +
+	"\x0fInvitationShare\x12\"\n" +
+	"\atenants\x18\x01 \x03(\tB\b\xbaH\x05\x92\x01\x02\x10@R\atenants\"?\n" +
+	"\vMemberGrant\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\aregions\x18\x02 \x03(\tR\aregions\"z\n" +
+	"\x13InviteMemberRequest\x12,\n" +
+	"\atenants\x18\x01 \x03(\tB\x12\xbaH\x0f\x92\x01\f\b\x01\x10@\"\x06r\x04\x10\x01\x18?R\atenants\x125\n" +
+	"\blifetime\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\blifetime\"\xe1\x01\n" +
+	"\x14InviteMemberResponse\x12;\n" +
+	"\n" +
+	"invitation\x18\x01 \x01(\v2\x1b.supercluster.v1.InvitationR\n" +
+	"invitation\x124\n" +
+	"\x06grants\x18\x02 \x03(\v2\x1c.supercluster.v1.MemberGrantR\x06grants\x12:\n" +
+	"\n" +
+	"placements\x18\x03 \x03(\v2\x1a.supercluster.v1.PlacementR\n" +
+	"placements\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"u\n" +
+	"\x15JoinFederationRequest\x12C\n" +
+	"\n" +
+	"invitation\x18\x01 \x01(\v2\x1b.supercluster.v1.InvitationB\x06\xbaH\x03\xc8\x01\x01R\n" +
+	"invitation\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x81\x02\n" +
+	"\x16JoinFederationResponse\x127\n" +
+	"\amembers\x18\x01 \x03(\v2\x1d.supercluster.v1.JoinedMemberR\amembers\x124\n" +
+	"\x06grants\x18\x02 \x03(\v2\x1c.supercluster.v1.MemberGrantR\x06grants\x12:\n" +
+	"\n" +
+	"placements\x18\x03 \x03(\v2\x1a.supercluster.v1.PlacementR\n" +
+	"placements\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12 \n" +
+	"\vfingerprint\x18\x05 \x01(\tR\vfingerprint\"\x85\x01\n" +
+	"\fJoinedMember\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
+	"\tregion_id\x18\x02 \x01(\tR\bregionId\x12\"\n" +
+	"\ffingerprints\x18\x03 \x03(\tR\ffingerprints\x12\x1c\n" +
+	"\tconfirmed\x18\x04 \x01(\bR\tconfirmed\"\x9b\x01\n" +
+	"\x16StoredMemberInvitation\x124\n" +
+	"\aexpires\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x18\n" +
+	"\atenants\x18\x02 \x03(\tR\atenants\x12\x18\n" +
+	"\ainviter\x18\x03 \x01(\tR\ainviter\x12\x17\n" +
+	"\aused_by\x18\x04 \x01(\fR\x06usedBy\"\xb0\x01\n" +
+	"\x06Roster\x127\n" +
+	"\atenants\x18\x01 \x03(\v2\x1d.supercluster.v1.SharedTenantR\atenants\x121\n" +
+	"\aregions\x18\x02 \x03(\v2\x17.supercluster.v1.RegionR\aregions\x12:\n" +
+	"\n" +
+	"placements\x18\x03 \x03(\v2\x1a.supercluster.v1.PlacementR\n" +
+	"placements\"\x9a\x01\n" +
+	"\x11MemberApplication\x12I\n" +
+	"\atenants\x18\x01 \x03(\v2/.supercluster.v1.MemberApplication.TenantsEntryR\atenants\x1a:\n" +
+	"\fTenantsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
 	"\x18CreateInvitationResponse\x12;\n" +
 	"\n" +
 	"invitation\x18\x01 \x01(\v2\x1b.supercluster.v1.InvitationR\n" +
@@ -4658,15 +5361,17 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x0eForwardedScope\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\x99\x01\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\xdf\x01\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x125\n" +
 	"\x06region\x18\x03 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12!\n" +
 	"\freplaced_key\x18\x04 \x01(\fR\vreplacedKey\x12\x12\n" +
-	"\x04head\x18\x05 \x01(\fR\x04headJ\x04\b\x02\x10\x03\"_\n" +
+	"\x04head\x18\x05 \x01(\fR\x04head\x12D\n" +
+	"\vapplication\x18\x06 \x01(\v2\".supercluster.v1.MemberApplicationR\vapplicationJ\x04\b\x02\x10\x03\"\x90\x01\n" +
 	"\fJoinResponse\x125\n" +
 	"\x06region\x18\x02 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12\x12\n" +
-	"\x04head\x18\x03 \x01(\fR\x04headJ\x04\b\x01\x10\x02\"y\n" +
+	"\x04head\x18\x03 \x01(\fR\x04head\x12/\n" +
+	"\x06roster\x18\x04 \x01(\v2\x17.supercluster.v1.RosterR\x06rosterJ\x04\b\x01\x10\x02\"y\n" +
 	"\x0fAddressExchange\x125\n" +
 	"\x06region\x18\x01 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12/\n" +
 	"\x06others\x18\x02 \x03(\v2\x17.supercluster.v1.RegionR\x06others\"H\n" +
@@ -4684,7 +5389,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x17REACH_STATE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eREACH_STATE_UP\x10\x01\x12\x17\n" +
 	"\x13REACH_STATE_SUSPECT\x10\x02\x12\x14\n" +
-	"\x10REACH_STATE_AWAY\x10\x032\xd3\x12\n" +
+	"\x10REACH_STATE_AWAY\x10\x032\xef\x14\n" +
 	"\x11FederationService\x12z\n" +
 	"\rGetFederation\x12%.supercluster.v1.GetFederationRequest\x1a&.supercluster.v1.GetFederationResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/federation\x12t\n" +
 	"\tListLinks\x12!.supercluster.v1.ListLinksRequest\x1a\".supercluster.v1.ListLinksResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/federation/links\x12\x80\x01\n" +
@@ -4695,7 +5400,9 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\tPutImport\x12!.supercluster.v1.PutImportRequest\x1a\".supercluster.v1.PutImportResponse\"%\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/api/v1/federation/imports\x12\x88\x01\n" +
 	"\x0eListQuarantine\x12&.supercluster.v1.ListQuarantineRequest\x1a'.supercluster.v1.ListQuarantineResponse\"%\x82\xd3\xe4\x93\x02\x1f\x12\x1d/api/v1/federation/quarantine\x12\x92\x01\n" +
 	"\x10CreateInvitation\x12(.supercluster.v1.CreateInvitationRequest\x1a).supercluster.v1.CreateInvitationResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/federation/invitations\x12\x99\x01\n" +
-	"\x10AcceptInvitation\x12(.supercluster.v1.AcceptInvitationRequest\x1a).supercluster.v1.AcceptInvitationResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/api/v1/federation/invitations:accept\x12t\n" +
+	"\x10AcceptInvitation\x12(.supercluster.v1.AcceptInvitationRequest\x1a).supercluster.v1.AcceptInvitationResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/api/v1/federation/invitations:accept\x12\x89\x01\n" +
+	"\fInviteMember\x12$.supercluster.v1.InviteMemberRequest\x1a%.supercluster.v1.InviteMemberResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/federation/members:invite\x12\x8d\x01\n" +
+	"\x0eJoinFederation\x12&.supercluster.v1.JoinFederationRequest\x1a'.supercluster.v1.JoinFederationResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/federation/members:join\x12t\n" +
 	"\tListPeers\x12!.supercluster.v1.ListPeersRequest\x1a\".supercluster.v1.ListPeersResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/federation/peers\x12\x80\x01\n" +
 	"\n" +
 	"RemovePeer\x12\".supercluster.v1.RemovePeerRequest\x1a#.supercluster.v1.RemovePeerResponse\")\x82\xd3\xe4\x93\x02#*!/api/v1/federation/peers/{region}\x12\x83\x01\n" +
@@ -4722,7 +5429,7 @@ func file_supercluster_v1_federation_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_federation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_supercluster_v1_federation_proto_goTypes = []any{
 	(Fence)(0),                       // 0: supercluster.v1.Fence
 	(ReachState)(0),                  // 1: supercluster.v1.ReachState
@@ -4759,158 +5466,191 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	(*ListQuarantineResponse)(nil),   // 32: supercluster.v1.ListQuarantineResponse
 	(*CreateInvitationRequest)(nil),  // 33: supercluster.v1.CreateInvitationRequest
 	(*Invitation)(nil),               // 34: supercluster.v1.Invitation
-	(*CreateInvitationResponse)(nil), // 35: supercluster.v1.CreateInvitationResponse
-	(*AcceptInvitationRequest)(nil),  // 36: supercluster.v1.AcceptInvitationRequest
-	(*AcceptInvitationResponse)(nil), // 37: supercluster.v1.AcceptInvitationResponse
-	(*ListPeersRequest)(nil),         // 38: supercluster.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),        // 39: supercluster.v1.ListPeersResponse
-	(*RemovePeerRequest)(nil),        // 40: supercluster.v1.RemovePeerRequest
-	(*RemovePeerResponse)(nil),       // 41: supercluster.v1.RemovePeerResponse
-	(*SetRegionCostRequest)(nil),     // 42: supercluster.v1.SetRegionCostRequest
-	(*SetRegionCostResponse)(nil),    // 43: supercluster.v1.SetRegionCostResponse
-	(*RenameRegionRequest)(nil),      // 44: supercluster.v1.RenameRegionRequest
-	(*RenameRegionResponse)(nil),     // 45: supercluster.v1.RenameRegionResponse
-	(*UnfenceRequest)(nil),           // 46: supercluster.v1.UnfenceRequest
-	(*UnfenceResponse)(nil),          // 47: supercluster.v1.UnfenceResponse
-	(*LinkTenantRequest)(nil),        // 48: supercluster.v1.LinkTenantRequest
-	(*LinkTenantResponse)(nil),       // 49: supercluster.v1.LinkTenantResponse
-	(*Placement)(nil),                // 50: supercluster.v1.Placement
-	(*PutPlacementRequest)(nil),      // 51: supercluster.v1.PutPlacementRequest
-	(*PutPlacementResponse)(nil),     // 52: supercluster.v1.PutPlacementResponse
-	(*DeletePlacementRequest)(nil),   // 53: supercluster.v1.DeletePlacementRequest
-	(*DeletePlacementResponse)(nil),  // 54: supercluster.v1.DeletePlacementResponse
-	(*ListPlacementsRequest)(nil),    // 55: supercluster.v1.ListPlacementsRequest
-	(*ListPlacementsResponse)(nil),   // 56: supercluster.v1.ListPlacementsResponse
-	(*ForwardedCall)(nil),            // 57: supercluster.v1.ForwardedCall
-	(*ForwardedScope)(nil),           // 58: supercluster.v1.ForwardedScope
-	(*JoinRequest)(nil),              // 59: supercluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 60: supercluster.v1.JoinResponse
-	(*AddressExchange)(nil),          // 61: supercluster.v1.AddressExchange
-	(*SignedRegion)(nil),             // 62: supercluster.v1.SignedRegion
-	nil,                              // 63: supercluster.v1.StoredRecovery.HeadsEntry
-	nil,                              // 64: supercluster.v1.StoredRecovery.AskedEntry
-	(*Region)(nil),                   // 65: supercluster.v1.Region
-	(*timestamppb.Timestamp)(nil),    // 66: google.protobuf.Timestamp
-	(*RecoveredIncarnation)(nil),     // 67: supercluster.v1.RecoveredIncarnation
-	(*durationpb.Duration)(nil),      // 68: google.protobuf.Duration
-	(*RegionCost)(nil),               // 69: supercluster.v1.RegionCost
-	(*Meta)(nil),                     // 70: supercluster.v1.Meta
-	(*Identity)(nil),                 // 71: supercluster.v1.Identity
+	(*InvitationShare)(nil),          // 35: supercluster.v1.InvitationShare
+	(*MemberGrant)(nil),              // 36: supercluster.v1.MemberGrant
+	(*InviteMemberRequest)(nil),      // 37: supercluster.v1.InviteMemberRequest
+	(*InviteMemberResponse)(nil),     // 38: supercluster.v1.InviteMemberResponse
+	(*JoinFederationRequest)(nil),    // 39: supercluster.v1.JoinFederationRequest
+	(*JoinFederationResponse)(nil),   // 40: supercluster.v1.JoinFederationResponse
+	(*JoinedMember)(nil),             // 41: supercluster.v1.JoinedMember
+	(*StoredMemberInvitation)(nil),   // 42: supercluster.v1.StoredMemberInvitation
+	(*Roster)(nil),                   // 43: supercluster.v1.Roster
+	(*MemberApplication)(nil),        // 44: supercluster.v1.MemberApplication
+	(*CreateInvitationResponse)(nil), // 45: supercluster.v1.CreateInvitationResponse
+	(*AcceptInvitationRequest)(nil),  // 46: supercluster.v1.AcceptInvitationRequest
+	(*AcceptInvitationResponse)(nil), // 47: supercluster.v1.AcceptInvitationResponse
+	(*ListPeersRequest)(nil),         // 48: supercluster.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),        // 49: supercluster.v1.ListPeersResponse
+	(*RemovePeerRequest)(nil),        // 50: supercluster.v1.RemovePeerRequest
+	(*RemovePeerResponse)(nil),       // 51: supercluster.v1.RemovePeerResponse
+	(*SetRegionCostRequest)(nil),     // 52: supercluster.v1.SetRegionCostRequest
+	(*SetRegionCostResponse)(nil),    // 53: supercluster.v1.SetRegionCostResponse
+	(*RenameRegionRequest)(nil),      // 54: supercluster.v1.RenameRegionRequest
+	(*RenameRegionResponse)(nil),     // 55: supercluster.v1.RenameRegionResponse
+	(*UnfenceRequest)(nil),           // 56: supercluster.v1.UnfenceRequest
+	(*UnfenceResponse)(nil),          // 57: supercluster.v1.UnfenceResponse
+	(*LinkTenantRequest)(nil),        // 58: supercluster.v1.LinkTenantRequest
+	(*LinkTenantResponse)(nil),       // 59: supercluster.v1.LinkTenantResponse
+	(*Placement)(nil),                // 60: supercluster.v1.Placement
+	(*PutPlacementRequest)(nil),      // 61: supercluster.v1.PutPlacementRequest
+	(*PutPlacementResponse)(nil),     // 62: supercluster.v1.PutPlacementResponse
+	(*DeletePlacementRequest)(nil),   // 63: supercluster.v1.DeletePlacementRequest
+	(*DeletePlacementResponse)(nil),  // 64: supercluster.v1.DeletePlacementResponse
+	(*ListPlacementsRequest)(nil),    // 65: supercluster.v1.ListPlacementsRequest
+	(*ListPlacementsResponse)(nil),   // 66: supercluster.v1.ListPlacementsResponse
+	(*ForwardedCall)(nil),            // 67: supercluster.v1.ForwardedCall
+	(*ForwardedScope)(nil),           // 68: supercluster.v1.ForwardedScope
+	(*JoinRequest)(nil),              // 69: supercluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 70: supercluster.v1.JoinResponse
+	(*AddressExchange)(nil),          // 71: supercluster.v1.AddressExchange
+	(*SignedRegion)(nil),             // 72: supercluster.v1.SignedRegion
+	nil,                              // 73: supercluster.v1.StoredRecovery.HeadsEntry
+	nil,                              // 74: supercluster.v1.StoredRecovery.AskedEntry
+	nil,                              // 75: supercluster.v1.MemberApplication.TenantsEntry
+	(*Region)(nil),                   // 76: supercluster.v1.Region
+	(*timestamppb.Timestamp)(nil),    // 77: google.protobuf.Timestamp
+	(*RecoveredIncarnation)(nil),     // 78: supercluster.v1.RecoveredIncarnation
+	(*durationpb.Duration)(nil),      // 79: google.protobuf.Duration
+	(*SharedTenant)(nil),             // 80: supercluster.v1.SharedTenant
+	(*RegionCost)(nil),               // 81: supercluster.v1.RegionCost
+	(*Meta)(nil),                     // 82: supercluster.v1.Meta
+	(*Identity)(nil),                 // 83: supercluster.v1.Identity
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
-	65, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
-	0,  // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
-	66, // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
-	14, // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
-	13, // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
-	12, // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
-	7,  // 6: supercluster.v1.GetFederationResponse.reachability:type_name -> supercluster.v1.Reachability
-	4,  // 7: supercluster.v1.GetFederationResponse.problems:type_name -> supercluster.v1.FederationProblem
-	5,  // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
-	4,  // 9: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
-	63, // 10: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
-	64, // 11: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
-	67, // 12: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
-	12, // 13: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
-	5,  // 14: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
-	68, // 15: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
-	9,  // 16: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
-	10, // 17: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
-	8,  // 18: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	68, // 19: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
-	1,  // 20: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	68, // 21: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	68, // 22: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	68, // 23: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	68, // 24: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	68, // 25: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	68, // 26: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	68, // 27: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	68, // 28: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	68, // 29: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	68, // 30: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	68, // 31: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
-	11, // 32: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	66, // 33: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	68, // 34: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	66, // 35: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	65, // 36: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	68, // 37: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	66, // 38: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	68, // 39: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
-	16, // 40: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
-	18, // 41: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
-	19, // 42: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	68, // 43: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
-	20, // 44: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
-	19, // 45: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
-	19, // 46: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	68, // 47: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
-	26, // 48: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
-	18, // 49: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
-	31, // 50: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	68, // 51: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	66, // 52: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	34, // 53: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
-	34, // 54: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
-	14, // 55: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
-	14, // 56: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	68, // 57: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	69, // 58: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	65, // 59: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
-	5,  // 60: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	70, // 61: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
-	50, // 62: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
-	50, // 63: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
-	50, // 64: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	68, // 65: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	58, // 66: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	71, // 67: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	62, // 68: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	62, // 69: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	62, // 70: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	65, // 71: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,  // 72: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15, // 73: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21, // 74: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23, // 75: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25, // 76: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28, // 77: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30, // 78: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33, // 79: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	36, // 80: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	38, // 81: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	40, // 82: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	42, // 83: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	44, // 84: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	46, // 85: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	48, // 86: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	51, // 87: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	53, // 88: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	55, // 89: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,  // 90: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17, // 91: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22, // 92: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24, // 93: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27, // 94: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29, // 95: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32, // 96: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	35, // 97: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	37, // 98: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	39, // 99: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	41, // 100: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	43, // 101: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	45, // 102: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	47, // 103: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	49, // 104: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	52, // 105: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	54, // 106: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	56, // 107: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	90, // [90:108] is the sub-list for method output_type
-	72, // [72:90] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	76,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
+	0,   // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
+	77,  // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
+	14,  // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
+	13,  // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
+	12,  // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
+	7,   // 6: supercluster.v1.GetFederationResponse.reachability:type_name -> supercluster.v1.Reachability
+	4,   // 7: supercluster.v1.GetFederationResponse.problems:type_name -> supercluster.v1.FederationProblem
+	5,   // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
+	36,  // 9: supercluster.v1.GetFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
+	4,   // 10: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
+	73,  // 11: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
+	74,  // 12: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
+	78,  // 13: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	12,  // 14: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
+	5,   // 15: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
+	79,  // 16: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	9,   // 17: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
+	10,  // 18: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
+	8,   // 19: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
+	79,  // 20: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	1,   // 21: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
+	79,  // 22: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	79,  // 23: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	79,  // 24: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	79,  // 25: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	79,  // 26: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	79,  // 27: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	79,  // 28: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	79,  // 29: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	79,  // 30: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	79,  // 31: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	79,  // 32: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	11,  // 33: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
+	77,  // 34: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	79,  // 35: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	77,  // 36: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	76,  // 37: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	79,  // 38: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	77,  // 39: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	79,  // 40: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	16,  // 41: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
+	18,  // 42: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
+	19,  // 43: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
+	79,  // 44: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	20,  // 45: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
+	19,  // 46: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
+	19,  // 47: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
+	79,  // 48: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	26,  // 49: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
+	18,  // 50: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
+	31,  // 51: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
+	79,  // 52: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	77,  // 53: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	35,  // 54: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
+	79,  // 55: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
+	34,  // 56: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
+	36,  // 57: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
+	60,  // 58: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
+	34,  // 59: supercluster.v1.JoinFederationRequest.invitation:type_name -> supercluster.v1.Invitation
+	41,  // 60: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
+	36,  // 61: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
+	60,  // 62: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
+	77,  // 63: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
+	80,  // 64: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
+	76,  // 65: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
+	60,  // 66: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
+	75,  // 67: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
+	34,  // 68: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
+	34,  // 69: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
+	14,  // 70: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
+	14,  // 71: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
+	79,  // 72: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	81,  // 73: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	76,  // 74: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	5,   // 75: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
+	82,  // 76: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	60,  // 77: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
+	60,  // 78: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
+	60,  // 79: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
+	79,  // 80: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	68,  // 81: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	83,  // 82: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	72,  // 83: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	44,  // 84: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
+	72,  // 85: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	43,  // 86: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
+	72,  // 87: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	76,  // 88: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,   // 89: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15,  // 90: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21,  // 91: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23,  // 92: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25,  // 93: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28,  // 94: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30,  // 95: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33,  // 96: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	46,  // 97: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	37,  // 98: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
+	39,  // 99: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
+	48,  // 100: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	50,  // 101: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	52,  // 102: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	54,  // 103: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	56,  // 104: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	58,  // 105: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	61,  // 106: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	63,  // 107: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	65,  // 108: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,   // 109: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17,  // 110: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22,  // 111: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24,  // 112: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27,  // 113: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29,  // 114: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32,  // 115: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	45,  // 116: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	47,  // 117: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	38,  // 118: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
+	40,  // 119: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
+	49,  // 120: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	51,  // 121: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	53,  // 122: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	55,  // 123: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	57,  // 124: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	59,  // 125: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	62,  // 126: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	64,  // 127: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	66,  // 128: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	109, // [109:129] is the sub-list for method output_type
+	89,  // [89:109] is the sub-list for method input_type
+	89,  // [89:89] is the sub-list for extension type_name
+	89,  // [89:89] is the sub-list for extension extendee
+	0,   // [0:89] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -4927,7 +5667,7 @@ func file_supercluster_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_federation_proto_rawDesc), len(file_supercluster_v1_federation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   63,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -30,6 +30,8 @@ const (
 	FederationService_ListQuarantine_FullMethodName   = "/supercluster.v1.FederationService/ListQuarantine"
 	FederationService_CreateInvitation_FullMethodName = "/supercluster.v1.FederationService/CreateInvitation"
 	FederationService_AcceptInvitation_FullMethodName = "/supercluster.v1.FederationService/AcceptInvitation"
+	FederationService_InviteMember_FullMethodName     = "/supercluster.v1.FederationService/InviteMember"
+	FederationService_JoinFederation_FullMethodName   = "/supercluster.v1.FederationService/JoinFederation"
 	FederationService_ListPeers_FullMethodName        = "/supercluster.v1.FederationService/ListPeers"
 	FederationService_RemovePeer_FullMethodName       = "/supercluster.v1.FederationService/RemovePeer"
 	FederationService_SetRegionCost_FullMethodName    = "/supercluster.v1.FederationService/SetRegionCost"
@@ -67,6 +69,12 @@ type FederationServiceClient interface {
 	CreateInvitation(ctx context.Context, in *CreateInvitationRequest, opts ...grpc.CallOption) (*CreateInvitationResponse, error)
 	// AcceptInvitation peers this region with the region that created the invitation.
 	AcceptInvitation(ctx context.Context, in *AcceptInvitationRequest, opts ...grpc.CallOption) (*AcceptInvitationResponse, error)
+	// InviteMember creates a single-use, expiring invitation to share tenants with this region and
+	// the other members. The first one for a tenant federates its namespaces with their home here.
+	InviteMember(ctx context.Context, in *InviteMemberRequest, opts ...grpc.CallOption) (*InviteMemberResponse, error)
+	// JoinFederation peers this region with every member, links the shared tenants and copies their
+	// placements. Repeating the call continues an interrupted join.
+	JoinFederation(ctx context.Context, in *JoinFederationRequest, opts ...grpc.CallOption) (*JoinFederationResponse, error)
 	// ListPeers lists the peers of this region.
 	ListPeers(ctx context.Context, in *ListPeersRequest, opts ...grpc.CallOption) (*ListPeersResponse, error)
 	// RemovePeer stops replication with a region and hides the records imported from it.
@@ -190,6 +198,26 @@ func (c *federationServiceClient) AcceptInvitation(ctx context.Context, in *Acce
 	return out, nil
 }
 
+func (c *federationServiceClient) InviteMember(ctx context.Context, in *InviteMemberRequest, opts ...grpc.CallOption) (*InviteMemberResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(InviteMemberResponse)
+	err := c.cc.Invoke(ctx, FederationService_InviteMember_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *federationServiceClient) JoinFederation(ctx context.Context, in *JoinFederationRequest, opts ...grpc.CallOption) (*JoinFederationResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(JoinFederationResponse)
+	err := c.cc.Invoke(ctx, FederationService_JoinFederation_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *federationServiceClient) ListPeers(ctx context.Context, in *ListPeersRequest, opts ...grpc.CallOption) (*ListPeersResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListPeersResponse)
@@ -306,6 +334,12 @@ type FederationServiceServer interface {
 	CreateInvitation(context.Context, *CreateInvitationRequest) (*CreateInvitationResponse, error)
 	// AcceptInvitation peers this region with the region that created the invitation.
 	AcceptInvitation(context.Context, *AcceptInvitationRequest) (*AcceptInvitationResponse, error)
+	// InviteMember creates a single-use, expiring invitation to share tenants with this region and
+	// the other members. The first one for a tenant federates its namespaces with their home here.
+	InviteMember(context.Context, *InviteMemberRequest) (*InviteMemberResponse, error)
+	// JoinFederation peers this region with every member, links the shared tenants and copies their
+	// placements. Repeating the call continues an interrupted join.
+	JoinFederation(context.Context, *JoinFederationRequest) (*JoinFederationResponse, error)
 	// ListPeers lists the peers of this region.
 	ListPeers(context.Context, *ListPeersRequest) (*ListPeersResponse, error)
 	// RemovePeer stops replication with a region and hides the records imported from it.
@@ -365,6 +399,12 @@ func (UnimplementedFederationServiceServer) CreateInvitation(context.Context, *C
 }
 func (UnimplementedFederationServiceServer) AcceptInvitation(context.Context, *AcceptInvitationRequest) (*AcceptInvitationResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AcceptInvitation not implemented")
+}
+func (UnimplementedFederationServiceServer) InviteMember(context.Context, *InviteMemberRequest) (*InviteMemberResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method InviteMember not implemented")
+}
+func (UnimplementedFederationServiceServer) JoinFederation(context.Context, *JoinFederationRequest) (*JoinFederationResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method JoinFederation not implemented")
 }
 func (UnimplementedFederationServiceServer) ListPeers(context.Context, *ListPeersRequest) (*ListPeersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListPeers not implemented")
@@ -576,6 +616,42 @@ func _FederationService_AcceptInvitation_Handler(srv interface{}, ctx context.Co
 	return interceptor(ctx, in, info, handler)
 }
 
+func _FederationService_InviteMember_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(InviteMemberRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FederationServiceServer).InviteMember(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FederationService_InviteMember_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FederationServiceServer).InviteMember(ctx, req.(*InviteMemberRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _FederationService_JoinFederation_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(JoinFederationRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FederationServiceServer).JoinFederation(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FederationService_JoinFederation_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FederationServiceServer).JoinFederation(ctx, req.(*JoinFederationRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _FederationService_ListPeers_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListPeersRequest)
 	if err := dec(in); err != nil {
@@ -780,6 +856,14 @@ var FederationService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AcceptInvitation",
 			Handler:    _FederationService_AcceptInvitation_Handler,
+		},
+		{
+			MethodName: "InviteMember",
+			Handler:    _FederationService_InviteMember_Handler,
+		},
+		{
+			MethodName: "JoinFederation",
+			Handler:    _FederationService_JoinFederation_Handler,
 		},
 		{
 			MethodName: "ListPeers",

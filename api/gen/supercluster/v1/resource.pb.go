@@ -2858,7 +2858,9 @@ type Region struct {
 	Recovered []*RecoveredIncarnation `protobuf:"bytes,14,rep,name=recovered,proto3" json:"recovered,omitempty"`
 	// The positions by which the region's healings had ended and it had followed adoptions of its
 	// records. Session reads use them to tell lost writes from later ones.
-	Milestones    []*RegionMilestone `protobuf:"bytes,20,rep,name=milestones,proto3" json:"milestones,omitempty"`
+	Milestones []*RegionMilestone `protobuf:"bytes,20,rep,name=milestones,proto3" json:"milestones,omitempty"`
+	// The tenants that the region shares through `federation invite` or `federation join`.
+	SharedTenants []*SharedTenant `protobuf:"bytes,30,rep,name=shared_tenants,json=sharedTenants,proto3" json:"shared_tenants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2998,6 +3000,79 @@ func (x *Region) GetMilestones() []*RegionMilestone {
 	return nil
 }
 
+func (x *Region) GetSharedTenants() []*SharedTenant {
+	if x != nil {
+		return x.SharedTenants
+	}
+	return nil
+}
+
+// SharedTenant is a tenant that a region shares with the other members of a federation.
+type SharedTenant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the tenant in that region.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The UID of the tenant in that region.
+	Uid string `protobuf:"bytes,2,opt,name=uid,proto3" json:"uid,omitempty"`
+	// The UID of the tenant in each other member, by region ID. An entry stays after its peer or its
+	// link is removed, so that it is not introduced again. The UID is empty if the region had already
+	// been removed when it was introduced.
+	Members       map[string]string `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedTenant) Reset() {
+	*x = SharedTenant{}
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedTenant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedTenant) ProtoMessage() {}
+
+func (x *SharedTenant) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedTenant.ProtoReflect.Descriptor instead.
+func (*SharedTenant) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *SharedTenant) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SharedTenant) GetUid() string {
+	if x != nil {
+		return x.Uid
+	}
+	return ""
+}
+
+func (x *SharedTenant) GetMembers() map[string]string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
 // RegionMilestone is a position in a region's history by which an event had ended.
 type RegionMilestone struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3011,7 +3086,7 @@ type RegionMilestone struct {
 
 func (x *RegionMilestone) Reset() {
 	*x = RegionMilestone{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3023,7 +3098,7 @@ func (x *RegionMilestone) String() string {
 func (*RegionMilestone) ProtoMessage() {}
 
 func (x *RegionMilestone) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[21]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3036,7 +3111,7 @@ func (x *RegionMilestone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionMilestone.ProtoReflect.Descriptor instead.
 func (*RegionMilestone) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{21}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RegionMilestone) GetEvent() string {
@@ -3073,7 +3148,7 @@ type RegionSetup struct {
 
 func (x *RegionSetup) Reset() {
 	*x = RegionSetup{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3085,7 +3160,7 @@ func (x *RegionSetup) String() string {
 func (*RegionSetup) ProtoMessage() {}
 
 func (x *RegionSetup) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[22]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3098,7 +3173,7 @@ func (x *RegionSetup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSetup.ProtoReflect.Descriptor instead.
 func (*RegionSetup) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{22}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RegionSetup) GetTenants() map[string]string {
@@ -3135,7 +3210,7 @@ type PeerSetup struct {
 
 func (x *PeerSetup) Reset() {
 	*x = PeerSetup{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3147,7 +3222,7 @@ func (x *PeerSetup) String() string {
 func (*PeerSetup) ProtoMessage() {}
 
 func (x *PeerSetup) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[23]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3160,7 +3235,7 @@ func (x *PeerSetup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetup.ProtoReflect.Descriptor instead.
 func (*PeerSetup) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{23}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PeerSetup) GetId() string {
@@ -3220,7 +3295,7 @@ type RecoveredIncarnation struct {
 
 func (x *RecoveredIncarnation) Reset() {
 	*x = RecoveredIncarnation{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3307,7 @@ func (x *RecoveredIncarnation) String() string {
 func (*RecoveredIncarnation) ProtoMessage() {}
 
 func (x *RecoveredIncarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[24]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3320,7 @@ func (x *RecoveredIncarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveredIncarnation.ProtoReflect.Descriptor instead.
 func (*RecoveredIncarnation) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{24}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RecoveredIncarnation) GetIncarnation() uint64 {
@@ -3289,7 +3364,7 @@ type MeshTrust struct {
 
 func (x *MeshTrust) Reset() {
 	*x = MeshTrust{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3376,7 @@ func (x *MeshTrust) String() string {
 func (*MeshTrust) ProtoMessage() {}
 
 func (x *MeshTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[25]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3389,7 @@ func (x *MeshTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeshTrust.ProtoReflect.Descriptor instead.
 func (*MeshTrust) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{25}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MeshTrust) GetDomains() []*TrustDomain {
@@ -3357,7 +3432,7 @@ type TrustDomain struct {
 
 func (x *TrustDomain) Reset() {
 	*x = TrustDomain{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3369,7 +3444,7 @@ func (x *TrustDomain) String() string {
 func (*TrustDomain) ProtoMessage() {}
 
 func (x *TrustDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[26]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3382,7 +3457,7 @@ func (x *TrustDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomain.ProtoReflect.Descriptor instead.
 func (*TrustDomain) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{26}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TrustDomain) GetName() string {
@@ -3411,7 +3486,7 @@ type RegionCost struct {
 
 func (x *RegionCost) Reset() {
 	*x = RegionCost{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3423,7 +3498,7 @@ func (x *RegionCost) String() string {
 func (*RegionCost) ProtoMessage() {}
 
 func (x *RegionCost) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[27]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3436,7 +3511,7 @@ func (x *RegionCost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionCost.ProtoReflect.Descriptor instead.
 func (*RegionCost) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{27}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RegionCost) GetRegion() string {
@@ -3466,7 +3541,7 @@ type CapacitySummary struct {
 
 func (x *CapacitySummary) Reset() {
 	*x = CapacitySummary{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3478,7 +3553,7 @@ func (x *CapacitySummary) String() string {
 func (*CapacitySummary) ProtoMessage() {}
 
 func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[28]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3491,7 +3566,7 @@ func (x *CapacitySummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacitySummary.ProtoReflect.Descriptor instead.
 func (*CapacitySummary) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{28}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CapacitySummary) GetService() string {
@@ -3522,7 +3597,7 @@ type ZoneCapacity struct {
 
 func (x *ZoneCapacity) Reset() {
 	*x = ZoneCapacity{}
-	mi := &file_supercluster_v1_resource_proto_msgTypes[29]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3609,7 @@ func (x *ZoneCapacity) String() string {
 func (*ZoneCapacity) ProtoMessage() {}
 
 func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_resource_proto_msgTypes[29]
+	mi := &file_supercluster_v1_resource_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3622,7 @@ func (x *ZoneCapacity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZoneCapacity.ProtoReflect.Descriptor instead.
 func (*ZoneCapacity) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{29}
+	return file_supercluster_v1_resource_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ZoneCapacity) GetZone() string {
@@ -3794,7 +3869,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
 	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
 	"\fetcd_address\x18\n" +
-	" \x01(\tR\vetcdAddress\"\x92\x06\n" +
+	" \x01(\tR\vetcdAddress\"\xd8\x06\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
@@ -3815,7 +3890,15 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\trecovered\x18\x0e \x03(\v2%.supercluster.v1.RecoveredIncarnationR\trecovered\x12@\n" +
 	"\n" +
 	"milestones\x18\x14 \x03(\v2 .supercluster.v1.RegionMilestoneR\n" +
-	"milestones\"e\n" +
+	"milestones\x12D\n" +
+	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\"\xb6\x01\n" +
+	"\fSharedTenant\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
+	"\x03uid\x18\x02 \x01(\tR\x03uid\x12D\n" +
+	"\amembers\x18\x03 \x03(\v2*.supercluster.v1.SharedTenant.MembersEntryR\amembers\x1a:\n" +
+	"\fMembersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"e\n" +
 	"\x0fRegionMilestone\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\tR\x05event\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1a\n" +
@@ -3920,7 +4003,7 @@ func file_supercluster_v1_resource_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_supercluster_v1_resource_proto_goTypes = []any{
 	(Protocol)(0),                 // 0: supercluster.v1.Protocol
 	(ProxyProtocol)(0),            // 1: supercluster.v1.ProxyProtocol
@@ -3948,111 +4031,115 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	(*Schema)(nil),                // 23: supercluster.v1.Schema
 	(*Node)(nil),                  // 24: supercluster.v1.Node
 	(*Region)(nil),                // 25: supercluster.v1.Region
-	(*RegionMilestone)(nil),       // 26: supercluster.v1.RegionMilestone
-	(*RegionSetup)(nil),           // 27: supercluster.v1.RegionSetup
-	(*PeerSetup)(nil),             // 28: supercluster.v1.PeerSetup
-	(*RecoveredIncarnation)(nil),  // 29: supercluster.v1.RecoveredIncarnation
-	(*MeshTrust)(nil),             // 30: supercluster.v1.MeshTrust
-	(*TrustDomain)(nil),           // 31: supercluster.v1.TrustDomain
-	(*RegionCost)(nil),            // 32: supercluster.v1.RegionCost
-	(*CapacitySummary)(nil),       // 33: supercluster.v1.CapacitySummary
-	(*ZoneCapacity)(nil),          // 34: supercluster.v1.ZoneCapacity
-	nil,                           // 35: supercluster.v1.Service.MetadataEntry
-	nil,                           // 36: supercluster.v1.Instance.PortsEntry
-	nil,                           // 37: supercluster.v1.Instance.MetadataEntry
-	nil,                           // 38: supercluster.v1.RegionSetup.TenantsEntry
-	nil,                           // 39: supercluster.v1.PeerSetup.LinksEntry
-	nil,                           // 40: supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	nil,                           // 41: supercluster.v1.MeshTrust.AcknowledgedEntry
-	nil,                           // 42: supercluster.v1.MeshTrust.TenantsEntry
-	(*durationpb.Duration)(nil),   // 43: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
-	(*ConsulService)(nil),         // 45: supercluster.v1.ConsulService
-	(*ConsulNode)(nil),            // 46: supercluster.v1.ConsulNode
-	(*ConsulCheck)(nil),           // 47: supercluster.v1.ConsulCheck
-	(*RouteMatch)(nil),            // 48: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 49: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 50: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 51: supercluster.v1.Redirect
-	(*Answer)(nil),                // 52: supercluster.v1.Answer
-	(*Mirror)(nil),                // 53: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 54: supercluster.v1.Timeouts
-	(*Files)(nil),                 // 55: supercluster.v1.Files
+	(*SharedTenant)(nil),          // 26: supercluster.v1.SharedTenant
+	(*RegionMilestone)(nil),       // 27: supercluster.v1.RegionMilestone
+	(*RegionSetup)(nil),           // 28: supercluster.v1.RegionSetup
+	(*PeerSetup)(nil),             // 29: supercluster.v1.PeerSetup
+	(*RecoveredIncarnation)(nil),  // 30: supercluster.v1.RecoveredIncarnation
+	(*MeshTrust)(nil),             // 31: supercluster.v1.MeshTrust
+	(*TrustDomain)(nil),           // 32: supercluster.v1.TrustDomain
+	(*RegionCost)(nil),            // 33: supercluster.v1.RegionCost
+	(*CapacitySummary)(nil),       // 34: supercluster.v1.CapacitySummary
+	(*ZoneCapacity)(nil),          // 35: supercluster.v1.ZoneCapacity
+	nil,                           // 36: supercluster.v1.Service.MetadataEntry
+	nil,                           // 37: supercluster.v1.Instance.PortsEntry
+	nil,                           // 38: supercluster.v1.Instance.MetadataEntry
+	nil,                           // 39: supercluster.v1.SharedTenant.MembersEntry
+	nil,                           // 40: supercluster.v1.RegionSetup.TenantsEntry
+	nil,                           // 41: supercluster.v1.PeerSetup.LinksEntry
+	nil,                           // 42: supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	nil,                           // 43: supercluster.v1.MeshTrust.AcknowledgedEntry
+	nil,                           // 44: supercluster.v1.MeshTrust.TenantsEntry
+	(*durationpb.Duration)(nil),   // 45: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 46: google.protobuf.Timestamp
+	(*ConsulService)(nil),         // 47: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 48: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 49: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 50: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 51: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 52: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 53: supercluster.v1.Redirect
+	(*Answer)(nil),                // 54: supercluster.v1.Answer
+	(*Mirror)(nil),                // 55: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 56: supercluster.v1.Timeouts
+	(*Files)(nil),                 // 57: supercluster.v1.Files
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
-	43, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
-	43, // 1: supercluster.v1.Source.home_age:type_name -> google.protobuf.Duration
-	43, // 2: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	45, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
+	45, // 1: supercluster.v1.Source.home_age:type_name -> google.protobuf.Duration
+	45, // 2: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
 	8,  // 3: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
 	5,  // 4: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
 	5,  // 5: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
 	0,  // 6: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
 	0,  // 7: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
 	11, // 8: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
-	35, // 9: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
+	36, // 9: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
 	18, // 10: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
 	5,  // 11: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
 	6,  // 12: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
 	1,  // 13: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
-	36, // 14: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
-	37, // 15: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
+	37, // 14: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
+	38, // 15: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
 	15, // 16: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
 	5,  // 17: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
 	2,  // 18: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
 	20, // 19: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	44, // 20: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	46, // 20: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
 	6,  // 21: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	43, // 22: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	45, // 23: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	46, // 24: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	45, // 22: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	47, // 23: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	48, // 24: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
 	14, // 25: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
 	3,  // 26: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	43, // 27: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	43, // 28: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	43, // 29: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	45, // 27: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	45, // 28: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	45, // 29: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
 	18, // 30: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
 	19, // 31: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
 	16, // 32: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
 	17, // 33: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	47, // 34: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	49, // 34: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
 	2,  // 35: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	44, // 36: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	48, // 37: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	49, // 38: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	50, // 39: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	51, // 40: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	52, // 41: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	53, // 42: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	46, // 36: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	50, // 37: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	51, // 38: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	52, // 39: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	53, // 40: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	54, // 41: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	55, // 42: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
 	5,  // 43: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
 	6,  // 44: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	54, // 45: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	55, // 46: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	56, // 45: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	57, // 46: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
 	4,  // 47: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	44, // 48: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	46, // 48: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
 	5,  // 49: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
 	6,  // 50: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
 	5,  // 51: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
 	6,  // 52: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	44, // 53: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
-	32, // 54: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
-	30, // 55: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
-	27, // 56: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
-	29, // 57: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
-	26, // 58: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
-	38, // 59: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
-	28, // 60: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
-	39, // 61: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	40, // 62: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	31, // 63: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	41, // 64: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	42, // 65: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	43, // 66: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	34, // 67: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	46, // 53: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	33, // 54: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
+	31, // 55: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
+	28, // 56: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
+	30, // 57: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	27, // 58: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
+	26, // 59: supercluster.v1.Region.shared_tenants:type_name -> supercluster.v1.SharedTenant
+	39, // 60: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
+	40, // 61: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
+	29, // 62: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
+	41, // 63: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	42, // 64: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	32, // 65: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	43, // 66: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	44, // 67: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	45, // 68: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	35, // 69: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -4069,7 +4156,7 @@ func file_supercluster_v1_resource_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resource_proto_rawDesc), len(file_supercluster_v1_resource_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

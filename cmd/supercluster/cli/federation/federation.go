@@ -19,8 +19,9 @@ import (
 func FederationCommand(a *cli.App) *cobra.Command {
 	channel := cli.Group("channel", "Manage the channels that this region exports to its peers",
 		"  supercluster federation channel put all --class config --select config:shared/", channelPutCommand(a))
-	return cli.Group("federation", "Inspect and control replication between regions; use `region peer` to connect them",
+	return cli.Group("federation", "Join regions, and inspect and control the replication between them",
 		"  supercluster federation status\n  supercluster federation lag --watch\n  supercluster federation verify",
+		inviteCommand(a), joinCommand(a),
 		federationStatusCommand(a), linksCommand(a), lagCommand(a), channelsCommand(a), verifyCommand(a),
 		channel, importCommand(a), quarantineCommand(a), supersededCommand(a), retainedCommand(a))
 }
@@ -55,6 +56,9 @@ func federationTable(t *cli.Table, s *pb.GetFederationResponse) {
 	}
 	for _, p := range s.GetPeers() {
 		t.Add("peer "+p.GetRegion().GetName(), fmt.Sprintf("link %s, age %s", cmp.Or(p.GetLink(), "unknown"), cli.AgeText(p.GetAge())))
+	}
+	for _, g := range s.GetGrants() {
+		t.Add("tenant "+g.GetTenant(), sharedText(g))
 	}
 	reachTable(t, s.GetReachability())
 	t.Add("not shown", cli.CountText(s.GetQuarantined(), "record")+" in quarantine")

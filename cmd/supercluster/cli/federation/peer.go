@@ -77,12 +77,12 @@ That command prints the fingerprint of region %[1]s; check that it matches the f
 }
 
 // readInvitation reads an invitation as `invite` printed it. What is wrong with it is not shown: it is a secret.
-func readInvitation(a *cli.App, file string) (*pb.Invitation, error) {
+func readInvitation(a *cli.App, file, command string) (*pb.Invitation, error) {
 	data, err := a.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	bad := fault.New(fault.Invalid, "%s does not contain an invitation", file).WithHint("create one with `supercluster region peer invite` in the other region")
+	bad := fault.New(fault.Invalid, "%s does not contain an invitation", file).WithHint("create one with `%s` in the other region", command)
 	text, err := syntax.Text(data)
 	if err == nil && !json.Valid(text) {
 		if text, err = syntax.Canonical(text); err == nil {
@@ -113,7 +113,7 @@ so that it recovers the records that its old key signed.`,
 	}
 	replace := cmd.Flags().String("replace-keys", "", "name or ID of the region that has new keys: the inviting region or this one")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		inv, err := readInvitation(a, args[0])
+		inv, err := readInvitation(a, args[0], "supercluster region peer invite")
 		if err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 
 func TestInvitation_AsToolsWriteIt(t *testing.T) {
 	a := &cli.App{In: strings.NewReader("\ufeff{\"region\": \"dc1\", \"region_id\": \"\\/x\"}")}
-	if inv, err := readInvitation(a, "-"); err != nil || inv.GetRegionId() != "/x" {
+	if inv, err := readInvitation(a, "-", "invite"); err != nil || inv.GetRegionId() != "/x" {
 		t.Errorf("read as %v, %v", inv, err)
 	}
 }

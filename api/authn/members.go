@@ -1,0 +1,55 @@
+package authn
+
+import (
+	"sync"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
+)
+
+// memberBinding names the grant of a join in decisions. No stored binding can have this name.
+const memberBinding = "federation:members"
+
+// memberRoles returns what a member's callers may do in a shared tenant, by the role that the member
+// claims for a call that it has authorized.
+var memberRoles = sync.OnceValue(func() map[access.Role]access.Source {
+	var placed []string
+	for _, kind := range record.PlacedKinds() {
+		placed = append(placed, kind.Name())
+	}
+	read := &pb.RoleRule{Verbs: []string{"get", "list"}, Kinds: placed}
+	write := &pb.RoleRule{Verbs: []string{"put", "delete"}, Kinds: placed}
+	instances := &pb.RoleRule{Verbs: read.GetVerbs(), Kinds: []string{"instance"}}
+	role := func(name string, rules ...*pb.RoleRule) access.Source {
+		return access.Source{Binding: memberBinding, Role: name, Rules: access.CompileRules(rules, "")}
+	}
+	return map[access.Role]access.Source{
+		access.RoleOperator: role("member:write", read, instances, write),
+		access.RoleReader:   role("member:read", read, instances),
+		access.RoleProxy:    role("member:discover", &pb.RoleRule{Verbs: []string{"discover"}, Kinds: []string{"service"}}),
+		// A member claims no role for a caller that may read a service but not the output of its checks.
+		access.RoleAnonymous: role("member:service", &pb.RoleRule{Verbs: read.GetVerbs(), Kinds: []string{"service", "route"}}),
+	}
+})
+
+// memberGrant returns the role that a join gives a call. It has no rules if the tenant is not shared.
+func (p *PeerCallers) memberGrant(policy *rbac.Policy, f *federation.ForwardedCall) access.Source {
+	tenant, exists := policy.TenantName(f.Tenant)
+	if !exists || f.Tenant == rbac.RegionID || p.Shared == nil || !p.Shared(f.Origin, f.Tenant) {
+		return access.Source{}
+	}
+	grant := memberRoles()[min(peerRole(f), access.RoleOperator)]
+	grant.Tenant = tenant
+	return grant
+}
+
+// rightsWith is RightsOf with the result of memberGrant.
+func rightsWith(policy *rbac.Policy, who *access.Principal, grant access.Source) *access.Rights {
+	if grant.Rules == nil {
+		return RightsOf(policy, who)
+	}
+	return access.NewRights(confine(append(policy.Sources(who.Identity), grant), who.Tenant, who.Namespace))
+}

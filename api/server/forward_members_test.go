@@ -1,0 +1,57 @@
+package server
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"supercluster/federation"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+func TestForward_GrantOfAJoin(t *testing.T) {
+	var shared atomic.Bool
+	r := &homeAndOrigin{}
+	r.origin, r.home, r.link, _ = pair(t, func(c *Config) {
+		if c.RegionName == "dc1" {
+			c.Homes, c.Principal = allInDC2{c.Homes.(*exchange)}, r.caller.principal
+		} else {
+			c.ForwardedRole, c.SharedWith = ForwardedAs(nil, nil), func([16]byte, uint32) bool { return shared.Load() }
+		}
+	})
+	for _, granted := range []bool{false, true, false} {
+		shared.Store(granted)
+		for _, who := range []*access.Principal{{Name: "ops", Role: access.RoleOperator}, boundTo(access.BuiltInRules("editor"))} {
+			for _, call := range forwardableCalls {
+				if _, err := r.forwarded(t, who, call[0], call[1]); fault.Is(err, fault.Denied) == granted {
+					t.Errorf("shared: %t; %s, %s: %v", granted, who.Name, call, err)
+				}
+			}
+		}
+	}
+	shared.Store(true)
+	for _, tt := range []struct {
+		claimed string
+		verb    access.Verb
+		kind    access.Thing
+		tenant  string
+		want    bool
+	}{
+		{"operator", access.VerbPut, record.KindFlag, "default", true},
+		{"reader", access.VerbPut, record.KindFlag, "default", false},
+		{"proxy", access.VerbDiscover, record.KindService, "default", true},
+		{"anonymous", access.VerbList, record.KindInstance, "default", false},
+		{"operator", access.VerbPut, record.KindFlag, "other", false},
+		{"operator", access.VerbPut, record.KindInstance, "default", false},
+		{"operator", access.VerbPut, record.KindBinding, "default", false},
+		{"operator", access.VerbReveal, record.KindSecret, "default", false},
+		{"operator", access.VerbGet, record.KindKV, "default", false},
+		{"operator", access.VerbDelete, record.KindRegion, "", false},
+	} {
+		who, err := r.home.peers.Principal(t.Context(), &federation.ForwardedCall{Principal: "ops", Role: tt.claimed, Tenant: 1})
+		if err != nil || who.Allows(access.Request{Verb: tt.verb, Kind: tt.kind, Tenant: tt.tenant, Name: "x"}) != tt.want {
+			t.Errorf("%v: %v", tt, err)
+		}
+	}
+}

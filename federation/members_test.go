@@ -1,0 +1,301 @@
+package federation
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/rpc"
+	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/region/record"
+)
+
+// withStrangers runs a test, in virtual time, on three regions that are not peers.
+func withStrangers(t *testing.T, fn func(t *testing.T, w *world, a, b, c *site)) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, 20*time.Millisecond)
+		defer w.close()
+		fn(t, w, w.stranger("alpha"), w.stranger("beta"), w.stranger("gamma"))
+	})
+}
+
+func (w *world) stranger(name string) *site {
+	s := w.region(name)
+	s.reachCurrentLevel()
+	return s
+}
+
+func byAda() record.Writer { return record.Writer{Actor: "ada", Time: time.Now().UnixNano()} }
+
+func (s *site) invitesMember(tenants ...string) *pb.Invitation {
+	s.w.t.Helper()
+	r, err := s.fed().Admin().InviteMember(s.w.t.Context(), &pb.InviteMemberRequest{Tenants: tenants}, byAda())
+	s.succeeds(err)
+	return r.GetInvitation()
+}
+
+func (s *site) triesToJoin(inv *pb.Invitation) (*pb.JoinFederationResponse, error) {
+	return s.fed().Admin().JoinFederation(s.w.t.Context(), &pb.JoinFederationRequest{Invitation: inv}, byAda())
+}
+
+func (s *site) joinsWith(inv *pb.Invitation) *pb.JoinFederationResponse {
+	s.w.t.Helper()
+	r, err := s.triesToJoin(inv)
+	s.succeeds(err)
+	return r
+}
+
+// cannotJoin checks that a join fails and changes no region.
+func (s *site) cannotJoin(inv *pb.Invitation, kind fault.Kind, text string) {
+	s.w.t.Helper()
+	revisions := func() (all string) {
+		for _, o := range s.w.regions {
+			all += fmt.Sprint(o.revisions().System, " ")
+		}
+		return all
+	}
+	time.Sleep(5 * time.Second) // earlier changes settle
+	before := revisions()
+	if _, err := s.triesToJoin(inv); !fault.Is(err, kind) || !strings.Contains(err.Error(), text) {
+		s.w.t.Errorf("got %v, want %v with %q", err, kind, text)
+	}
+	if after := revisions(); after != before {
+		s.w.t.Errorf("the join that failed with %q changed the revisions from %s to %s", text, before, after)
+	}
+}
+
+func (w *world) awaitMembers(all ...*site) {
+	w.t.Helper()
+	for _, s := range all {
+		for _, o := range all {
+			w.until(time.Minute, s.name+" shares with "+o.name, func() bool { return s == o || s.fed().SharedWith(o.id, 1) })
+		}
+	}
+}
+
+func (s *site) isNoPeerOf(others ...*site) {
+	s.w.t.Helper()
+	for _, o := range others {
+		if o.fed().peers.Find(s.id) != nil || o.fed().SharedWith(s.id, 1) {
+			s.w.t.Errorf("%s is a peer of %s", s.name, o.name)
+		}
+	}
+}
+
+func TestMembers_Join(t *testing.T) {
+	withStrangers(t, func(t *testing.T, w *world, a, b, c *site) {
+		price := a.createsShop([16]byte{7})
+		a.put(price, "9")
+		a.put(config("app"), "one")
+		b.joinsWith(a.invitesMember("shop", "default"))
+		a.place("beta/", b)
+		b.place("beta/", b)
+		b.put(config("beta/x"), "two")
+		c.invitesMember("default") // by mistake; the join replaces these placements
+		c.place("own/", c)
+		r := c.joinsWith(b.invitesMember("default"))
+		if m := r.GetMembers(); len(m) != 2 || !m[0].GetConfirmed() || !m[1].GetConfirmed() {
+			t.Errorf("members: %v", m)
+		}
+		w.awaitMembers(a, b, c)
+		w.allShow(price, "9", b)
+		w.allShow(config("app"), "one", b, c)
+		w.allShow(config("beta/x"), "two", a, c)
+		if !a.fed().SharedWith(b.id, price.Tenant) || a.fed().SharedWith(c.id, price.Tenant) || a.fed().SharedWith(b.id, 0) {
+			t.Errorf("grants: %v", a.status().GetGrants())
+		}
+		if home := c.fed().peers.Home(1, 1, "own/x"); home.Region != a.id {
+			t.Errorf("gamma kept its own placement: %v", home)
+		}
+		if invited, introduced := a.fed().peers.RuleName(b.id), a.fed().peers.RuleName(c.id); invited != "beta" || introduced != "" {
+			t.Errorf("rules match the invited region as %q and the introduced one as %q", invited, introduced)
+		}
+	})
+}
+
+func TestMembers_DownDuringTheJoin(t *testing.T) {
+	withStrangers(t, func(t *testing.T, w *world, a, b, c *site) {
+		d := w.stranger("delta")
+		b.joinsWith(a.invitesMember("default"))
+		c.joinsWith(a.invitesMember("default"))
+		c.servers[0].stop()
+		for _, m := range d.joinsWith(a.invitesMember("default")).GetMembers() {
+			if m.GetConfirmed() != (m.GetRegion() != "gamma") {
+				t.Errorf("member %v", m)
+			}
+		}
+		a.servers[0].stop() // the inviting region is not needed
+		c.start("n1")
+		w.awaitMembers(b, c, d)
+		d.put(instance("web/1"), "up")
+		w.until(time.Minute, "gamma imports from delta", func() bool { return c.has(d, instance("web/1"), "up") })
+	})
+}
+
+func TestMembers_JoinsOnBothSidesOfAPartition(t *testing.T) {
+	withStrangers(t, func(_ *testing.T, w *world, a, b, c *site) {
+		d := w.stranger("delta")
+		d.rename("gamma")
+		b.joinsWith(a.invitesMember("default"))
+		w.cut(a, b)
+		c.joinsWith(a.invitesMember("default"))
+		d.joinsWith(b.invitesMember("default"))
+		w.heal(a, b)
+		w.until(time.Minute, "the duplicate name is reported", func() bool { return a.hasProblem("introduction-rejected", "beta") })
+		d.isNoPeerOf(a)
+		c.rename("east")
+		d.rename("west")
+		w.awaitMembers(a, b, c, d)
+		w.until(time.Minute, "the problem ends", func() bool { return !a.hasProblem("introduction-rejected", "beta") })
+	})
+}
+
+func TestMembers_RemovalsLast(t *testing.T) {
+	withStrangers(t, func(t *testing.T, w *world, a, b, c *site) {
+		b.joinsWith(a.invitesMember("default"))
+		used := a.invitesMember("default")
+		c.joinsWith(used)
+		a.succeeds(a.fed().Admin().RemovePeer(t.Context(), "gamma", byAda())) // beta keeps it
+		c.cannotJoin(used, fault.Denied, "already been used")
+		d, e := w.stranger("delta"), w.stranger("epsilon")
+		d.joinsWith(a.invitesMember("default"))
+		d.succeeds(d.fed().Admin().LinkTenant(t.Context(), b.id, b.id, 0, byAda()))
+		a.knows(e) // removed before it becomes a member
+		a.do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: e.id, Removed: true}})
+		e.joinsWith(b.invitesMember("default"))
+		a.joinsWith(b.invitesMember("default"))
+		time.Sleep(10 * time.Second)
+		c.isNoPeerOf(a, d)
+		e.isNoPeerOf(a, d)
+		if d.fed().SharedWith(b.id, 1) {
+			t.Error("an unlinked member has the grant")
+		}
+		c.joinsWith(a.invitesMember("default"))
+		w.awaitMembers(a, b, c)
+	})
+}
+
+func TestMembers_PeeredByHand(t *testing.T) {
+	withStrangers(t, func(t *testing.T, w *world, a, b, c *site) {
+		w.mesh(a, b)
+		a.federate(b)
+		b.federate(b)
+		a.do(record.Op{Type: record.OpCreateNamespace, Tenancy: &record.Tenancy{Tenant: "default", Namespace: "private"}})
+		b.put(config("app"), "one")
+		w.allShow(config("app"), "one", a)
+		events, inv := a.store.eventsOf(config("app")), a.invitesMember("default")
+		c.cannotJoin(inv, fault.Conflict, `"beta", which is not a member`)
+		if a.fed().SharedWith(b.id, 1) || b.fed().SharedWith(a.id, 1) || a.fed().peers.Federated(1, 2) {
+			t.Error("an invitation gave a peer the grant, or federated a local namespace")
+		}
+		id := c.document().GetId()
+		roster, _ := proto.Marshal(&pb.Roster{
+			Tenants: []*pb.SharedTenant{{Uid: b.document().GetId(), Members: map[string]string{id: id}}}, Regions: []*pb.Region{c.document()},
+		})
+		if _, err := b.fed().uplinks.Ask(t.Context(), a.id, rpc.Introduce, roster); !fault.Is(err, fault.Denied) {
+			t.Errorf("an introduction by a peer that is not a member: %v", err)
+		}
+		b.place("x/", a)
+		b.cannotJoin(inv, fault.Conflict, `the home of prefix "x/"`)
+		a.place("x/", a)
+		b.joinsWith(a.invitesMember("default"))
+		c.joinsWith(inv)
+		w.awaitMembers(a, b, c)
+		w.allShow(config("app"), "one", c)
+		if a.store.eventsOf(config("app")) != events {
+			t.Error("opting in changed a record")
+		}
+	})
+}
+
+func TestMembers_BadInput(t *testing.T) {
+	withStrangers(t, func(t *testing.T, w *world, a, b, c *site) {
+		expired := a.invitesMember("default")
+		a.store.ahead.Store(int64(time.Hour))
+		b.cannotJoin(expired, fault.Denied, "expired at")
+		b.cannotJoin(invite(t, a), fault.Invalid, "shares no tenants")
+		inv := a.invitesMember("default")
+		a.cannotJoin(inv, fault.Invalid, "created by this region")
+		edited := proto.CloneOf(inv)
+		edited.Share.Tenants = []string{"shop"}
+		b.cannotJoin(edited, fault.Denied, "other tenants")
+		edited.Secret[0]++
+		b.cannotJoin(edited, fault.Denied, "not issued")
+
+		old := w.region("old")
+		old.setLevel(record.LevelHardened)
+		old.cannotJoin(inv, fault.Unsupported, "feature level 7")
+		edited.Secret, edited.Share = inv.GetSecret(), nil // as a server of release 0.3.0 sees it
+		if err := old.joins(edited); !fault.Is(err, fault.Unsupported) {
+			t.Errorf("release 0.3.0: %v", err)
+		}
+		b.put(config("mine"), "1")
+		b.cannotJoin(inv, fault.Conflict, `config "mine"`)
+		b.delete(config("mine"))
+		b.joinsWith(inv) // none of the failures has used it up
+		c.cannotJoin(inv, fault.Denied, "already been used")
+		c.rename("alpha")
+		c.cannotJoin(b.invitesMember("default"), fault.Exists, `already named "alpha"`)
+
+		a.store.ahead.Store(int64(26 * time.Hour))
+		b.cannotJoin(inv, fault.Denied, "expired at")
+		a.invitesMember("default") // deletes the old invitations
+		b.cannotJoin(inv, fault.Denied, "not issued")
+	})
+}
+
+// Either region fails from its nth write on. The same invitation then completes the join.
+func TestMembers_Interrupted(t *testing.T) {
+	for side := range 2 {
+		for n, interrupted := int32(0), true; interrupted && !t.Failed(); n++ {
+			withStrangers(t, func(t *testing.T, w *world, a, b, c *site) {
+				price := a.createsShop([16]byte{7})
+				a.put(price, "9")
+				b.joinsWith(a.invitesMember("shop"))
+				inv, failing := a.invitesMember("shop"), []*site{a, c}[side]
+				var writes atomic.Int32
+				failing.refusing(func(*record.Op) error {
+					if writes.Add(1) > n {
+						return fault.New(fault.Unavailable, "no leader")
+					}
+					return nil
+				})
+				_, err := c.triesToJoin(inv)
+				interrupted = err != nil
+				failing.refusing(nil)
+				c.joinsWith(inv)
+				w.allShow(price, "9", c)
+				if !b.fed().SharedWith(c.id, price.Tenant) || !c.fed().SharedWith(b.id, price.Tenant) {
+					t.Errorf("%s failed after %d writes, and the grant is missing", failing.name, n)
+				}
+			})
+		}
+	}
+}
+
+func TestMembers_Recovered(t *testing.T) {
+	withStrangers(t, func(_ *testing.T, w *world, a, b, c *site) {
+		b.joinsWith(a.invitesMember("default"))
+		w.converge(time.Minute, a, b)
+		backup := b.store.pin()
+		c.joinsWith(b.invitesMember("default"))
+		w.converge(time.Minute)
+		b.startsFromBackup(backup)
+		w.isolate(b, false)
+		b.finishesHealing()
+		w.awaitMembers(a, b, c)
+
+		a.startsEmpty()
+		w.isolate(a, false)
+		a.cannotJoin(c.invitesMember("default"), fault.Conflict, "has lost")
+		a.rejoins(c)
+		a.finishesHealing()
+		w.awaitMembers(a, b, c)
+	})
+}
