@@ -93,6 +93,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return binary.AppendVarint(nil, f.progress.Ages.Stamp()), nil
 	case rpc.Reach:
 		return f.reach.Answer()
+	case rpc.Readiness:
+		return f.answerReadiness(ctx, peer)
 	case rpc.Tenants:
 		return f.tenants(peer, string(payload))
 	case rpc.Kept:

@@ -56,6 +56,8 @@ type Config struct {
 	Operator func(c *ForwardedCall) bool
 	// Problems returns the problems of the parts that build on federation. It may be nil.
 	Problems func() []*pb.FederationProblem
+	// Readiness reports to a peer what the loss of this region would cost some tenants. It may be nil.
+	Readiness func(ctx context.Context, tenants []uint32) *pb.RegionReadiness
 	// CopyOutdated reports whether this region's copy of a secret from home serves a version that is older than the current one of m. It may be nil.
 	CopyOutdated func(home [16]byte, tenant uint32, m *pb.Secret) bool
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.

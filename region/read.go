@@ -127,3 +127,11 @@ func (r *Region) Freshness() record.Freshness {
 	published, _ := p.store.Published()
 	return fresh(published.Positions)
 }
+
+// OverridesChanged returns a data revision after which no override has changed on this node.
+func (r *Region) OverridesChanged() uint64 {
+	if p := r.parts.Load(); p != nil {
+		return p.store.OverridesChanged()
+	}
+	return 0
+}

@@ -213,6 +213,7 @@ var kinds = [...]Kind{
 	record.KindWebhook:     webhookKind(),
 	record.KindDiscovery:   discoveryKind(),
 	record.KindFlag:        flagKind(),
+	record.KindOverride:    overrideKind(),
 	record.KindSecret:      secretKind(),
 	record.KindConsumer:    consumerKind(),
 	record.KindIntention:   intentionKind(),

@@ -31,6 +31,8 @@ type View struct {
 	sharing *tree.Map[string, sharedGateway]
 	// openRollouts are the keys of the rollouts that are not promoted.
 	openRollouts *tree.Map[string, record.Key]
+	// overrides are those of all namespaces, by the packed key of the record that each replaces.
+	overrides *tree.Map[string, *Override]
 	// tried are the rollouts whose candidates this view shows; see WithCandidates.
 	tried []*RolloutView
 	// undecodable names the live records that the view leaves out.
@@ -76,6 +78,7 @@ func Empty(region string) *View {
 		regions:      onlyRegion(region),
 		sharing:      &tree.Map[string, sharedGateway]{},
 		openRollouts: &tree.Map[string, record.Key]{},
+		overrides:    &tree.Map[string, *Override]{},
 		policy:       rbac.Empty(region),
 		undecodable:  &tree.Map[string, struct{}]{},
 	}

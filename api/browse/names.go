@@ -33,7 +33,7 @@ func visibleChange(v *registry.View, who *access.Principal, e *record.Event) (n 
 	switch guard := registry.KindOf(key.Kind).Watch.Access; {
 	case guard == access.KindInstance:
 		return instanceChange(v, who, in, key)
-	case key.Kind == record.KindRollout:
+	case key.Kind == record.KindRollout, key.Kind == record.KindOverride:
 		kind, policy, _ := strings.Cut(key.Name, "/")
 		return nameOf(ref), deleted, maySee(who, record.KindNamed(kind), in, policy)
 	default:

@@ -125,7 +125,7 @@ type Core struct {
 func New(cfg Config) (*Core, error) {
 	reads := &Reads{cfg: cfg}
 	reads.tracker, _ = cfg.Homes.(tracker)
-	records := &Records{reads: reads}
+	records := newRecords(reads)
 	metrics, err := newForwardMetrics(cfg.Meter)
 	tenants := newTenantQuotas(cfg)
 	var watches *Watches

@@ -4,13 +4,19 @@ import (
 	"context"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
 
 // Records reads records one by one, by their names. They are read from the store, which shows a write before it is answered, and not from
 // the view.
-type Records struct{ reads *Reads }
+type Records struct {
+	reads *Reads
+	store overrides.Store
+	// overridden is the variant whose store shows overrides.
+	overridden *Records
+}
 
 // Get reads one record; one that does not exist is an error that says so.
 func (e *Records) Get(ctx context.Context, key registry.Ref, revision uint64, level record.Level) (record.Record, record.Freshness, error) {
@@ -24,7 +30,7 @@ func (e *Records) Get(ctx context.Context, key registry.Ref, revision uint64, le
 			defer cancel()
 		}
 	}
-	rec, found, fresh, err := e.reads.cfg.Region.Get(ctx, storeKey, revision, level)
+	rec, found, fresh, err := e.store.Get(ctx, storeKey, revision, level)
 	if err != nil {
 		return rec, fresh, err
 	}
@@ -58,7 +64,7 @@ func (e *Records) History(ctx context.Context, key registry.Ref, limit int) ([]r
 // Config shows a record, and where it was written.
 func (r *Reading) Config(key registry.ConfigKey, rec *record.Record) *pb.Config {
 	answer := registry.ConfigAnswer(key, r.RegionOf(rec), *rec)
-	answer.Source = r.Placed(&rec.Origin, rec.ModifyRevision)
+	answer.Source = r.SourceOf(rec)
 	return answer
 }
 

@@ -10,6 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -30,7 +31,7 @@ func (e *Records) Read(ctx context.Context, c *Caller, ref registry.Ref, revisio
 	}
 	v := e.reads.Begin()
 	rec, fresh, err := e.Get(ctx, ref, revision, level)
-	if err == nil || fault.Is(err, fault.NotFound) {
+	if err == nil && !overrides.Is(&rec) || fault.Is(err, fault.NotFound) { // an override is not a copy, so it has no age
 		if old := v.Bounded(o, func(t Touched) {
 			t.Record(&rec.Origin)
 			if ref.Kind != record.KindSecret { // placements do not apply to secrets
@@ -82,7 +83,7 @@ func (e *Records) List(ctx context.Context, c *Caller, l Listing, o *pb.ReadOpti
 		defer cancel()
 	}
 	v := e.reads.Begin()
-	res, fresh, err := e.reads.cfg.Region.Range(ctx, rng, l.Revision, level)
+	res, fresh, err := e.store.Range(ctx, rng, l.Revision, level)
 	if err != nil {
 		return nil, nil, res, err
 	}

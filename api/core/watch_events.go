@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
 	"supercluster/internal/fault"
+	"supercluster/internal/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -33,6 +34,8 @@ type eventFilter struct {
 	resolved uint64
 	previous bool
 	progress time.Duration
+	// overlay is nil if the watch shows no overrides.
+	overlay *overrides.Overlay
 
 	// reading has the ages of what the watch shows; taken says when.
 	reading *Reading
@@ -77,6 +80,9 @@ func (w *Watches) filter(ctx context.Context, ns registry.NamespaceKey, req *pb.
 	f := &eventFilter{
 		shard: record.ShardData, ns: ns, kind: registry.WatchedAs(req.GetKind()), prefix: req.GetPrefix(),
 		previous: req.GetPrevious(), progress: progress,
+	}
+	if !req.GetIgnoreOverrides() && (f.kind == 0 || registry.Overridable(f.kind)) {
+		f.overlay = overrides.NewOverlay(w.cfg.Region, w.cfg.Views)
 	}
 	if shard, one := f.kind.Shard(); one && shard == record.ShardSystem { // what is in no namespace
 		f.shard, f.ns = shard, registry.NamespaceKey{}
@@ -149,6 +155,12 @@ func (f *eventFilter) selects(k *record.Key) bool {
 
 // message makes the message of a commit, nil when the watch selects none of its events.
 func (w *Watches) message(ctx context.Context, f *eventFilter, commit *record.Commit) (*pb.WatchResponse, error) {
+	if f.overlay != nil {
+		var err error
+		if commit, err = f.overlay.Commit(ctx, commit, func(k record.Key) bool { return f.selects(&k) }); err != nil {
+			return nil, err
+		}
+	}
 	var msg *pb.WatchResponse
 	for i := range commit.Events {
 		ev := &commit.Events[i]
@@ -182,8 +194,8 @@ func (w *Watches) event(ctx context.Context, f *eventFilter, ev *record.Event) (
 			CreateRevision: rec.CreateRevision, ModifyRevision: rec.ModifyRevision, Version: rec.Version, Region: w.cfg.Views.View().RegionOf(rec),
 		},
 	}
-	if rec.Origin.Home != ([16]byte{}) {
-		out.Source = f.reading.Placed(&rec.Origin, rec.ModifyRevision)
+	if rec.Origin.Home != ([16]byte{}) || overrides.Is(rec) {
+		out.Source = f.reading.SourceOf(rec)
 	}
 	if f.previous && rec.Key.Kind == record.KindConfig && ev.Previous != 0 {
 		out.PreviousConfig = w.previous(ctx, f, in, rec)
@@ -213,7 +225,11 @@ func (w *Watches) look(f *eventFilter, at record.Positions) {
 // previous reads the version before a change, nil when it is no longer kept. It is asked for by the revision before the
 // change: its own may be of a time that is not answered any more, though it is what was there until now.
 func (w *Watches) previous(ctx context.Context, f *eventFilter, in registry.NamespaceKey, changed *record.Record) *pb.Config {
-	rec, found, _, err := w.cfg.Region.Get(ctx, changed.Key, changed.ModifyRevision-1, record.LevelLocal)
+	var store overrides.Store = w.cfg.Region
+	if f.overlay != nil {
+		store = f.overlay
+	}
+	rec, found, _, err := store.Get(ctx, changed.Key, changed.ModifyRevision-1, record.LevelLocal)
 	if err != nil || !found {
 		return nil
 	}

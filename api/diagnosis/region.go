@@ -26,7 +26,8 @@ func Region(s *Survey) []Finding {
 	return slices.Concat(
 		Run("members", s.members), Run("ports", s.ports), Run("clock", s.clock), Run("disk room", s.room), Run("file limits", s.files),
 		Run("certificates", s.certificates), Run("secrets", s.secrets), Run("administrator", s.administrator),
-		Run("peers", s.peers), Run("backups", s.backups), Run("versions", s.versions), Run("discovery", s.discovery))
+		Run("peers", s.peers), Run("backups", s.backups), Run("versions", s.versions), Run("discovery", s.discovery),
+		Run("overrides", s.overrides))
 }
 
 func (s *Survey) members(c *Check) {
@@ -180,4 +181,15 @@ func (s *Survey) versions(c *Check) {
 		c.Add(Warning, advice, "the feature level is %d, and this version supports %d", level, s.Status.GetVersionLevel())
 	}
 	c.Pass("%s; feature level %d", strings.Join(lines, "; "), level)
+}
+
+func (s *Survey) overrides(c *Check) {
+	var active float64
+	for _, n := range s.Nodes {
+		active = max(active, n.total(overridesActive))
+	}
+	if active > 0 {
+		c.Add(Warning, "see `supercluster override list --all-tenants`, and store the values that must outlast them; see docs/guides/overrides.md",
+			"config entries and flags with an override in this region: %.0f", active)
+	}
 }

@@ -65,6 +65,7 @@ const (
 	rotationFailing     = "supercluster_secrets_rotation_failing"
 	discoveryFailing    = "supercluster_discovery_failing"
 	discoveryHeld       = "supercluster_discovery_held_instances"
+	overridesActive     = "supercluster_overrides_active"
 	meshRotationWait    = "supercluster_mesh_ca_rotation_wait_seconds"
 	meshUnconfirmed     = "supercluster_mesh_ca_unconfirmed"
 	meshRejectedPeers   = "supercluster_mesh_ca_rejected_peers"
@@ -72,7 +73,7 @@ const (
 
 var gauges = []string{
 	diskFree, diskReserve, maxFiles, openFiles, rbacInitialized, administratorExpiry, rotationFailing,
-	meshRotationWait, meshUnconfirmed, meshRejectedPeers, discoveryFailing, discoveryHeld,
+	meshRotationWait, meshUnconfirmed, meshRejectedPeers, discoveryFailing, discoveryHeld, overridesActive,
 }
 
 // gauge finds the first sample of a metric.

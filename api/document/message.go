@@ -62,6 +62,9 @@ func (d Document) mapping(of protoreflect.MessageDescriptor, name string, n *yam
 		if _, twice := tree[string(f.Name())]; twice {
 			return nil, d.fail(key, "%s is specified twice", key.Value)
 		}
+		if f.FullName() == "supercluster.v1.Source.override_expires" && !isNull(value) {
+			return nil, d.fail(key, "this value is an override, which applies only in one region: export the stored value with `supercluster get KIND NAME`")
+		}
 		v, err := d.field(f, key.Value, value)
 		if err == nil {
 			err = d.checkEmpty(f, key, value)

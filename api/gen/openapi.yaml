@@ -358,6 +358,11 @@ paths:
                   description: The `next_page_token` of the previous response.
                   schema:
                     type: string
+                - name: ignore_overrides
+                  in: query
+                  description: Returns the stored values instead of this region's overrides.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -532,6 +537,11 @@ paths:
                 - name: as_json
                   in: query
                   description: Also returns the value as JSON, in `json`. The call fails if the value has no JSON form.
+                  schema:
+                    type: boolean
+                - name: ignore_overrides
+                  in: query
+                  description: Returns the stored values instead of this region's overrides.
                   schema:
                     type: boolean
             responses:
@@ -3039,6 +3049,142 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/overrides:
+        get:
+            tags:
+                - OverrideService
+            description: |-
+                ListOverrides lists the overrides of the records that the caller may list, from the memory of
+                 the responding node.
+            operationId: OverrideService_ListOverrides
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: all_namespaces
+                  in: query
+                  description: Includes every namespace of the tenant. Cannot be combined with `namespace`.
+                  schema:
+                    type: boolean
+                - name: all_tenants
+                  in: query
+                  description: Includes every namespace of every tenant. Cannot be combined with `tenant` or `namespace`.
+                  schema:
+                    type: boolean
+                - name: page_size
+                  in: query
+                  description: |-
+                    The maximum number of items to return. A page never has more than 1,000.
+                     Default: 500.
+                     Limit: at most 5,000.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  description: The `next_page_token` of the previous response.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListOverridesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        put:
+            tags:
+                - OverrideService
+            description: PutOverride creates or replaces an override. The value is validated like a stored one.
+            operationId: OverrideService_PutOverride
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/PutOverrideRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/PutOverrideResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/overrides/**:
+        delete:
+            tags:
+                - OverrideService
+            description: DeleteOverride ends an override, so that readers receive the stored value again.
+            operationId: OverrideService_DeleteOverride
+            parameters:
+                - name: kind
+                  in: path
+                  description: '`config` or `flag`.'
+                  required: true
+                  schema:
+                    type: string
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  schema:
+                    type: string
+                - name: options.request_id
+                  in: query
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
+                  schema:
+                    type: string
+                - name: options.seen_revision
+                  in: query
+                  description: The highest revision that the client had seen when it first sent this request ID.
+                  schema:
+                    type: string
+                - name: options.message
+                  in: query
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DeleteOverrideResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/proxies:
         get:
             tags:
@@ -3092,6 +3238,27 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/GetProxyResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/region-readiness:
+        get:
+            tags:
+                - ReadinessService
+            description: |-
+                GetReadiness reports what the loss of this region, and of each of its peers, would cost. A peer
+                 reports only on the tenants that it has linked with this region.
+            operationId: ReadinessService_GetReadiness
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetReadinessResponse'
                 default:
                     description: Default error response
                     content:
@@ -3353,6 +3520,11 @@ paths:
                   description: Reports the changes in all namespaces of the tenant. Cannot be combined with `namespace`.
                   schema:
                     type: boolean
+                - name: with_overrides
+                  in: query
+                  description: Returns this region's overrides of config entries and flags instead of the stored values.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -3450,6 +3622,11 @@ paths:
                      SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
+                - name: with_overrides
+                  in: query
+                  description: Returns this region's overrides of config entries and flags instead of the stored values.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -3598,6 +3775,11 @@ paths:
                   description: The `next_page_token` of the previous response.
                   schema:
                     type: string
+                - name: with_overrides
+                  in: query
+                  description: Returns this region's overrides of config entries and flags instead of the stored values.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -5607,6 +5789,11 @@ paths:
                     Reports the changes in all namespaces of the tenant, including those that are created later.
                      Cannot be combined with `namespace`. The server confirms it with the response header
                      `x-supercluster-all-namespaces`.
+                  schema:
+                    type: boolean
+                - name: ignore_overrides
+                  in: query
+                  description: Returns the stored values instead of this region's overrides.
                   schema:
                     type: boolean
             responses:
@@ -7957,6 +8144,11 @@ components:
             properties:
                 header:
                     $ref: '#/components/schemas/WriteHeader'
+        DeleteOverrideResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
         DeletePlacementRequest:
             type: object
             properties:
@@ -9382,6 +9574,10 @@ components:
                     description: |-
                         `boolean`, `string`, `integer`, `float` or `object`. A flag is of type `float` if any of its
                          variants has a fraction.
+                override_expires:
+                    type: string
+                    description: Set if the result comes from an override of the responding region.
+                    format: date-time
             description: FlagEvaluation is the result of one flag for a context.
         FlagRule:
             type: object
@@ -9835,6 +10031,14 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Proxy'
+        GetReadinessResponse:
+            type: object
+            properties:
+                regions:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RegionReadiness'
+                    description: The responding region, followed by its peers by name.
         GetResourceResponse:
             type: object
             properties:
@@ -11629,6 +11833,19 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+        ListOverridesResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                overrides:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Override'
+                    description: Sorted by tenant, namespace, kind and name.
+                next_page_token:
+                    type: string
+                    description: The token for the next page. Empty on the last page.
         ListPeersResponse:
             type: object
             properties:
@@ -12437,6 +12654,35 @@ components:
                 Outlier detection, which ejects individual failing instances while the others keep serving. A
                  failure is a response with status 500 to 599 (or the equivalent gRPC status), a broken connection
                  or a timeout.
+        Override:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                kind:
+                    type: string
+                    description: '`config` or `flag`.'
+                name:
+                    type: string
+                summary:
+                    type: string
+                    description: The default variant of a flag, or the first 48 bytes of a config value.
+                expires:
+                    type: string
+                    format: date-time
+                author:
+                    type: string
+                    description: The principal that set the override.
+                time:
+                    type: string
+                    description: The time at which it was set.
+                    format: date-time
+                message:
+                    type: string
+                    description: The reason that the author gave.
+            description: Override describes the override of one record.
         ParseDocumentsRequest:
             type: object
             properties:
@@ -13096,6 +13342,37 @@ components:
                     $ref: '#/components/schemas/WriteHeader'
                 previous:
                     $ref: '#/components/schemas/KeyValue'
+        PutOverrideRequest:
+            type: object
+            properties:
+                resource:
+                    allOf:
+                        - $ref: '#/components/schemas/Resource'
+                    description: |-
+                        A config entry or a flag. It does not have to exist. A config entry without a format has that of
+                         the stored entry.
+                duration:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long the override applies.
+                         Limit: 1s to 7 days.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        PutOverrideResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                override:
+                    allOf:
+                        - $ref: '#/components/schemas/Override'
+                    description: Absent if the request repeats one whose override is no longer retained.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Human-readable warnings, for example that no such record is stored.
         PutPlacementRequest:
             type: object
             properties:
@@ -13700,6 +13977,20 @@ components:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
             description: RegionCost is the cost of reaching a region. Regions with a lower cost are preferred.
+        RegionLoss:
+            type: object
+            properties:
+                count:
+                    type: integer
+                    format: uint32
+                names:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Up to 100 of the items, as paths that start with the tenant. They include only what the
+                         responding region stores and the caller may list.
+            description: RegionLoss counts the items of one category.
         RegionMilestone:
             type: object
             properties:
@@ -13783,6 +14074,51 @@ components:
                         How far the region's clock is ahead of the local clock, accurate to half a round trip. Negative
                          if it is behind, and absent if unknown.
             description: RegionReach describes the reachability of another region from this region.
+        RegionReadiness:
+            type: object
+            properties:
+                region:
+                    type: string
+                local:
+                    type: boolean
+                    description: True for the responding region.
+                error:
+                    type: string
+                    description: |-
+                        The reason why the region could not be asked. `homes` and `services` then come from the copies
+                         of the responding region, and everything else is unknown.
+                homes:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The placements whose home is the region. Their records cannot be written until they are adopted.
+                namespaces:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The namespaces that are not federated, so that no other region has their records.
+                secrets:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The secrets whose current version is not replicated.
+                certificates:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The certificates that are not replicated.
+                tokens:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The tokens that work in no other region, except logins and expired tokens.
+                services:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The services that have instances in no other region.
+                backup_age:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The time since the newest moment that a backup can restore. Absent if no backup is known.
+                backup_error:
+                    type: string
+                    description: The reason why a backup may exist that `backup_age` does not reflect.
+            description: RegionReadiness is what the loss of one region would cost. An absent category is unknown.
         RegionSetup:
             type: object
             properties:
@@ -14136,6 +14472,12 @@ components:
                     description: |-
                         The change message of this version.
                          Output only.
+                overridden_until:
+                    type: string
+                    description: |-
+                        Set by a get or a list if applications in this region receive an override of the resource.
+                         Output only.
+                    format: date-time
             description: Resource holds a resource of any kind and the details of its last write.
         ResourceVersion:
             type: object
@@ -15778,6 +16120,12 @@ components:
                     description: |-
                         For a read-only copy of a secret, which the responding region stores as its own record: the
                          time since it last confirmed that it was up to date with the secret's home. Absent if unknown.
+                override_expires:
+                    type: string
+                    description: |-
+                        Set if the value is an override of the responding region. `revision` is then a number that no
+                         stored version has, and a write that refers to it is rejected.
+                    format: date-time
             description: |-
                 The region in which a record was written, and the staleness of the local copy. Over HTTP, the
                  headers `X-Supercluster-Source-Region`, `-Source-Revision`, `-Source-Incarnation` and
@@ -16134,6 +16482,9 @@ components:
                 error:
                     type: string
                     description: The reason why the value has no JSON form. `value` is empty in that case.
+                override:
+                    type: boolean
+                    description: True if the value is an override of the server's region. Absent otherwise.
             description: TargetEntry is the state of one record.
         TargetError:
             type: object
@@ -17732,6 +18083,10 @@ tags:
          is safe to repeat.
     - name: MeshCAService
       description: MeshCAService shows and rotates the workload CA of the region. It never returns a key.
+    - name: OverrideService
+      description: |-
+        OverrideService manages the overrides of the responding region. Its calls are never forwarded, so
+         they work while the home of a record is unreachable. An empty tenant or namespace means `default`.
     - name: ProxyService
       description: ProxyService reports on xDS clients and provides their bootstrap settings.
     - name: QuotaService
@@ -17742,6 +18097,8 @@ tags:
          resources of ResourceService.
 
          In every request, an empty tenant means `default`, and `*` means the whole region.
+    - name: ReadinessService
+      description: ReadinessService reports what depends on a single region.
     - name: RegistryService
       description: |-
         RegistryService manages services, their instances and routes. In every request, an empty tenant

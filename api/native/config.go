@@ -9,6 +9,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/override"
+	"supercluster/api/rpc"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -85,7 +87,8 @@ func (s configService) finishAnswer(ctx context.Context, answer *pb.Config, done
 
 func (s configService) GetConfig(ctx context.Context, req *pb.GetConfigRequest) (*pb.GetConfigResponse, error) {
 	key := registry.NamespaceOf(req.GetTenant(), req.GetNamespace()).Config(req.GetName())
-	v, header, rec, err := s.api.core.Records.Read(ctx, core.CallFrom(ctx).Caller, key.Ref(), req.GetRevision(), req.GetRead())
+	v, header, rec, err := s.api.records(ctx, !req.GetIgnoreOverrides() && req.GetRevision() == 0, req.GetRead()).
+		Read(ctx, core.CallFrom(ctx).Caller, key.Ref(), req.GetRevision(), req.GetRead())
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +108,8 @@ func (s configService) ListConfigs(ctx context.Context, req *pb.ListConfigsReque
 	} else if req.GetRevision() != 0 && req.GetRevision() != p.revision {
 		return nil, badToken("the token belongs to a list at a different revision")
 	}
-	v, header, res, err := s.api.core.Records.List(ctx, core.CallFrom(ctx).Caller, l, req.GetRead())
+	v, header, res, err := s.api.records(ctx, !req.GetIgnoreOverrides() && req.GetRevision() == 0, req.GetRead()).
+		List(ctx, core.CallFrom(ctx).Caller, l, req.GetRead())
 	if err != nil {
 		return nil, err
 	}
@@ -220,4 +224,8 @@ func (s configService) txnSources(ctx context.Context, answer *pb.TxnResponse, o
 		}
 		c.Source = v.Placed(origin, c.GetMeta().GetModifyRevision())
 	}
+}
+
+func (api *API) overrideService() rpc.Service {
+	return (&override.Service{Core: api.core, Region: api.cfg.Region}).Describe()
 }

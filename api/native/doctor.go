@@ -9,7 +9,10 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/diagnosis"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/regionloss"
+	"supercluster/api/rpc"
 	"supercluster/internal/fault"
+	"supercluster/internal/readiness"
 	"supercluster/registry/access"
 )
 
@@ -94,4 +97,10 @@ func (k clusterService) ownStatus() *pb.GetStatusResponse {
 	status.Certificates, status.Backup = k.certificates(), k.api.backups.status()
 	status.Secrets = k.secretsStatus(asSurveyor(context.Background()))
 	return status
+}
+
+func (api *API) readinessService() rpc.Service {
+	peers, _ := api.cfg.Federation.(readiness.Federation)
+	reporter := readiness.Reporter{Views: api.cfg.Views, Nodes: api.cfg.Region, Schedules: api.cfg.Schedules, Federation: peers}
+	return (&regionloss.Service{Reporter: reporter, AskLeader: api.askLeaderIfThere}).Describe()
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -86,7 +87,7 @@ func (r resourceService) put(
 }
 
 func (r resourceService) answer(v *core.Reading, ref registry.Ref, rec *record.Record) (*pb.Resource, error) {
-	answer, err := registry.ResourceAnswer(v.View, ref.NamespaceKey, v.Placed(&rec.Origin, rec.ModifyRevision), rec)
+	answer, err := registry.ResourceAnswer(v.View, ref.NamespaceKey, v.SourceOf(rec), rec)
 	if secret := answer.GetSecret(); secret.GetSource() != nil {
 		var origin record.Origin
 		if id, _ := hex.DecodeString(secret.GetStatus().GetHomeId()); copy(origin.Home[:], id) > 0 {
@@ -101,11 +102,13 @@ func (r resourceService) GetResource(ctx context.Context, req *pb.GetResourceReq
 	if err != nil {
 		return nil, err
 	}
-	v, header, rec, err := r.api.core.Records.Read(ctx, core.CallFrom(ctx).Caller, ref, req.GetRevision(), req.GetRead())
+	v, header, rec, err := r.api.records(ctx, req.GetWithOverrides(), req.GetRead()).
+		Read(ctx, core.CallFrom(ctx).Caller, ref, req.GetRevision(), req.GetRead())
 	if err != nil {
 		return nil, err
 	}
 	answer, err := r.answer(v, ref, &rec)
+	noteOverride(ctx, v, rec.Key, answer)
 	return &pb.GetResourceResponse{Header: header, Resource: answer}, err
 }
 
@@ -118,7 +121,8 @@ func (r resourceService) ListResources(ctx context.Context, req *pb.ListResource
 	if err != nil {
 		return nil, err
 	}
-	v, header, res, err := r.api.core.Records.List(ctx, core.CallFrom(ctx).Caller, p.listing(ref), req.GetRead())
+	v, header, res, err := r.api.records(ctx, req.GetWithOverrides(), req.GetRead()).
+		List(ctx, core.CallFrom(ctx).Caller, p.listing(ref), req.GetRead())
 	if err != nil {
 		return nil, err
 	}
@@ -128,6 +132,7 @@ func (r resourceService) ListResources(ctx context.Context, req *pb.ListResource
 		if err != nil {
 			return nil, err
 		}
+		noteOverride(ctx, v, res.Records[i].Key, answer)
 		resp.Resources = append(resp.Resources, answer)
 	}
 	return resp, nil
@@ -223,4 +228,16 @@ func (r resourceService) version(ctx context.Context, ref registry.Ref, revision
 		return nil, err
 	}
 	return registry.ResourceAnswer(nil, ref.NamespaceKey, nil, &old)
+}
+
+// records returns the records for a read, with or without overrides.
+func (api *API) records(ctx context.Context, overrides bool, o *pb.ReadOptions) *core.Records {
+	return api.core.Records.WithOverrides(overrides, core.CallFrom(ctx).Caller, o)
+}
+
+// noteOverride tells a reader in this region that applications receive an override of a resource.
+func noteOverride(ctx context.Context, v *core.Reading, key record.Key, answer *pb.Resource) {
+	if o := registry.OverrideOf(v.View, key); o != nil && answer != nil && !core.CallFrom(ctx).Forwarded() {
+		answer.OverriddenUntil = timestamppb.New(o.Expires)
+	}
 }

@@ -23,7 +23,7 @@ func (api *API) Services() []rpc.Service {
 		all[i] = rpc.Service{Desc: d.desc, Impl: d.impl(api), HTTP: d.http, Methods: slices.Clone(d.methods)}
 	}
 	providers := &discovery.Service{Core: api.core, Views: api.cfg.Views, Runner: api.cfg.Discovery}
-	all = append(all, providers.Describe())
+	all = append(all, providers.Describe(), api.overrideService(), api.readinessService())
 	return append(all, api.cfg.Keys.Services()...)
 }
 

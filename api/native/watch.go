@@ -69,7 +69,7 @@ func (r resourceService) WatchResources(req *pb.WatchResourcesRequest, stream gr
 	return r.api.core.Watches.Watch(ctx, core.CallFrom(ctx).Caller, &pb.WatchRequest{
 		Tenant: req.GetTenant(), Namespace: req.GetNamespace(), Kind: registry.KindOf(kind).Watch.Kind, Prefix: req.GetPrefix(),
 		FromRevision: req.GetFromRevision(), FromIncarnation: req.GetFromIncarnation(), Progress: req.GetProgress(),
-		AllNamespaces: req.GetAllNamespaces(),
+		AllNamespaces: req.GetAllNamespaces(), IgnoreOverrides: !req.GetWithOverrides(),
 	}, resourceWatcher{stream, r.api, req.GetAllNamespaces()})
 }
 

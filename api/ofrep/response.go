@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
@@ -33,8 +34,10 @@ type success struct {
 }
 
 type metadata struct {
-	Rule     string `json:"rule,omitempty"`
-	Disabled bool   `json:"disabled,omitempty"`
+	Rule            string `json:"rule,omitempty"`
+	Disabled        bool   `json:"disabled,omitempty"`
+	Override        bool   `json:"override,omitempty"`
+	OverrideExpires string `json:"overrideExpires,omitempty"`
 }
 
 type failure struct {
@@ -49,6 +52,9 @@ func resultOf(e *pb.FlagEvaluation) any {
 		return failure{Key: &e.Name, Code: codeParseError, Details: e.GetError()}
 	}
 	s := success{Key: e.GetName(), Value: e.GetValue().AsInterface(), Variant: e.GetVariant(), Reason: e.GetReason(), Metadata: metadata{Rule: e.GetRule()}}
+	if expires := e.GetOverrideExpires(); expires != nil {
+		s.Metadata.Override, s.Metadata.OverrideExpires = true, expires.AsTime().Format(time.RFC3339)
+	}
 	// Some providers choose between integer and float by the spelling of a number. All variants of a
 	// flag must have the same type for them.
 	if n := e.GetValue().GetNumberValue(); e.GetType() == flagspec.TypeFloat && n == math.Trunc(n) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"runtime/debug"
@@ -107,6 +108,9 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 	if err == nil && c.http == nil {
 		protectGRPCSecret(ctx, resp)
 	}
+	if err == nil {
+		core.WarnOfOverrides(s.cfg.Views.View(), &c.shared, resp)
+	}
 	if err == nil && c.row.Class == core.ClassWrite {
 		if answer, ok := resp.(interface{ GetHeader() *pb.WriteHeader }); ok {
 			s.core.Writes.Stamp(answer.GetHeader(), c.row.Kind)
@@ -175,7 +179,7 @@ func (s *Server) check(r *row, in *envelope) error {
 		return nil
 	}
 	if r.Class == core.ClassWrite && !r.Public {
-		if err := authn.CheckWrite(msg); err != nil {
+		if err := cmp.Or(authn.CheckWrite(msg), core.RejectOverrides(msg)); err != nil {
 			return err
 		}
 	}

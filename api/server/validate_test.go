@@ -63,7 +63,7 @@ func TestSound_EqualsTheRules(t *testing.T) {
 // A field that is added to one of the two messages must be looked at: it may carry a rule.
 func TestSound_KnowsEveryField(t *testing.T) {
 	for msg, want := range map[proto.Message]int{
-		&pb.GetConfigRequest{}: 6, &pb.PutConfigRequest{}: 4, &pb.Config{}: 11, &pb.WriteOptions{}: 3, &pb.ReadOptions{}: 4,
+		&pb.GetConfigRequest{}: 7, &pb.PutConfigRequest{}: 4, &pb.Config{}: 11, &pb.WriteOptions{}: 3, &pb.ReadOptions{}: 4,
 	} {
 		if got := msg.ProtoReflect().Descriptor().Fields().Len(); got != want {
 			t.Errorf("%s has %d fields, the checks by hand were written for %d", msg.ProtoReflect().Descriptor().Name(), got, want)

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client/flags"
+	"supercluster/internal/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/format"
@@ -20,12 +21,15 @@ func (s *Service) entryFor(in slot, rec *record.Record) *pb.TargetEntry {
 	if in.alias == "" {
 		return e
 	}
-	return &pb.TargetEntry{Name: in.alias, Revision: e.GetRevision(), Format: e.GetFormat(), Value: e.GetValue(), Error: e.GetError()}
+	return &pb.TargetEntry{Name: in.alias, Revision: e.GetRevision(), Format: e.GetFormat(), Value: e.GetValue(), Error: e.GetError(), Override: e.Override}
 }
 
 // newEntry converts a record to an entry.
 func newEntry(rec *record.Record, raw bool) *pb.TargetEntry {
 	e := &pb.TargetEntry{Name: rec.Key.Name, Revision: rec.ModifyRevision, Format: "json"}
+	if overrides.Is(rec) {
+		e.Override = new(true)
+	}
 	var err error
 	switch stored := format.OrText(pb.Format(rec.Attributes.Format)); {
 	case rec.Key.Kind == record.KindSecret:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
+	"supercluster/internal/overrides"
 	"supercluster/region/record"
 )
 
@@ -16,7 +17,8 @@ const feedIdle = time.Second
 // feed follows the store while it has members, and puts each commit in the inboxes of the members
 // that select one of its records.
 type feed struct {
-	region core.Region
+	region  core.Region
+	overlay *overrides.Overlay
 
 	mu  sync.Mutex
 	run *feedRun // nil without members
@@ -93,11 +95,15 @@ func (f *feed) follow(ctx context.Context, run *feedRun, from record.Positions) 
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		for i := range commits {
-			if commits[i].Position.Shard == record.ShardData {
-				run.dispatch(&commits[i])
-			} else {
+			if commits[i].Position.Shard != record.ShardData {
 				run.noticeDeletions(&commits[i])
+				continue
 			}
+			commit, err := f.overlay.Commit(ctx, &commits[i], nil)
+			if err != nil {
+				return err
+			}
+			run.dispatch(commit)
 		}
 		run.at = at
 		run.revision.Store(at.Data)

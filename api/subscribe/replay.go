@@ -28,7 +28,7 @@ func (s *subscription) catchUp(ctx context.Context, until record.Positions) erro
 			if p := commits[i].Position; p.Shard != record.ShardData || p.Revision > until.Data {
 				continue
 			}
-			if err := s.replay(&commits[i]); err != nil {
+			if err := s.replay(ctx, &commits[i]); err != nil {
 				return err
 			}
 		}
@@ -58,7 +58,14 @@ func (s *subscription) checkNamespace(ctx context.Context, at record.Positions) 
 }
 
 // replay sends one commit of the history.
-func (s *subscription) replay(commit *record.Commit) error {
+func (s *subscription) replay(ctx context.Context, commit *record.Commit) error {
+	commit, err := s.overlay.Commit(ctx, commit, func(k record.Key) bool {
+		s.matches = s.slots.appendMatches(s.matches[:0], k)
+		return len(s.matches) > 0
+	})
+	if err != nil {
+		return err
+	}
 	if s.selectEvents(commit); len(s.hits) == 0 {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/overrides"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )
@@ -58,6 +59,7 @@ type Service struct {
 	pb.UnimplementedSubscriptionServiceServer
 	cfg     Config
 	feed    *feed
+	overlay *overrides.Overlay
 	plans   *plans
 	entries entryCache
 	metrics *metrics
@@ -75,7 +77,8 @@ func New(cfg Config) (*Service, error) {
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the metrics of subscriptions")
 	}
-	return &Service{cfg: cfg, feed: &feed{region: cfg.Region}, plans: newPlans(cfg), metrics: m}, nil
+	overlay := overrides.NewOverlay(cfg.Region, cfg.Views)
+	return &Service{cfg: cfg, overlay: overlay, feed: &feed{region: cfg.Region, overlay: overlay}, plans: newPlans(cfg), metrics: m}, nil
 }
 
 // Subscribe sends the state of the targets, and then their changes.

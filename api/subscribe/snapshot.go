@@ -66,7 +66,7 @@ func (s *subscription) writeState(ctx context.Context, b *batch, t *target, revi
 		return s.writePrefix(ctx, b, t, revision)
 	}
 	for _, n := range t.names {
-		rec, found, _, err := s.cfg.Region.Get(ctx, s.key(t, n.stored), revision, record.LevelLocal)
+		rec, found, _, err := s.overlay.Get(ctx, s.key(t, n.stored), revision, record.LevelLocal)
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func (s *subscription) writePrefix(ctx context.Context, b *batch, t *target, rev
 		From: t.GetPrefix(), To: record.PrefixEnd(t.GetPrefix()), Limit: pageRecords, MaxBytes: messageBytes,
 	}
 	for b.err == nil && ctx.Err() == nil {
-		page, _, err := s.cfg.Region.Range(ctx, rng, revision, record.LevelLocal)
+		page, _, err := s.overlay.Range(ctx, rng, revision, record.LevelLocal)
 		if err != nil {
 			return err
 		}

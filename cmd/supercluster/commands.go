@@ -42,7 +42,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Config: []*cobra.Command{
 			resource.ConfigCommand(a), featureflags.Command(a), secrets.Command(a), resource.SchemaCommand(a), resource.TxnCommand(a), webhooks.Command(a),
 			catalog.TenantCommand(a), catalog.NamespaceCommand(a), federation.PlacementCommand(a),
-			sidecar.RunCommand(a), sidecar.AgentCommand(a),
+			resource.OverrideCommand(a), sidecar.RunCommand(a), sidecar.AgentCommand(a),
 		},
 		Keys: []*cobra.Command{keys.Command(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.LocksCommand(a)},
 		Access: []*cobra.Command{

@@ -17,6 +17,7 @@ import (
 	"supercluster/federation/link/shaper"
 	"supercluster/health"
 	"supercluster/internal/fault"
+	"supercluster/internal/readiness"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/replica"
 )
@@ -53,6 +54,9 @@ func (p *process) makeFederation() (err error) {
 		ProbeAddresses: p.probeAddresses, Probe: p.askProbe(),
 		View: p.live.View, Forward: p.answerForward, SendOnce: !c.Federation.Copies,
 		Problems: func() []*pb.FederationProblem { return p.secret.Replicas.Problems() },
+		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
+			return readiness.Reporter{Views: p.live, Nodes: p.region, Schedules: p.schedules, Federation: p.federation.Admin()}.ForPeer(ctx, tenants)
+		},
 		CopyOutdated: func(home [16]byte, tenant uint32, m *pb.Secret) bool {
 			return replica.Outdated(p.live.View(), home, tenant, m)
 		},

@@ -25,6 +25,7 @@ import (
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/overrides"
 	"supercluster/internal/telemetry"
 	"supercluster/internal/tlsfiles"
 	"supercluster/limits"
@@ -144,6 +145,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "backup schedules", Run: p.runSchedules},
 		{Name: "webhooks", Run: p.webhooks.Run},
 		{Name: "secret expiry", Run: p.runSecretExpiry},
+		{Name: "override expiry", Run: overrides.Expirer{Region: p.region, Views: p.live, Log: p.telemetry.Log(), Meter: p.telemetry.Meter("overrides")}.Run},
 		{Name: "secret rotation", Run: p.secret.Rotation.Run},
 		{Name: "issuer keys", Run: p.issuers.Run},
 		{Name: "health", Run: p.health.Run},

@@ -29,6 +29,8 @@ const (
 	Addresses  Method = 11 // exchange the addresses of both regions, and return those of others
 	Reserve    Method = 12 // reserve the next incarnation of the caller, which is healing
 	SecretCopy Method = 13 // report whether the copy of one of the caller's secrets is outdated
+
+	Readiness Method = 20 // report what the loss of the answering region would cost the linked tenants
 )
 
 // Message types on a stream of calls.

@@ -86,6 +86,10 @@ const (
 
 	// KindDropped is a copy of another region's record that its home has lost; see Dropped.
 	KindDropped Kind = 48
+
+	// KindOverride replaces a config entry or a flag in this region for a time: name = its kind/name,
+	// flags = the expiry in Unix milliseconds.
+	KindOverride Kind = 50
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -168,6 +172,7 @@ var kinds = [...]KindRow{
 	KindAuditHead: {"audit-head", "audit-heads", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 	KindWebhook:   {"webhook", "webhooks", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
 	KindFlag:      {"flag", "flags", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Neutral},
+	KindOverride:  {"override", "overrides", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral},
 
 	KindAuthority:     {"authority", "authorities", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 	KindSecret:        {"secret", "secrets", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},

@@ -194,3 +194,17 @@ func (s *Store) Pin() (rows state.Reader, release func(), err error) {
 
 // Changed returns a channel that is closed when the next view is published.
 func (s *Store) Changed() <-chan struct{} { return s.applied.wait() }
+
+// OverridesChanged returns a data revision after which no published commit has changed an override.
+// It lets readers look for overrides in a view that is behind the store.
+func (s *Store) OverridesChanged() uint64 { return s.overridden.Load() }
+
+func (s *Store) noteOverrides(commits []record.Commit) {
+	for i := range commits {
+		for j := range commits[i].Events {
+			if commits[i].Events[j].Record.Key.Kind == record.KindOverride {
+				s.overridden.Store(commits[i].Position.Revision)
+			}
+		}
+	}
+}

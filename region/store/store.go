@@ -79,6 +79,8 @@ type Store struct {
 
 	view    atomic.Pointer[view] // published state; nil while the store is not open
 	applied broadcast            // signalled after each publication
+	// overridden is the result of OverridesChanged. It is stored before the state is published.
+	overridden atomic.Uint64
 
 	// The following fields are used only by the calls that Dragonboat serialises.
 	live     *database
@@ -183,6 +185,7 @@ func (s *Store) install(c current, d *database, summary state.Summary) {
 	s.tail.reset(summary.AppliedIndex)
 	s.sequence++
 	s.cache.reset(s.sequence)
+	s.overridden.Store(summary.Positions.Data)
 	s.publish(newView(d, Published{Positions: summary.Positions, Applied: summary.AppliedIndex}, s.sequence, &s.rowCache.shared))
 	s.ring.reset(summary.Positions)
 }

@@ -135,6 +135,7 @@ func (s *Store) commit(now Published, b batch) error {
 	s.sequence++
 	s.cache.sequence.Store(s.sequence)
 	s.overlay.writeThrough(s.sequence)
+	s.noteOverrides(b.commits)
 	s.publish(newView(s.live, now, s.sequence, &s.rowCache.shared))
 	if len(b.commits) > 0 {
 		s.ring.add(b)

@@ -88,7 +88,7 @@ func Things() []Thing {
 var ungrantable = []Thing{
 	KindEvents, KindSelf, record.KindNode, record.KindInvitation, record.KindSetting, record.KindMember, record.KindAuditHead,
 	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindRollout, record.KindSuperseded, record.KindDropped,
-	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica, record.KindSession,
+	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica, record.KindSession, record.KindOverride,
 }
 
 var grantable = slices.DeleteFunc(Things(), func(t Thing) bool { return slices.Contains(ungrantable, t) })

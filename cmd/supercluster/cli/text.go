@@ -104,6 +104,14 @@ func HomeRevision(r interface {
 	return r.GetMeta().GetModifyRevision()
 }
 
+// RevisionText formats HomeRevision for a table. An override has no revision in the home.
+func RevisionText(r registry.Historic) string {
+	if r.GetSource().GetOverrideExpires() != nil {
+		return "override"
+	}
+	return fmt.Sprint(HomeRevision(r))
+}
+
 // WrittenAt formats the revision of a write, with the region if the write was forwarded.
 func WrittenAt(h *pb.WriteHeader) string {
 	if h.GetForwarded() {

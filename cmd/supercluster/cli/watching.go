@@ -312,7 +312,11 @@ func (a *App) printEvents(w *pb.WatchResponse, wanted func(*pb.Event) bool, prog
 		if namespaces {
 			name = fmt.Sprintf("%-12s  %s", e.GetNamespace(), name)
 		}
-		_, err := fmt.Fprintln(a.Out, lines("%d  %-6s  %-12s  %s%s", w.GetRevision(), eventText(e), kindText(e.GetKind()), name, eventDetail(e)))
+		detail := eventDetail(e)
+		if until := e.GetSource().GetOverrideExpires(); until != nil {
+			detail += ", override until " + TimeText(until)
+		}
+		_, err := fmt.Fprintln(a.Out, lines("%d  %-6s  %-12s  %s%s", w.GetRevision(), eventText(e), kindText(e.GetKind()), name, detail))
 		if err != nil {
 			return WriteError(err)
 		}

@@ -39,7 +39,7 @@ func rpcs(t *testing.T) []string {
 }
 
 // servicesFiles list the services of the native API with their authorization rows.
-var servicesFiles = []string{"api/native/services.go", "api/kv/rows.go", "api/discovery/service.go"}
+var servicesFiles = []string{"api/native/services.go", "api/kv/rows.go", "api/discovery/service.go", "api/internal/override/service.go", "api/internal/regionloss/service.go"}
 
 // Every RPC has exactly one authorization row, and every row belongs to an RPC. The test reads the
 // proto files, so it also finds a service that is not registered at all.

@@ -489,9 +489,11 @@ type GetConfigRequest struct {
 	Revision uint64       `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	Read     *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
 	// Also returns the value as JSON, in `json`. The call fails if the value has no JSON form.
-	AsJson        bool `protobuf:"varint,6,opt,name=as_json,json=asJson,proto3" json:"as_json,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AsJson bool `protobuf:"varint,6,opt,name=as_json,json=asJson,proto3" json:"as_json,omitempty"`
+	// Returns the stored values instead of this region's overrides.
+	IgnoreOverrides bool `protobuf:"varint,7,opt,name=ignore_overrides,json=ignoreOverrides,proto3" json:"ignore_overrides,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetConfigRequest) Reset() {
@@ -562,6 +564,13 @@ func (x *GetConfigRequest) GetRead() *ReadOptions {
 func (x *GetConfigRequest) GetAsJson() bool {
 	if x != nil {
 		return x.AsJson
+	}
+	return false
+}
+
+func (x *GetConfigRequest) GetIgnoreOverrides() bool {
+	if x != nil {
+		return x.IgnoreOverrides
 	}
 	return false
 }
@@ -645,9 +654,11 @@ type ListConfigsRequest struct {
 	// Limit: at most 5,000.
 	PageSize uint32 `protobuf:"varint,8,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous response.
-	PageToken     string `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PageToken string `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Returns the stored values instead of this region's overrides.
+	IgnoreOverrides bool `protobuf:"varint,10,opt,name=ignore_overrides,json=ignoreOverrides,proto3" json:"ignore_overrides,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ListConfigsRequest) Reset() {
@@ -741,6 +752,13 @@ func (x *ListConfigsRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListConfigsRequest) GetIgnoreOverrides() bool {
+	if x != nil {
+		return x.IgnoreOverrides
+	}
+	return false
 }
 
 type ListConfigsResponse struct {
@@ -1707,8 +1725,10 @@ type WatchRequest struct {
 	// Cannot be combined with `namespace`. The server confirms it with the response header
 	// `x-supercluster-all-namespaces`.
 	AllNamespaces bool `protobuf:"varint,9,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Returns the stored values instead of this region's overrides.
+	IgnoreOverrides bool `protobuf:"varint,10,opt,name=ignore_overrides,json=ignoreOverrides,proto3" json:"ignore_overrides,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
@@ -1800,6 +1820,13 @@ func (x *WatchRequest) GetFromIncarnation() uint64 {
 func (x *WatchRequest) GetAllNamespaces() bool {
 	if x != nil {
 		return x.AllNamespaces
+	}
+	return false
+}
+
+func (x *WatchRequest) GetIgnoreOverrides() bool {
+	if x != nil {
+		return x.IgnoreOverrides
 	}
 	return false
 }
@@ -2677,7 +2704,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x11PutConfigResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12/\n" +
 	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xe1\x01\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\x8c\x02\n" +
 	"\x10GetConfigRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -2685,11 +2712,12 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x120\n" +
 	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12\x17\n" +
-	"\aas_json\x18\x06 \x01(\bR\x06asJson\"\x8d\x01\n" +
+	"\aas_json\x18\x06 \x01(\bR\x06asJson\x12)\n" +
+	"\x10ignore_overrides\x18\a \x01(\bR\x0fignoreOverrides\"\x8d\x01\n" +
 	"\x11GetConfigResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12/\n" +
 	"\x06config\x18\x02 \x01(\v2\x17.supercluster.v1.ConfigR\x06config\x12\x12\n" +
-	"\x04json\x18\x03 \x01(\tR\x04json\"\xd8\x02\n" +
+	"\x04json\x18\x03 \x01(\tR\x04json\"\x83\x03\n" +
 	"\x12ListConfigsRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12 \n" +
@@ -2701,7 +2729,9 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x04read\x18\a \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
 	"\tpage_size\x18\b \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xbb\x01\n" +
+	"page_token\x18\t \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x12)\n" +
+	"\x10ignore_overrides\x18\n" +
+	" \x01(\bR\x0fignoreOverrides\"\xbb\x01\n" +
 	"\x13ListConfigsResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x121\n" +
 	"\aconfigs\x18\x02 \x03(\v2\x17.supercluster.v1.ConfigR\aconfigs\x12\x14\n" +
@@ -2799,7 +2829,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1c\n" +
 	"\tsucceeded\x18\x02 \x01(\bR\tsucceeded\x124\n" +
 	"\aresults\x18\x03 \x03(\v2\x1a.supercluster.v1.TxnResultR\aresults\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xf7\x02\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"\xa2\x03\n" +
 	"\fWatchRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x123\n" +
@@ -2809,7 +2839,9 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12\x1a\n" +
 	"\bprevious\x18\a \x01(\bR\bprevious\x12)\n" +
 	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\x12%\n" +
-	"\x0eall_namespaces\x18\t \x01(\bR\rallNamespaces\"\xd1\x10\n" +
+	"\x0eall_namespaces\x18\t \x01(\bR\rallNamespaces\x12)\n" +
+	"\x10ignore_overrides\x18\n" +
+	" \x01(\bR\x0fignoreOverrides\"\xd1\x10\n" +
 	"\x05Event\x12/\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1b.supercluster.v1.Event.TypeR\x04type\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.supercluster.v1.KindR\x04kind\x12\x16\n" +

@@ -14,6 +14,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	structpb "google.golang.org/protobuf/types/known/structpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -303,9 +304,11 @@ type FlagEvaluation struct {
 	Error string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
 	// `boolean`, `string`, `integer`, `float` or `object`. A flag is of type `float` if any of its
 	// variants has a fraction.
-	Type          string `protobuf:"bytes,7,opt,name=type,proto3" json:"type,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Type string `protobuf:"bytes,7,opt,name=type,proto3" json:"type,omitempty"`
+	// Set if the result comes from an override of the responding region.
+	OverrideExpires *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=override_expires,json=overrideExpires,proto3" json:"override_expires,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *FlagEvaluation) Reset() {
@@ -387,11 +390,18 @@ func (x *FlagEvaluation) GetType() string {
 	return ""
 }
 
+func (x *FlagEvaluation) GetOverrideExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.OverrideExpires
+	}
+	return nil
+}
+
 var File_supercluster_v1_flag_evaluation_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_flag_evaluation_proto_rawDesc = "" +
 	"\n" +
-	"%supercluster/v1/flag_evaluation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1asupercluster/v1/read.proto\"\xe2\x01\n" +
+	"%supercluster/v1/flag_evaluation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1cgoogle/protobuf/struct.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/read.proto\"\xe2\x01\n" +
 	"\x13EvaluateFlagRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -412,7 +422,7 @@ const file_supercluster_v1_flag_evaluation_proto_rawDesc = "" +
 	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"\x8f\x01\n" +
 	"\x15EvaluateFlagsResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x12A\n" +
-	"\vevaluations\x18\x02 \x03(\v2\x1f.supercluster.v1.FlagEvaluationR\vevaluations\"\xc2\x01\n" +
+	"\vevaluations\x18\x02 \x03(\v2\x1f.supercluster.v1.FlagEvaluationR\vevaluations\"\x89\x02\n" +
 	"\x0eFlagEvaluation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
 	"\x05value\x18\x02 \x01(\v2\x16.google.protobuf.ValueR\x05value\x12\x18\n" +
@@ -420,7 +430,8 @@ const file_supercluster_v1_flag_evaluation_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04rule\x18\x05 \x01(\tR\x04rule\x12\x14\n" +
 	"\x05error\x18\x06 \x01(\tR\x05error\x12\x12\n" +
-	"\x04type\x18\a \x01(\tR\x04type2\x9b\x02\n" +
+	"\x04type\x18\a \x01(\tR\x04type\x12E\n" +
+	"\x10override_expires\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x0foverrideExpires2\x9b\x02\n" +
 	"\vFlagService\x12\x86\x01\n" +
 	"\fEvaluateFlag\x12$.supercluster.v1.EvaluateFlagRequest\x1a%.supercluster.v1.EvaluateFlagResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/flag-evaluation/{name}\x12\x82\x01\n" +
 	"\rEvaluateFlags\x12%.supercluster.v1.EvaluateFlagsRequest\x1a&.supercluster.v1.EvaluateFlagsResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/api/v1/flag-evaluationB\xbc\x01\n" +
@@ -449,6 +460,7 @@ var file_supercluster_v1_flag_evaluation_proto_goTypes = []any{
 	(*ReadOptions)(nil),           // 6: supercluster.v1.ReadOptions
 	(*ReadHeader)(nil),            // 7: supercluster.v1.ReadHeader
 	(*structpb.Value)(nil),        // 8: google.protobuf.Value
+	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
 }
 var file_supercluster_v1_flag_evaluation_proto_depIdxs = []int32{
 	5,  // 0: supercluster.v1.EvaluateFlagRequest.context:type_name -> google.protobuf.Struct
@@ -460,15 +472,16 @@ var file_supercluster_v1_flag_evaluation_proto_depIdxs = []int32{
 	7,  // 6: supercluster.v1.EvaluateFlagsResponse.header:type_name -> supercluster.v1.ReadHeader
 	4,  // 7: supercluster.v1.EvaluateFlagsResponse.evaluations:type_name -> supercluster.v1.FlagEvaluation
 	8,  // 8: supercluster.v1.FlagEvaluation.value:type_name -> google.protobuf.Value
-	0,  // 9: supercluster.v1.FlagService.EvaluateFlag:input_type -> supercluster.v1.EvaluateFlagRequest
-	2,  // 10: supercluster.v1.FlagService.EvaluateFlags:input_type -> supercluster.v1.EvaluateFlagsRequest
-	1,  // 11: supercluster.v1.FlagService.EvaluateFlag:output_type -> supercluster.v1.EvaluateFlagResponse
-	3,  // 12: supercluster.v1.FlagService.EvaluateFlags:output_type -> supercluster.v1.EvaluateFlagsResponse
-	11, // [11:13] is the sub-list for method output_type
-	9,  // [9:11] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	9,  // 9: supercluster.v1.FlagEvaluation.override_expires:type_name -> google.protobuf.Timestamp
+	0,  // 10: supercluster.v1.FlagService.EvaluateFlag:input_type -> supercluster.v1.EvaluateFlagRequest
+	2,  // 11: supercluster.v1.FlagService.EvaluateFlags:input_type -> supercluster.v1.EvaluateFlagsRequest
+	1,  // 12: supercluster.v1.FlagService.EvaluateFlag:output_type -> supercluster.v1.EvaluateFlagResponse
+	3,  // 13: supercluster.v1.FlagService.EvaluateFlags:output_type -> supercluster.v1.EvaluateFlagsResponse
+	12, // [12:14] is the sub-list for method output_type
+	10, // [10:12] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_flag_evaluation_proto_init() }

@@ -70,9 +70,12 @@ type Resource struct {
 	Time *timestamppb.Timestamp `protobuf:"bytes,101,opt,name=time,proto3" json:"time,omitempty"`
 	// The change message of this version.
 	// Output only.
-	Message       string `protobuf:"bytes,102,opt,name=message,proto3" json:"message,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Message string `protobuf:"bytes,102,opt,name=message,proto3" json:"message,omitempty"`
+	// Set by a get or a list if applications in this region receive an override of the resource.
+	// Output only.
+	OverriddenUntil *timestamppb.Timestamp `protobuf:"bytes,103,opt,name=overridden_until,json=overriddenUntil,proto3" json:"overridden_until,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Resource) Reset() {
@@ -365,6 +368,13 @@ func (x *Resource) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *Resource) GetOverriddenUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.OverriddenUntil
+	}
+	return nil
 }
 
 type isResource_Value interface {
@@ -1214,8 +1224,10 @@ type GetResourceRequest struct {
 	Name      string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	// Reads the state as of this revision.
 	// Default: the latest revision.
-	Revision      uint64       `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,6,opt,name=read,proto3" json:"read,omitempty"`
+	Revision uint64       `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	Read     *ReadOptions `protobuf:"bytes,6,opt,name=read,proto3" json:"read,omitempty"`
+	// Returns this region's overrides of config entries and flags instead of the stored values.
+	WithOverrides bool `protobuf:"varint,7,opt,name=with_overrides,json=withOverrides,proto3" json:"with_overrides,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1292,6 +1304,13 @@ func (x *GetResourceRequest) GetRead() *ReadOptions {
 	return nil
 }
 
+func (x *GetResourceRequest) GetWithOverrides() bool {
+	if x != nil {
+		return x.WithOverrides
+	}
+	return false
+}
+
 type GetResourceResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1357,7 +1376,9 @@ type ListResourcesRequest struct {
 	// Limit: at most 5,000.
 	PageSize uint32 `protobuf:"varint,6,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the previous response.
-	PageToken     string `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,7,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Returns this region's overrides of config entries and flags instead of the stored values.
+	WithOverrides bool `protobuf:"varint,8,opt,name=with_overrides,json=withOverrides,proto3" json:"with_overrides,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1439,6 +1460,13 @@ func (x *ListResourcesRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListResourcesRequest) GetWithOverrides() bool {
+	if x != nil {
+		return x.WithOverrides
+	}
+	return false
 }
 
 type ListResourcesResponse struct {
@@ -2055,6 +2083,8 @@ type WatchResourcesRequest struct {
 	FromIncarnation uint64 `protobuf:"varint,7,opt,name=from_incarnation,json=fromIncarnation,proto3" json:"from_incarnation,omitempty"`
 	// Reports the changes in all namespaces of the tenant. Cannot be combined with `namespace`.
 	AllNamespaces bool `protobuf:"varint,8,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
+	// Returns this region's overrides of config entries and flags instead of the stored values.
+	WithOverrides bool `protobuf:"varint,9,opt,name=with_overrides,json=withOverrides,proto3" json:"with_overrides,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2141,6 +2171,13 @@ func (x *WatchResourcesRequest) GetFromIncarnation() uint64 {
 func (x *WatchResourcesRequest) GetAllNamespaces() bool {
 	if x != nil {
 		return x.AllNamespaces
+	}
+	return false
+}
+
+func (x *WatchResourcesRequest) GetWithOverrides() bool {
+	if x != nil {
+		return x.WithOverrides
 	}
 	return false
 }
@@ -2240,7 +2277,7 @@ var File_supercluster_v1_kinds_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a\x1fsupercluster/v1/discovery.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a\x1asupercluster/v1/mesh.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\x8b\f\n" +
+	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a\x1fsupercluster/v1/discovery.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a\x1asupercluster/v1/mesh.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\xd2\f\n" +
 	"\bResource\x124\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.supercluster.v1.ServiceH\x00R\aservice\x12.\n" +
 	"\x05route\x18\x02 \x01(\v2\x16.supercluster.v1.RouteH\x00R\x05route\x121\n" +
@@ -2273,7 +2310,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\tdiscovery\x18\x1b \x01(\v2\x1a.supercluster.v1.DiscoveryH\x00R\tdiscovery\x12\x16\n" +
 	"\x06author\x18d \x01(\tR\x06author\x12.\n" +
 	"\x04time\x18e \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
-	"\amessage\x18f \x01(\tR\amessageB\x0e\n" +
+	"\amessage\x18f \x01(\tR\amessage\x12E\n" +
+	"\x10overridden_until\x18g \x01(\v2\x1a.google.protobuf.TimestampR\x0foverriddenUntilB\x0e\n" +
 	"\x05value\x12\x05\xbaH\x02\b\x01\"\x85\x02\n" +
 	"\x12PutResourceRequest\x12=\n" +
 	"\bresource\x18\x01 \x01(\v2\x19.supercluster.v1.ResourceB\x06\xbaH\x03\xc8\x01\x01R\bresource\x12'\n" +
@@ -2320,7 +2358,7 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x16ApplyResourcesResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12\x1f\n" +
 	"\vrolling_out\x18\x02 \x03(\rR\n" +
-	"rollingOut\"\xe9\x01\n" +
+	"rollingOut\"\x90\x02\n" +
 	"\x12GetResourceRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2328,10 +2366,11 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x04name\x18\x04 \x01(\tB\n" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x04R\x04name\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x120\n" +
-	"\x04read\x18\x06 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\"\x81\x01\n" +
+	"\x04read\x18\x06 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
+	"\x0ewith_overrides\x18\a \x01(\bR\rwithOverrides\"\x81\x01\n" +
 	"\x13GetResourceResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x125\n" +
-	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\"\xa1\x02\n" +
+	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\"\xc8\x02\n" +
 	"\x14ListResourcesRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2340,7 +2379,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x04read\x18\x05 \x01(\v2\x1c.supercluster.v1.ReadOptionsR\x04read\x12%\n" +
 	"\tpage_size\x18\x06 \x01(\rB\b\xbaH\x05*\x03\x18\x88'R\bpageSize\x12'\n" +
 	"\n" +
-	"page_token\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\"\xad\x01\n" +
+	"page_token\x18\a \x01(\tB\b\xbaH\x05r\x03\x18\x80\x10R\tpageToken\x12%\n" +
+	"\x0ewith_overrides\x18\b \x01(\bR\rwithOverrides\"\xad\x01\n" +
 	"\x15ListResourcesResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.supercluster.v1.ReadHeaderR\x06header\x127\n" +
 	"\tresources\x18\x02 \x03(\v2\x19.supercluster.v1.ResourceR\tresources\x12&\n" +
@@ -2389,7 +2429,7 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\x18RollbackResourceResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x125\n" +
 	"\bresource\x18\x02 \x01(\v2\x19.supercluster.v1.ResourceR\bresource\x12\x1a\n" +
-	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xce\x02\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xf5\x02\n" +
 	"\x15WatchResourcesRequest\x12\x1d\n" +
 	"\x04kind\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04kind\x12\x1f\n" +
 	"\x06tenant\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -2398,7 +2438,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\rfrom_revision\x18\x05 \x01(\x04R\ffromRevision\x125\n" +
 	"\bprogress\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bprogress\x12)\n" +
 	"\x10from_incarnation\x18\a \x01(\x04R\x0ffromIncarnation\x12%\n" +
-	"\x0eall_namespaces\x18\b \x01(\bR\rallNamespaces\"\x8d\x02\n" +
+	"\x0eall_namespaces\x18\b \x01(\bR\rallNamespaces\x12%\n" +
+	"\x0ewith_overrides\x18\t \x01(\bR\rwithOverrides\"\x8d\x02\n" +
 	"\x16WatchResourcesResponse\x12.\n" +
 	"\x06events\x18\x01 \x03(\v2\x16.supercluster.v1.EventR\x06events\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x1a\n" +
@@ -2522,61 +2563,62 @@ var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	48, // 24: supercluster.v1.Resource.mesh:type_name -> supercluster.v1.MeshPolicy
 	49, // 25: supercluster.v1.Resource.discovery:type_name -> supercluster.v1.Discovery
 	50, // 26: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	0,  // 27: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	51, // 28: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	52, // 29: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 30: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	0,  // 31: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
-	53, // 32: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
-	3,  // 33: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
-	6,  // 34: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
-	8,  // 35: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
-	7,  // 36: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
-	3,  // 37: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
-	51, // 38: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
-	52, // 39: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
-	54, // 40: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	55, // 41: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 42: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	54, // 43: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	55, // 44: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 45: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	51, // 46: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	52, // 47: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	54, // 48: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 49: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	55, // 50: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	18, // 51: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	51, // 52: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	52, // 53: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 54: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	56, // 55: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	57, // 56: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	50, // 57: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	58, // 58: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 59: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	4,  // 60: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
-	9,  // 61: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
-	11, // 62: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	13, // 63: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	15, // 64: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	17, // 65: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	20, // 66: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	22, // 67: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 68: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	5,  // 69: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
-	10, // 70: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
-	12, // 71: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	14, // 72: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	16, // 73: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	19, // 74: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	21, // 75: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	23, // 76: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	68, // [68:77] is the sub-list for method output_type
-	59, // [59:68] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	50, // 27: supercluster.v1.Resource.overridden_until:type_name -> google.protobuf.Timestamp
+	0,  // 28: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	51, // 29: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 30: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 31: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	0,  // 32: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
+	53, // 33: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	3,  // 34: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
+	6,  // 35: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
+	8,  // 36: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	7,  // 37: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	3,  // 38: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	51, // 39: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 40: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	54, // 41: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	55, // 42: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 43: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	54, // 44: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	55, // 45: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 46: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	51, // 47: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 48: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	54, // 49: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 50: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	55, // 51: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	18, // 52: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	51, // 53: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	52, // 54: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 55: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	56, // 56: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	57, // 57: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	50, // 58: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	58, // 59: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 60: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	4,  // 61: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	9,  // 62: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	11, // 63: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	13, // 64: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	15, // 65: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	17, // 66: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	20, // 67: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	22, // 68: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 69: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	5,  // 70: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	10, // 71: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	12, // 72: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	14, // 73: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	16, // 74: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	19, // 75: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	21, // 76: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	23, // 77: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	69, // [69:78] is the sub-list for method output_type
+	60, // [60:69] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }

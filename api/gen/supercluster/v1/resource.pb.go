@@ -449,9 +449,12 @@ type Source struct {
 	Incarnation uint64 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// For a read-only copy of a secret, which the responding region stores as its own record: the
 	// time since it last confirmed that it was up to date with the secret's home. Absent if unknown.
-	HomeAge       *durationpb.Duration `protobuf:"bytes,5,opt,name=home_age,json=homeAge,proto3" json:"home_age,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HomeAge *durationpb.Duration `protobuf:"bytes,5,opt,name=home_age,json=homeAge,proto3" json:"home_age,omitempty"`
+	// Set if the value is an override of the responding region. `revision` is then a number that no
+	// stored version has, and a write that refers to it is rejected.
+	OverrideExpires *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=override_expires,json=overrideExpires,proto3" json:"override_expires,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Source) Reset() {
@@ -515,6 +518,13 @@ func (x *Source) GetIncarnation() uint64 {
 func (x *Source) GetHomeAge() *durationpb.Duration {
 	if x != nil {
 		return x.HomeAge
+	}
+	return nil
+}
+
+func (x *Source) GetOverrideExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.OverrideExpires
 	}
 	return nil
 }
@@ -3587,13 +3597,14 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0fcreate_revision\x18\x01 \x01(\x04R\x0ecreateRevision\x12'\n" +
 	"\x0fmodify_revision\x18\x02 \x01(\x04R\x0emodifyRevision\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n" +
-	"\x06region\x18\x04 \x01(\tR\x06region\"\xc1\x01\n" +
+	"\x06region\x18\x04 \x01(\tR\x06region\"\x88\x02\n" +
 	"\x06Source\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12+\n" +
 	"\x03age\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x124\n" +
-	"\bhome_age\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\ahomeAge\"\xd1\x01\n" +
+	"\bhome_age\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\ahomeAge\x12E\n" +
+	"\x10override_expires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x0foverrideExpires\"\xd1\x01\n" +
 	"\x0eSourcePosition\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12+\n" +
@@ -3982,77 +3993,78 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	43, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
 	43, // 1: supercluster.v1.Source.home_age:type_name -> google.protobuf.Duration
-	43, // 2: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
-	8,  // 3: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
-	5,  // 4: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
-	5,  // 5: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
-	0,  // 6: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
-	0,  // 7: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
-	11, // 8: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
-	35, // 9: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
-	18, // 10: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
-	5,  // 11: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
-	6,  // 12: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
-	1,  // 13: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
-	36, // 14: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
-	37, // 15: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
-	15, // 16: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
-	5,  // 17: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
-	2,  // 18: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
-	20, // 19: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	44, // 20: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
-	6,  // 21: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	43, // 22: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	45, // 23: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	46, // 24: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
-	14, // 25: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
-	3,  // 26: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	43, // 27: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	43, // 28: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	43, // 29: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
-	18, // 30: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
-	19, // 31: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
-	16, // 32: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
-	17, // 33: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	47, // 34: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
-	2,  // 35: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	44, // 36: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	48, // 37: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	49, // 38: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	50, // 39: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	51, // 40: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	52, // 41: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	53, // 42: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
-	5,  // 43: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
-	6,  // 44: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	54, // 45: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	55, // 46: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
-	4,  // 47: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	44, // 48: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
-	5,  // 49: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
-	6,  // 50: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
-	5,  // 51: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
-	6,  // 52: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	44, // 53: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
-	32, // 54: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
-	30, // 55: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
-	27, // 56: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
-	29, // 57: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
-	26, // 58: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
-	38, // 59: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
-	28, // 60: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
-	39, // 61: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	40, // 62: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	31, // 63: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	41, // 64: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	42, // 65: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	43, // 66: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	34, // 67: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	44, // 2: supercluster.v1.Source.override_expires:type_name -> google.protobuf.Timestamp
+	43, // 3: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	8,  // 4: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
+	5,  // 5: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
+	5,  // 6: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
+	0,  // 7: supercluster.v1.Port.protocol:type_name -> supercluster.v1.Protocol
+	0,  // 8: supercluster.v1.Service.protocol:type_name -> supercluster.v1.Protocol
+	11, // 9: supercluster.v1.Service.ports:type_name -> supercluster.v1.Port
+	35, // 10: supercluster.v1.Service.metadata:type_name -> supercluster.v1.Service.MetadataEntry
+	18, // 11: supercluster.v1.Service.tls:type_name -> supercluster.v1.BackendTLS
+	5,  // 12: supercluster.v1.Service.meta:type_name -> supercluster.v1.Meta
+	6,  // 13: supercluster.v1.Service.source:type_name -> supercluster.v1.Source
+	1,  // 14: supercluster.v1.Service.proxy_protocol:type_name -> supercluster.v1.ProxyProtocol
+	36, // 15: supercluster.v1.Instance.ports:type_name -> supercluster.v1.Instance.PortsEntry
+	37, // 16: supercluster.v1.Instance.metadata:type_name -> supercluster.v1.Instance.MetadataEntry
+	15, // 17: supercluster.v1.Instance.checks:type_name -> supercluster.v1.Check
+	5,  // 18: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
+	2,  // 19: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
+	20, // 20: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
+	44, // 21: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	6,  // 22: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
+	43, // 23: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	45, // 24: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	46, // 25: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	14, // 26: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
+	3,  // 27: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
+	43, // 28: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	43, // 29: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	43, // 30: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	18, // 31: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
+	19, // 32: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
+	16, // 33: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
+	17, // 34: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
+	47, // 35: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	2,  // 36: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
+	44, // 37: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	48, // 38: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	49, // 39: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	50, // 40: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	51, // 41: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	52, // 42: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	53, // 43: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	5,  // 44: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
+	6,  // 45: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
+	54, // 46: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	55, // 47: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	4,  // 48: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
+	44, // 49: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	5,  // 50: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
+	6,  // 51: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
+	5,  // 52: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
+	6,  // 53: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
+	44, // 54: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	32, // 55: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
+	30, // 56: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
+	27, // 57: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
+	29, // 58: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	26, // 59: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
+	38, // 60: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
+	28, // 61: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
+	39, // 62: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	40, // 63: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	31, // 64: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	41, // 65: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	42, // 66: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	43, // 67: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	34, // 68: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }

@@ -448,7 +448,9 @@ type TargetEntry struct {
 	Format string `protobuf:"bytes,4,opt,name=format,proto3" json:"format,omitempty"`
 	Value  string `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`
 	// The reason why the value has no JSON form. `value` is empty in that case.
-	Error         string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	// True if the value is an override of the server's region. Absent otherwise.
+	Override      *bool `protobuf:"varint,7,opt,name=override,proto3,oneof" json:"override,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -523,6 +525,13 @@ func (x *TargetEntry) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *TargetEntry) GetOverride() bool {
+	if x != nil && x.Override != nil {
+		return *x.Override
+	}
+	return false
 }
 
 // TargetError is the reason why a target is not served.
@@ -625,14 +634,16 @@ const file_supercluster_v1_subscribe_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x122\n" +
 	"\x05error\x18\x05 \x01(\v2\x1c.supercluster.v1.TargetErrorR\x05error\x12'\n" +
 	"\rsource_age_ms\x18\x06 \x01(\x04H\x00R\vsourceAgeMs\x88\x01\x01B\x10\n" +
-	"\x0e_source_age_ms\"\x9b\x01\n" +
+	"\x0e_source_age_ms\"\xc9\x01\n" +
 	"\vTargetEntry\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
 	"\adeleted\x18\x03 \x01(\bR\adeleted\x12\x16\n" +
 	"\x06format\x18\x04 \x01(\tR\x06format\x12\x14\n" +
 	"\x05value\x18\x05 \x01(\tR\x05value\x12\x14\n" +
-	"\x05error\x18\x06 \x01(\tR\x05error\"O\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\x12\x1f\n" +
+	"\boverride\x18\a \x01(\bH\x00R\boverride\x88\x01\x01B\v\n" +
+	"\t_override\"O\n" +
 	"\vTargetError\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x12\n" +
@@ -684,6 +695,7 @@ func file_supercluster_v1_subscribe_proto_init() {
 		return
 	}
 	file_supercluster_v1_subscribe_proto_msgTypes[3].OneofWrappers = []any{}
+	file_supercluster_v1_subscribe_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

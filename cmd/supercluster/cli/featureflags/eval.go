@@ -69,7 +69,8 @@ func evalOne(ctx context.Context, a *cli.App, c *cli.Client, name string, attrib
 		return fault.New(fault.Unsupported, "the server cannot evaluate flag %q: %s", name, e.GetError()).WithHint("upgrade this region")
 	}
 	// The definition is only needed for warnings, so the result stands if it cannot be read.
-	if got, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: c.Read}); err == nil {
+	get := &pb.GetResourceRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: c.Read, WithOverrides: true}
+	if got, err := c.Resources.GetResource(ctx, get); err == nil {
 		a.Warn(kind, name, contextWarnings(got.GetResource().GetFlag(), attributes, e))
 	}
 	return a.Print(e, func(t *cli.Table) { evalTable(t, e) })
@@ -93,6 +94,9 @@ func evalTable(t *cli.Table, all ...*pb.FlagEvaluation) {
 			value = shorten(value)
 		}
 		t.Add(e.GetName(), value, cli.OrDash(e.GetVariant()), e.GetReason(), cli.OrDash(e.GetRule()))
+		if until := e.GetOverrideExpires(); until != nil {
+			t.Note("%s: override in this region until %s", e.GetName(), cli.TimeText(until))
+		}
 		if e.GetError() != "" {
 			t.Note("%s: %s", e.GetName(), e.GetError())
 		}

@@ -21,7 +21,7 @@ func listCommand(a *cli.App) *cobra.Command {
 	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return a.Show(cmd, *watch, pb.Kind_KIND_FLAG, *prefix, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
-			req := &pb.ListResourcesRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Prefix: *prefix, Read: c.Read, PageSize: cli.PageSize}
+			req := &pb.ListResourcesRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Prefix: *prefix, Read: c.Read, PageSize: cli.PageSize, WithOverrides: true}
 			resources, first, err := cli.ListAll(ctx, c.Resources.ListResources, req, (*pb.ListResourcesResponse).GetResources)
 			if err != nil {
 				return nil, err
@@ -40,7 +40,7 @@ func listTable(t *cli.Table, all []*pb.Flag) {
 	t.Header = []string{"NAME", "TYPE", "DEFAULT", "VALUE", "RULES", "REVISION", "DESCRIPTION"}
 	for _, f := range all {
 		t.Add(f.GetName(), flagspec.TypeName(f), f.GetDefaultVariant(), shorten(valueText(f.GetVariants()[f.GetDefaultVariant()])),
-			rulesText(f), fmt.Sprint(cli.HomeRevision(f)), shorten(f.GetDescription()))
+			rulesText(f), cli.RevisionText(f), shorten(f.GetDescription()))
 	}
 }
 

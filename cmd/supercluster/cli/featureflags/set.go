@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/registry/flagspec"
@@ -30,6 +31,7 @@ func setCommand(a *cli.App) *cobra.Command {
 		Use: "set NAME [VARIANT]", Short: "Set the default variant or the split of a flag, creating the flag if needed", Long: setHelp,
 		Example: "  supercluster flag set checkout on\n  supercluster flag set checkout off --split on=10,off=90\n" +
 			"  supercluster flag set checkout off --disable -m 'payments fail'\n" +
+			"  supercluster flag set checkout off --override 1h\n" +
 			"  supercluster flag set page-size small --variant small=20 --variant large=100",
 		Args: cli.Args(1, 2),
 	}
@@ -40,6 +42,7 @@ func setCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&e.disable, "disable", false, "skip all rules, so that everyone receives the default variant")
 	f.BoolVar(&e.enable, "enable", false, "apply the rules again after --disable")
 	description := f.String("description", "", "purpose of the flag")
+	override := resource.OverrideFlag(cmd)
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 2 {
@@ -53,6 +56,13 @@ func setCommand(a *cli.App) *cobra.Command {
 		}
 		if err := e.check(); err != nil {
 			return err
+		}
+		if duration, err := override(); err != nil {
+			return err
+		} else if duration != nil {
+			return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
+				return setOverride(ctx, a, c, args[0], e, &pb.PutOverrideRequest{Duration: duration, Options: options})
+			})
 		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			for attempt := 1; ; attempt++ {
@@ -95,7 +105,7 @@ func set(ctx context.Context, a *cli.App, c *cli.Client, name string, e *edit, e
 		return err
 	}
 	if proto.Equal(def, old) {
-		return report(a, e, def, &pb.PutResourceResponse{Resource: got.GetResource()}, "unchanged")
+		return report(a, e, def, &pb.PutResourceResponse{Resource: got.GetResource(), Warnings: overrideWarnings(ctx, c, name)}, "unchanged")
 	}
 	def.Meta, def.Source = nil, nil
 	req := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Flag{Flag: def}}, CreateOnly: old == nil, ExpectRevision: revision}
@@ -114,6 +124,37 @@ func set(ctx context.Context, a *cli.App, c *cli.Client, name string, e *edit, e
 		resp.Warnings = append(resp.Warnings, fmt.Sprintf("this is a new flag; did you mean the existing flag %q?", similar))
 	}
 	return report(a, e, def, resp, outcome)
+}
+
+// setOverride edits the flag that this region serves, without asking its home.
+func setOverride(ctx context.Context, a *cli.App, c *cli.Client, name string, e *edit, req *pb.PutOverrideRequest) error {
+	got, err := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, WithOverrides: true})
+	def := got.GetResource().GetFlag()
+	var warnings []string
+	if fault.Is(err, fault.NotFound) && !e.disable && !e.enable {
+		if similar := similarFlag(ctx, c, name); similar != "" {
+			warnings = append(warnings, fmt.Sprintf("did you mean the existing flag %q?", similar))
+		}
+		def, err = e.newFlag(&pb.Flag{Tenant: c.Tenant, Namespace: c.Namespace, Name: name})
+	}
+	if err != nil {
+		return err
+	}
+	if err := e.apply(def); err != nil {
+		return err
+	}
+	def.Meta, def.Source = nil, nil
+	req.Resource = &pb.Resource{Value: &pb.Resource_Flag{Flag: def}}
+	return resource.PutOverride(ctx, a, c, req, append(warnings, e.warnings(def)...))
+}
+
+// overrideWarnings returns a warning if an override hides a flag. After a write, the server supplies it.
+func overrideWarnings(ctx context.Context, c *cli.Client, name string) []string {
+	got, _ := c.Resources.GetResource(ctx, &pb.GetResourceRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name})
+	if until := got.GetResource().GetOverriddenUntil(); until != nil {
+		return []string{"an override hides this value in this region until " + cli.TimeText(until) + "; end it with `supercluster override delete`"}
+	}
+	return nil
 }
 
 // similarFlag returns the flag of which name may be a misspelling, or "".

@@ -19,7 +19,7 @@ import (
 func RegionCommand(a *cli.App) *cobra.Command {
 	return cli.Group("region", "Manage a region's identity and its peers",
 		"  supercluster region init --out ./identity --name dc1\n  supercluster region peer ls",
-		regionInitCommand(a), peerCommand(a), costCommand(a), regionRenameCommand(a), regionUnfenceCommand(a))
+		regionInitCommand(a), peerCommand(a), costCommand(a), regionRenameCommand(a), regionUnfenceCommand(a), readinessCommand(a))
 }
 
 func regionInitCommand(a *cli.App) *cobra.Command {

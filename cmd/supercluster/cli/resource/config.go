@@ -33,16 +33,21 @@ func configPutCommand(a *cli.App) *cobra.Command {
 		Long: `Create or update a config entry. The value comes from the VALUE argument, from standard input (-) or from --file.
 It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- before a value that starts with a dash.`,
 		Example: `  supercluster config put shop/limits '{"limit": 10}' --format json
-  supercluster config put shop/limits.yaml --file limits.yaml -m 'more room'`,
+  supercluster config put shop/limits.yaml --file limits.yaml -m 'more room'
+  supercluster config put shop/limits '{"limit": 2}' --override 1h`,
 		Args: cli.Args(1, 2),
 	}
 	file := cmd.Flags().String("file", "", "file that contains the value")
 	format := cmd.Flags().String("format", "", "json, yaml, toml or text (defaults to the extension of the name or file, then the entry's current format, then text)")
 	create := cmd.Flags().Bool("create", false, "fail if the entry exists")
+	override := OverrideFlag(cmd)
 	expect, message := cli.RevisionFlag(cmd), cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		entry := &pb.Config{Name: args[0]}
-		var err error
+		duration, err := override()
+		if err != nil {
+			return err
+		}
 		if entry.Value, err = readValue(a, args[1:], *file); err != nil {
 			return err
 		}
@@ -53,6 +58,10 @@ It must be UTF-8 text of at most 1 MiB; encode binary data as base64. Put -- bef
 		}
 		return a.CallToWrite(cmd, *message, func(ctx context.Context, c *cli.Client, options *pb.WriteOptions) error {
 			entry.Tenant, entry.Namespace = c.Tenant, c.Namespace
+			if duration != nil {
+				resource := &pb.Resource{Value: &pb.Resource_Config{Config: entry}}
+				return PutOverride(ctx, a, c, &pb.PutOverrideRequest{Resource: resource, Duration: duration, Options: options}, nil)
+			}
 			r, err := putConfig(ctx, a, c, &pb.PutConfigRequest{Config: entry, ExpectRevision: *expect, CreateOnly: *create, Options: options}, *format != "")
 			if err != nil {
 				return err
@@ -119,13 +128,13 @@ func storedEntry(ctx context.Context, c *cli.Client, name string, level pb.Consi
 	switch {
 	case c.May(ctx, access.VerbList, "config", c.Tenant, c.Namespace, name): // a list does not transfer the value
 		r, _ := c.Configs.ListConfigs(ctx, &pb.ListConfigsRequest{
-			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: name, KeysOnly: true, PageSize: 1, Read: read,
+			Tenant: c.Tenant, Namespace: c.Namespace, Prefix: name, KeysOnly: true, PageSize: 1, Read: read, IgnoreOverrides: true,
 		})
 		if all := r.GetConfigs(); len(all) > 0 && all[0].GetName() == name {
 			return all[0]
 		}
 	case c.May(ctx, access.VerbGet, "config", c.Tenant, c.Namespace, name):
-		r, _ := c.Configs.GetConfig(ctx, &pb.GetConfigRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: read})
+		r, _ := c.Configs.GetConfig(ctx, &pb.GetConfigRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Read: read, IgnoreOverrides: true})
 		return r.GetConfig()
 	}
 	return nil
@@ -189,6 +198,9 @@ func configGetCommand(a *cli.App) *cobra.Command {
 				return nil, err
 			}
 			if a.Flags.Output == cli.OutputTable {
+				if until := r.GetConfig().GetSource().GetOverrideExpires(); until != nil {
+					a.Remark("warning: config %s: this is an override in region %s until %s", args[0], r.GetHeader().GetRegion(), cli.TimeText(until))
+				}
 				return r.GetHeader(), a.PrintText(r.GetConfig().GetValue())
 			}
 			return r.GetHeader(), a.Print(r.GetConfig(), nil)
@@ -239,7 +251,7 @@ func configListCommand(a *cli.App) *cobra.Command {
 
 func configRow(x *pb.Config) []string {
 	return []string{
-		x.GetName(), cli.FormatText(x.GetFormat()), fmt.Sprint(cli.HomeRevision(x)), fmt.Sprint(x.GetMeta().GetVersion()),
+		x.GetName(), cli.FormatText(x.GetFormat()), cli.RevisionText(x), fmt.Sprint(x.GetMeta().GetVersion()),
 		cli.TimeText(x.GetTime()), cli.OrDash(x.GetAuthor()), x.GetMessage(),
 	}
 }

@@ -110,6 +110,7 @@ func getResource(ctx context.Context, a *cli.App, c *cli.Client, kind, name stri
 	if err != nil {
 		return nil, err
 	}
+	warnOverridden(a, r.GetResource())
 	if a.Flags.Output != cli.OutputTable {
 		return r.GetHeader(), a.Print(r.GetResource(), nil)
 	}
@@ -132,6 +133,7 @@ func listResources(ctx context.Context, a *cli.App, c *cli.Client, kind, prefix 
 	if err != nil {
 		return nil, err
 	}
+	warnOverridden(a, all...)
 	if len(all) == 0 && prefix != "" {
 		a.Remark("warning: no %s starts with %q", cli.KindName(kind), prefix)
 	}

@@ -59,7 +59,7 @@ func loadSchema(ctx context.Context, c *cli.Client, name, file string, data []by
 
 func checkSchema(ctx context.Context, a *cli.App, c *cli.Client, s *pb.Schema) error {
 	all, _, err := cli.ListAll(ctx, c.Configs.ListConfigs, &pb.ListConfigsRequest{
-		Tenant: c.Tenant, Namespace: c.Namespace, Prefix: s.GetPrefix(), Read: c.Read, PageSize: cli.PageSize,
+		Tenant: c.Tenant, Namespace: c.Namespace, Prefix: s.GetPrefix(), Read: c.Read, PageSize: cli.PageSize, IgnoreOverrides: true,
 	}, (*pb.ListConfigsResponse).GetConfigs)
 	if err != nil {
 		return err

@@ -1,0 +1,42 @@
+package readiness
+
+import (
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/registry/rbac"
+)
+
+// secretHasCopy reports whether a secret is itself a copy, or its current version is replicated.
+func secretHasCopy(s *pb.Secret) bool {
+	status := s.GetStatus()
+	return status.GetHomeId() != "" || slices.ContainsFunc(status.GetReplicas(), func(r *pb.SecretReplicaStatus) bool {
+		return r.GetError() == "" && r.GetVersion() >= status.GetVersion() && slices.Contains(s.GetRegions(), r.GetRegion())
+	})
+}
+
+// certificateHasCopy reports whether another region has a certificate. Certificates never leave their region.
+func certificateHasCopy(*pb.TLSCertificate) bool { return false }
+
+// tokenWorksElsewhere reports whether another region accepts a token. Tokens never leave their region.
+func tokenWorksElsewhere(*rbac.Token) bool { return false }
+
+// runsOnlyIn reports whether a service has instances in the region with an alias, and in no other.
+func runsOnlyIn(v *registry.View, s *registry.ServiceView, alias uint32) (runs bool) {
+	for _, in := range s.Instances {
+		if runs = in.Key.Scope == alias; !runs {
+			return false
+		}
+	}
+	for _, summary := range v.Summaries(s.Key) { // of regions whose instances may not be imported
+		for _, zone := range summary.Capacity.GetZones() {
+			if zone.GetInstances() > 0 {
+				if runs = summary.Alias == alias; !runs {
+					return false
+				}
+			}
+		}
+	}
+	return runs
+}
