@@ -162,7 +162,7 @@ func save(t *target, at position) *savedTarget {
 		Entries: make([]savedEntry, 0, len(t.decodable)),
 	}
 	for _, e := range t.decodable {
-		s.Entries = append(s.Entries, savedEntry{Name: e.GetName(), Revision: e.GetRevision(), Format: e.GetFormat(), Value: e.GetValue(), Error: e.GetError()})
+		s.Entries = append(s.Entries, savedEntry{Name: e.GetName(), Revision: e.GetRevision(), Format: e.GetFormat(), Value: e.GetValue(), Error: e.GetError(), Override: e.Override})
 	}
 	return s
 }
@@ -172,7 +172,7 @@ func (s *savedTarget) entries() entries {
 	all := entries{}
 	if s != nil {
 		for _, e := range s.Entries {
-			all[e.Name] = &pb.TargetEntry{Name: e.Name, Revision: e.Revision, Format: e.Format, Value: e.Value, Error: e.Error}
+			all[e.Name] = &pb.TargetEntry{Name: e.Name, Revision: e.Revision, Format: e.Format, Value: e.Value, Error: e.Error, Override: e.Override}
 		}
 	}
 	return all

@@ -42,6 +42,7 @@ type savedEntry struct {
 	Format   string `json:"format"`
 	Value    string `json:"value"`
 	Error    string `json:"error,omitempty"`
+	Override *bool  `json:"override,omitempty"`
 }
 
 var (

@@ -74,6 +74,10 @@ func (c *Client) PutConfig(ctx context.Context, entry *pb.Config, opts ...WriteO
 	if err != nil {
 		return 0, err
 	}
+	if entry.GetSource().GetOverrideExpires() != nil {
+		return 0, fault.New(fault.Invalid, "the entry %q was read from an override, which applies only in one region", entry.GetName()).
+			WithHint("to store its value in every region, clear its Source")
+	}
 	entry = &pb.Config{
 		Tenant: cmp.Or(entry.GetTenant(), c.config.Tenant), Namespace: cmp.Or(entry.GetNamespace(), c.config.Namespace),
 		Name: entry.GetName(), Value: entry.GetValue(), Format: entry.GetFormat(),

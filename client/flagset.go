@@ -117,6 +117,9 @@ func (s *FlagSet) OnChange(f func(names []string)) (stop func()) {
 // Status returns the current status.
 func (s *FlagSet) Status() Status { return s.definitions.Status() }
 
+// Overrides returns the sorted names of the flags for which the region serves a temporary override.
+func (s *FlagSet) Overrides() []string { return s.definitions.Overrides() }
+
 // OnStatus calls f whenever a field of the status other than Age changes.
 func (s *FlagSet) OnStatus(f func(Status)) (stop func()) { return s.definitions.OnStatus(f) }
 

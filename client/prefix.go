@@ -72,6 +72,9 @@ func (p *PrefixHandle[T]) OnChange(f func(map[string]T)) (stop func()) {
 // Status returns the current status.
 func (p *PrefixHandle[T]) Status() Status { return p.handle.Status() }
 
+// Overrides returns the sorted names of the entries for which the region serves a temporary override.
+func (p *PrefixHandle[T]) Overrides() []string { return p.handle.Overrides() }
+
 // OnStatus calls f whenever a field of the status other than Age changes.
 func (p *PrefixHandle[T]) OnStatus(f func(Status)) (stop func()) { return p.handle.OnStatus(f) }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"time"
 
 	"supercluster/internal/fault"
@@ -134,4 +135,18 @@ func (s *subscription) close() {
 		s.watchers.close()
 		s.view.stop()
 	}
+}
+
+// Overrides returns the sorted names of the handle's entries for which the region serves a temporary
+// override. It waits for an update that is in progress, so a validator must not call it.
+func (s *subscription) Overrides() (names []string) {
+	s.target.mu.Lock()
+	defer s.target.mu.Unlock()
+	for name, e := range s.target.contents.entries {
+		if e.GetOverride() {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }

@@ -96,3 +96,24 @@ func (s *suite) flags(t *testing.T) {
 		t.Errorf("the contexts must cover both rules, both shares and the default, but have the results %v", outcomes)
 	}
 }
+
+func (s *suite) overrides(t *testing.T) {
+	marked := func(want string) {
+		t.Helper()
+		s.clients.eventually(t, func(d *driver) error {
+			var names []string
+			if err := d.call(object{"op": "overrides"}, &names); err != nil || strings.Join(names, ",") == want {
+				return err
+			}
+			return fmt.Errorf("the overrides are %q, want %q", names, want)
+		})
+	}
+	s.cli(t, "", "flag", "set", "search", "on", "-t", tenant)
+	s.clients.evaluates(t, "search", object{}, false, evaluation{true, "on", "STATIC"})
+	s.cli(t, "", "flag", "set", "search", "off", "--override", "1h", "-t", tenant)
+	s.clients.evaluates(t, "search", object{}, true, evaluation{false, "off", "STATIC"})
+	marked("search")
+	s.cli(t, "", "override", "delete", "flag", "search", "-t", tenant)
+	s.clients.evaluates(t, "search", object{}, false, evaluation{true, "on", "STATIC"})
+	marked("")
+}

@@ -119,6 +119,12 @@ func (g *goDriver) execute(ctx context.Context, c *command) (any, error) {
 		return g.reveal(ctx, c)
 	case "flag":
 		return g.evaluate(ctx, c)
+	case "overrides":
+		set, err := g.client.Flags(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return append([]string{}, set.Overrides()...), nil
 	case "put":
 		return g.client.PutJSON(ctx, c.Name, c.Value)
 	case "register":

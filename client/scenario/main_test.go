@@ -59,6 +59,7 @@ func TestScenarios(t *testing.T) {
 		{"large_value", s.largeValue},
 		{"layers", s.layers},
 		{"flags", s.flags},
+		{"overrides", s.overrides},
 		{"lookup", s.lookup},
 		{"register", s.register},
 		{"secret_values", s.secretValues},

@@ -84,6 +84,10 @@ export class Binding<T> implements Observer {
     };
   }
 
+  overrides(): string[] {
+    return [...this.#target.entries.values()].flatMap((entry) => (entry.override ? [entry.name] : [])).sort();
+  }
+
   changed(names: ReadonlySet<string>): void {
     if (this.projection.update(this.#target, names)) this.publish(true);
   }

@@ -196,8 +196,8 @@ export class CacheFile {
         epoch: saved.epoch,
         revision: String(saved.revision),
         confirmed_unix_ms: saved.confirmedUnixMs,
-        entries: Array.from(saved.entries.values(), ({ name, revision, format, value, error }) => {
-          return { name, revision: String(revision), format, value, error: error || undefined };
+        entries: Array.from(saved.entries.values(), ({ name, revision, format, value, error, override }) => {
+          return { name, revision: String(revision), format, value, error: error || undefined, override };
         }),
       });
     }

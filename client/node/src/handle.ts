@@ -21,6 +21,11 @@ export abstract class Handle<T> implements AsyncIterable<T> {
     return this.#binding.status();
   }
 
+  /** Returns the sorted names of the entries or flags for which the region serves a temporary override. */
+  overrides(): string[] {
+    return this.#binding.overrides();
+  }
+
   /**
    * Calls `callback` with each new value, in order. If it returns a promise, the next call waits
    * for that. Returns a function that removes the callback; until then, the process stays alive.

@@ -28,6 +28,7 @@ export interface Entry {
   format: string;
   value: string;
   error: string;
+  override?: true;
 }
 
 export interface Update {
@@ -88,6 +89,7 @@ export function parseEntry(value: unknown): Entry {
     format: asString(entry.format),
     value: asString(entry.value),
     error: asString(entry.error),
+    ...(entry.override === true && { override: true }),
   };
 }
 

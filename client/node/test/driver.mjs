@@ -89,6 +89,7 @@ const operations = {
     const status = { revision, age_ms: Math.round(ageMs), connected, exists, from_cache: fromCache };
     return { value: show(handle.get()), ...status, error: error?.kind ?? null };
   },
+  overrides: async () => (await client.flags()).overrides(),
   async flag({ name, context, fallback }) {
     const { value, variant = "", reason } = (await client.flags()).details(name, fallback, context);
     return { value, variant, reason };

@@ -145,6 +145,9 @@ class Driver(LockCommands):
         result = flags.details(command["name"], command["fallback"], command.get("context"))
         return {"value": result.value, "variant": result.variant or "", "reason": result.reason}
 
+    async def overrides(self, command):
+        return (await settle(self._client.flags())).overrides()
+
     async def put(self, command):
         text = json.dumps(command["value"], separators=(",", ":"), ensure_ascii=False)
         return await settle(self._client.put(command["name"], text, format="json"))

@@ -122,6 +122,11 @@ impl<T: Send + Sync + 'static> Handle<T> {
         self.subscription.lease.status()
     }
 
+    /// Returns the sorted names of the entries for which the region serves a temporary override.
+    pub fn overrides(&self) -> Vec<String> {
+        self.subscription.lease.overrides()
+    }
+
     /// Calls `callback` with each new value, in order, on a background thread.
     ///
     /// A callback that blocks delays only itself. Once 1,024 values are queued for it, the oldest

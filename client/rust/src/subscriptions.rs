@@ -222,6 +222,10 @@ impl Lease {
         self.target.selector.kind.is_empty()
     }
 
+    pub fn overrides(&self) -> Vec<String> {
+        self.target.overrides()
+    }
+
     pub fn status(&self) -> Status {
         let mut status = match &*lock(&self.closed) {
             Some((at, last)) => Status {

@@ -319,6 +319,10 @@ impl Target {
         slots.iter().for_each(|slot| slot.stop());
     }
 
+    pub fn overrides(&self) -> Vec<String> {
+        lock(&self.state).records.values().filter(|record| record.is_override).map(|r| r.name.clone()).collect()
+    }
+
     pub fn status(&self, view: u64) -> Status {
         let state = lock(&self.state);
         let view = state.views.get(&view).map(|view| &view.state);

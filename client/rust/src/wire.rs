@@ -106,6 +106,8 @@ pub(crate) struct Record {
     pub value: String,
     #[serde(skip_serializing_if = "is_default")]
     pub error: String,
+    #[serde(rename = "override", skip_serializing_if = "is_default")]
+    pub is_override: bool,
 }
 
 impl Record {

@@ -51,13 +51,15 @@ class Entry(NamedTuple):
     value: str
     error: str = ""
     deleted: bool = False
+    override: bool = False
 
     def same_value(self, other: Entry | None) -> bool:
-        return other is not None and self[2:] == other[2:]
+        return other is not None and self[2:6] == other[2:6]
 
     def to_json(self) -> dict[str, Any]:
         body = {"name": self.name, "revision": str(self.revision), "format": self.format}
-        return {**body, "value": self.value, **({"error": self.error} if self.error else {})}
+        optional = {"error": self.error, "override": self.override}
+        return {**body, "value": self.value, **{k: v for k, v in optional.items() if v}}
 
     @classmethod
     def from_json(cls, body: dict[str, Any]) -> Entry:
@@ -68,6 +70,7 @@ class Entry(NamedTuple):
             str(body.get("value", "")),
             str(body.get("error", "")),
             bool(body.get("deleted")),
+            bool(body.get("override")),
         )
 
 

@@ -35,6 +35,10 @@ class View:
         self.accepted: dict[str, Entry] = {}
         """The entries from which the value was decoded."""
 
+    def covers(self, name: str) -> bool:
+        """Whether the value depends on an entry of the target."""
+        return True
+
     def start(self, target: Target) -> Problems:
         """Compute the first value, or raise the reason why there is none."""
         _, problems = self.update(target, set(target.entries))

@@ -69,6 +69,9 @@ class _FlagView(View):
         self._context = copy.deepcopy(dict(context or {}))
         self._definitions = PrefixView(name, decode_definition)
 
+    def covers(self, name: str) -> bool:
+        return name == self._name
+
     def update(self, target: Target, touched: set[str]) -> tuple[bool, Problems]:
         # The handle of all flags reports invalid definitions, and provides the cache file.
         self._definitions.update(target, touched & {self._name})
@@ -105,6 +108,10 @@ class Flags:
     def details(self, name: str, fallback: T, context: Context | None = None) -> Evaluation[T]:
         """Return the value of a flag with its variant and the reason."""
         return _evaluate(self._all.value.get(name), fallback, context)
+
+    def overrides(self) -> list[str]:
+        """Return the names of the flags for which the region serves a temporary override."""
+        return self._all.overrides()
 
     def watch(self, name: str, fallback: T, context: Context | None = None) -> Handle[T]:
         """Return a handle for one flag and context, which is evaluated only when it changes."""

@@ -95,6 +95,11 @@ class Handle(Generic[T_co]):
             error=cause or error,
         )
 
+    def overrides(self) -> list[str]:
+        """Return the names of the entries for which the region serves a temporary override."""
+        entries = self._target.entries.values()
+        return sorted(e.name for e in entries if e.override and self._view.covers(e.name))
+
     def on_change(
         self, callback: Callable[[T_co], object], *, initial: bool = False
     ) -> Callable[[], None]:

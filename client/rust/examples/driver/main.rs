@@ -76,6 +76,7 @@ impl Driver {
                 json!(self.layers.get(&key).ok_or_else(unknown)?.origin(&path).map(|layer| layer.to_string()))
             }
             "flag" => flag(&client.flags()?, name, &command["context"], &command["fallback"]),
+            "overrides" => client.flags()?.overrides().into(),
             "reveal" => revealed(Some(&match command["version"].as_u64() {
                 Some(version) => client.get_secret_version(name, version)?,
                 None if command["previous"] == true => client.get_previous_secret(name)?,

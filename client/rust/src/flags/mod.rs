@@ -136,6 +136,11 @@ impl Flags {
         self.0.status()
     }
 
+    /// Returns the sorted names of the flags for which the region serves a temporary override.
+    pub fn overrides(&self) -> Vec<String> {
+        self.0.overrides()
+    }
+
     /// Calls `callback` after each change of a flag, like [`Handle::on_change`], until it is
     /// canceled or the client closes.
     pub fn on_change(&self, callback: impl FnMut(Arc<Map<Definition>>) + Send + 'static) -> Callback {
