@@ -86,3 +86,21 @@ test("flags can be toggled, and a concurrent change is not overwritten", async (
   await expect(choice).toHaveCount(0);
   await expect(page.getByRole("link", { name: "New flag" })).toHaveCount(0);
 });
+
+test("an override is shown beside the stored flag, and can be ended", async ({ page, dev }) => {
+  await dev.sh("supercluster tenant create overridden");
+  await dev.sh("supercluster flag set checkout on -t overridden");
+  await page.goto(dev.url("flags?tenant=overridden"));
+  const toggle = page.getByRole("switch", { name: "checkout", exact: true });
+  await expect(toggle).toBeChecked();
+
+  await dev.sh("supercluster flag set checkout off --override 1h -t overridden");
+  const note = page.getByText("checkout has an override in this region: off");
+  await expect(note).toBeVisible();
+  await expect(toggle).toBeChecked();
+  await review(page, "flag-override");
+
+  await page.getByRole("button", { name: "End override" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "End override" }).click();
+  await expect(note).toBeHidden();
+});

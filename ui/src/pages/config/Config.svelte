@@ -14,6 +14,7 @@
   import { findKind } from "../../editor/kinds";
   import { asResource } from "../../editor/read";
   import ResourceView from "../../editor/ResourceView.svelte";
+  import Overrides from "../../editor/Overrides.svelte";
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, inScope, navigate, route, scope, setParams } from "../../shell/router.svelte";
   import Recent from "./Recent.svelte";
@@ -41,7 +42,9 @@
     // The tree needs only the names, so an edit of a known entry does not read the whole list again.
     {
       on: (change): boolean =>
-        change.kind === "config" && inScope(change) && (!editing || change.deleted || !names.includes(change.name)),
+        ["config", "override"].includes(change.kind) &&
+        inScope(change) &&
+        (!editing || change.deleted || !names.includes(change.name)),
     },
   );
   let wasEditing = false;
@@ -68,6 +71,7 @@
   {/snippet}
 
   <StaleCopies kind="config" rows={entries.data} />
+  <Overrides kind="config" {name} />
   {#if !editing}<Limited kind="config" />{/if}
   {#if !editing && !filter && entries.data?.length === 0}
     <Card>

@@ -13,6 +13,7 @@
   import Name from "../../components/Name.svelte";
   import Page from "../../components/Page.svelte";
   import Table from "../../components/Table.svelte";
+  import Overrides from "../../editor/Overrides.svelte";
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, route, scope, setParams } from "../../shell/router.svelte";
   import FlagCells from "./FlagCells.svelte";
@@ -37,7 +38,7 @@
   }
   const results = query(
     () => context && evaluate({ ...scope, context, read: { consistency: "CONSISTENCY_LINEARIZABLE" } }),
-    { on: ["flag"] },
+    { on: ["flag", "override"] },
   );
 
   const create = $derived(href(["resources", "flag"], { new: true }));
@@ -67,6 +68,7 @@
   {#if context && results.error}<ErrorNote error={results.error} />{/if}
   <Limited kind="flag" />
   <StaleCopies kind="flag" rows={flags.data} />
+  <Overrides kind="flag" />
   <Load query={flags}>
     {#snippet children(all)}
       <Card flush>

@@ -5,6 +5,7 @@
   import Load from "../../components/Load.svelte";
   import Page from "../../components/Page.svelte";
   import { listKinds, noun, pluralTitle, resourceHref, targetOf } from "../../editor/kinds";
+  import Overrides from "../../editor/Overrides.svelte";
   import ResourceView from "../../editor/ResourceView.svelte";
   import { href, navigate, route } from "../../shell/router.svelte";
   import Kinds from "./Kinds.svelte";
@@ -20,6 +21,7 @@
   {@const all = targetOf(kind)}
   {@const title = all.tenant === "*" ? `Region-wide ${kind.plural}` : pluralTitle(kind)}
   <Page title={name || `New ${noun(kind)}`} trail={[index, { title, href: resourceHref(all) }]}>
+    {#if name}<Overrides kind={kind.name} {name} />{/if}
     <ResourceView {kind} {name} oncreated={(created) => navigate(resourceHref(created))} />
   </Page>
 {:else if kind}
