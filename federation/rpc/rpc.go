@@ -33,6 +33,8 @@ const (
 	Leave      Method = 15 // remove the caller, which retires
 
 	Introduce Method = 17 // introduce the members of shared tenants
+
+	Readiness Method = 20 // report what the loss of the answering region would cost the linked tenants
 )
 
 // Message types on a stream of calls.
