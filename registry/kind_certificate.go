@@ -49,6 +49,9 @@ func certificateKind() Kind {
 	}
 	row.Resource.put = func(v *View, m proto.Message, c Condition, w Write) (record.Op, proto.Message, error) {
 		in := proto.CloneOf(m.(*pb.TLSCertificate))
+		if err := shareCertificate(v, in); err != nil {
+			return record.Op{}, nil, err
+		}
 		if err := sealKey(v, in, w); err != nil {
 			return record.Op{}, nil, err
 		}
@@ -56,7 +59,10 @@ func certificateKind() Kind {
 		if err != nil {
 			return record.Op{}, nil, err
 		}
-		return op, withoutKey(out.(*pb.TLSCertificate)), nil
+		if len(in.GetRegions()) > 0 {
+			op.Txn.Needs = record.LevelRecovery
+		}
+		return op, withRegionNames(v, withoutKey(out.(*pb.TLSCertificate))), nil
 	}
 	row.Resource.show = func(v *View, _ NamespaceKey, r *record.Record) proto.Message {
 		m := &pb.TLSCertificate{}
@@ -66,7 +72,7 @@ func certificateKind() Kind {
 		if v == nil { // to write it again
 			return m
 		}
-		return withoutKey(m)
+		return withRegionNames(v, withoutKey(m))
 	}
 	row.Watch.value = func(_ string, _ NamespaceKey, r *record.Record) proto.Message {
 		m := &pb.TLSCertificate{}

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/hex"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -48,11 +49,53 @@ var inPolicy = Shown{
 	},
 }
 
+// sharedInPolicy is how the view shows the access replicas of other regions.
+var sharedInPolicy = Shown{
+	scopes{record.ScopeRegion + 1, anyRegion},
+	func(s *step, r *record.Record) bool { return s.policy().PutShared(r) },
+	func(s *step, k record.Key, _ uint64) { s.policy().RemoveShared(k) },
+}
+
+// forPolicy lists the regions that have a record.
+func (t *regions) forPolicy() (all []rbac.Region) {
+	for _, r := range t.all {
+		if r.Region != nil {
+			all = append(all, rbac.Region{Alias: r.Alias, ID: r.idText(), Name: r.Name})
+		}
+	}
+	return all
+}
+
+// PeerIDs resolves the regions with which a record is shared. Records store IDs, so a region that
+// takes one of the names later receives nothing.
+func PeerIDs(v *View, field string, names []string) (ids []string, err error) {
+	if err := rbac.CheckRegions(field, "", names); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if err := v.CheckRegionName(name); err != nil {
+			return nil, err
+		}
+		region, known := v.RegionNamed(name)
+		switch {
+		case !known:
+			return nil, fault.Field(field, "%s is not a peer of this region", valid.Quote(name)).WithHint("`supercluster region peer ls` lists the peers")
+		case region.IsLocal():
+			return nil, fault.Field(field, "%s is the local region", valid.Quote(name)).WithHint("list only the other regions")
+		case slices.Contains(ids, region.idText()):
+			return nil, fault.Field(field, "lists region %s twice", valid.Quote(name))
+		}
+		ids = append(ids, region.idText())
+	}
+	return ids, nil
+}
+
 // rbacMessage is a role or a binding.
 type rbacMessage interface {
 	proto.Message
 	GetTenant() string
 	GetName() string
+	GetRegions() []string
 }
 
 // rbacKind builds the row of roles or of bindings.
@@ -68,7 +111,11 @@ type rbacKind[M rbacMessage] struct {
 func roleKind() Kind {
 	return rbacKind[*pb.Role]{
 		record.KindRole, pb.Kind_KIND_ROLE, rbac.CheckRole,
-		func(*View, uint32, *pb.Role) error { return nil }, func(*View, *pb.Role) {},
+		func(v *View, _ uint32, r *pb.Role) (err error) {
+			r.Regions, err = PeerIDs(v, "role.regions", r.GetRegions())
+			return err
+		},
+		func(v *View, r *pb.Role) { r.Regions = v.policy.RegionNames(r.GetRegions()) },
 	}.row()
 }
 
@@ -124,6 +171,9 @@ func (k rbacKind[M]) put(v *View, m proto.Message, c Condition, w Write) (record
 		return record.Op{}, nil, err
 	}
 	op, err := w.describe(key, 0, stored, c)
+	if err == nil && len(stored.GetRegions()) > 0 {
+		op.Txn.Needs = record.LevelRecovery
+	}
 	return op, normal, err
 }
 
@@ -155,7 +205,10 @@ func setString(m proto.Message, field protoreflect.Name, value string) {
 	m.ProtoReflect().Set(m.ProtoReflect().Descriptor().Fields().ByName(field), protoreflect.ValueOfString(value))
 }
 
-func storeBinding(v *View, tenant uint32, b *pb.Binding) error {
+func storeBinding(v *View, tenant uint32, b *pb.Binding) (err error) {
+	if b.Regions, err = PeerIDs(v, "binding.regions", b.GetRegions()); err != nil {
+		return err
+	}
 	for i, s := range b.GetSubjects() {
 		if err := v.ResolveSubject(valid.Indexed("binding.subjects", i), s); err != nil {
 			return err
@@ -189,6 +242,7 @@ func (v *View) ResolveSubject(field string, s *pb.Subject) error {
 
 // showBinding shows each region by its current name. A region that is not a peer keeps its ID.
 func showBinding(v *View, b *pb.Binding) {
+	b.Regions = v.policy.RegionNames(b.GetRegions())
 	for _, s := range b.GetSubjects() {
 		for r := range v.Regions() {
 			if s.GetRegion().GetName() == hex.EncodeToString(r.ID[:]) {

@@ -238,6 +238,11 @@ var kinds = [...]Kind{
 	record.KindAuthority:     {Words{"key", "key", "keys", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindSecretValue:   {Words{"secret version", "secret version", "secret versions", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindSecretReplica: {Words{"secret replica", "secret replica", "secret replicas", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+
+	record.KindAccessReplica:      {Words{"access replica", "access replica", "access replicas", nil}, nil, sharedInPolicy, nil, Watch{}, Resource{}, nil},
+	record.KindReplicaDigest:      {Words{"replica digest", "replica digest", "replica digests", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindCertificateReplica: {Words{"certificate replica", "certificate replica", "certificate replicas", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+
 	record.KindKV: {
 		Words{"key", "key", "keys", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbWatch, access.VerbDelete, access.VerbAdmin},

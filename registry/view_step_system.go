@@ -137,6 +137,9 @@ func (s *step) setRegions(next *regions) {
 	if names := next.localNames(); !slices.Equal(names, s.next.regions.localNames()) {
 		s.policy().SetRegionNames(names)
 	}
+	if all := next.forPolicy(); !slices.Equal(all, s.next.regions.forPolicy()) {
+		s.policy().SetRegions(all)
+	}
 	s.next.regions = next
 	s.changes.Regions = true
 }

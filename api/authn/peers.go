@@ -16,8 +16,8 @@ import (
 )
 
 // PeerCallers authenticates the callers whose requests other regions forward. Their region is trusted
-// for their name and groups, and can limit a call. Only this region's bindings grant permissions. It
-// must not be copied.
+// for their name and groups, and can limit a call. Only this region's bindings, and the shared ones
+// that it accepts, grant permissions. It must not be copied.
 type PeerCallers struct {
 	// Region is the name of this region.
 	Region string
@@ -82,6 +82,9 @@ func peerRole(f *federation.ForwardedCall) access.Role {
 func PeerIdentity(f *federation.ForwardedCall) *pb.Identity {
 	region := hex.EncodeToString(f.Origin[:])
 	id := &pb.Identity{Name: f.Principal + "@" + f.OriginName}
+	if token := f.Scope.GetToken(); token != nil {
+		id.Shared, id.Forwarder = token, region
+	}
 	add := func(s *pb.RegionSubject) {
 		id.Subjects = append(id.Subjects, &pb.Subject{Type: &pb.Subject_Region{Region: s}})
 	}
@@ -93,7 +96,8 @@ func PeerIdentity(f *federation.ForwardedCall) *pb.Identity {
 }
 
 func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal) *access.Rights {
-	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace))
+	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace,
+		f.Scope.GetToken().GetOrigin(), f.Scope.GetToken().GetAccessor()))
 	p.mu.Lock()
 	if !policy.SameRules(p.policy) || p.size >= maxCached {
 		p.policy, p.rights, p.size = policy, map[[sha256.Size]byte]*access.Rights{}, 0

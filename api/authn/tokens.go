@@ -188,7 +188,8 @@ func (t *Tokens) charge(ctx context.Context, cause error) error {
 
 func unknownToken() error {
 	return fault.New(fault.Unauthenticated, "the token is not valid in this region: it was revoked, has expired, or was issued by another region").
-		WithHint("a token is only valid in the region that created it; run `supercluster login`, or create a new token with `supercluster token create`")
+		WithHint("a token is only valid in the region that created it, and in those that it names if their tenant link accepts it; " +
+			"run `supercluster login`, or create a new token with `supercluster token create`")
 }
 
 // latest returns the policy after a bounded wait for recent writes. A node without a leader uses

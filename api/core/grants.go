@@ -61,6 +61,8 @@ type TokenSpec struct {
 	// TTL is 0 for a token that does not expire.
 	TTL         time.Duration
 	Description string
+	// Regions names the peers in which a named token is also valid.
+	Regions []string
 }
 
 // Issue creates a token.
@@ -79,6 +81,9 @@ func (g *Grants) Issue(ctx context.Context, c *Caller, spec TokenSpec, o *pb.Wri
 			if stored.TenantId, err = v.PolicyTenant("tenant", spec.Tenant); err != nil {
 				return err
 			}
+		}
+		if stored.Regions, err = registry.PeerIDs(v, "regions", spec.Regions); err != nil {
+			return err
 		}
 		resp.Token = v.Policy().Describe(&rbac.Token{StoredToken: proto.CloneOf(stored), Accessor: rbac.Accessor(resp.GetSecret())})
 		return v.Policy().AddToken(txn, resp.GetSecret(), stored)

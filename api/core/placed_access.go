@@ -104,7 +104,7 @@ func (p *placed) claim(who *access.Principal, request any) *federation.Forwarded
 	if crossesTenants && allowedIn("") {
 		return call
 	}
-	call.Scope = &pb.ForwardedScope{Role: call.Role}
+	call.Scope = &pb.ForwardedScope{Role: call.Role, Token: who.Identity.GetShared()}
 	if in := registry.NamespaceOf(*p.tenant, *p.namespace); !allowedIn(in.Tenant) {
 		call.Scope.Namespace = in.Namespace
 	}

@@ -4702,6 +4702,30 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/shared-access:
+        get:
+            tags:
+                - RBACService
+            description: ListSharedAccess lists what each peer region shares with a tenant, and whether it is accepted.
+            operationId: RBACService_ListSharedAccess
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListSharedAccessResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/status:
         get:
             tags:
@@ -6639,6 +6663,14 @@ components:
                         The services as which the subjects can run in the mesh. They can obtain the workload certificates
                          of these services, run their sidecars and register their instances.
                          Limit: at most 16 entries.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions in which the binding also applies, by name or ID. Its subjects must be tokens,
+                         and its roles must be built in or name the same regions. Not valid in a region-wide binding.
+                         Limit: at most 64 entries.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
@@ -6647,7 +6679,7 @@ components:
                          Output only.
             description: |-
                 A binding grants roles to subjects within a tenant. Its writer must have every permission that it
-                 grants. Bindings stay in their region.
+                 grants. A binding stays in its region unless it names other `regions`.
         BodyChange:
             type: object
             properties:
@@ -7856,6 +7888,14 @@ components:
                     description: 'Limit: at most 1,024 bytes.'
                 options:
                     $ref: '#/components/schemas/WriteOptions'
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions in which the token is also valid, by name or ID. Requires an administrator of
+                         the tenant.
+                         Limit: at most 64 entries.
         CreateTokenResponse:
             type: object
             properties:
@@ -10368,6 +10408,13 @@ components:
                     items:
                         $ref: '#/components/schemas/Subject'
                     description: The subjects that select this caller. A region subject has the region's ID as its name.
+                shared:
+                    allOf:
+                        - $ref: '#/components/schemas/SharedToken'
+                    description: Set if the caller has a token that names other regions.
+                forwarder:
+                    type: string
+                    description: The ID of the region that authenticated the shared token and forwarded the call, if any.
             description: Identity is an authenticated caller, as bindings see it.
         Instance:
             type: object
@@ -11432,6 +11479,29 @@ components:
                 feature_level:
                     type: integer
                     format: uint32
+        LinkAccess:
+            type: object
+            properties:
+                accept:
+                    type: boolean
+                    description: Whether shared tokens, roles, bindings and certificates take effect.
+                ceiling_verbs:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The verbs of the ceiling, or `*` for all.
+                         Default: all except `reveal` and `assume`.
+                ceiling_kinds:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The kinds of the ceiling, or `*` for all. Certificates are accepted if it has `certificate`.
+                         Default: all except `role`, `binding`, `token`, `etcd-user` and `audit`.
+            description: |-
+                LinkAccess is what a tenant link accepts from its region. The ceiling limits shared tokens to
+                 every combination of its verbs and kinds.
         LinkTenantRequest:
             type: object
             properties:
@@ -11446,6 +11516,12 @@ components:
                          region. Empty if `remove` is set.
                 remove:
                     type: boolean
+                access:
+                    allOf:
+                        - $ref: '#/components/schemas/LinkAccess'
+                    description: |-
+                        Whether the tenant accepts the tokens, roles, bindings and certificates that the region shares.
+                         If it is not set, an existing link keeps its setting, and a new one accepts nothing.
         LinkTenantResponse:
             type: object
             properties:
@@ -11776,6 +11852,14 @@ components:
                     description: |-
                         The other regions that have instances of the services in `counts`, each with the age of the
                          local copy and without a revision.
+        ListSharedAccessResponse:
+            type: object
+            properties:
+                origins:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SharedAccess'
+                    description: The peers that share something with the tenant, or whose link has an access setting.
         ListSupersededResponse:
             type: object
             properties:
@@ -14325,6 +14409,14 @@ components:
                         The rules. A request is allowed if any rule matches it. There are no deny rules.
                          Required.
                          Limit: 1,000 rules, and 50,000 combinations of a verb, a kind and a name.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions with which the role is shared, by name or ID. There, only the shared bindings
+                         of this region can grant it. Not valid in a region-wide role.
+                         Limit: at most 64 entries.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
@@ -14332,8 +14424,8 @@ components:
                         The revisions of the resource.
                          Output only.
             description: |-
-                A role is a set of permissions on the API. It has no effect until a binding grants it. Roles stay
-                 in their region.
+                A role is a set of permissions on the API. It has no effect until a binding grants it. A role stays
+                 in its region unless it names other `regions`.
         RoleGrant:
             type: object
             properties:
@@ -15746,6 +15838,36 @@ components:
                     items:
                         type: string
                     description: A human-readable warning for each limit that is below its usage.
+        SharedAccess:
+            type: object
+            properties:
+                region:
+                    type: string
+                access:
+                    $ref: '#/components/schemas/LinkAccess'
+                tokens:
+                    type: integer
+                    format: uint32
+                roles:
+                    type: integer
+                    format: uint32
+                bindings:
+                    type: integer
+                    format: uint32
+                revoked:
+                    type: integer
+                    description: The number of `tokens` that this region has revoked.
+                    format: uint32
+            description: SharedAccess counts what one region shares with a tenant of this region.
+        SharedToken:
+            type: object
+            properties:
+                origin:
+                    type: string
+                    description: The ID of the region that created the token.
+                accessor:
+                    type: string
+            description: SharedToken identifies a token in all regions.
         Source:
             type: object
             properties:
@@ -16075,6 +16197,19 @@ components:
                     description: |-
                         The encrypted private key as the region stores it. It is removed from every response.
                          Output only.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions that receive a copy, by name or ID. The key is encrypted for these regions
+                         only. An update that adds a region must include `key`.
+                         Limit: at most 64 entries.
+                origin:
+                    type: string
+                    description: |-
+                        For a copy, the region that shares the certificate.
+                         Output only.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
@@ -16090,7 +16225,7 @@ components:
             description: |-
                 A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
                  refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
-                 Certificates are never replicated to other regions.
+                 A certificate stays in its region unless it names other `regions`.
         Target:
             type: object
             properties:
@@ -16419,6 +16554,14 @@ components:
                     items:
                         $ref: '#/components/schemas/RoleGrant'
                     description: The roles that bindings grant to the token.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: The regions with which the token is shared.
+                origin:
+                    type: string
+                    description: The region that created the token, if that is another region. `name` is then `NAME@ORIGIN`.
             description: Token describes a token without its secret.
         Tracing:
             type: object

@@ -24,7 +24,10 @@ func (f federationService) LinkTenant(ctx context.Context, req *pb.LinkTenantReq
 	if err != nil || link == nil {
 		return resp, err
 	}
-	if err := fed.LinkTenant(ctx, link.RegionID, link.Remote, link.Tenant, f.api.core.Writes.Of(ctx, c.Caller, nil).Writer); err != nil {
+	link.Writer = f.api.core.Writes.Of(ctx, c.Caller, nil).Writer
+	if err := f.api.withLinkAccess(ctx, link, req.GetAccess(), func() error {
+		return fed.LinkTenant(ctx, link.RegionID, link.Remote, link.Tenant, link.Writer)
+	}); err != nil {
 		return nil, err
 	}
 	return &pb.LinkTenantResponse{Warnings: p.GetWarnings()}, nil
@@ -32,6 +35,9 @@ func (f federationService) LinkTenant(ctx context.Context, req *pb.LinkTenantReq
 
 // link resolves the names in a request. It returns nil if askLeader has passed the call on.
 func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader func() (bool, error)) (*record.Link, error) {
+	if err := checkLinkAccess(core.CallFrom(ctx).Caller, req); err != nil {
+		return nil, err
+	}
 	fed := p.api.cfg.Federation
 	region, err := p.regionNamed(ctx, "region", req.GetRegion())
 	if err != nil {

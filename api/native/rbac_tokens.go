@@ -32,6 +32,9 @@ func (r rbacService) CreateToken(ctx context.Context, req *pb.CreateTokenRequest
 	if err := cmp.Or(rbac.CheckTokenName("name", req.GetName()), valid.Text("description", req.GetDescription(), registry.MaxDescription)); err != nil {
 		return nil, err
 	}
+	if err := rbac.CheckRegions("regions", req.GetTenant(), req.GetRegions()); err != nil {
+		return nil, err
+	}
 	ttl := req.GetTtl().AsDuration()
 	if req.GetTtl() != nil && (ttl < time.Second || ttl > maxTokenTTL) {
 		return nil, fault.Field("ttl", "is %s, but must be between 1s and %s", ttl, maxTokenTTL).WithHint("omit it for a token that does not expire")
@@ -40,7 +43,7 @@ func (r rbacService) CreateToken(ctx context.Context, req *pb.CreateTokenRequest
 	if err := c.Decide(onToken(access.VerbCreate, req.GetTenant(), req.GetName())); err != nil {
 		return nil, err
 	}
-	spec := core.TokenSpec{Tenant: req.GetTenant(), Name: req.GetName(), TTL: ttl, Description: req.GetDescription()}
+	spec := core.TokenSpec{Tenant: req.GetTenant(), Name: req.GetName(), TTL: ttl, Description: req.GetDescription(), Regions: req.GetRegions()}
 	return r.api.core.Grants.Issue(ctx, c, spec, req.GetOptions())
 }
 
@@ -72,11 +75,13 @@ func (r rbacService) ListTokens(ctx context.Context, req *pb.ListTokensRequest) 
 	if err != nil {
 		return nil, err
 	}
-	all := v.Policy().Tokens(tenant)
+	all := v.Policy().UsableTokens(tenant)
 	if req.GetLogins() {
 		all = v.Policy().Logins("")
 	} else if req.GetAllowedOnly() {
-		all = where(all, func(t *rbac.Token) bool { return core.CallFrom(ctx).Principal.Allows(request.ForName(t.GetName())) })
+		all = where(all, func(t *rbac.Token) bool {
+			return core.CallFrom(ctx).Principal.Allows(request.ForName(v.Policy().NameOf(t)))
+		})
 	}
 	header.Revision = v.At().Of(record.ShardSystem)
 	tokens, next := collect(p, header.GetRevision(), all, (*rbac.Token).SortKey, v.Policy().Describe)
@@ -120,6 +125,17 @@ func tokensCalled(p *rbac.Policy, r access.Request) ([]*rbac.Token, access.Reque
 		return []*rbac.Token{t}, r
 	}
 	t, isAccessor := p.Token(r.Name)
+	if !isAccessor {
+		imported := p.ImportedTokens(tenant, r.Name)
+		if len(imported) > 0 {
+			if len(imported) > 1 { // only an origin that copies an accessor causes this
+				r.Name, r.Match = "", access.MatchPrefix
+			} else {
+				r.Name = p.NameOf(imported[0])
+			}
+			return imported, r
+		}
+	}
 	switch {
 	case isAccessor && (tenant == rbac.RegionID || t.GetTenantId() == tenant):
 		r.Name = cmp.Or(t.GetName(), t.GetLogin().GetName())
@@ -131,4 +147,61 @@ func tokensCalled(p *rbac.Policy, r access.Request) ([]*rbac.Token, access.Reque
 		return slices.Collect(p.Logins(r.Name)), r
 	}
 	return nil, r
+}
+
+func (r rbacService) ListSharedAccess(ctx context.Context, req *pb.ListSharedAccessRequest) (*pb.ListSharedAccessResponse, error) {
+	request := onToken(access.VerbList, req.GetTenant(), "")
+	if err := core.CallFrom(ctx).Decide(request); err != nil {
+		return nil, err
+	}
+	if err := r.api.core.Reads.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	v := r.api.cfg.Views.View()
+	tenant, err := v.PolicyTenant("tenant", request.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.ListSharedAccessResponse{Origins: v.Policy().SharedAccess(tenant)}, nil
+}
+
+// checkLinkAccess validates the access setting of a tenant link. Accepting grants the ceiling to
+// another region, so the caller must have all of it.
+func checkLinkAccess(c *core.Caller, req *pb.LinkTenantRequest) error {
+	if req.GetAccess() != nil && req.GetRemove() {
+		return fault.Field("access", "is not valid with remove").WithHint("removing a link also ends the access that it accepts")
+	}
+	return rbac.CheckLinkAccess(&c.Principal, req.GetTenant(), req.GetAccess())
+}
+
+// withLinkAccess runs change, which writes a tenant link, and keeps the access setting in step. A new
+// link never inherits the setting of an earlier one.
+func (api *API) withLinkAccess(ctx context.Context, link *record.Link, wanted *pb.LinkAccess, change func() error) error {
+	if err := api.core.Reads.CatchUp(ctx); err != nil {
+		return err
+	}
+	write := func(op record.Op) error {
+		_, err := api.core.Writes.Write(ctx, func(*registry.View) (record.Op, error) { return op, nil })
+		return err
+	}
+	linked := false
+	if link.Tenant != 0 {
+		var err error
+		if _, linked, err = api.cfg.Federation.Linked(link.RegionID, link.Tenant); err != nil {
+			return err
+		}
+	}
+	if op, found := api.cfg.Views.View().Policy().ForgetLinkOp(link); found && !linked {
+		if err := write(op); err != nil {
+			return err
+		}
+	}
+	if err := change(); err != nil || wanted == nil {
+		return err
+	}
+	err := write(rbac.LinkAccessOp(link, wanted))
+	if e, ok := fault.As(err); ok {
+		return fault.Wrap(e.Kind, err, "the tenant is linked, but writing its access setting failed: %s", e.Message).WithHint("%s", e.Hint)
+	}
+	return err
 }

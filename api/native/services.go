@@ -131,6 +131,7 @@ var services = []struct {
 			rpc.Row("CreateToken", access.VerbCreate, record.KindToken, core.ClassWrite, rpc.Small, slog.LevelInfo),
 			rpc.Row("ListTokens", access.VerbList, record.KindToken, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("RevokeToken", access.VerbDelete, record.KindToken, core.ClassWrite, rpc.Small, slog.LevelInfo),
+			rpc.Row("ListSharedAccess", access.VerbList, record.KindToken, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("WhoAmI", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Small, slog.LevelDebug),
 			rpc.Row("CheckAccess", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Medium, slog.LevelDebug),
 			rpc.Row("BatchCheckAccess", access.VerbGet, access.KindSelf, core.ClassRead, rpc.Medium, slog.LevelDebug),

@@ -136,6 +136,7 @@ var samples = []sample{
 	{"DocumentService/FormatResources", `{"resources":[{"route":{"name":"web"}}]}`, ""},
 
 	{"RBACService/CreateToken", `{` + inTenant + `,"name":"new"}`, "create token new"},
+	{"RBACService/ListSharedAccess", `{` + inTenant + `}`, "list token"},
 	{"RBACService/ListTokens", `{` + inTenant + `}`, "list token"},
 	{"RBACService/RevokeToken", `{` + inTenant + `,"name":"new"}`, "delete token new"},
 	{"RBACService/WhoAmI", `{}`, ""},

@@ -163,7 +163,7 @@ func (s *service) Logout(ctx context.Context, _ *pb.LogoutRequest) (*pb.LogoutRe
 			WithHint("revoke a named token with `supercluster token revoke`; a JWT or a certificate is valid until it expires")
 	}
 	_, err := s.core.Grants.Revoke(ctx, caller, nil, func(v *registry.View) ([]*rbac.Token, error) {
-		if t, ok := v.Policy().Token(accessor); ok {
+		if t, ok := v.Policy().TokenOf(caller.Principal.Identity, accessor); ok {
 			return []*rbac.Token{t}, nil
 		}
 		return nil, nil

@@ -150,7 +150,7 @@ func (s *Stream) checkCredential(now *observation) (reason, error) {
 	if s.credential.Accessor == "" {
 		return "", nil
 	}
-	token, exists := now.policy.Token(s.credential.Accessor)
+	token, exists := now.policy.TokenOf(s.call.Caller.Principal.Identity, s.credential.Accessor)
 	if !exists {
 		return revoked, fault.New(fault.Unauthenticated, "the token of %q was revoked", name).WithHint(hint)
 	}

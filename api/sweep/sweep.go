@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"supercluster/api/core"
@@ -98,7 +99,7 @@ func collect(v *registry.View, txn *record.Txn, now time.Time) (count int) {
 		}
 	}
 	// The IDs of tenants and namespaces are never reused, so these deletions need no comparison.
-	for _, key := range append(policy.Orphans(), etcdauth.Orphans(v)...) {
+	for _, key := range slices.Concat(policy.Orphans(), etcdauth.Orphans(v), policy.ObsoleteSettings(now.Add(-keepTokens))) {
 		if len(txn.Then) >= batchOps {
 			break
 		}

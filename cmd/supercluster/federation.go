@@ -52,7 +52,7 @@ func (p *process) makeFederation() (err error) {
 		},
 		ProbeAddresses: p.probeAddresses, Probe: p.askProbe(),
 		View: p.live.View, Forward: p.answerForward, SendOnce: !c.Federation.Copies,
-		Problems: func() []*pb.FederationProblem { return p.secret.Replicas.Problems() },
+		Problems: func() []*pb.FederationProblem { return append(p.secret.Replicas.Problems(), p.sharing.Problems()...) },
 		CopyOutdated: func(home [16]byte, tenant uint32, m *pb.Secret) bool {
 			return replica.Outdated(p.live.View(), home, tenant, m)
 		},

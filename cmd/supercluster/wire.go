@@ -25,6 +25,7 @@ import (
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/sharedaccess"
 	"supercluster/internal/telemetry"
 	"supercluster/internal/tlsfiles"
 	"supercluster/limits"
@@ -77,8 +78,9 @@ type process struct {
 	start
 	telemetry *telemetry.Telemetry
 	listeners listeners
-	tlsFiles  *tlsfiles.Identity // nil without TLS
-	identity  *ca.Identity       // nil without one
+	tlsFiles  *tlsfiles.Identity   // nil without TLS
+	sharing   *sharedaccess.Sender // nil without federation
+	identity  *ca.Identity         // nil without one
 	keys      keySource
 	secrets   *envelope.Key // encrypts certificates and webhook secrets
 	// Of the exchange with other regions; nil without an identity.
@@ -165,6 +167,7 @@ func (p *process) parts() []lifecycle.Part {
 		parts = append(parts,
 			lifecycle.Part{Name: "certificates", Run: p.issuer.Run},
 			lifecycle.Part{Name: "federation", Run: p.federation.Run},
+			lifecycle.Part{Name: "shared access", Run: p.sharing.Run},
 			lifecycle.Part{Name: "secret replication", Run: p.secret.Replicas.Run})
 	}
 	return parts

@@ -86,6 +86,13 @@ const (
 
 	// KindDropped is a copy of another region's record that its home has lost; see Dropped.
 	KindDropped Kind = 48
+
+	// KindAccessReplica carries a token, a role or a binding to other regions; see rbac.Item.
+	KindAccessReplica Kind = 51
+	// KindReplicaDigest records what this region last wrote to an access or certificate replica.
+	KindReplicaDigest Kind = 52
+	// KindCertificateReplica carries a certificate to other regions, encrypted for them.
+	KindCertificateReplica Kind = 53
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -173,6 +180,10 @@ var kinds = [...]KindRow{
 	KindSecret:        {"secret", "secrets", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
 	KindSecretValue:   {"secret-value", "secret-values", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 	KindSecretReplica: {"secret-replica", "secret-replicas", ScopeRegion, ClassConfig, 0, LevelHardened, Neutral},
+
+	KindAccessReplica:      {"access-replica", "access-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
+	KindReplicaDigest:      {"replica-digest", "replica-digests", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
+	KindCertificateReplica: {"certificate-replica", "certificate-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
 
 	KindIntention: {"intention", "intentions", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
 	KindMesh:      {"mesh", "meshes", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},

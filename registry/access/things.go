@@ -89,6 +89,7 @@ var ungrantable = []Thing{
 	KindEvents, KindSelf, record.KindNode, record.KindInvitation, record.KindSetting, record.KindMember, record.KindAuditHead,
 	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindRollout, record.KindSuperseded, record.KindDropped,
 	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica, record.KindSession,
+	record.KindAccessReplica, record.KindReplicaDigest, record.KindCertificateReplica,
 }
 
 var grantable = slices.DeleteFunc(Things(), func(t Thing) bool { return slices.Contains(ungrantable, t) })

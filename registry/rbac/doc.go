@@ -10,6 +10,8 @@
 //	I2 records belong to the numeric ID of a tenant, which is never reused, so a new tenant does not
 //	   inherit the records of a deleted tenant with the same name
 //	I3 no caller can grant a permission that it does not have
+//	I4 a record of another region applies only to the tokens of that region, in the linked tenant, and
+//	   within the ceiling of the link
 //
 // All functions are pure: the time and random bytes are arguments. A published Policy is immutable
 // and safe for concurrent use.

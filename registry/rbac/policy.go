@@ -42,6 +42,12 @@ type rules struct {
 	bySubject *tree.Map[string, *binding]
 	// usage is by tenant ID.
 	usage *tree.Map[uint32, usage]
+	// regions lists this region and its peers.
+	regions []Region
+	// shared holds each record of another region under all of its keys.
+	shared *tree.Map[string, *sharedRecord]
+	// links is indexed by the names of the settings.
+	links *tree.Map[string, *link]
 }
 
 // usage is what the bindings of a tenant count toward its limits.
@@ -65,6 +71,8 @@ type role struct {
 	combinations int
 	// regional holds the source of rules if any of them is limited to regions.
 	regional []*pb.RoleRule
+	// sharedWith has the IDs in Role.Regions.
+	sharedWith []string
 }
 
 type binding struct {
@@ -91,7 +99,7 @@ func Empty(region string) *Policy {
 		rules: &rules{
 			tenantNames: &tree.Map[uint32, string]{}, tenantIDs: &tree.Map[string, uint32]{},
 			roles: &tree.Map[string, *role]{}, bindings: &tree.Map[string, *binding]{}, bySubject: &tree.Map[string, *binding]{},
-			usage: &tree.Map[uint32, usage]{},
+			usage: &tree.Map[uint32, usage]{}, shared: &tree.Map[string, *sharedRecord]{}, links: &tree.Map[string, *link]{},
 		},
 		tokens: &tree.Map[string, *Token]{}, named: &tree.Map[string, *Token]{}, logins: &tree.Map[string, *Token]{},
 		settings: &tree.Map[string, Setting]{},
@@ -108,7 +116,10 @@ func (p *Policy) Fork() *Policy {
 
 func (p *Policy) ownRules() *rules {
 	if r := p.rules; !p.ownsRules {
-		p.rules = &rules{tree.Fork(r.tenantNames), tree.Fork(r.tenantIDs), tree.Fork(r.roles), tree.Fork(r.bindings), tree.Fork(r.bySubject), tree.Fork(r.usage)}
+		p.rules = &rules{
+			tree.Fork(r.tenantNames), tree.Fork(r.tenantIDs), tree.Fork(r.roles), tree.Fork(r.bindings), tree.Fork(r.bySubject), tree.Fork(r.usage),
+			r.regions, tree.Fork(r.shared), tree.Fork(r.links),
+		}
 		p.ownsRules = true
 	}
 	return p.rules
@@ -130,6 +141,7 @@ func Holds(k record.Key) bool {
 // SetRegionNames sets the names of this region, and compiles the roles that depend on them again.
 func (p *Policy) SetRegionNames(names []string) {
 	p.regionNames = names
+	p.ownRules() // shared roles are compiled on demand
 	for _, name := range tree.Of(p.rules.roles).Keys() {
 		if old, _ := tree.Of(p.rules.roles).Get(name); old.regional != nil {
 			next := *old
@@ -179,6 +191,7 @@ func (p *Policy) Put(r *record.Record) bool {
 	p.Remove(r.Key)
 	if r.Key.Kind == record.KindSetting {
 		tree.Of(p.settings).Set(r.Key.Name, Setting{r.Key.Name, slices.Clone(r.Value), r.ModifyRevision})
+		p.putLink(r)
 		return true
 	}
 	if r.Key.Kind == record.KindToken {
@@ -188,7 +201,7 @@ func (p *Policy) Put(r *record.Record) bool {
 	if r.Key.Kind == record.KindRole {
 		m := &pb.Role{}
 		if ok = ok && proto.Unmarshal(r.Value, m) == nil; ok {
-			compiled := &role{r.Key, r.ModifyRevision, access.CompileRulesIn(m.GetRules(), p.regionNames), combinations(m), nil}
+			compiled := &role{r.Key, r.ModifyRevision, access.CompileRulesIn(m.GetRules(), p.regionNames), combinations(m), nil, m.GetRegions()}
 			if slices.ContainsFunc(m.GetRules(), func(rule *pb.RoleRule) bool { return len(rule.GetRegions()) > 0 }) {
 				compiled.regional = m.GetRules()
 			}
@@ -217,6 +230,9 @@ func (p *Policy) Remove(k record.Key) {
 	switch {
 	case k.Kind == record.KindSetting:
 		tree.Of(p.settings).Delete(k.Name)
+		if strings.HasPrefix(k.Name, SharingPrefix) { // a revocation changes the rights of forwarded calls too
+			tree.Of(p.ownRules().links).Delete(k.Name)
+		}
 	case k.Kind == record.KindToken:
 		p.removeToken(strings.TrimPrefix(k.Name, tokenRecords))
 	case k.Kind == record.KindRole:

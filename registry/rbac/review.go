@@ -34,7 +34,7 @@ func (p *Policy) Review(writer *access.Principal, txn *record.Txn, now time.Time
 	}
 	for _, op := range txn.Then {
 		if Holds(op.Key) {
-			if err := after.checkEscalation(writer, txn, op.Key); err != nil {
+			if err := cmp.Or(p.checkSharer(writer, &op), after.checkEscalation(writer, txn, op.Key)); err != nil {
 				return err
 			}
 		}

@@ -72,7 +72,7 @@ func (p *Policy) Sources(id *pb.Identity) []access.Source {
 	for _, b := range slices.Compact(bindings) {
 		sources = append(sources, p.sourcesOf(b)...)
 	}
-	return sources
+	return append(sources, p.sharedSources(id)...)
 }
 
 func (p *Policy) sourcesOf(b *binding) []access.Source {

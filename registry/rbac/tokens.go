@@ -2,6 +2,7 @@ package rbac
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"crypto/subtle"
 	"iter"
 	"slices"
@@ -32,6 +33,8 @@ type Token struct {
 	*pb.StoredToken
 	Accessor string
 	Revision uint64
+	// imported is set for a token of another region.
+	imported bool
 }
 
 // Expired reports whether the token has expired at a time.
@@ -47,6 +50,9 @@ func (t *Token) SortKey() string {
 	if t.IsLogin() {
 		return t.GetLogin().GetName() + "\x00" + t.Accessor
 	}
+	if t.imported {
+		return scoped(t.GetTenantId(), t.GetName()+"@"+t.GetShared().GetOrigin())
+	}
 	return scoped(t.GetTenantId(), t.GetName())
 }
 
@@ -58,9 +64,12 @@ func (p *Policy) indexOf(t *Token) *tree.Map[string, *Token] {
 }
 
 func (p *Policy) putToken(r *record.Record) bool {
-	t := &Token{&pb.StoredToken{}, strings.TrimPrefix(r.Key.Name, tokenRecords), r.ModifyRevision}
+	t := &Token{&pb.StoredToken{}, strings.TrimPrefix(r.Key.Name, tokenRecords), r.ModifyRevision, false}
 	if proto.Unmarshal(r.Value, t.StoredToken) != nil {
 		return false
+	}
+	if t.GetShared() != nil {
+		p.ownRules() // the rights of forwarded calls depend on it
 	}
 	tree.Of(p.tokens).Set(t.Accessor, t)
 	tree.Of(p.indexOf(t)).Set(t.SortKey(), t)
@@ -73,6 +82,9 @@ func (p *Policy) removeToken(accessor string) {
 		return
 	}
 	p.removals++
+	if t.GetShared() != nil {
+		p.ownRules()
+	}
 	// The same transaction may have given the name to a new token.
 	if current, _ := tree.Of(p.indexOf(t)).Get(t.SortKey()); current == t {
 		tree.Of(p.indexOf(t)).Delete(t.SortKey())
@@ -107,27 +119,48 @@ func (p *Policy) Identity(t *Token) *pb.Identity {
 		return t.GetLogin()
 	}
 	if tenant, ok := p.TenantName(t.GetTenantId()); ok {
-		return TokenIdentity(tenant, t.GetName())
+		id := TokenIdentity(tenant, p.NameOf(t))
+		if id.Shared = t.GetShared(); t.imported {
+			id.Subjects = nil // no binding of this region selects it
+		}
+		return id
 	}
 	return nil
 }
 
-// Lookup returns the record of a token, which may have expired. It returns nil if this region did
-// not issue the token, or if it was revoked.
+// Lookup returns the record of a token, which may have expired. It returns nil if this region
+// neither issued nor accepts the token, or if it was revoked.
 func (p *Policy) Lookup(token string) *Token {
-	t, ok := tree.Of(p.tokens).Get(Accessor(token))
-	if hash := Hash(token); !ok || subtle.ConstantTimeCompare(hash[:], t.GetHash()) != 1 {
-		return nil
+	if t, ok := tree.Of(p.tokens).Get(Accessor(token)); ok && t.matches(token) {
+		return t
 	}
-	return t
+	return p.findImported(Accessor(token), func(t *Token) bool { return t.matches(token) })
+}
+
+func (t *Token) matches(token string) bool {
+	hash := storedHash(token, t.GetShared())
+	return subtle.ConstantTimeCompare(hash[:], t.GetHash()) == 1
+}
+
+// storedHash returns the hash in the record of a token. That of a shared token depends on its origin,
+// so a region that sees the record cannot offer the token as its own.
+func storedHash(token string, shared *pb.SharedToken) [sha256.Size]byte {
+	hash := Hash(token)
+	if shared == nil {
+		return hash
+	}
+	return sha256.Sum256(append([]byte(shared.GetOrigin()), hash[:]...))
 }
 
 // Describe returns a token as the API shows it.
 func (p *Policy) Describe(t *Token) *pb.Token {
 	tenant, _ := p.TenantName(t.GetTenantId())
 	out := &pb.Token{
-		Tenant: tenant, Name: cmp.Or(t.GetName(), t.GetLogin().GetName()), Accessor: t.Accessor, Description: t.GetDescription(),
-		Created: t.GetCreated(), Expires: t.GetExpires(), Creator: t.GetCreator(), Login: t.IsLogin(),
+		Tenant: tenant, Name: p.NameOf(t), Accessor: t.Accessor, Description: t.GetDescription(),
+		Created: t.GetCreated(), Expires: t.GetExpires(), Creator: t.GetCreator(), Login: t.IsLogin(), Regions: p.RegionNames(t.GetRegions()),
+	}
+	if t.imported {
+		out.Origin = p.regionName(t.GetShared().GetOrigin())
 	}
 	for _, s := range p.Sources(p.Identity(t)) {
 		out.Roles = append(out.Roles, GrantOf(&s))
@@ -142,7 +175,11 @@ func NewTxn() *record.Txn {
 
 // AddToken adds the creation of a token to a transaction. It sets the hash in stored.
 func (p *Policy) AddToken(txn *record.Txn, token string, stored *pb.StoredToken) error {
-	hash := Hash(token)
+	if len(stored.GetRegions()) > 0 {
+		stored.Shared = &pb.SharedToken{Origin: p.regionAt(record.ScopeRegion).ID, Accessor: Accessor(token)}
+		txn.Needs = record.LevelRecovery
+	}
+	hash := storedHash(token, stored.GetShared())
 	stored.Hash = hash[:]
 	value, err := proto.Marshal(stored)
 	if err != nil {
@@ -190,8 +227,12 @@ func (p *Policy) reserveName(txn *record.Txn, stored *pb.StoredToken) error {
 }
 
 // RemoveToken adds the deletion of a token to a transaction: at most two operations and one
-// comparison.
+// comparison. A token of another region is revoked in this region only.
 func RemoveToken(txn *record.Txn, t *Token) {
+	if t.imported {
+		putSetting(txn, t.revocation(), &pb.StoredSharingSetting{Expires: t.GetExpires()})
+		return
+	}
 	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: tokenKey(t.Accessor)})
 	if !t.IsLogin() {
 		key := nameKey(t.GetTenantId(), t.GetName())

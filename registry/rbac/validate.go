@@ -48,7 +48,7 @@ func CheckTenant(field, tenant string) error {
 // CheckRole validates a role on its own.
 func CheckRole(r *pb.Role) error {
 	if err := cmp.Or(
-		CheckTenant("role.tenant", r.GetTenant()), valid.Label("role.name", r.GetName()),
+		CheckTenant("role.tenant", r.GetTenant()), valid.Label("role.name", r.GetName()), CheckRegions("role.regions", r.GetTenant(), r.GetRegions()),
 		valid.Text("role.description", r.GetDescription(), maxDescription), length("role.rules", len(r.GetRules()), 1, maxRules),
 	); err != nil {
 		return err
@@ -211,6 +211,7 @@ func CheckBinding(b *pb.Binding) error {
 		each("binding.roles", b.GetRoles(), leastRoles, maxBoundRoles, valid.Label),
 		each("binding.services", b.GetServices(), 0, maxBoundRoles, valid.Label),
 		each("binding.subjects", b.GetSubjects(), 1, maxSubjects, CheckSubject),
+		checkSharedBinding(b),
 	)
 }
 
@@ -313,7 +314,7 @@ func (p *Policy) CheckRoles(tenant uint32, b *pb.Binding) error {
 			return err
 		}
 	}
-	return nil
+	return p.checkSharedRoles(tenant, b)
 }
 
 // CheckUnused rejects the deletion of a role that a binding refers to.

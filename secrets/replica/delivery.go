@@ -38,7 +38,7 @@ func (r *Runner) inspect(ref registry.Ref) (*sending, error) {
 	}
 	s := &sending{Runner: r, view: r.cfg.Views.View()}
 	tenant, namespace, _ := s.view.NamespaceIDs(ref.Tenant, ref.Namespace)
-	s.id = secretID{tenant, namespace, ref.Name}
+	s.id = secretID{tenant, namespace, ref.Name, false}
 	if s.ref, s.secret, _ = find(s.view, s.id); s.secret == nil {
 		return nil, nil
 	}

@@ -6,6 +6,9 @@
 // Each has a data key of its own, which HPKE encrypts for each named region. The leader of a named
 // region stores them as a read-only secret of its own, the copy.
 //
+// A certificate travels in the same way, as one record of the kind certificate-replica. Its copy
+// requires a tenant link that accepts shared access.
+//
 // Invariants:
 //
 //	I1 a record opens only in a named region, and only for its home, tenant, namespace, name and version

@@ -16,6 +16,8 @@ const (
 	reasonDetached  = "detached"
 	reasonUnstored  = "unstored"
 	reasonRestored  = "restored"
+	// reasonCertificate covers all problems of certificates.
+	reasonCertificate = "certificate"
 )
 
 var (
@@ -57,7 +59,7 @@ func (r *Runner) Problems() (all []*pb.FederationProblem) {
 			})
 		}
 	}
-	return all
+	return append(all, t.certificateProblems()...)
 }
 
 // listCommand returns the command that names the secrets with a problem in the first namespace that

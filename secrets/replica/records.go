@@ -21,12 +21,14 @@ const actor = "replication"
 type secretID struct {
 	tenant, namespace uint32
 	name              string
+	// certificate is set if the name is that of a certificate.
+	certificate bool
 }
 
 // idOf returns the secret that a record of the kind secret or secret-replica belongs to.
 func idOf(k record.Key) secretID {
 	name, _, _ := strings.Cut(k.Name, "\x00")
-	return secretID{k.Tenant, k.Namespace, name}
+	return secretID{k.Tenant, k.Namespace, name, k.Kind == record.KindCertificate || k.Kind == record.KindCertificateReplica}
 }
 
 func (id secretID) key() record.Key {

@@ -16,6 +16,7 @@ import (
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/secrets/envelope"
 	"supercluster/secrets/store"
 )
 
@@ -36,6 +37,8 @@ type Config struct {
 	Region Region
 	Views  store.Views
 	Store  *store.Store
+	// CertificateKey encrypts the private keys of certificates in this region.
+	CertificateKey *envelope.Key
 	// RegionKey returns a key that belongs to the region and never changes.
 	RegionKey func(ctx context.Context, name string) ([]byte, error)
 	// Publish stores the public key in the document of this region.

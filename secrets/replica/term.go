@@ -18,6 +18,7 @@ import (
 	"supercluster/internal/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/registry/rbac"
 )
 
 const (
@@ -29,6 +30,8 @@ const (
 	firstPause = 100 * time.Millisecond
 	maxPause   = 10 * time.Second
 )
+
+var followedKinds = []record.Kind{record.KindSecret, record.KindSecretReplica, record.KindCertificate, record.KindCertificateReplica}
 
 // outcome is the state of a secret after it has been reconciled.
 type outcome struct {
@@ -78,7 +81,7 @@ func (t *term) run(ctx context.Context) error {
 	from, err := t.cfg.Region.Load(ctx, func(rec record.Record) error {
 		t.mark(rec.Key)
 		return nil
-	}, record.KindSecret, record.KindSecretReplica)
+	}, followedKinds...)
 	if err != nil {
 		return err
 	}
@@ -112,7 +115,7 @@ func (t *term) watchRejections(ctx context.Context) error {
 
 func (t *term) mark(k record.Key) {
 	id := idOf(k)
-	t.dirty[id] = t.dirty[id] || k.Kind == record.KindSecretReplica
+	t.dirty[id] = t.dirty[id] || k.Kind != record.KindSecret
 }
 
 // note marks the secrets that commits affect.
@@ -122,7 +125,7 @@ func (t *term) note(commits []record.Commit, at record.Positions) error {
 	all := false
 	for i := range commits {
 		for j := range commits[i].Events {
-			if k := commits[i].Events[j].Record.Key; k.Kind == record.KindSecret || k.Kind == record.KindSecretReplica {
+			if k := commits[i].Events[j].Record.Key; slices.Contains(followedKinds, k.Kind) {
 				t.mark(k)
 			} else if k.Shard == record.ShardSystem && affectsAll(k) {
 				all = true
@@ -147,7 +150,7 @@ func (t *term) note(commits []record.Commit, at record.Positions) error {
 func affectsAll(k record.Key) bool {
 	if k.Kind == record.KindSetting {
 		group, _, _ := strings.Cut(k.Name, "/")
-		return slices.Contains([]string{"link", "channel", "fence", "healing"}, group)
+		return slices.Contains([]string{"link", "channel", "fence", "healing"}, group) || strings.HasPrefix(k.Name, rbac.SharingPrefix)
 	}
 	return k.Kind == record.KindRegion || k.Kind == record.KindPlacement
 }
@@ -248,7 +251,10 @@ func (t *term) step(ctx context.Context, id secretID) {
 	ref, _, ok := find(t.cfg.Views.View(), id)
 	var in, out outcome
 	var inErr, outErr error
-	if ok {
+	if ok && id.certificate {
+		ref.Kind = record.KindCertificate
+		out, outErr = t.certificate(limited, id, ref)
+	} else if ok {
 		out, outErr = t.send(limited, id)
 		in, inErr = t.receive(limited, id)
 	}
@@ -277,11 +283,11 @@ func (t *term) step(ctx context.Context, id secretID) {
 }
 
 func (t *term) log(ctx context.Context, ref registry.Ref, p problem, err error) {
-	level, args := slog.LevelWarn, []any{"tenant", ref.Tenant, "namespace", ref.Namespace, "secret", ref.Name, "problem", p.text}
+	level, args := slog.LevelWarn, []any{"tenant", ref.Tenant, "namespace", ref.Namespace, ref.Kind.Name(), ref.Name, "problem", p.text}
 	if err != nil {
 		args = append(args, "error", err)
 	} else if strings.HasSuffix(p.text, noKey) { // expected for the first secret that a region gets
 		level = slog.LevelInfo
 	}
-	t.cfg.Log.Log(ctx, level, "a secret is not replicated", args...)
+	t.cfg.Log.Log(ctx, level, "a "+ref.Kind.Name()+" is not replicated", args...)
 }

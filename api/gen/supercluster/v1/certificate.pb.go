@@ -27,7 +27,7 @@ const (
 
 // A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
 // refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
-// Certificates are never replicated to other regions.
+// A certificate stays in its region unless it names other `regions`.
 type TLSCertificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the resource belongs to.
@@ -60,6 +60,13 @@ type TLSCertificate struct {
 	// The encrypted private key as the region stores it. It is removed from every response.
 	// Output only.
 	Sealed *SealedKey `protobuf:"bytes,9,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	// The peer regions that receive a copy, by name or ID. The key is encrypted for these regions
+	// only. An update that adds a region must include `key`.
+	// Limit: at most 64 entries.
+	Regions []string `protobuf:"bytes,10,rep,name=regions,proto3" json:"regions,omitempty"`
+	// For a copy, the region that shares the certificate.
+	// Output only.
+	Origin string `protobuf:"bytes,11,opt,name=origin,proto3" json:"origin,omitempty"`
 	// The revisions of the resource.
 	// Output only.
 	Meta *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -156,6 +163,20 @@ func (x *TLSCertificate) GetSealed() *SealedKey {
 	return nil
 }
 
+func (x *TLSCertificate) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *TLSCertificate) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
 func (x *TLSCertificate) GetMeta() *Meta {
 	if x != nil {
 		return x.Meta
@@ -238,7 +259,7 @@ var File_supercluster_v1_certificate_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_certificate_proto_rawDesc = "" +
 	"\n" +
-	"!supercluster/v1/certificate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xb2\x03\n" +
+	"!supercluster/v1/certificate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xe4\x03\n" +
 	"\x0eTLSCertificate\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -247,7 +268,10 @@ const file_supercluster_v1_certificate_proto_rawDesc = "" +
 	"\x03key\x18\x06 \x01(\tB\t\xbaH\x06r\x04(\x80\x80\x01R\x03key\x12\x14\n" +
 	"\x05names\x18\a \x03(\tR\x05names\x124\n" +
 	"\aexpires\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x122\n" +
-	"\x06sealed\x18\t \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\x12)\n" +
+	"\x06sealed\x18\t \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\x12\x18\n" +
+	"\aregions\x18\n" +
+	" \x03(\tR\aregions\x12\x16\n" +
+	"\x06origin\x18\v \x01(\tR\x06origin\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"L\n" +
 	"\tSealedKey\x12\x10\n" +

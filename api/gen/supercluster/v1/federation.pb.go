@@ -3362,8 +3362,11 @@ type LinkTenantRequest struct {
 	Region string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	// The UID of the tenant in the other region, in hexadecimal, or its name as last reported by that
 	// region. Empty if `remove` is set.
-	Remote        string `protobuf:"bytes,3,opt,name=remote,proto3" json:"remote,omitempty"`
-	Remove        bool   `protobuf:"varint,4,opt,name=remove,proto3" json:"remove,omitempty"`
+	Remote string `protobuf:"bytes,3,opt,name=remote,proto3" json:"remote,omitempty"`
+	Remove bool   `protobuf:"varint,4,opt,name=remove,proto3" json:"remove,omitempty"`
+	// Whether the tenant accepts the tokens, roles, bindings and certificates that the region shares.
+	// If it is not set, an existing link keeps its setting, and a new one accepts nothing.
+	Access        *LinkAccess `protobuf:"bytes,5,opt,name=access,proto3" json:"access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3424,6 +3427,13 @@ func (x *LinkTenantRequest) GetRemove() bool {
 		return x.Remove
 	}
 	return false
+}
+
+func (x *LinkTenantRequest) GetAccess() *LinkAccess {
+	if x != nil {
+		return x.Access
+	}
+	return nil
 }
 
 type LinkTenantResponse struct {
@@ -4050,7 +4060,9 @@ type ForwardedScope struct {
 	// The tenant. Empty between regions, where it is always the linked tenant.
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The namespace. Empty for the whole tenant.
-	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Between regions: the token of the caller, if it is shared.
+	Token         *SharedToken `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4104,6 +4116,13 @@ func (x *ForwardedScope) GetNamespace() string {
 		return x.Namespace
 	}
 	return ""
+}
+
+func (x *ForwardedScope) GetToken() *SharedToken {
+	if x != nil {
+		return x.Token
+	}
+	return nil
 }
 
 // JoinRequest introduces a region that accepts an invitation.
@@ -4347,7 +4366,7 @@ var File_supercluster_v1_federation_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
-	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\"\x16\n" +
+	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/shared_access.proto\"\x16\n" +
 	"\x14GetFederationRequest\"\x98\x05\n" +
 	"\x15GetFederationResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\x12 \n" +
@@ -4605,12 +4624,13 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x0eUnfenceRequest\"j\n" +
 	"\x0fUnfenceResponse\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x125\n" +
-	"\brecovery\x18\x02 \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"\x85\x01\n" +
+	"\brecovery\x18\x02 \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"\xba\x01\n" +
 	"\x11LinkTenantRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06tenant\x12\x1f\n" +
 	"\x06region\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06region\x12\x16\n" +
 	"\x06remote\x18\x03 \x01(\tR\x06remote\x12\x16\n" +
-	"\x06remove\x18\x04 \x01(\bR\x06remove\"0\n" +
+	"\x06remove\x18\x04 \x01(\bR\x06remove\x123\n" +
+	"\x06access\x18\x05 \x01(\v2\x1b.supercluster.v1.LinkAccessR\x06access\"0\n" +
 	"\x12LinkTenantResponse\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xb8\x01\n" +
 	"\tPlacement\x12\x16\n" +
@@ -4654,11 +4674,12 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	" \x03(\tR\x06groups\x125\n" +
 	"\x05scope\x18\v \x01(\v2\x1f.supercluster.v1.ForwardedScopeR\x05scope\x125\n" +
 	"\bidentity\x18\f \x01(\v2\x19.supercluster.v1.IdentityR\bidentity\x12\x1a\n" +
-	"\baccessor\x18\r \x01(\tR\baccessor\"Z\n" +
+	"\baccessor\x18\r \x01(\tR\baccessor\"\x8e\x01\n" +
 	"\x0eForwardedScope\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\x99\x01\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x122\n" +
+	"\x05token\x18\x04 \x01(\v2\x1c.supercluster.v1.SharedTokenR\x05token\"\x99\x01\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x125\n" +
 	"\x06region\x18\x03 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12!\n" +
@@ -4794,8 +4815,10 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	(*RecoveredIncarnation)(nil),     // 67: supercluster.v1.RecoveredIncarnation
 	(*durationpb.Duration)(nil),      // 68: google.protobuf.Duration
 	(*RegionCost)(nil),               // 69: supercluster.v1.RegionCost
-	(*Meta)(nil),                     // 70: supercluster.v1.Meta
-	(*Identity)(nil),                 // 71: supercluster.v1.Identity
+	(*LinkAccess)(nil),               // 70: supercluster.v1.LinkAccess
+	(*Meta)(nil),                     // 71: supercluster.v1.Meta
+	(*Identity)(nil),                 // 72: supercluster.v1.Identity
+	(*SharedToken)(nil),              // 73: supercluster.v1.SharedToken
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	65, // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
@@ -4859,58 +4882,60 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	69, // 58: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
 	65, // 59: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
 	5,  // 60: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	70, // 61: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
-	50, // 62: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
-	50, // 63: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
-	50, // 64: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	68, // 65: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	58, // 66: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	71, // 67: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	62, // 68: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	62, // 69: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	62, // 70: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	65, // 71: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,  // 72: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15, // 73: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21, // 74: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23, // 75: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25, // 76: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28, // 77: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30, // 78: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33, // 79: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	36, // 80: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	38, // 81: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	40, // 82: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	42, // 83: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	44, // 84: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	46, // 85: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	48, // 86: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	51, // 87: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	53, // 88: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	55, // 89: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,  // 90: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17, // 91: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22, // 92: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24, // 93: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27, // 94: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29, // 95: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32, // 96: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	35, // 97: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	37, // 98: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	39, // 99: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	41, // 100: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	43, // 101: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	45, // 102: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	47, // 103: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	49, // 104: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	52, // 105: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	54, // 106: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	56, // 107: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	90, // [90:108] is the sub-list for method output_type
-	72, // [72:90] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	70, // 61: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
+	71, // 62: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	50, // 63: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
+	50, // 64: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
+	50, // 65: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
+	68, // 66: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	58, // 67: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	72, // 68: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	73, // 69: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
+	62, // 70: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	62, // 71: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	62, // 72: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	65, // 73: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,  // 74: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15, // 75: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21, // 76: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23, // 77: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25, // 78: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28, // 79: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30, // 80: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33, // 81: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	36, // 82: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	38, // 83: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	40, // 84: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	42, // 85: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	44, // 86: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	46, // 87: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	48, // 88: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	51, // 89: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	53, // 90: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	55, // 91: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,  // 92: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17, // 93: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22, // 94: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24, // 95: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27, // 96: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29, // 97: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32, // 98: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	35, // 99: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	37, // 100: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	39, // 101: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	41, // 102: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	43, // 103: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	45, // 104: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	47, // 105: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	49, // 106: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	52, // 107: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	54, // 108: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	56, // 109: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	92, // [92:110] is the sub-list for method output_type
+	74, // [74:92] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -4920,6 +4945,7 @@ func file_supercluster_v1_federation_proto_init() {
 	}
 	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_resource_proto_init()
+	file_supercluster_v1_shared_access_proto_init()
 	file_supercluster_v1_federation_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -27,8 +27,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// A role is a set of permissions on the API. It has no effect until a binding grants it. Roles stay
-// in their region.
+// A role is a set of permissions on the API. It has no effect until a binding grants it. A role stays
+// in its region unless it names other `regions`.
 type Role struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the role belongs to, or `*` for a region-wide role, which belongs to no tenant.
@@ -47,6 +47,10 @@ type Role struct {
 	// Required.
 	// Limit: 1,000 rules, and 50,000 combinations of a verb, a kind and a name.
 	Rules []*RoleRule `protobuf:"bytes,4,rep,name=rules,proto3" json:"rules,omitempty"`
+	// The peer regions with which the role is shared, by name or ID. There, only the shared bindings
+	// of this region can grant it. Not valid in a region-wide role.
+	// Limit: at most 64 entries.
+	Regions []string `protobuf:"bytes,5,rep,name=regions,proto3" json:"regions,omitempty"`
 	// The revisions of the resource.
 	// Output only.
 	Meta          *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -108,6 +112,13 @@ func (x *Role) GetDescription() string {
 func (x *Role) GetRules() []*RoleRule {
 	if x != nil {
 		return x.Rules
+	}
+	return nil
+}
+
+func (x *Role) GetRegions() []string {
+	if x != nil {
+		return x.Regions
 	}
 	return nil
 }
@@ -202,7 +213,7 @@ func (x *RoleRule) GetRegions() []string {
 }
 
 // A binding grants roles to subjects within a tenant. Its writer must have every permission that it
-// grants. Bindings stay in their region.
+// grants. A binding stays in its region unless it names other `regions`.
 type Binding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant in which the roles are granted, or `*` for a region-wide binding, which belongs to no
@@ -233,6 +244,10 @@ type Binding struct {
 	// of these services, run their sidecars and register their instances.
 	// Limit: at most 16 entries.
 	Services []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
+	// The peer regions in which the binding also applies, by name or ID. Its subjects must be tokens,
+	// and its roles must be built in or name the same regions. Not valid in a region-wide binding.
+	// Limit: at most 64 entries.
+	Regions []string `protobuf:"bytes,8,rep,name=regions,proto3" json:"regions,omitempty"`
 	// The revisions of the resource.
 	// Output only.
 	Meta          *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -315,6 +330,13 @@ func (x *Binding) GetSubjects() []*Subject {
 func (x *Binding) GetServices() []string {
 	if x != nil {
 		return x.Services
+	}
+	return nil
+}
+
+func (x *Binding) GetRegions() []string {
+	if x != nil {
+		return x.Regions
 	}
 	return nil
 }
@@ -664,7 +686,11 @@ type Identity struct {
 	// callers, whom any binding can select.
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The subjects that select this caller. A region subject has the region's ID as its name.
-	Subjects      []*Subject `protobuf:"bytes,3,rep,name=subjects,proto3" json:"subjects,omitempty"`
+	Subjects []*Subject `protobuf:"bytes,3,rep,name=subjects,proto3" json:"subjects,omitempty"`
+	// Set if the caller has a token that names other regions.
+	Shared *SharedToken `protobuf:"bytes,4,opt,name=shared,proto3" json:"shared,omitempty"`
+	// The ID of the region that authenticated the shared token and forwarded the call, if any.
+	Forwarder     string `protobuf:"bytes,5,opt,name=forwarder,proto3" json:"forwarder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -720,6 +746,20 @@ func (x *Identity) GetSubjects() []*Subject {
 	return nil
 }
 
+func (x *Identity) GetShared() *SharedToken {
+	if x != nil {
+		return x.Shared
+	}
+	return nil
+}
+
+func (x *Identity) GetForwarder() string {
+	if x != nil {
+		return x.Forwarder
+	}
+	return ""
+}
+
 // StoredToken is the record of a token.
 type StoredToken struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -738,7 +778,11 @@ type StoredToken struct {
 	// The caller that created the token.
 	Creator string `protobuf:"bytes,8,opt,name=creator,proto3" json:"creator,omitempty"`
 	// The ID of the request that created the token. A retry of that request replaces the token.
-	RequestId     string `protobuf:"bytes,9,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,9,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The IDs of the regions with which the token is shared.
+	Regions []string `protobuf:"bytes,10,rep,name=regions,proto3" json:"regions,omitempty"`
+	// Set if the token has regions. `hash` is then the SHA-256 of the origin and the usual hash.
+	Shared        *SharedToken `protobuf:"bytes,11,opt,name=shared,proto3" json:"shared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -836,6 +880,20 @@ func (x *StoredToken) GetRequestId() string {
 	return ""
 }
 
+func (x *StoredToken) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *StoredToken) GetShared() *SharedToken {
+	if x != nil {
+		return x.Shared
+	}
+	return nil
+}
+
 // Token describes a token without its secret.
 type Token struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -854,7 +912,11 @@ type Token struct {
 	// True if the token was issued by a login.
 	Login bool `protobuf:"varint,8,opt,name=login,proto3" json:"login,omitempty"`
 	// The roles that bindings grant to the token.
-	Roles         []*RoleGrant `protobuf:"bytes,9,rep,name=roles,proto3" json:"roles,omitempty"`
+	Roles []*RoleGrant `protobuf:"bytes,9,rep,name=roles,proto3" json:"roles,omitempty"`
+	// The regions with which the token is shared.
+	Regions []string `protobuf:"bytes,10,rep,name=regions,proto3" json:"regions,omitempty"`
+	// The region that created the token, if that is another region. `name` is then `NAME@ORIGIN`.
+	Origin        string `protobuf:"bytes,11,opt,name=origin,proto3" json:"origin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -952,6 +1014,20 @@ func (x *Token) GetRoles() []*RoleGrant {
 	return nil
 }
 
+func (x *Token) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *Token) GetOrigin() string {
+	if x != nil {
+		return x.Origin
+	}
+	return ""
+}
+
 // RoleGrant is a role that a caller has, and the binding that grants it.
 type RoleGrant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1045,8 +1121,12 @@ type CreateTokenRequest struct {
 	// Limit: 1s to 87600h (10 years).
 	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// Limit: at most 1,024 bytes.
-	Description   string        `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
-	Options       *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	Description string        `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
+	Options     *WriteOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
+	// The peer regions in which the token is also valid, by name or ID. Requires an administrator of
+	// the tenant.
+	// Limit: at most 64 entries.
+	Regions       []string `protobuf:"bytes,6,rep,name=regions,proto3" json:"regions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1112,6 +1192,13 @@ func (x *CreateTokenRequest) GetDescription() string {
 func (x *CreateTokenRequest) GetOptions() *WriteOptions {
 	if x != nil {
 		return x.Options
+	}
+	return nil
+}
+
+func (x *CreateTokenRequest) GetRegions() []string {
+	if x != nil {
+		return x.Regions
 	}
 	return nil
 }
@@ -1332,7 +1419,8 @@ type RevokeTokenRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The name or the accessor of a token. With tenant `*`, also the accessor of any token, or the
-	// identity of a login, which revokes all logins of that identity.
+	// identity of a login, which revokes all logins of that identity. A token of another region is named
+	// `NAME@ORIGIN`, and is revoked only in this region.
 	Name          string        `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Options       *WriteOptions `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2001,18 +2089,19 @@ var File_supercluster_v1_rbac_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\n" +
-	"\x1asupercluster/v1/rbac.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1esupercluster/v1/resource.proto\"\xb0\x01\n" +
+	"\x1asupercluster/v1/rbac.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/shared_access.proto\"\xca\x01\n" +
 	"\x04Role\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\x12/\n" +
-	"\x05rules\x18\x04 \x03(\v2\x19.supercluster.v1.RoleRuleR\x05rules\x12)\n" +
+	"\x05rules\x18\x04 \x03(\v2\x19.supercluster.v1.RoleRuleR\x05rules\x12\x18\n" +
+	"\aregions\x18\x05 \x03(\tR\aregions\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"f\n" +
 	"\bRoleRule\x12\x14\n" +
 	"\x05verbs\x18\x01 \x03(\tR\x05verbs\x12\x14\n" +
 	"\x05kinds\x18\x02 \x03(\tR\x05kinds\x12\x14\n" +
 	"\x05names\x18\x03 \x03(\tR\x05names\x12\x18\n" +
-	"\aregions\x18\x04 \x03(\tR\aregions\"\x8a\x02\n" +
+	"\aregions\x18\x04 \x03(\tR\aregions\"\xa4\x02\n" +
 	"\aBinding\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -2022,7 +2111,8 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"namespaces\x12\x14\n" +
 	"\x05roles\x18\x05 \x03(\tR\x05roles\x124\n" +
 	"\bsubjects\x18\x06 \x03(\v2\x18.supercluster.v1.SubjectR\bsubjects\x12\x1a\n" +
-	"\bservices\x18\a \x03(\tR\bservices\x12)\n" +
+	"\bservices\x18\a \x03(\tR\bservices\x12\x18\n" +
+	"\aregions\x18\b \x03(\tR\aregions\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\"\x81\x02\n" +
 	"\aSubject\x12\x16\n" +
 	"\x05token\x18\x01 \x01(\tH\x00R\x05token\x122\n" +
@@ -2043,11 +2133,13 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\rRegionSubject\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
-	"\x06caller\x18\x03 \x01(\tR\x06caller\"l\n" +
+	"\x06caller\x18\x03 \x01(\tR\x06caller\"\xc0\x01\n" +
 	"\bIdentity\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x124\n" +
-	"\bsubjects\x18\x03 \x03(\v2\x18.supercluster.v1.SubjectR\bsubjects\"\xca\x02\n" +
+	"\bsubjects\x18\x03 \x03(\v2\x18.supercluster.v1.SubjectR\bsubjects\x124\n" +
+	"\x06shared\x18\x04 \x01(\v2\x1c.supercluster.v1.SharedTokenR\x06shared\x12\x1c\n" +
+	"\tforwarder\x18\x05 \x01(\tR\tforwarder\"\x9a\x03\n" +
 	"\vStoredToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12\x1b\n" +
 	"\ttenant_id\x18\x02 \x01(\rR\btenantId\x12\x12\n" +
@@ -2058,7 +2150,10 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\aexpires\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x18\n" +
 	"\acreator\x18\b \x01(\tR\acreator\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\t \x01(\tR\trequestId\"\xbf\x02\n" +
+	"request_id\x18\t \x01(\tR\trequestId\x12\x18\n" +
+	"\aregions\x18\n" +
+	" \x03(\tR\aregions\x124\n" +
+	"\x06shared\x18\v \x01(\v2\x1c.supercluster.v1.SharedTokenR\x06shared\"\xf1\x02\n" +
 	"\x05Token\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -2068,7 +2163,10 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x18\n" +
 	"\acreator\x18\a \x01(\tR\acreator\x12\x14\n" +
 	"\x05login\x18\b \x01(\bR\x05login\x120\n" +
-	"\x05roles\x18\t \x03(\v2\x1a.supercluster.v1.RoleGrantR\x05roles\"\x8c\x01\n" +
+	"\x05roles\x18\t \x03(\v2\x1a.supercluster.v1.RoleGrantR\x05roles\x12\x18\n" +
+	"\aregions\x18\n" +
+	" \x03(\tR\aregions\x12\x16\n" +
+	"\x06origin\x18\v \x01(\tR\x06origin\"\x8c\x01\n" +
 	"\tRoleGrant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x18\n" +
 	"\abinding\x18\x02 \x01(\tR\abinding\x12\x16\n" +
@@ -2076,13 +2174,14 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\n" +
 	"namespaces\x18\x04 \x03(\tR\n" +
 	"namespaces\x12\x19\n" +
-	"\bbuilt_in\x18\x05 \x01(\bR\abuiltIn\"\xd1\x01\n" +
+	"\bbuilt_in\x18\x05 \x01(\bR\abuiltIn\"\xeb\x01\n" +
 	"\x12CreateTokenRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12 \n" +
 	"\vdescription\x18\x04 \x01(\tR\vdescription\x127\n" +
-	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\"\x96\x01\n" +
+	"\aoptions\x18\x05 \x01(\v2\x1d.supercluster.v1.WriteOptionsR\aoptions\x12\x18\n" +
+	"\aregions\x18\x06 \x03(\tR\aregions\"\x96\x01\n" +
 	"\x13CreateTokenResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1c.supercluster.v1.WriteHeaderR\x06header\x12,\n" +
 	"\x05token\x18\x02 \x01(\v2\x16.supercluster.v1.TokenR\x05token\x12\x1b\n" +
@@ -2143,7 +2242,7 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\x05check\x18\x01 \x01(\rR\x05check\x12\x1a\n" +
 	"\bprefixes\x18\x02 \x03(\tR\bprefixes\x12\x14\n" +
 	"\x05names\x18\x03 \x03(\tR\x05names\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more2\xd7\x05\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more2\xe0\x06\n" +
 	"\vRBACService\x12s\n" +
 	"\vCreateToken\x12#.supercluster.v1.CreateTokenRequest\x1a$.supercluster.v1.CreateTokenResponse\"\x19\x82\xd3\xe4\x93\x02\x13:\x01*\"\x0e/api/v1/tokens\x12m\n" +
 	"\n" +
@@ -2151,7 +2250,8 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\vRevokeToken\x12#.supercluster.v1.RevokeTokenRequest\x1a$.supercluster.v1.RevokeTokenResponse\" \x82\xd3\xe4\x93\x02\x1a*\x18/api/v1/tokens/{name=**}\x12a\n" +
 	"\x06WhoAmI\x12\x1e.supercluster.v1.WhoAmIRequest\x1a\x1f.supercluster.v1.WhoAmIResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/whoami\x12y\n" +
 	"\vCheckAccess\x12#.supercluster.v1.CheckAccessRequest\x1a$.supercluster.v1.CheckAccessResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/api/v1/access-check\x12\x89\x01\n" +
-	"\x10BatchCheckAccess\x12(.supercluster.v1.BatchCheckAccessRequest\x1a).supercluster.v1.BatchCheckAccessResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/api/v1/access-checksB\xb2\x01\n" +
+	"\x10BatchCheckAccess\x12(.supercluster.v1.BatchCheckAccessRequest\x1a).supercluster.v1.BatchCheckAccessResponse\" \x82\xd3\xe4\x93\x02\x1a:\x01*\"\x15/api/v1/access-checks\x12\x86\x01\n" +
+	"\x10ListSharedAccess\x12(.supercluster.v1.ListSharedAccessRequest\x1a).supercluster.v1.ListSharedAccessResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/shared-accessB\xb2\x01\n" +
 	"\x13com.supercluster.v1B\tRbacProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -2194,12 +2294,15 @@ var file_supercluster_v1_rbac_proto_goTypes = []any{
 	(*BatchCheckAccessResponse)(nil), // 23: supercluster.v1.BatchCheckAccessResponse
 	(*PartialAccess)(nil),            // 24: supercluster.v1.PartialAccess
 	(*Meta)(nil),                     // 25: supercluster.v1.Meta
-	(*timestamppb.Timestamp)(nil),    // 26: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 27: google.protobuf.Duration
-	(*WriteOptions)(nil),             // 28: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),              // 29: supercluster.v1.WriteHeader
-	(*ReadOptions)(nil),              // 30: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),               // 31: supercluster.v1.ReadHeader
+	(*SharedToken)(nil),              // 26: supercluster.v1.SharedToken
+	(*timestamppb.Timestamp)(nil),    // 27: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),      // 28: google.protobuf.Duration
+	(*WriteOptions)(nil),             // 29: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),              // 30: supercluster.v1.WriteHeader
+	(*ReadOptions)(nil),              // 31: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),               // 32: supercluster.v1.ReadHeader
+	(*ListSharedAccessRequest)(nil),  // 33: supercluster.v1.ListSharedAccessRequest
+	(*ListSharedAccessResponse)(nil), // 34: supercluster.v1.ListSharedAccessResponse
 }
 var file_supercluster_v1_rbac_proto_depIdxs = []int32{
 	1,  // 0: supercluster.v1.Role.rules:type_name -> supercluster.v1.RoleRule
@@ -2210,45 +2313,49 @@ var file_supercluster_v1_rbac_proto_depIdxs = []int32{
 	5,  // 5: supercluster.v1.Subject.kubernetes:type_name -> supercluster.v1.KubernetesSubject
 	6,  // 6: supercluster.v1.Subject.region:type_name -> supercluster.v1.RegionSubject
 	3,  // 7: supercluster.v1.Identity.subjects:type_name -> supercluster.v1.Subject
-	7,  // 8: supercluster.v1.StoredToken.login:type_name -> supercluster.v1.Identity
-	26, // 9: supercluster.v1.StoredToken.created:type_name -> google.protobuf.Timestamp
-	26, // 10: supercluster.v1.StoredToken.expires:type_name -> google.protobuf.Timestamp
-	26, // 11: supercluster.v1.Token.created:type_name -> google.protobuf.Timestamp
-	26, // 12: supercluster.v1.Token.expires:type_name -> google.protobuf.Timestamp
-	10, // 13: supercluster.v1.Token.roles:type_name -> supercluster.v1.RoleGrant
-	27, // 14: supercluster.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	28, // 15: supercluster.v1.CreateTokenRequest.options:type_name -> supercluster.v1.WriteOptions
-	29, // 16: supercluster.v1.CreateTokenResponse.header:type_name -> supercluster.v1.WriteHeader
-	9,  // 17: supercluster.v1.CreateTokenResponse.token:type_name -> supercluster.v1.Token
-	30, // 18: supercluster.v1.ListTokensRequest.read:type_name -> supercluster.v1.ReadOptions
-	31, // 19: supercluster.v1.ListTokensResponse.header:type_name -> supercluster.v1.ReadHeader
-	9,  // 20: supercluster.v1.ListTokensResponse.tokens:type_name -> supercluster.v1.Token
-	28, // 21: supercluster.v1.RevokeTokenRequest.options:type_name -> supercluster.v1.WriteOptions
-	29, // 22: supercluster.v1.RevokeTokenResponse.header:type_name -> supercluster.v1.WriteHeader
-	9,  // 23: supercluster.v1.RevokeTokenResponse.tokens:type_name -> supercluster.v1.Token
-	10, // 24: supercluster.v1.WhoAmIResponse.roles:type_name -> supercluster.v1.RoleGrant
-	26, // 25: supercluster.v1.WhoAmIResponse.expires:type_name -> google.protobuf.Timestamp
-	3,  // 26: supercluster.v1.CheckAccessRequest.subjects:type_name -> supercluster.v1.Subject
-	10, // 27: supercluster.v1.CheckAccessResponse.grant:type_name -> supercluster.v1.RoleGrant
-	22, // 28: supercluster.v1.BatchCheckAccessRequest.checks:type_name -> supercluster.v1.AccessCheck
-	24, // 29: supercluster.v1.BatchCheckAccessResponse.partial:type_name -> supercluster.v1.PartialAccess
-	11, // 30: supercluster.v1.RBACService.CreateToken:input_type -> supercluster.v1.CreateTokenRequest
-	13, // 31: supercluster.v1.RBACService.ListTokens:input_type -> supercluster.v1.ListTokensRequest
-	15, // 32: supercluster.v1.RBACService.RevokeToken:input_type -> supercluster.v1.RevokeTokenRequest
-	17, // 33: supercluster.v1.RBACService.WhoAmI:input_type -> supercluster.v1.WhoAmIRequest
-	19, // 34: supercluster.v1.RBACService.CheckAccess:input_type -> supercluster.v1.CheckAccessRequest
-	21, // 35: supercluster.v1.RBACService.BatchCheckAccess:input_type -> supercluster.v1.BatchCheckAccessRequest
-	12, // 36: supercluster.v1.RBACService.CreateToken:output_type -> supercluster.v1.CreateTokenResponse
-	14, // 37: supercluster.v1.RBACService.ListTokens:output_type -> supercluster.v1.ListTokensResponse
-	16, // 38: supercluster.v1.RBACService.RevokeToken:output_type -> supercluster.v1.RevokeTokenResponse
-	18, // 39: supercluster.v1.RBACService.WhoAmI:output_type -> supercluster.v1.WhoAmIResponse
-	20, // 40: supercluster.v1.RBACService.CheckAccess:output_type -> supercluster.v1.CheckAccessResponse
-	23, // 41: supercluster.v1.RBACService.BatchCheckAccess:output_type -> supercluster.v1.BatchCheckAccessResponse
-	36, // [36:42] is the sub-list for method output_type
-	30, // [30:36] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	26, // 8: supercluster.v1.Identity.shared:type_name -> supercluster.v1.SharedToken
+	7,  // 9: supercluster.v1.StoredToken.login:type_name -> supercluster.v1.Identity
+	27, // 10: supercluster.v1.StoredToken.created:type_name -> google.protobuf.Timestamp
+	27, // 11: supercluster.v1.StoredToken.expires:type_name -> google.protobuf.Timestamp
+	26, // 12: supercluster.v1.StoredToken.shared:type_name -> supercluster.v1.SharedToken
+	27, // 13: supercluster.v1.Token.created:type_name -> google.protobuf.Timestamp
+	27, // 14: supercluster.v1.Token.expires:type_name -> google.protobuf.Timestamp
+	10, // 15: supercluster.v1.Token.roles:type_name -> supercluster.v1.RoleGrant
+	28, // 16: supercluster.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	29, // 17: supercluster.v1.CreateTokenRequest.options:type_name -> supercluster.v1.WriteOptions
+	30, // 18: supercluster.v1.CreateTokenResponse.header:type_name -> supercluster.v1.WriteHeader
+	9,  // 19: supercluster.v1.CreateTokenResponse.token:type_name -> supercluster.v1.Token
+	31, // 20: supercluster.v1.ListTokensRequest.read:type_name -> supercluster.v1.ReadOptions
+	32, // 21: supercluster.v1.ListTokensResponse.header:type_name -> supercluster.v1.ReadHeader
+	9,  // 22: supercluster.v1.ListTokensResponse.tokens:type_name -> supercluster.v1.Token
+	29, // 23: supercluster.v1.RevokeTokenRequest.options:type_name -> supercluster.v1.WriteOptions
+	30, // 24: supercluster.v1.RevokeTokenResponse.header:type_name -> supercluster.v1.WriteHeader
+	9,  // 25: supercluster.v1.RevokeTokenResponse.tokens:type_name -> supercluster.v1.Token
+	10, // 26: supercluster.v1.WhoAmIResponse.roles:type_name -> supercluster.v1.RoleGrant
+	27, // 27: supercluster.v1.WhoAmIResponse.expires:type_name -> google.protobuf.Timestamp
+	3,  // 28: supercluster.v1.CheckAccessRequest.subjects:type_name -> supercluster.v1.Subject
+	10, // 29: supercluster.v1.CheckAccessResponse.grant:type_name -> supercluster.v1.RoleGrant
+	22, // 30: supercluster.v1.BatchCheckAccessRequest.checks:type_name -> supercluster.v1.AccessCheck
+	24, // 31: supercluster.v1.BatchCheckAccessResponse.partial:type_name -> supercluster.v1.PartialAccess
+	11, // 32: supercluster.v1.RBACService.CreateToken:input_type -> supercluster.v1.CreateTokenRequest
+	13, // 33: supercluster.v1.RBACService.ListTokens:input_type -> supercluster.v1.ListTokensRequest
+	15, // 34: supercluster.v1.RBACService.RevokeToken:input_type -> supercluster.v1.RevokeTokenRequest
+	17, // 35: supercluster.v1.RBACService.WhoAmI:input_type -> supercluster.v1.WhoAmIRequest
+	19, // 36: supercluster.v1.RBACService.CheckAccess:input_type -> supercluster.v1.CheckAccessRequest
+	21, // 37: supercluster.v1.RBACService.BatchCheckAccess:input_type -> supercluster.v1.BatchCheckAccessRequest
+	33, // 38: supercluster.v1.RBACService.ListSharedAccess:input_type -> supercluster.v1.ListSharedAccessRequest
+	12, // 39: supercluster.v1.RBACService.CreateToken:output_type -> supercluster.v1.CreateTokenResponse
+	14, // 40: supercluster.v1.RBACService.ListTokens:output_type -> supercluster.v1.ListTokensResponse
+	16, // 41: supercluster.v1.RBACService.RevokeToken:output_type -> supercluster.v1.RevokeTokenResponse
+	18, // 42: supercluster.v1.RBACService.WhoAmI:output_type -> supercluster.v1.WhoAmIResponse
+	20, // 43: supercluster.v1.RBACService.CheckAccess:output_type -> supercluster.v1.CheckAccessResponse
+	23, // 44: supercluster.v1.RBACService.BatchCheckAccess:output_type -> supercluster.v1.BatchCheckAccessResponse
+	34, // 45: supercluster.v1.RBACService.ListSharedAccess:output_type -> supercluster.v1.ListSharedAccessResponse
+	39, // [39:46] is the sub-list for method output_type
+	32, // [32:39] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_rbac_proto_init() }
@@ -2258,6 +2365,7 @@ func file_supercluster_v1_rbac_proto_init() {
 	}
 	file_supercluster_v1_read_proto_init()
 	file_supercluster_v1_resource_proto_init()
+	file_supercluster_v1_shared_access_proto_init()
 	file_supercluster_v1_rbac_proto_msgTypes[3].OneofWrappers = []any{
 		(*Subject_Token)(nil),
 		(*Subject_Oidc)(nil),

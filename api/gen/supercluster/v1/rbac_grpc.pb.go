@@ -27,6 +27,7 @@ const (
 	RBACService_WhoAmI_FullMethodName           = "/supercluster.v1.RBACService/WhoAmI"
 	RBACService_CheckAccess_FullMethodName      = "/supercluster.v1.RBACService/CheckAccess"
 	RBACService_BatchCheckAccess_FullMethodName = "/supercluster.v1.RBACService/BatchCheckAccess"
+	RBACService_ListSharedAccess_FullMethodName = "/supercluster.v1.RBACService/ListSharedAccess"
 )
 
 // RBACServiceClient is the client API for RBACService service.
@@ -51,6 +52,8 @@ type RBACServiceClient interface {
 	CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error)
 	// BatchCheckAccess reports for each of several requests whether the caller may make it.
 	BatchCheckAccess(ctx context.Context, in *BatchCheckAccessRequest, opts ...grpc.CallOption) (*BatchCheckAccessResponse, error)
+	// ListSharedAccess lists what each peer region shares with a tenant, and whether it is accepted.
+	ListSharedAccess(ctx context.Context, in *ListSharedAccessRequest, opts ...grpc.CallOption) (*ListSharedAccessResponse, error)
 }
 
 type rBACServiceClient struct {
@@ -121,6 +124,16 @@ func (c *rBACServiceClient) BatchCheckAccess(ctx context.Context, in *BatchCheck
 	return out, nil
 }
 
+func (c *rBACServiceClient) ListSharedAccess(ctx context.Context, in *ListSharedAccessRequest, opts ...grpc.CallOption) (*ListSharedAccessResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListSharedAccessResponse)
+	err := c.cc.Invoke(ctx, RBACService_ListSharedAccess_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RBACServiceServer is the server API for RBACService service.
 // All implementations must embed UnimplementedRBACServiceServer
 // for forward compatibility.
@@ -143,6 +156,8 @@ type RBACServiceServer interface {
 	CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error)
 	// BatchCheckAccess reports for each of several requests whether the caller may make it.
 	BatchCheckAccess(context.Context, *BatchCheckAccessRequest) (*BatchCheckAccessResponse, error)
+	// ListSharedAccess lists what each peer region shares with a tenant, and whether it is accepted.
+	ListSharedAccess(context.Context, *ListSharedAccessRequest) (*ListSharedAccessResponse, error)
 	mustEmbedUnimplementedRBACServiceServer()
 }
 
@@ -170,6 +185,9 @@ func (UnimplementedRBACServiceServer) CheckAccess(context.Context, *CheckAccessR
 }
 func (UnimplementedRBACServiceServer) BatchCheckAccess(context.Context, *BatchCheckAccessRequest) (*BatchCheckAccessResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method BatchCheckAccess not implemented")
+}
+func (UnimplementedRBACServiceServer) ListSharedAccess(context.Context, *ListSharedAccessRequest) (*ListSharedAccessResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSharedAccess not implemented")
 }
 func (UnimplementedRBACServiceServer) mustEmbedUnimplementedRBACServiceServer() {}
 func (UnimplementedRBACServiceServer) testEmbeddedByValue()                     {}
@@ -300,6 +318,24 @@ func _RBACService_BatchCheckAccess_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RBACService_ListSharedAccess_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSharedAccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RBACServiceServer).ListSharedAccess(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RBACService_ListSharedAccess_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RBACServiceServer).ListSharedAccess(ctx, req.(*ListSharedAccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RBACService_ServiceDesc is the grpc.ServiceDesc for RBACService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -330,6 +366,10 @@ var RBACService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "BatchCheckAccess",
 			Handler:    _RBACService_BatchCheckAccess_Handler,
+		},
+		{
+			MethodName: "ListSharedAccess",
+			Handler:    _RBACService_ListSharedAccess_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
+	"supercluster/registry/rbac"
 )
 
 // PlacementCommand returns the `placement` command.
@@ -156,13 +157,22 @@ func TenantLinkCommand(a *cli.App) *cobra.Command {
 		Use: "link NAME --region REGION --as TENANT", Short: "Link a tenant of another region to a local tenant",
 		Long: `Make the records of tenant NAME in another region visible in the local tenant specified by --as. The other region
 resolves the name, so the link to it must be up. A tenant UID (32 hex digits) also works while the link is down.
---remove unlinks the tenant specified by --as.`,
-		Example: "  supercluster tenant link shop --region dc2 --as shop\n  supercluster tenant link shop --region dc2 --as shop --remove", Args: cli.Args(1, 1),
+--remove unlinks the tenant specified by --as.
+
+With --accept-access, the tokens, roles, bindings and certificates of that tenant which name this region take effect
+here, up to a ceiling. The default ceiling excludes reveal, assume and the administration of access. Without the flag, an
+existing link keeps its setting. See docs/guides/shared-access.md.`,
+		Example: "  supercluster tenant link shop --region dc2 --as shop\n  supercluster tenant link shop --region dc2 --as shop --accept-access\n" +
+			"  supercluster tenant link shop --region dc2 --as shop --remove", Args: cli.Args(1, 1),
 	}
 	f := cmd.Flags()
 	region := f.String("region", "", "region of the remote tenant, by name or ID")
 	as := f.String("as", "", "local tenant in which the records are visible")
 	remove := f.Bool("remove", false, "remove the tenant link")
+	shared := &pb.LinkAccess{}
+	f.BoolVar(&shared.Accept, "accept-access", false, "accept the tokens, roles, bindings and certificates that the region shares; =false ends that")
+	f.StringSliceVar(&shared.CeilingVerbs, "ceiling-verbs", nil, "`verbs` that shared tokens can have here, or * (by default, all except reveal and assume)")
+	f.StringSliceVar(&shared.CeilingKinds, "ceiling-kinds", nil, "`kinds` that shared tokens can use here, or * (by default, all except access control and the audit log)")
 	g := newGuard(a, cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		switch {
@@ -171,13 +181,27 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 		case *as == "":
 			return fault.Field("--as", "is required").WithHint("specify the local tenant to link to")
 		}
+		for _, name := range []string{"ceiling-verbs", "ceiling-kinds"} {
+			if values, _ := f.GetStringSlice(name); f.Changed(name) && (len(values) == 0 || !shared.GetAccept()) {
+				return fault.Field("--"+name, "requires a value and --accept-access")
+			}
+		}
 		request := &pb.LinkTenantRequest{Tenant: *as, Region: *region, Remote: args[0], Remove: *remove}
 		said := fmt.Sprintf("tenant %s of region %s is linked to tenant %s", args[0], *region, *as)
 		if *remove {
 			request.Remote, said = "", fmt.Sprintf("region %s is no longer linked to tenant %s", *region, *as)
 		}
+		if f.Changed("accept-access") {
+			request.Access = shared
+			said += "\nshared access: " + rbac.DescribeLinkAccess(shared)
+		}
 		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_LinkTenant{LinkTenant: request}}
 		return g.run(change, nil, func(ctx context.Context, c *cli.Client) error {
+			if request.GetAccess() != nil {
+				if err := cli.RequireSharedAccess(ctx, c, *as); err != nil {
+					return err
+				}
+			}
 			r, err := c.Federation.LinkTenant(ctx, request)
 			if err != nil {
 				return err

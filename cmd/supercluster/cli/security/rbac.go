@@ -10,5 +10,5 @@ import (
 func RBACCommand(a *cli.App, more ...*cobra.Command) *cobra.Command {
 	return cli.Group("rbac", "Set up and inspect role-based access control",
 		"  supercluster rbac roles\n  supercluster rbac check --as token:ci put config web/limits",
-		append(more, checkCommand(a), rolesCommand(a))...)
+		append(more, checkCommand(a), rolesCommand(a), sharedCommand(a))...)
 }

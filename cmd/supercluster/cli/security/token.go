@@ -29,7 +29,8 @@ func tokenCreateCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "create NAME", Short: "Create an API token and print it once",
 		Long: `Create an API token in the tenant of -t, and print it on standard output. The region stores only its hash, so it cannot
-be shown again. It is valid only in this region.
+be shown again. It is valid in this region, and in the peers of --regions whose tenant link accepts shared access. There,
+it has the roles of the bindings that name those regions too. See docs/guides/shared-access.md.
 
 A token has no permissions until a binding of its tenant names it as a subject (token: NAME). If such bindings already
 exist, you must have every permission that they grant. See docs/guides/roles.md.
@@ -38,6 +39,7 @@ With --service, the command also creates a binding of the same name, which lets 
 namespace of -n: it can run the service's sidecars, obtain its certificates and register its instances.
 See docs/guides/workload-identity.md.`,
 		Example: `  supercluster token create ci -t shop --ttl 30d > ci.token
+  supercluster token create ci -t shop --regions dc2,dc3 > ci.token
   supercluster token create db -t shop -n prod --service db > db.token
   supercluster token create monitoring --region-wide --description 'Prometheus in dc1' -o json`,
 		Args: cli.Args(1, 1),
@@ -46,6 +48,7 @@ See docs/guides/workload-identity.md.`,
 	cmd.Flags().Var(&ttl, "ttl", "lifetime of the token, such as 24h or 30d (by default, it does not expire)")
 	description := cmd.Flags().String("description", "", "what the token is for, shown in the list of tokens")
 	services := cmd.Flags().StringArray("service", nil, "let the token run as this `service` in the mesh; can be repeated")
+	regions := cmd.Flags().StringSlice("regions", nil, "other `regions` in which the token is valid, separated by commas")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var r *pb.CreateTokenResponse
 		err := a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
@@ -53,12 +56,21 @@ See docs/guides/workload-identity.md.`,
 			if err != nil {
 				return err
 			}
+			if len(*regions) > 0 {
+				if err := cli.RequireSharedAccess(ctx, c, c.Tenant); err != nil {
+					return err
+				}
+			}
+			if binding != nil {
+				binding.Regions = *regions
+			}
 			options, err := c.WriteOptions(ctx, "")
 			if err != nil {
 				return err
 			}
 			r, err = c.RBAC.CreateToken(ctx, &pb.CreateTokenRequest{
 				Tenant: c.Tenant, Name: args[0], Ttl: cli.OptionalDuration(time.Duration(ttl)), Description: *description, Options: options,
+				Regions: *regions,
 			})
 			if err != nil {
 				return err
@@ -87,6 +99,9 @@ func printCreated(a *cli.App, r *pb.CreateTokenResponse) error {
 	}
 	if a.Flags.Output == cli.OutputTable {
 		a.Remark("token %s created in %s; it %s and cannot be shown again", token.GetName(), scopeText(token.GetTenant()), expiry)
+	}
+	if len(token.GetRegions()) > 0 && a.Flags.Output == cli.OutputTable {
+		a.Remark("it is shared with %s; run `supercluster rbac shared` there to see whether it is accepted", strings.Join(token.GetRegions(), ", "))
 	}
 	for _, g := range token.GetRoles() {
 		if service, ok := strings.CutPrefix(g.GetRole(), access.ServicePrefix); ok && a.Flags.Output == cli.OutputTable {
@@ -141,9 +156,19 @@ func tokenGetCommand(a *cli.App) *cobra.Command {
 
 func tokenTable(t *cli.Table, tokens ...*pb.Token) {
 	t.Header = []string{"NAME", "ACCESSOR", "ROLES", "EXPIRES", "CREATED", "CREATOR", "DESCRIPTION"}
+	shared := slices.ContainsFunc(tokens, func(token *pb.Token) bool { return len(token.GetRegions()) > 0 })
+	if shared {
+		t.Header = append(t.Header, "REGIONS")
+	}
 	for _, token := range tokens {
-		t.Add(token.GetName(), token.GetAccessor(), cli.OrDash(roleNames(token.GetRoles())), expiryText(token.GetExpires()),
-			cli.TimeText(token.GetCreated()), cli.OrDash(token.GetCreator()), token.GetDescription())
+		row := []string{
+			token.GetName(), token.GetAccessor(), cli.OrDash(roleNames(token.GetRoles())), expiryText(token.GetExpires()),
+			cli.TimeText(token.GetCreated()), cli.OrDash(token.GetCreator()), token.GetDescription(),
+		}
+		if shared {
+			row = append(row, cli.OrDash(strings.Join(token.GetRegions(), ",")))
+		}
+		t.Add(row...)
 	}
 }
 
@@ -154,8 +179,12 @@ func tokenRevokeCommand(a *cli.App) *cobra.Command {
 token of the same name.
 
 NAME is the name of a token, its accessor, or the token itself, of which only the accessor is sent. With --region-wide,
-an accessor selects a token of any tenant. The name of a single sign-on user revokes all logins of that user.`,
+an accessor selects a token of any tenant. The name of a single sign-on user revokes all logins of that user.
+
+Revoking a shared token in the region that created it revokes it everywhere. In another region, it is named NAME@ORIGIN,
+and is revoked only there. That works while the origin is unreachable.`,
 		Example: `  supercluster token revoke ci -t shop
+  supercluster token revoke ci@dc1 -t shop
   supercluster token revoke mfrggzdfmztwq2lk --region-wide
   supercluster token revoke oidc:corporate/dev@example.com`,
 		Args: cli.Args(1, 1),
@@ -175,6 +204,9 @@ an accessor selects a token of any tenant. The name of a single sign-on user rev
 			return a.Print(r, func(t *cli.Table) {
 				for _, token := range r.GetTokens() {
 					t.Note("%s revoked", tokenText(token))
+					if token.GetOrigin() != "" {
+						t.Note("this applies only to this region; to revoke it everywhere, revoke it in region %s", token.GetOrigin())
+					}
 				}
 			})
 		})

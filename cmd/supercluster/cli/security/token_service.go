@@ -37,7 +37,8 @@ func serviceBinding(c *cli.Client, token string, services []string) (*pb.Binding
 func bindServices(ctx context.Context, c *cli.Client, token *pb.Token, b *pb.Binding) error {
 	var grants []*pb.RoleGrant
 	for _, role := range rbac.RoleNames(b) {
-		if !slices.ContainsFunc(token.GetRoles(), func(g *pb.RoleGrant) bool {
+		// An existing binding may not be shared.
+		if len(b.GetRegions()) > 0 || !slices.ContainsFunc(token.GetRoles(), func(g *pb.RoleGrant) bool {
 			return g.GetRole() == role && (len(g.GetNamespaces()) == 0 || slices.Contains(g.GetNamespaces(), b.GetNamespaces()[0]))
 		}) {
 			grants = append(grants, &pb.RoleGrant{Role: role, Binding: b.GetName(), Tenant: b.GetTenant(), Namespaces: b.GetNamespaces()})

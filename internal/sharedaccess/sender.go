@@ -1,0 +1,298 @@
+// Package sharedaccess sends tokens, roles and bindings to the regions that they name.
+//
+// The leader copies each such record to an access replica in a federated namespace of its tenant, and
+// the config channels carry it. The other regions write nothing: package rbac evaluates their imported
+// replicas in the view of each node.
+//
+// A digest, which never leaves the region, is written together with each replica. After a restore,
+// healing recovers the replica from the peers but leaves the digest as it was in the backup. If the
+// two differ, the replica is newer than the restored record, and replaces it.
+//
+// Invariants:
+//
+//	I1 a record that is in step causes no write
+//	I2 a restored region does not send again what its peers know was withdrawn
+//	I3 an access setting is removed when its tenant link or its peer is
+//
+// A Sender is safe for concurrent use.
+package sharedaccess
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/sync/errgroup"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/leading"
+	"supercluster/internal/lifecycle"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry"
+	"supercluster/registry/rbac"
+)
+
+const (
+	workers = 16
+	// maxRechecks limits the unchanged items of one pass, so that they do not delay a revocation.
+	maxRechecks = 256
+	retryPause  = 250 * time.Millisecond
+	stepTimeout = 10 * time.Second
+)
+
+// Region is the replicated store. Package region implements it.
+type Region interface {
+	Propose(ctx context.Context, op record.Op) (record.Result, error)
+	Linearize(ctx context.Context) (record.Positions, error)
+	Pin() (rows state.Reader, release func(), err error)
+	Load(ctx context.Context, fn func(record.Record) error, kinds ...record.Kind) (record.Positions, error)
+	Follow(ctx context.Context, from record.Positions, idle time.Duration, fn func([]record.Commit, record.Positions) error) error
+	Leads() (leads bool, changed <-chan struct{})
+}
+
+// Views provides the view. Package registry/live implements it.
+type Views interface {
+	View() *registry.View
+	Wait(ctx context.Context, at record.Positions) error
+}
+
+// Config configures a Sender. All fields are required.
+type Config struct {
+	Region Region
+	Views  Views
+	Log    *slog.Logger
+	Meter  metric.Meter
+}
+
+// Sender maintains the access replicas while its node is the leader.
+type Sender struct {
+	cfg  Config
+	wake chan struct{}
+
+	mu sync.Mutex
+	at record.Positions // of the last commit that was read
+	// tracked has the items that are shared or have replicas, with the namespaces that may have these.
+	tracked map[rbac.Item][]uint32
+	// dirty has the items to reconcile. The value is true if the item itself has changed.
+	dirty    map[rbac.Item]bool
+	failed   map[rbac.Item]bool
+	problems map[rbac.Item]string
+}
+
+// New returns a Sender.
+func New(cfg Config) (*Sender, error) {
+	s := &Sender{cfg: cfg, wake: make(chan struct{}, 1)}
+	s.reset()
+	_, err := cfg.Meter.Int64ObservableGauge("supercluster.access.unsent",
+		metric.WithDescription("Tokens, roles and bindings that are not sent to all regions that they name. 0 except on the leader."),
+		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			o.Observe(int64(len(s.problems)))
+			return nil
+		}))
+	return s, err
+}
+
+func (s *Sender) reset() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tracked, s.problems = map[rbac.Item][]uint32{}, map[rbac.Item]string{}
+	s.dirty, s.failed = map[rbac.Item]bool{}, map[rbac.Item]bool{}
+}
+
+// Problems reports the records that are not sent. It does not name them, because its readers may not
+// be allowed to list them. It works on a nil Sender.
+func (s *Sender) Problems() []*pb.FederationProblem {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.problems) == 0 {
+		return nil
+	}
+	return []*pb.FederationProblem{{
+		Code: "access-unsent", Command: "supercluster federation channel ls",
+		Summary: fmt.Sprintf("%d of the shared tokens, roles and bindings cannot be sent: %s", len(s.problems), slices.Min(slices.Collect(maps.Values(s.problems)))),
+	}}
+}
+
+// Run sends records whenever this node is the leader, until ctx ends.
+func (s *Sender) Run(ctx context.Context) error {
+	leading.While(ctx, s.cfg.Region.Leads, func(ctx context.Context) {
+		for again := true; again; again = lifecycle.Sleep(ctx, retryPause) {
+			if err := s.lead(ctx); ctx.Err() == nil && lasting(err) {
+				s.cfg.Log.Warn("cannot follow the changes of shared access; starting again", "error", err)
+			}
+		}
+	})
+	return nil
+}
+
+func lasting(err error) bool {
+	return err != nil && !fault.KindOf(err).Retryable() && !fault.Is(err, fault.Conflict)
+}
+
+func (s *Sender) lead(ctx context.Context) error {
+	defer s.reset()
+	if _, err := s.cfg.Region.Linearize(ctx); err != nil {
+		return err
+	}
+	from, err := s.cfg.Region.Load(ctx, func(r record.Record) error {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.mark(&r, false)
+		return nil
+	}, record.KindSetting, record.KindRole, record.KindBinding, record.KindToken, record.KindAccessReplica, record.KindReplicaDigest)
+	if err != nil {
+		return err
+	}
+	s.at = from
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.cfg.Region.Follow(ctx, from, 0, s.note) })
+	g.Go(func() error { return s.work(ctx) })
+	return g.Wait()
+}
+
+// mark schedules the item of a record, unless it is not shared. The caller holds the lock.
+func (s *Sender) mark(r *record.Record, changed bool) {
+	item, regions := rbac.SharedItem(r.Key, r.Value)
+	_, isItem := rbac.ItemOf(r.Key)
+	spaces, tracked := s.tracked[item]
+	carried := r.Key.Shard == record.ShardData
+	shared := len(regions) > 0 || isItem && (tracked || carried || item.IsSetting())
+	if r.Key.Scope != record.ScopeRegion || !shared {
+		return
+	}
+	if carried && !slices.Contains(spaces, r.Key.Namespace) {
+		spaces = append(slices.Clip(spaces), r.Key.Namespace)
+	}
+	s.tracked[item], s.dirty[item] = spaces, s.dirty[item] || changed
+}
+
+func (s *Sender) note(commits []record.Commit, at record.Positions) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all, settings := false, false
+	for i := range commits {
+		for j := range commits[i].Events {
+			if r := &commits[i].Events[j].Record; r.Key.Shard == record.ShardSystem || r.Key.Kind == record.KindAccessReplica {
+				s.mark(r, r.Key.Shard == record.ShardSystem)
+				all, settings = all || affectsAll(r.Key), settings || r.Key.Scope > record.ScopeRegion
+			}
+		}
+	}
+	if all || settings {
+		for item := range s.tracked {
+			if all || item.IsSetting() {
+				s.recheck(item)
+			}
+		}
+	}
+	s.at = at
+	s.signal()
+	return nil
+}
+
+func (s *Sender) recheck(item rbac.Item) {
+	if !s.dirty[item] {
+		s.dirty[item] = false
+	}
+}
+
+func (s *Sender) signal() {
+	if len(s.dirty) > 0 {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// affectsAll reports whether a record describes peers, or what this region exchanges with them.
+func affectsAll(k record.Key) bool {
+	group, _, _ := strings.Cut(k.Name, "/")
+	return k.Kind == record.KindRegion || k.Kind == record.KindPlacement || k.Kind == record.KindSetting && (group == "link" || group == "channel")
+}
+
+func (s *Sender) work(ctx context.Context) error {
+	var retry <-chan time.Time
+	for {
+		if err := s.pass(ctx); err != nil {
+			return err
+		}
+		if retry == nil && len(s.failed) > 0 {
+			retry = time.After(retryPause + time.Duration(len(s.failed))*time.Millisecond)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.wake:
+		case <-retry:
+			s.mu.Lock()
+			for item := range s.failed {
+				s.recheck(item)
+			}
+			retry, s.failed = nil, map[rbac.Item]bool{}
+			s.mu.Unlock()
+		}
+	}
+}
+
+// pass reconciles all changed items and some of the other dirty ones.
+func (s *Sender) pass(ctx context.Context) error {
+	s.mu.Lock()
+	var steps []*step
+	for item, changed := range s.dirty {
+		if changed || len(steps) < maxRechecks {
+			steps = append(steps, &step{item: item, spaces: slices.Clone(s.tracked[item])})
+			delete(s.dirty, item)
+		}
+	}
+	at := s.at
+	s.signal()
+	s.mu.Unlock()
+	if err := s.cfg.Views.Wait(ctx, at); err != nil {
+		return err
+	}
+	var g errgroup.Group
+	g.SetLimit(workers)
+	for _, st := range steps {
+		g.Go(func() error {
+			if err := st.run(ctx, &s.cfg); ctx.Err() == nil {
+				s.finish(st, err)
+			}
+			return nil
+		})
+	}
+	return g.Wait()
+}
+
+func (s *Sender) finish(st *step, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, dirty := s.dirty[st.item]; err != nil {
+		s.failed[st.item] = true
+	} else if st.unused() && !dirty {
+		delete(s.tracked, st.item)
+	}
+	if lasting(err) {
+		st.problem = fmt.Sprintf("the write failed with an error of the kind %s", fault.KindOf(err))
+	}
+	if st.problem == "" || st.item.IsSetting() {
+		delete(s.problems, st.item)
+	} else if st.problem != s.problems[st.item] {
+		s.problems[st.item] = st.problem
+		tenant, _ := s.cfg.Views.View().Policy().TenantName(st.item.Tenant)
+		s.cfg.Log.Warn("shared access is not sent", "tenant", tenant, "kind", st.item.Type, "name", st.item.Name, "problem", st.problem, "error", err)
+	}
+}

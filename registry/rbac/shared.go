@@ -1,0 +1,338 @@
+package rbac
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/tree"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+	"supercluster/registry/valid"
+)
+
+// Region is this region or a peer.
+type Region struct {
+	// Alias is the scope of its records, and ID is in hex.
+	Alias    uint32
+	ID, Name string
+}
+
+// SetRegions sets the known regions. The records of any other region have no effect.
+func (p *Policy) SetRegions(all []Region) { p.ownRules().regions = all }
+
+func (p *Policy) findRegion(is func(Region) bool) Region {
+	if i := slices.IndexFunc(p.rules.regions, is); i >= 0 {
+		return p.rules.regions[i]
+	}
+	return Region{}
+}
+
+func (p *Policy) regionAt(alias uint32) Region {
+	return p.findRegion(func(r Region) bool { return r.Alias == alias })
+}
+
+func (p *Policy) regionWithID(id string) Region {
+	return p.findRegion(func(r Region) bool { return r.ID == id })
+}
+
+func (p *Policy) regionName(id string) string { return cmp.Or(p.regionWithID(id).Name, id) }
+
+// RegionNames returns the names of the regions with some IDs. An unknown region keeps its ID.
+func (p *Policy) RegionNames(ids []string) (names []string) {
+	for _, id := range ids {
+		names = append(names, p.regionName(id))
+	}
+	return names
+}
+
+// sharedRecord is a token, a role or a binding of another region. Several namespaces can carry the
+// same item, and each of them adds a record.
+type sharedRecord struct {
+	item    Item
+	alias   uint32
+	regions []string
+	// keys lists its entries in rules.shared.
+	keys []string
+
+	token   *Token
+	role    *pb.Role
+	binding *pb.Binding
+}
+
+// The prefixes of the indexes in rules.shared.
+const (
+	byItem     = "item/"     // originKey, TYPE/NAME/, namespace
+	byAccessor = "accessor/" // ACCESSOR/, the key in byItem
+	byToken    = "token/"    // originKey, the name of a subject, a slash, the key of the binding in byItem
+)
+
+func originKey(tenant, alias uint32) string { return fmt.Sprintf("%08x/%08x/", tenant, alias) }
+
+func sharedKey(k record.Key) string {
+	return fmt.Sprintf("%s%s%s/%08x", byItem, originKey(k.Tenant, k.Scope), k.Name, k.Namespace)
+}
+
+// PutShared adds or replaces an access replica of another region. It returns false for an invalid
+// record, and treats it as absent. The tenant always comes from the key, which the tenant link determines.
+func (p *Policy) PutShared(r *record.Record) bool {
+	p.RemoveShared(r.Key)
+	item, ok := ItemOf(r.Key)
+	if !ok || item.IsSetting() {
+		return true
+	}
+	s := &sharedRecord{item: item, alias: r.Key.Scope, keys: []string{sharedKey(r.Key)}}
+	if !valid.IsLabel(item.Name) || !s.decode(r.Value) {
+		return false
+	}
+	for _, key := range s.keys {
+		tree.Of(p.ownRules().shared).Set(key, s)
+	}
+	return true
+}
+
+func (s *sharedRecord) decode(value []byte) bool {
+	switch s.item.Type {
+	case ItemToken:
+		m := &pb.StoredToken{}
+		if proto.Unmarshal(value, m) != nil || m.GetLogin() != nil || !valid.IsLabel(m.GetShared().GetAccessor()) ||
+			cmp.Or(valid.Text("", m.GetDescription(), maxDescription), valid.Line("", m.GetCreator(), 8*maxClaim), CheckRegions("", "", m.GetRegions())) != nil {
+			return false
+		}
+		m.TenantId, m.Name = s.item.Tenant, s.item.Name
+		s.token, s.regions = &Token{StoredToken: m, Accessor: m.GetShared().GetAccessor(), imported: true}, m.GetRegions()
+		s.keys = append(s.keys, byAccessor+s.token.Accessor+"/"+s.keys[0])
+	case ItemRole:
+		// It is not validated further, because a later release can have more verbs and kinds.
+		if s.role = new(pb.Role); proto.Unmarshal(value, s.role) != nil || combinations(s.role) > maxCombinations {
+			return false
+		}
+		s.regions = s.role.GetRegions()
+	default:
+		if s.binding = new(pb.Binding); proto.Unmarshal(value, s.binding) != nil || CheckBinding(s.binding) != nil {
+			return false
+		}
+		s.regions = s.binding.GetRegions()
+		for _, subject := range s.binding.GetSubjects() {
+			s.keys = append(s.keys, byToken+originKey(s.item.Tenant, s.alias)+subject.GetToken()+"/"+s.keys[0])
+		}
+	}
+	return true
+}
+
+// RemoveShared removes an access replica of another region.
+func (p *Policy) RemoveShared(k record.Key) {
+	if s, ok := tree.Of(p.rules.shared).Get(sharedKey(k)); ok {
+		for _, key := range s.keys {
+			tree.Of(p.ownRules().shared).Delete(key)
+		}
+	}
+}
+
+// offered lists the records under a prefix that name this region, each item once.
+func (p *Policy) offered(prefix string) iter.Seq[*sharedRecord] {
+	return func(yield func(*sharedRecord) bool) {
+		self, last := p.regionAt(record.ScopeRegion).ID, &sharedRecord{}
+		for s := range under(p.rules.shared, prefix) {
+			if s.item == last.item && s.alias == last.alias || !slices.Contains(s.regions, self) {
+				continue
+			}
+			if last = s; !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// Offers reports whether the peer with an ID shares anything with a tenant.
+func (p *Policy) Offers(tenant uint32, region string) bool {
+	for range p.offered(byItem + originKey(tenant, p.regionWithID(region).Alias)) {
+		return true
+	}
+	return false
+}
+
+func (t *Token) revocation() Item {
+	return Item{t.GetTenantId(), ItemRevocation, t.GetShared().GetOrigin() + "/" + t.Accessor}
+}
+
+func (p *Policy) revoked(t *Token) bool {
+	_, found := p.Setting(t.revocation().Key().Name)
+	return found
+}
+
+// isToken reports whether a record is a token of the peer that sent it, and is not revoked here.
+func (p *Policy) isToken(s *sharedRecord) bool {
+	return s.token != nil && p.regionWithID(s.token.GetShared().GetOrigin()).Alias == s.alias && !p.revoked(s.token)
+}
+
+func (p *Policy) accepts(s *sharedRecord) bool {
+	return p.isToken(s) && p.Ceiling(s.item.Tenant, s.token.GetShared().GetOrigin()) != nil
+}
+
+// findImported returns the accepted token of another region with an accessor, or nil. Each origin
+// chooses its accessors, so they need not be unique.
+func (p *Policy) findImported(accessor string, is func(*Token) bool) *Token {
+	for s := range p.offered(byAccessor + accessor + "/") {
+		if is(s.token) && p.accepts(s) {
+			return s.token
+		}
+	}
+	return nil
+}
+
+// TokenOf returns the token with an accessor that an identity has presented, unless it was revoked.
+func (p *Policy) TokenOf(id *pb.Identity, accessor string) (*Token, bool) {
+	origin := id.GetShared().GetOrigin()
+	if t, ok := p.Token(accessor); origin == "" || ok && t.GetShared().GetOrigin() == origin {
+		return t, ok
+	}
+	tenant, bound := p.TenantID(id.GetTenant())
+	t := p.findImported(accessor, func(t *Token) bool {
+		return t.GetShared().GetOrigin() == origin && (!bound || t.GetTenantId() == tenant)
+	})
+	return t, t != nil
+}
+
+// NameOf returns the name of a token, which is NAME@ORIGIN for that of another region.
+func (p *Policy) NameOf(t *Token) string {
+	if t.imported {
+		return t.GetName() + "@" + p.regionName(t.GetShared().GetOrigin())
+	}
+	return cmp.Or(t.GetName(), t.GetLogin().GetName())
+}
+
+// UsableTokens lists the named tokens of a tenant and those that it accepts from other regions, by SortKey.
+func (p *Policy) UsableTokens(tenant uint32) iter.Seq[*Token] {
+	var all []*Token
+	for s := range p.offered(byItem + scoped(tenant, "")) {
+		if p.accepts(s) {
+			all = append(all, s.token)
+		}
+	}
+	if len(all) == 0 {
+		return p.Tokens(tenant)
+	}
+	sorted := &tree.Map[string, *Token]{}
+	for _, t := range slices.AppendSeq(all, p.Tokens(tenant)) {
+		tree.Of(sorted).Set(t.SortKey(), t)
+	}
+	return under(sorted, "")
+}
+
+// ImportedTokens returns the tokens of other regions with an accessor or a NAME@ORIGIN, whether or not
+// their link accepts them. With RegionID, an accessor matches in all tenants.
+func (p *Policy) ImportedTokens(tenant uint32, name string) (found []*Token) {
+	prefix := byAccessor + name + "/"
+	if name, origin, ok := strings.Cut(name, "@"); ok {
+		region := p.findRegion(func(r Region) bool { return r.Name == origin || r.ID == origin })
+		prefix = byItem + originKey(tenant, region.Alias) + ItemToken + "/" + name + "/"
+	}
+	for s := range p.offered(prefix) {
+		if (tenant == RegionID || s.item.Tenant == tenant) && p.isToken(s) && len(found) < record.MaxOps/2 &&
+			!slices.ContainsFunc(found, func(t *Token) bool { return t.revocation() == s.token.revocation() }) {
+			found = append(found, s.token)
+		}
+	}
+	return found
+}
+
+// sharedSources lists the roles that an identity has through a shared token, other than those that
+// its subjects select.
+func (p *Policy) sharedSources(id *pb.Identity) []access.Source {
+	if id.GetShared().GetOrigin() == "" {
+		return nil
+	}
+	t, ok := p.TokenOf(id, id.GetShared().GetAccessor())
+	switch forwarder := id.GetForwarder(); {
+	case !ok:
+	case forwarder == "" && t.imported:
+		return within(p.importedSources(t), p.Ceiling(t.GetTenantId(), t.GetShared().GetOrigin()))
+	case forwarder == t.GetShared().GetOrigin() || slices.Contains(t.GetRegions(), forwarder):
+		// The forwarder only claims to have seen the token. Within its own ceiling that adds no trust,
+		// because it could share such a token itself.
+		return within(p.Sources(p.Identity(t)), p.Ceiling(t.GetTenantId(), forwarder))
+	}
+	return nil
+}
+
+// within limits roles to a ceiling. A nil ceiling allows nothing.
+func within(sources []access.Source, ceiling *access.RuleSet) []access.Source {
+	if ceiling == nil {
+		return nil
+	}
+	limited := map[*access.RuleSet]*access.RuleSet{}
+	for i, s := range sources {
+		if limited[s.Rules] == nil {
+			limited[s.Rules] = s.Rules.Within(ceiling)
+		}
+		sources[i].Rules = limited[s.Rules]
+	}
+	return sources
+}
+
+// importedSources lists the roles that the bindings of its origin grant to a token. It ignores what
+// exceeds the limits of a tenant, which the origin should have enforced.
+func (p *Policy) importedSources(t *Token) (sources []access.Source) {
+	tenant, exists := p.TenantName(t.GetTenantId())
+	origin := p.regionWithID(t.GetShared().GetOrigin())
+	scope, compiled, size, granted := originKey(t.GetTenantId(), origin.Alias), map[string]*access.RuleSet{}, 0, 0
+	rulesOf := func(name string) *access.RuleSet {
+		if set := cmp.Or(access.BuiltInRules(name), compiled[name]); set != nil {
+			return set
+		}
+		for s := range p.offered(byItem + scope + ItemRole + "/" + name + "/") {
+			if size += combinations(s.role); size <= maxTenantCombinations {
+				compiled[name] = access.CompileRulesIn(s.role.GetRules(), p.regionNames)
+			}
+		}
+		return compiled[name]
+	}
+	for s := range p.offered(byToken + scope + t.GetName() + "/") {
+		if granted += grants(s.binding); !exists || granted > maxTenantGrants {
+			break
+		}
+		source := access.Source{Tenant: tenant, Namespaces: s.binding.GetNamespaces(), Binding: s.item.Name + "@" + origin.Name}
+		for _, name := range s.binding.GetRoles() {
+			if source.Role, source.Rules = name+"@"+origin.Name, rulesOf(name); source.Rules != nil {
+				sources = append(sources, source)
+			}
+		}
+		for _, service := range s.binding.GetServices() {
+			source.Role, source.Rules = access.ServicePrefix+service, access.ServiceRules(service)
+			sources = append(sources, source)
+		}
+	}
+	return sources
+}
+
+// SharedAccess describes the peers that share something with a tenant, or whose link has a setting.
+func (p *Policy) SharedAccess(tenant uint32) (all []*pb.SharedAccess) {
+	for _, region := range p.rules.regions {
+		out := &pb.SharedAccess{Region: region.Name}
+		if l, ok := p.link(tenant, region.ID); ok {
+			out.Access = l.GetAccess()
+		}
+		for s := range p.offered(byItem + originKey(tenant, region.Alias)) {
+			switch {
+			case s.role != nil:
+				out.Roles++
+			case s.binding != nil:
+				out.Bindings++
+			default:
+				if out.Tokens++; p.revoked(s.token) {
+					out.Revoked++
+				}
+			}
+		}
+		if out.GetAccess() != nil || p.Offers(tenant, region.ID) {
+			all = append(all, out)
+		}
+	}
+	return all
+}

@@ -1,0 +1,146 @@
+package rbac
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/tree"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+)
+
+// maxCeiling limits the verbs, and the kinds, of a ceiling.
+const maxCeiling = 128
+
+// link is the access setting of a tenant link.
+type link struct {
+	*pb.StoredSharingSetting
+	item Item
+	// ceiling is nil unless the link accepts shared access.
+	ceiling *access.RuleSet
+}
+
+// AcceptSharedOp returns the operation with which a tenant link accepts shared access, with the default
+// ceiling. It replaces an earlier setting. Propose it after the link, because the leader removes a
+// setting that has none.
+func AcceptSharedOp(region, remote [16]byte, tenant uint32, w record.Writer) record.Op {
+	return LinkAccessOp(&record.Link{RegionID: region, Remote: remote, Tenant: tenant, Writer: w}, &pb.LinkAccess{Accept: true})
+}
+
+// LinkAccessOp returns the operation that stores a valid access setting of a tenant link.
+func LinkAccessOp(l *record.Link, a *pb.LinkAccess) record.Op {
+	txn := NewTxn()
+	txn.Writer = l.Writer
+	putSetting(txn, Item{l.Tenant, ItemLink, hex.EncodeToString(l.RegionID[:])}, &pb.StoredSharingSetting{Access: a, Remote: l.Remote[:]})
+	return record.Op{Type: record.OpTxn, Txn: txn}
+}
+
+// ForgetLinkOp returns the operation that deletes the access settings of both tenants of a link for
+// its region, and false if there are none.
+func (p *Policy) ForgetLinkOp(l *record.Link) (record.Op, bool) {
+	txn, region := NewTxn(), hex.EncodeToString(l.RegionID[:])
+	txn.Writer = l.Writer
+	for old := range under(p.rules.links, "") {
+		if old.item.Name == region && (old.item.Tenant == l.Tenant || bytes.Equal(old.GetRemote(), l.Remote[:])) {
+			txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: old.item.Key()})
+		}
+	}
+	return record.Op{Type: record.OpTxn, Txn: txn}, len(txn.Then) > 0
+}
+
+func putSetting(txn *record.Txn, item Item, m *pb.StoredSharingSetting) {
+	m.Written = timestamppb.New(time.Unix(0, txn.Writer.Time))
+	value, _ := proto.Marshal(m) // its only strings are the names of verbs and kinds
+	txn.Needs = record.LevelRecovery
+	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: item.Key(), Value: value})
+}
+
+// CheckLinkAccess validates a setting, which may be nil, and requires its writer to have the ceiling.
+func CheckLinkAccess(writer *access.Principal, tenant string, a *pb.LinkAccess) error {
+	if !a.GetAccept() {
+		if len(a.GetCeilingVerbs())+len(a.GetCeilingKinds()) > 0 {
+			return fault.Field("access.accept", "must be true for a link with a ceiling")
+		}
+		return nil
+	}
+	verb := func(field, name string) (err error) {
+		if name != access.Wildcard {
+			_, err = ParseVerb(field, name)
+		}
+		return err
+	}
+	kind := func(field, name string) error {
+		kind, err := ParseKind(field, name)
+		switch {
+		case name == access.Wildcard:
+			return nil
+		case err == nil && access.RegionOnly(access.VerbGet, kind):
+			return fault.Field(field, "%s affects the whole region, and shared access never exceeds its tenant", name)
+		}
+		return err
+	}
+	if err := cmp.Or(each("access.ceiling_verbs", a.GetCeilingVerbs(), 0, maxCeiling, verb), each("access.ceiling_kinds", a.GetCeilingKinds(), 0, maxCeiling, kind)); err != nil {
+		return err
+	}
+	if missing, lacks := writer.Lacks(access.Ceiling(a.GetCeilingVerbs(), a.GetCeilingKinds()), tenant, ""); lacks {
+		return fault.New(fault.Denied, "permission denied for %q: cannot set a ceiling without having all of its permissions; missing permission: %s", writer.Name, missing).
+			WithHint("lower the ceiling, or ask an administrator")
+	}
+	return nil
+}
+
+// DescribeLinkAccess describes a setting in one line.
+func DescribeLinkAccess(a *pb.LinkAccess) string {
+	if !a.GetAccept() {
+		return "not accepted"
+	}
+	return "accepted; verbs: " + cmp.Or(strings.Join(a.GetCeilingVerbs(), ","), "all except reveal and assume") +
+		"; kinds: " + cmp.Or(strings.Join(a.GetCeilingKinds(), ","), "all except access control and audit")
+}
+
+// putLink compiles a setting if it is that of a link.
+func (p *Policy) putLink(r *record.Record) {
+	item, ok := ItemOf(r.Key)
+	l := &link{StoredSharingSetting: &pb.StoredSharingSetting{}, item: item}
+	if !ok || item.Type != ItemLink || proto.Unmarshal(r.Value, l.StoredSharingSetting) != nil {
+		return
+	}
+	if a := l.GetAccess(); a.GetAccept() {
+		l.ceiling = access.Ceiling(a.GetCeilingVerbs(), a.GetCeilingKinds())
+	}
+	tree.Of(p.ownRules().links).Set(r.Key.Name, l)
+}
+
+func (p *Policy) link(tenant uint32, region string) (*link, bool) {
+	return tree.Of(p.rules.links).Get(Item{tenant, ItemLink, region}.Key().Name)
+}
+
+// Ceiling returns the ceiling of a tenant for the peer with an ID, or nil if it accepts nothing.
+func (p *Policy) Ceiling(tenant uint32, region string) *access.RuleSet {
+	if l, ok := p.link(tenant, region); ok && p.regionWithID(region).Alias > record.ScopeRegion {
+		return l.ceiling
+	}
+	return nil
+}
+
+// ObsoleteSettings lists the links and revocations of deleted tenants, and the revocations of tokens
+// that expired before a time.
+func (p *Policy) ObsoleteSettings(before time.Time) (keys []record.Key) {
+	for s := range p.Settings(SharingPrefix) {
+		item, _ := ItemOf(SettingKey(s.Name))
+		m := &pb.StoredSharingSetting{}
+		expired := proto.Unmarshal(s.Value, m) == nil && m.GetExpires() != nil && m.GetExpires().AsTime().Before(before)
+		if _, exists := p.TenantName(item.Tenant); !exists || expired {
+			keys = append(keys, SettingKey(s.Name))
+		}
+	}
+	return keys
+}

@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry"
+	"supercluster/registry/valid"
+)
+
+// certificateOffer is what a peer sends for a name: it names this region, or is the origin of the copy.
+type certificateOffer struct {
+	origin   origin
+	id, name string
+	record   *pb.StoredSecretReplica
+	// followed is set if the link accepts certificates and the record would arrive, so that a missing
+	// one was withdrawn. filling is set while it may be missing temporarily.
+	followed, filling bool
+}
+
+func (c *certificateStep) loadOffers(rows state.Reader) error {
+	regions, err := state.Regions(rows)
+	for i := 1; err == nil && i < len(regions) && valid.IsLabel(c.id.name); i++ { // the first is this region
+		if !regions[i].Removed {
+			err = c.loadOffer(rows, uint32(i+1), regions[i].ID)
+		}
+	}
+	return err
+}
+
+func (c *certificateStep) loadOffer(rows state.Reader, alias uint32, region [16]byte) error {
+	value, err := c.value(rows, record.KindCertificateReplica, alias)
+	o := certificateOffer{id: hex.EncodeToString(region[:]), name: c.view.RegionLabel(alias, region), record: decode(value)}
+	if err != nil || entryOf(o.record, c.cfg.Self) == nil && o.id != c.local.GetOrigin() {
+		return err
+	}
+	tenant, linked, err1 := linkedTenant(rows, alias, c.id.tenant)
+	selector, err2 := state.ImportSelector(rows, alias)
+	fill, err3 := state.FillOf(rows, region)
+	arrives := value != nil
+	err = state.EachFeedState(rows, alias, func(_ uint32, s *record.FeedState) error {
+		doc, malformed := record.DecodeChannelDocument(s.Document)
+		arrives = arrives || malformed == nil && carries(&doc.Channel, c.cfg.Self, c.feedKey(tenant))
+		return nil
+	})
+	ceiling := c.view.Policy().Ceiling(c.id.tenant, o.id)
+	o.followed = ceiling != nil && ceiling.Covers(record.KindCertificate) && linked && arrives && selector.Picks(c.feedKey(tenant))
+	o.origin, o.filling = c.originIn(region, tenant), fill.InProgress
+	c.offers = append(c.offers, o)
+	return cmp.Or(err1, err2, err3, err)
+}
+
+// receive creates, updates or removes the copy. Only its origin can withdraw it: a copy that is cut off
+// in any other way is kept, because gateways serve it.
+func (c *certificateStep) receive(ctx context.Context) error {
+	at := slices.IndexFunc(c.offers, func(o certificateOffer) bool { return o.followed && (c.local == nil || o.id == c.local.GetOrigin()) })
+	for i, o := range c.offers {
+		if i != at && o.followed {
+			c.problem = fmt.Sprintf("it hides the certificate of the same name from region %q", o.name)
+		}
+	}
+	if at < 0 {
+		if c.local.GetOrigin() != "" {
+			c.problem = "the copy no longer follows its origin: delete it, or apply it with a key"
+		}
+		return nil
+	}
+	o := &c.offers[at]
+	entry := entryOf(o.record, c.cfg.Self)
+	switch {
+	case o.filling:
+		return errWaiting
+	case entry == nil:
+		return c.commit(ctx, "withdrawn by region "+o.name, c.set(record.KindCertificate, nil))
+	}
+	key, err := c.privateKey(ctx)
+	if err != nil || !bytes.Equal(entry.GetKeyId(), keyID(key.PublicKey().Bytes())) {
+		return err // the origin encrypts it once it has the published key
+	}
+	received := &pb.TLSCertificate{}
+	if err := o.origin.open(o.record, 0, c.cfg.Self, key, received); err != nil {
+		return err
+	}
+	if chain, err := valid.PEM("certificate.chain", received.GetChain()); err != nil || chain == c.local.GetChain() {
+		return err
+	}
+	w := write("")
+	w.Secrets, w.NewID = c.cfg.CertificateKey, func() (id [16]byte) {
+		_, _ = rand.Read(id[:]) // crypto/rand does not fail
+		return id
+	}
+	value, err := registry.CertificateCopy(c.view, c.ref, o.id, received, w)
+	if err != nil {
+		return err
+	}
+	return c.commit(ctx, "copied from region "+o.name, c.set(record.KindCertificate, value))
+}
