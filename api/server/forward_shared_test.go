@@ -27,7 +27,7 @@ func TestForward_SharedToken(t *testing.T) {
 	propose(registry.PutRegionOp(&pb.Region{Id: dc1ID, Name: "dc1"}, 2, registry.Write{}))
 	r.putAtHome(t, "{'binding': {'name': 'ci', 'roles': ['editor'], 'subjects': [{'token': 'ci'}]}}")
 	tokens := pb.NewRBACServiceClient(r.home.conn)
-	created, err := tokens.CreateToken(t.Context(), &pb.CreateTokenRequest{Name: "ci", Regions: []string{"dc1"}})
+	created, err := tokens.CreateToken(t.Context(), &pb.CreateTokenRequest{Name: "ci", Regions: []string{dc1ID}})
 	if err != nil {
 		t.Fatal(err)
 	}

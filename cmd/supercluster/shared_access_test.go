@@ -94,7 +94,7 @@ func (s sharingSite) watch(token context.Context) (ended func()) {
 	s.t.Cleanup(func() { _ = conn.Close() })
 	stream, err := pb.NewWatchServiceClient(conn).Watch(token, &pb.WatchRequest{Kind: pb.Kind_KIND_CONFIG})
 	s.must(err)
-	_, err = stream.Recv()
+	_, err = stream.Header()
 	s.must(err)
 	return func() {
 		for err == nil {
@@ -160,7 +160,11 @@ func TestSharedAccess_Tokens(t *testing.T) {
 	dc3.lists(ci, "config", tokenAllowed)
 	dc3.run("region peer remove dc1 --yes")
 	dc3.lists(ci, "config", tokenRejected)
-	dc3.until("[]", func() string { return fmt.Sprint(dc3.records(record.KindAccessReplica)) })
+	dc3.until("found: false", func() string { // peering again must not bring the opt-in back
+		setting := rbac.Item{Tenant: 1, Type: rbac.ItemLink, Name: fmt.Sprintf("%x", dc1.running().identity.RegionID)}
+		_, found := dc3.running().live.View().Policy().Setting(setting.Key().Name)
+		return fmt.Sprint("found: ", found)
+	})
 }
 
 func checkSharingErrors(dc1, dc2 sharingSite) {

@@ -92,11 +92,13 @@ func New(cfg Config) (*Sender, error) {
 	s := &Sender{cfg: cfg, wake: make(chan struct{}, 1)}
 	s.reset()
 	_, err := cfg.Meter.Int64ObservableGauge("supercluster.access.unsent",
-		metric.WithDescription("Tokens, roles and bindings that are not sent to all regions that they name. 0 except on the leader."),
+		metric.WithDescription("Tokens, roles and bindings that are not sent to all regions that they name. Reported by the leader while there are any."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			o.Observe(int64(len(s.problems)))
+			if len(s.problems) > 0 { // most regions share nothing
+				o.Observe(int64(len(s.problems)))
+			}
 			return nil
 		}))
 	return s, err
