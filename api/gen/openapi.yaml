@@ -358,6 +358,11 @@ paths:
                   description: The `next_page_token` of the previous response.
                   schema:
                     type: string
+                - name: ignore_overrides
+                  in: query
+                  description: Returns the stored values instead of this region's overrides.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -532,6 +537,11 @@ paths:
                 - name: as_json
                   in: query
                   description: Also returns the value as JSON, in `json`. The call fails if the value has no JSON form.
+                  schema:
+                    type: boolean
+                - name: ignore_overrides
+                  in: query
+                  description: Returns the stored values instead of this region's overrides.
                   schema:
                     type: boolean
             responses:
@@ -1123,6 +1133,60 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/ListLinksResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/federation/members:invite:
+        post:
+            tags:
+                - FederationService
+            description: |-
+                InviteMember creates a single-use, expiring invitation to share tenants with this region and
+                 the other members. The first one for a tenant federates its namespaces with their home here.
+            operationId: FederationService_InviteMember
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/InviteMemberRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/InviteMemberResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/federation/members:join:
+        post:
+            tags:
+                - FederationService
+            description: |-
+                JoinFederation peers this region with every member, links the shared tenants and copies their
+                 placements. Repeating the call continues an interrupted join.
+            operationId: FederationService_JoinFederation
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/JoinFederationRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/JoinFederationResponse'
                 default:
                     description: Default error response
                     content:
@@ -3119,6 +3183,142 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/overrides:
+        get:
+            tags:
+                - OverrideService
+            description: |-
+                ListOverrides lists the overrides of the records that the caller may list, from the memory of
+                 the responding node.
+            operationId: OverrideService_ListOverrides
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: all_namespaces
+                  in: query
+                  description: Includes every namespace of the tenant. Cannot be combined with `namespace`.
+                  schema:
+                    type: boolean
+                - name: all_tenants
+                  in: query
+                  description: Includes every namespace of every tenant. Cannot be combined with `tenant` or `namespace`.
+                  schema:
+                    type: boolean
+                - name: page_size
+                  in: query
+                  description: |-
+                    The maximum number of items to return. A page never has more than 1,000.
+                     Default: 500.
+                     Limit: at most 5,000.
+                  schema:
+                    type: integer
+                    format: uint32
+                - name: page_token
+                  in: query
+                  description: The `next_page_token` of the previous response.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListOverridesResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        put:
+            tags:
+                - OverrideService
+            description: PutOverride creates or replaces an override. The value is validated like a stored one.
+            operationId: OverrideService_PutOverride
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/PutOverrideRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/PutOverrideResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/overrides/**:
+        delete:
+            tags:
+                - OverrideService
+            description: DeleteOverride ends an override, so that readers receive the stored value again.
+            operationId: OverrideService_DeleteOverride
+            parameters:
+                - name: kind
+                  in: path
+                  description: '`config` or `flag`.'
+                  required: true
+                  schema:
+                    type: string
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: name
+                  in: query
+                  schema:
+                    type: string
+                - name: options.request_id
+                  in: query
+                  description: |-
+                    An idempotency key. Repeating a write with an ID that was already applied returns the original
+                     result.
+                     Limit: at most 64 bytes.
+                  schema:
+                    type: string
+                - name: options.seen_revision
+                  in: query
+                  description: The highest revision that the client had seen when it first sent this request ID.
+                  schema:
+                    type: string
+                - name: options.message
+                  in: query
+                  description: |-
+                    The reason for the change, recorded for auditing.
+                     Limit: at most 1,024 bytes.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DeleteOverrideResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/proxies:
         get:
             tags:
@@ -3172,6 +3372,27 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/GetProxyResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/region-readiness:
+        get:
+            tags:
+                - ReadinessService
+            description: |-
+                GetReadiness reports what the loss of this region, and of each of its peers, would cost. A peer
+                 reports only on the tenants that it has linked with this region.
+            operationId: ReadinessService_GetReadiness
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetReadinessResponse'
                 default:
                     description: Default error response
                     content:
@@ -3433,6 +3654,11 @@ paths:
                   description: Reports the changes in all namespaces of the tenant. Cannot be combined with `namespace`.
                   schema:
                     type: boolean
+                - name: with_overrides
+                  in: query
+                  description: Returns this region's overrides of config entries and flags instead of the stored values.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -3530,6 +3756,11 @@ paths:
                      SESSION and, if set, by every other level except HOME.
                   schema:
                     type: string
+                - name: with_overrides
+                  in: query
+                  description: Returns this region's overrides of config entries and flags instead of the stored values.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -3678,6 +3909,11 @@ paths:
                   description: The `next_page_token` of the previous response.
                   schema:
                     type: string
+                - name: with_overrides
+                  in: query
+                  description: Returns this region's overrides of config entries and flags instead of the stored values.
+                  schema:
+                    type: boolean
             responses:
                 "200":
                     description: OK
@@ -4782,6 +5018,30 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/shared-access:
+        get:
+            tags:
+                - RBACService
+            description: ListSharedAccess lists what each peer region shares with a tenant, and whether it is accepted.
+            operationId: RBACService_ListSharedAccess
+            parameters:
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListSharedAccessResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/status:
         get:
             tags:
@@ -5687,6 +5947,11 @@ paths:
                     Reports the changes in all namespaces of the tenant, including those that are created later.
                      Cannot be combined with `namespace`. The server confirms it with the response header
                      `x-supercluster-all-namespaces`.
+                  schema:
+                    type: boolean
+                - name: ignore_overrides
+                  in: query
+                  description: Returns the stored values instead of this region's overrides.
                   schema:
                     type: boolean
             responses:
@@ -6736,6 +7001,14 @@ components:
                         The services as which the subjects can run in the mesh. They can obtain the workload certificates
                          of these services, run their sidecars and register their instances.
                          Limit: at most 16 entries.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions in which the binding also applies, by name or ID. Its subjects must be tokens,
+                         and its roles must be built in or name the same regions. Not valid in a region-wide binding.
+                         Limit: at most 64 entries.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
@@ -6744,7 +7017,7 @@ components:
                          Output only.
             description: |-
                 A binding grants roles to subjects within a tenant. Its writer must have every permission that it
-                 grants. Bindings stay in their region.
+                 grants. A binding stays in its region unless it names other `regions`.
         BodyChange:
             type: object
             properties:
@@ -7953,6 +8226,14 @@ components:
                     description: 'Limit: at most 1,024 bytes.'
                 options:
                     $ref: '#/components/schemas/WriteOptions'
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions in which the token is also valid, by name or ID. Requires an administrator of
+                         the tenant.
+                         Limit: at most 64 entries.
         CreateTokenResponse:
             type: object
             properties:
@@ -8050,6 +8331,11 @@ components:
                     items:
                         $ref: '#/components/schemas/KeyValue'
         DeleteNamespaceResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+        DeleteOverrideResponse:
             type: object
             properties:
                 header:
@@ -9479,6 +9765,10 @@ components:
                     description: |-
                         `boolean`, `string`, `integer`, `float` or `object`. A flag is of type `float` if any of its
                          variants has a fraction.
+                override_expires:
+                    type: string
+                    description: Set if the result comes from an override of the responding region.
+                    format: date-time
             description: FlagEvaluation is the result of one flag for a context.
         FlagRule:
             type: object
@@ -9838,6 +10128,11 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Recovery'
                     description: The progress of the healing. Absent unless the fence is FENCE_HEALING.
+                grants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MemberGrant'
+                    description: The shared tenants and their members.
         GetIssuerResponse:
             type: object
             properties:
@@ -9932,6 +10227,14 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Proxy'
+        GetReadinessResponse:
+            type: object
+            properties:
+                regions:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RegionReadiness'
+                    description: The responding region, followed by its peers by name.
         GetResourceResponse:
             type: object
             properties:
@@ -10465,6 +10768,13 @@ components:
                     items:
                         $ref: '#/components/schemas/Subject'
                     description: The subjects that select this caller. A region subject has the region's ID as its name.
+                shared:
+                    allOf:
+                        - $ref: '#/components/schemas/SharedToken'
+                    description: Set if the caller has a token that names other regions.
+                forwarder:
+                    type: string
+                    description: The ID of the region that authenticated the shared token and forwarded the call, if any.
             description: Identity is an authenticated caller, as bindings see it.
         Instance:
             type: object
@@ -10787,7 +11097,55 @@ components:
                         For an invitation with `replace_keys`: the public feed key that is replaced.
                          It is absent otherwise, because earlier releases reject an invitation with an unknown field.
                     format: bytes
+                share:
+                    allOf:
+                        - $ref: '#/components/schemas/InvitationShare'
+                    description: Set only in an invitation from InviteMember.
             description: Invitation is the content of the file that an operator transfers to the other region.
+        InvitationShare:
+            type: object
+            properties:
+                tenants:
+                    type: array
+                    items:
+                        type: string
+                    description: The names of the tenants in the inviting region.
+            description: InvitationShare states what a region agrees to share by joining.
+        InviteMemberRequest:
+            type: object
+            properties:
+                tenants:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The tenants to share.
+                         Limit: 1 to 64.
+                lifetime:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long the invitation is valid.
+                         Default: 10m.
+                         Limit: at most 24h.
+        InviteMemberResponse:
+            type: object
+            properties:
+                invitation:
+                    $ref: '#/components/schemas/Invitation'
+                grants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MemberGrant'
+                placements:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Placement'
+                    description: The placements that the call created.
+                warnings:
+                    type: array
+                    items:
+                        type: string
         IssueCertificateRequest:
             type: object
             properties:
@@ -10920,6 +11278,54 @@ components:
                          Default: `12h` if `client_id` is set, otherwise `1h`.
                          Limit: 1s to 12h.
             description: An issuer is an identity provider, CI system or Kubernetes cluster whose JWTs a region accepts.
+        JoinFederationRequest:
+            type: object
+            properties:
+                invitation:
+                    $ref: '#/components/schemas/Invitation'
+                dry_run:
+                    type: boolean
+                    description: Checks the join and reports its effect, without changing anything or using the invitation.
+        JoinFederationResponse:
+            type: object
+            properties:
+                members:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/JoinedMember'
+                    description: The other members, starting with the inviting region.
+                grants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/MemberGrant'
+                placements:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Placement'
+                    description: The placements of the shared tenants.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                fingerprint:
+                    type: string
+                    description: The fingerprint of this region's CA.
+        JoinedMember:
+            type: object
+            properties:
+                region:
+                    type: string
+                region_id:
+                    type: string
+                fingerprints:
+                    type: array
+                    items:
+                        type: string
+                    description: The fingerprints of the member's CA certificates.
+                confirmed:
+                    type: boolean
+                    description: True if the member has confirmed the join. The others are introduced when they are reachable.
+            description: JoinedMember is another member, as a joining region sees it.
         Jwt:
             type: object
             properties:
@@ -11529,6 +11935,29 @@ components:
                 feature_level:
                     type: integer
                     format: uint32
+        LinkAccess:
+            type: object
+            properties:
+                accept:
+                    type: boolean
+                    description: Whether shared tokens, roles, bindings and certificates take effect.
+                ceiling_verbs:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The verbs of the ceiling, or `*` for all.
+                         Default: all except `reveal` and `assume`.
+                ceiling_kinds:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The kinds of the ceiling, or `*` for all. Certificates are accepted if it has `certificate`.
+                         Default: all except `role`, `binding`, `token`, `etcd-user` and `audit`.
+            description: |-
+                LinkAccess is what a tenant link accepts from its region. The ceiling limits shared tokens to
+                 every combination of its verbs and kinds.
         LinkTenantRequest:
             type: object
             properties:
@@ -11543,6 +11972,12 @@ components:
                          region. Empty if `remove` is set.
                 remove:
                     type: boolean
+                access:
+                    allOf:
+                        - $ref: '#/components/schemas/LinkAccess'
+                    description: |-
+                        Whether the tenant accepts the tokens, roles, bindings and certificates that the region shares.
+                         If it is not set, an existing link keeps its setting, and a new one accepts nothing.
         LinkTenantResponse:
             type: object
             properties:
@@ -11726,6 +12161,19 @@ components:
                 next_page_token:
                     type: string
                     description: The token for the next page. Empty on the last page.
+        ListOverridesResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/ReadHeader'
+                overrides:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Override'
+                    description: Sorted by tenant, namespace, kind and name.
+                next_page_token:
+                    type: string
+                    description: The token for the next page. Empty on the last page.
         ListPeersResponse:
             type: object
             properties:
@@ -11873,6 +12321,14 @@ components:
                     description: |-
                         The other regions that have instances of the services in `counts`, each with the age of the
                          local copy and without a revision.
+        ListSharedAccessResponse:
+            type: object
+            properties:
+                origins:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SharedAccess'
+                    description: The peers that share something with the tenant, or whose link has an access setting.
         ListSupersededResponse:
             type: object
             properties:
@@ -12193,6 +12649,17 @@ components:
                 progress:
                     type: string
                     description: For a joining or leaving member, its progress or the condition that it is waiting for.
+        MemberGrant:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: The names of the other members.
+            description: MemberGrant lists the regions that may write, move, adopt and drain a tenant of this region.
         MemberReport:
             type: object
             properties:
@@ -12605,6 +13072,35 @@ components:
                 Outlier detection, which ejects individual failing instances while the others keep serving. A
                  failure is a response with status 500 to 599 (or the equivalent gRPC status), a broken connection
                  or a timeout.
+        Override:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                kind:
+                    type: string
+                    description: '`config` or `flag`.'
+                name:
+                    type: string
+                summary:
+                    type: string
+                    description: The default variant of a flag, or the first 48 bytes of a config value.
+                expires:
+                    type: string
+                    format: date-time
+                author:
+                    type: string
+                    description: The principal that set the override.
+                time:
+                    type: string
+                    description: The time at which it was set.
+                    format: date-time
+                message:
+                    type: string
+                    description: The reason that the author gave.
+            description: Override describes the override of one record.
         ParseDocumentsRequest:
             type: object
             properties:
@@ -13264,6 +13760,37 @@ components:
                     $ref: '#/components/schemas/WriteHeader'
                 previous:
                     $ref: '#/components/schemas/KeyValue'
+        PutOverrideRequest:
+            type: object
+            properties:
+                resource:
+                    allOf:
+                        - $ref: '#/components/schemas/Resource'
+                    description: |-
+                        A config entry or a flag. It does not have to exist. A config entry without a format has that of
+                         the stored entry.
+                duration:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long the override applies.
+                         Limit: 1s to 7 days.
+                options:
+                    $ref: '#/components/schemas/WriteOptions'
+        PutOverrideResponse:
+            type: object
+            properties:
+                header:
+                    $ref: '#/components/schemas/WriteHeader'
+                override:
+                    allOf:
+                        - $ref: '#/components/schemas/Override'
+                    description: Absent if the request repeats one whose override is no longer retained.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: Human-readable warnings, for example that no such record is stored.
         PutPlacementRequest:
             type: object
             properties:
@@ -13869,6 +14396,11 @@ components:
                     description: |-
                         The positions by which the region's healings had ended and it had followed adoptions of its
                          records. Session reads use them to tell lost writes from later ones.
+                shared_tenants:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SharedTenant'
+                    description: The tenants that the region shares through `federation invite` or `federation join`.
             description: Region describes this region or one of its peers.
         RegionCost:
             type: object
@@ -13880,6 +14412,20 @@ components:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
             description: RegionCost is the cost of reaching a region. Regions with a lower cost are preferred.
+        RegionLoss:
+            type: object
+            properties:
+                count:
+                    type: integer
+                    format: uint32
+                names:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        Up to 100 of the items, as paths that start with the tenant. They include only what the
+                         responding region stores and the caller may list.
+            description: RegionLoss counts the items of one category.
         RegionMilestone:
             type: object
             properties:
@@ -13963,6 +14509,51 @@ components:
                         How far the region's clock is ahead of the local clock, accurate to half a round trip. Negative
                          if it is behind, and absent if unknown.
             description: RegionReach describes the reachability of another region from this region.
+        RegionReadiness:
+            type: object
+            properties:
+                region:
+                    type: string
+                local:
+                    type: boolean
+                    description: True for the responding region.
+                error:
+                    type: string
+                    description: |-
+                        The reason why the region could not be asked. `homes` and `services` then come from the copies
+                         of the responding region, and everything else is unknown.
+                homes:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The placements whose home is the region. Their records cannot be written until they are adopted.
+                namespaces:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The namespaces that are not federated, so that no other region has their records.
+                secrets:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The secrets whose current version is not replicated.
+                certificates:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The certificates that are not replicated.
+                tokens:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The tokens that work in no other region, except logins and expired tokens.
+                services:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The services that have instances in no other region.
+                backup_age:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The time since the newest moment that a backup can restore. Absent if no backup is known.
+                backup_error:
+                    type: string
+                    description: The reason why a backup may exist that `backup_age` does not reflect.
+            description: RegionReadiness is what the loss of one region would cost. An absent category is unknown.
         RegionSetup:
             type: object
             properties:
@@ -14316,6 +14907,12 @@ components:
                     description: |-
                         The change message of this version.
                          Output only.
+                overridden_until:
+                    type: string
+                    description: |-
+                        Set by a get or a list if applications in this region receive an override of the resource.
+                         Output only.
+                    format: date-time
             description: Resource holds a resource of any kind and the details of its last write.
         ResourceVersion:
             type: object
@@ -14525,6 +15122,14 @@ components:
                         The rules. A request is allowed if any rule matches it. There are no deny rules.
                          Required.
                          Limit: 1,000 rules, and 50,000 combinations of a verb, a kind and a name.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions with which the role is shared, by name or ID. There, only the shared bindings
+                         of this region can grant it. Not valid in a region-wide role.
+                         Limit: at most 64 entries.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
@@ -14532,8 +15137,8 @@ components:
                         The revisions of the resource.
                          Output only.
             description: |-
-                A role is a set of permissions on the API. It has no effect until a binding grants it. Roles stay
-                 in their region.
+                A role is a set of permissions on the API. It has no effect until a binding grants it. A role stays
+                 in its region unless it names other `regions`.
         RoleGrant:
             type: object
             properties:
@@ -15946,6 +16551,54 @@ components:
                     items:
                         type: string
                     description: A human-readable warning for each limit that is below its usage.
+        SharedAccess:
+            type: object
+            properties:
+                region:
+                    type: string
+                access:
+                    $ref: '#/components/schemas/LinkAccess'
+                tokens:
+                    type: integer
+                    format: uint32
+                roles:
+                    type: integer
+                    format: uint32
+                bindings:
+                    type: integer
+                    format: uint32
+                revoked:
+                    type: integer
+                    description: The number of `tokens` that this region has revoked.
+                    format: uint32
+            description: SharedAccess counts what one region shares with a tenant of this region.
+        SharedTenant:
+            type: object
+            properties:
+                name:
+                    type: string
+                    description: The name of the tenant in that region.
+                uid:
+                    type: string
+                    description: The UID of the tenant in that region.
+                members:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        The UID of the tenant in each other member, by region ID. An entry stays after its peer or its
+                         link is removed, so that it is not introduced again. The UID is empty if the region had already
+                         been removed when it was introduced.
+            description: SharedTenant is a tenant that a region shares with the other members of a federation.
+        SharedToken:
+            type: object
+            properties:
+                origin:
+                    type: string
+                    description: The ID of the region that created the token.
+                accessor:
+                    type: string
+            description: SharedToken identifies a token in all regions.
         Source:
             type: object
             properties:
@@ -15978,6 +16631,12 @@ components:
                     description: |-
                         For a read-only copy of a secret, which the responding region stores as its own record: the
                          time since it last confirmed that it was up to date with the secret's home. Absent if unknown.
+                override_expires:
+                    type: string
+                    description: |-
+                        Set if the value is an override of the responding region. `revision` is then a number that no
+                         stored version has, and a write that refers to it is rejected.
+                    format: date-time
             description: |-
                 The region in which a record was written, and the staleness of the local copy. Over HTTP, the
                  headers `X-Supercluster-Source-Region`, `-Source-Revision`, `-Source-Incarnation` and
@@ -16278,6 +16937,19 @@ components:
                     description: |-
                         The encrypted private key as the region stores it. It is removed from every response.
                          Output only.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The peer regions that receive a copy, by name or ID. The key is encrypted for these regions
+                         only. An update that adds a region must include `key`.
+                         Limit: at most 64 entries.
+                origin:
+                    type: string
+                    description: |-
+                        For a copy, the region that shares the certificate.
+                         Output only.
                 meta:
                     allOf:
                         - $ref: '#/components/schemas/Meta'
@@ -16293,7 +16965,7 @@ components:
             description: |-
                 A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
                  refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
-                 Certificates are never replicated to other regions.
+                 A certificate stays in its region unless it names other `regions`.
         Target:
             type: object
             properties:
@@ -16337,6 +17009,9 @@ components:
                 error:
                     type: string
                     description: The reason why the value has no JSON form. `value` is empty in that case.
+                override:
+                    type: boolean
+                    description: True if the value is an override of the server's region. Absent otherwise.
             description: TargetEntry is the state of one record.
         TargetError:
             type: object
@@ -16622,6 +17297,14 @@ components:
                     items:
                         $ref: '#/components/schemas/RoleGrant'
                     description: The roles that bindings grant to the token.
+                regions:
+                    type: array
+                    items:
+                        type: string
+                    description: The regions with which the token is shared.
+                origin:
+                    type: string
+                    description: The region that created the token, if that is another region. `name` is then `NAME@ORIGIN`.
             description: Token describes a token without its secret.
         Tracing:
             type: object
@@ -17939,6 +18622,10 @@ tags:
       description: |-
         MoveService changes homes in all regions at once. Each call works for a few seconds at most. Repeat it
          until `progress.done` is set.
+    - name: OverrideService
+      description: |-
+        OverrideService manages the overrides of the responding region. Its calls are never forwarded, so
+         they work while the home of a record is unreachable. An empty tenant or namespace means `default`.
     - name: ProxyService
       description: ProxyService reports on xDS clients and provides their bootstrap settings.
     - name: QuotaService
@@ -17949,6 +18636,8 @@ tags:
          resources of ResourceService.
 
          In every request, an empty tenant means `default`, and `*` means the whole region.
+    - name: ReadinessService
+      description: ReadinessService reports what depends on a single region.
     - name: RegistryService
       description: |-
         RegistryService manages services, their instances and routes. In every request, an empty tenant

@@ -159,7 +159,10 @@ func secretStatus(rec *record.Record) *pb.SecretStatus {
 }
 
 // derived are the kinds whose records are a part of others, or follow from them.
-var derived = []record.Kind{record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindSecretValue, record.KindSecretReplica}
+var derived = []record.Kind{
+	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindSecretValue, record.KindSecretReplica,
+	record.KindAccessReplica, record.KindReplicaDigest, record.KindCertificateReplica,
+}
 
 // existsOnlyHere reports whether the other regions lack a record, or stop showing it when this region leaves.
 func existsOnlyHere(rec *record.Record, federated bool) bool {

@@ -16,11 +16,13 @@ func secretHasCopy(s *pb.Secret) bool {
 	})
 }
 
-// certificateHasCopy reports whether another region has a certificate. Certificates never leave their region.
-func certificateHasCopy(*pb.TLSCertificate) bool { return false }
+// certificateHasCopy reports whether a certificate is itself a copy, or names other regions.
+func certificateHasCopy(c *pb.TLSCertificate) bool {
+	return c.GetOrigin() != "" || len(c.GetRegions()) > 0
+}
 
-// tokenWorksElsewhere reports whether another region accepts a token. Tokens never leave their region.
-func tokenWorksElsewhere(*rbac.Token) bool { return false }
+// tokenWorksElsewhere reports whether a token names other regions.
+func tokenWorksElsewhere(t *rbac.Token) bool { return len(t.GetRegions()) > 0 }
 
 // runsOnlyIn reports whether a service has instances in the region with an alias, and in no other.
 func runsOnlyIn(v *registry.View, s *registry.ServiceView, alias uint32) (runs bool) {

@@ -3993,8 +3993,11 @@ type LinkTenantRequest struct {
 	Region string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	// The UID of the tenant in the other region, in hexadecimal, or its name as last reported by that
 	// region. Empty if `remove` is set.
-	Remote        string `protobuf:"bytes,3,opt,name=remote,proto3" json:"remote,omitempty"`
-	Remove        bool   `protobuf:"varint,4,opt,name=remove,proto3" json:"remove,omitempty"`
+	Remote string `protobuf:"bytes,3,opt,name=remote,proto3" json:"remote,omitempty"`
+	Remove bool   `protobuf:"varint,4,opt,name=remove,proto3" json:"remove,omitempty"`
+	// Whether the tenant accepts the tokens, roles, bindings and certificates that the region shares.
+	// If it is not set, an existing link keeps its setting, and a new one accepts nothing.
+	Access        *LinkAccess `protobuf:"bytes,5,opt,name=access,proto3" json:"access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4055,6 +4058,13 @@ func (x *LinkTenantRequest) GetRemove() bool {
 		return x.Remove
 	}
 	return false
+}
+
+func (x *LinkTenantRequest) GetAccess() *LinkAccess {
+	if x != nil {
+		return x.Access
+	}
+	return nil
 }
 
 type LinkTenantResponse struct {
@@ -4681,7 +4691,9 @@ type ForwardedScope struct {
 	// The tenant. Empty between regions, where it is always the linked tenant.
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The namespace. Empty for the whole tenant.
-	Namespace     string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Namespace string `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Between regions: the token of the caller, if it is shared.
+	Token         *SharedToken `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4735,6 +4747,13 @@ func (x *ForwardedScope) GetNamespace() string {
 		return x.Namespace
 	}
 	return ""
+}
+
+func (x *ForwardedScope) GetToken() *SharedToken {
+	if x != nil {
+		return x.Token
+	}
+	return nil
 }
 
 // JoinRequest introduces a region that accepts an invitation.
@@ -4996,7 +5015,7 @@ var File_supercluster_v1_federation_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
-	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\"\x16\n" +
+	" supercluster/v1/federation.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1esupercluster/v1/resource.proto\x1a#supercluster/v1/shared_access.proto\"\x16\n" +
 	"\x14GetFederationRequest\"\xce\x05\n" +
 	"\x15GetFederationResponse\x12/\n" +
 	"\x06region\x18\x01 \x01(\v2\x17.supercluster.v1.RegionR\x06region\x12 \n" +
@@ -5308,12 +5327,13 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x0eUnfenceRequest\"j\n" +
 	"\x0fUnfenceResponse\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x125\n" +
-	"\brecovery\x18\x02 \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"\x85\x01\n" +
+	"\brecovery\x18\x02 \x01(\v2\x19.supercluster.v1.RecoveryR\brecovery\"\xba\x01\n" +
 	"\x11LinkTenantRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06tenant\x12\x1f\n" +
 	"\x06region\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06region\x12\x16\n" +
 	"\x06remote\x18\x03 \x01(\tR\x06remote\x12\x16\n" +
-	"\x06remove\x18\x04 \x01(\bR\x06remove\"0\n" +
+	"\x06remove\x18\x04 \x01(\bR\x06remove\x123\n" +
+	"\x06access\x18\x05 \x01(\v2\x1b.supercluster.v1.LinkAccessR\x06access\"0\n" +
 	"\x12LinkTenantResponse\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xb8\x01\n" +
 	"\tPlacement\x12\x16\n" +
@@ -5357,11 +5377,12 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	" \x03(\tR\x06groups\x125\n" +
 	"\x05scope\x18\v \x01(\v2\x1f.supercluster.v1.ForwardedScopeR\x05scope\x125\n" +
 	"\bidentity\x18\f \x01(\v2\x19.supercluster.v1.IdentityR\bidentity\x12\x1a\n" +
-	"\baccessor\x18\r \x01(\tR\baccessor\"Z\n" +
+	"\baccessor\x18\r \x01(\tR\baccessor\"\x8e\x01\n" +
 	"\x0eForwardedScope\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x1c\n" +
-	"\tnamespace\x18\x03 \x01(\tR\tnamespace\"\xdf\x01\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x122\n" +
+	"\x05token\x18\x04 \x01(\v2\x1c.supercluster.v1.SharedTokenR\x05token\"\xdf\x01\n" +
 	"\vJoinRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x125\n" +
 	"\x06region\x18\x03 \x01(\v2\x1d.supercluster.v1.SignedRegionR\x06region\x12!\n" +
@@ -5513,8 +5534,10 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	(*durationpb.Duration)(nil),      // 79: google.protobuf.Duration
 	(*SharedTenant)(nil),             // 80: supercluster.v1.SharedTenant
 	(*RegionCost)(nil),               // 81: supercluster.v1.RegionCost
-	(*Meta)(nil),                     // 82: supercluster.v1.Meta
-	(*Identity)(nil),                 // 83: supercluster.v1.Identity
+	(*LinkAccess)(nil),               // 82: supercluster.v1.LinkAccess
+	(*Meta)(nil),                     // 83: supercluster.v1.Meta
+	(*Identity)(nil),                 // 84: supercluster.v1.Identity
+	(*SharedToken)(nil),              // 85: supercluster.v1.SharedToken
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	76,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
@@ -5593,64 +5616,66 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	81,  // 73: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
 	76,  // 74: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
 	5,   // 75: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	82,  // 76: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
-	60,  // 77: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
-	60,  // 78: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
-	60,  // 79: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	79,  // 80: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	68,  // 81: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	83,  // 82: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	72,  // 83: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	44,  // 84: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
-	72,  // 85: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	43,  // 86: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
-	72,  // 87: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	76,  // 88: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,   // 89: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15,  // 90: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21,  // 91: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23,  // 92: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25,  // 93: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28,  // 94: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30,  // 95: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33,  // 96: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	46,  // 97: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	37,  // 98: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
-	39,  // 99: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
-	48,  // 100: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	50,  // 101: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	52,  // 102: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	54,  // 103: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	56,  // 104: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	58,  // 105: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	61,  // 106: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	63,  // 107: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	65,  // 108: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,   // 109: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17,  // 110: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22,  // 111: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24,  // 112: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27,  // 113: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29,  // 114: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32,  // 115: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	45,  // 116: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	47,  // 117: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	38,  // 118: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
-	40,  // 119: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
-	49,  // 120: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	51,  // 121: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	53,  // 122: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	55,  // 123: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	57,  // 124: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	59,  // 125: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	62,  // 126: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	64,  // 127: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	66,  // 128: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	109, // [109:129] is the sub-list for method output_type
-	89,  // [89:109] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	82,  // 76: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
+	83,  // 77: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	60,  // 78: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
+	60,  // 79: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
+	60,  // 80: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
+	79,  // 81: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	68,  // 82: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	84,  // 83: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	85,  // 84: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
+	72,  // 85: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	44,  // 86: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
+	72,  // 87: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	43,  // 88: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
+	72,  // 89: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	76,  // 90: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,   // 91: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15,  // 92: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21,  // 93: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23,  // 94: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25,  // 95: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28,  // 96: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30,  // 97: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33,  // 98: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	46,  // 99: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	37,  // 100: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
+	39,  // 101: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
+	48,  // 102: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	50,  // 103: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	52,  // 104: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	54,  // 105: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	56,  // 106: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	58,  // 107: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	61,  // 108: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	63,  // 109: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	65,  // 110: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,   // 111: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17,  // 112: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22,  // 113: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24,  // 114: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27,  // 115: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29,  // 116: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32,  // 117: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	45,  // 118: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	47,  // 119: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	38,  // 120: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
+	40,  // 121: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
+	49,  // 122: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	51,  // 123: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	53,  // 124: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	55,  // 125: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	57,  // 126: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	59,  // 127: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	62,  // 128: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	64,  // 129: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	66,  // 130: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	111, // [111:131] is the sub-list for method output_type
+	91,  // [91:111] is the sub-list for method input_type
+	91,  // [91:91] is the sub-list for extension type_name
+	91,  // [91:91] is the sub-list for extension extendee
+	0,   // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -5660,6 +5685,7 @@ func file_supercluster_v1_federation_proto_init() {
 	}
 	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_resource_proto_init()
+	file_supercluster_v1_shared_access_proto_init()
 	file_supercluster_v1_federation_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
