@@ -71,7 +71,10 @@ func (r *runner) moving(ctx context.Context) error {
 	err = m.rounds(ctx)
 	stop()
 	writers.Wait()
-	return cmp.Or(err, m.judge(ctx))
+	if err != nil {
+		return err
+	}
+	return m.judge(ctx)
 }
 
 func (m *moving) rounds(ctx context.Context) error {
