@@ -49,6 +49,9 @@ func (p *PeerCallers) Principal(ctx context.Context, f *federation.ForwardedCall
 	case len(f.Principal) > maxPeerName || len(f.Groups) > maxPeerGroups:
 		return access.Principal{}, fault.New(fault.Invalid, "a caller from another region can have a name of at most %d bytes and at most %d groups", maxPeerName, maxPeerGroups)
 	}
+	if who, restricted, err := p.restrictedCaller(ctx, f); restricted || err != nil {
+		return who, err
+	}
 	claimed := peerRole(f)
 	who := access.Principal{Name: f.Principal + "@" + f.OriginName, Role: p.MapRole(f, claimed), Identity: PeerIdentity(f)}
 	if who.Role == access.RoleAnonymous || who.Role < min(claimed, access.RoleOperator) {
@@ -139,6 +142,9 @@ func confine(sources []access.Source, tenant, namespace string) []access.Source 
 
 // Hint describes the binding that would admit the caller of a denied call.
 func (p *PeerCallers) Hint(f *federation.ForwardedCall) string {
+	if p.Policy().Restricts(f.Tenant, f.Scope.GetToken()) {
+		return p.restrictedHint(f)
+	}
 	region, why := f.OriginName, ""
 	if f.RuleName != f.OriginName {
 		region = hex.EncodeToString(f.Origin[:])

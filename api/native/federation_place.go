@@ -35,7 +35,7 @@ func (f federationService) LinkTenant(ctx context.Context, req *pb.LinkTenantReq
 
 // link resolves the names in a request. It returns nil if askLeader has passed the call on.
 func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader func() (bool, error)) (*record.Link, error) {
-	if err := checkLinkAccess(core.CallFrom(ctx).Caller, req); err != nil {
+	if err := p.api.checkLinkAccess(ctx, req); err != nil {
 		return nil, err
 	}
 	fed := p.api.cfg.Federation
@@ -47,7 +47,13 @@ func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader
 	if err != nil {
 		return nil, err
 	}
-	remote, isUID := uidOf(req.GetRemote())
+	remote, resolved := uidOf(req.GetRemote())
+	if !resolved && p.api.cfg.Views.View().Policy().Lowers(tenant.ID, hex.EncodeToString(region[:]), req.GetAccess()) {
+		// A peer that is unreachable or compromised must not be able to prevent this.
+		if remote, resolved, err = fed.Linked(region, tenant.ID); err != nil {
+			return nil, err
+		}
+	}
 	switch {
 	case req.GetRemote() == "" && !req.GetRemove():
 		return nil, fault.Field("remote", "is missing; specify a tenant of region %q", req.GetRegion())
@@ -55,7 +61,7 @@ func (p *preview) link(ctx context.Context, req *pb.LinkTenantRequest, askLeader
 		if remote, err = linked(fed, region, req.GetRegion(), tenant); err != nil {
 			return nil, err
 		}
-	case !isUID:
+	case !resolved:
 		// The name is known to the peer alone, and the link to it is on the node that leads.
 		if asked, err := askLeader(); asked || err != nil {
 			return nil, err

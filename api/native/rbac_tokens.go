@@ -167,11 +167,22 @@ func (r rbacService) ListSharedAccess(ctx context.Context, req *pb.ListSharedAcc
 
 // checkLinkAccess validates the access setting of a tenant link. Accepting grants the ceiling to
 // another region, so the caller must have all of it.
-func checkLinkAccess(c *core.Caller, req *pb.LinkTenantRequest) error {
-	if req.GetAccess() != nil && req.GetRemove() {
+func (api *API) checkLinkAccess(ctx context.Context, req *pb.LinkTenantRequest) error {
+	if req.GetAccess() == nil {
+		return nil
+	}
+	if req.GetRemove() {
 		return fault.Field("access", "is not valid with remove").WithHint("removing a link also ends the access that it accepts")
 	}
-	return rbac.CheckLinkAccess(&c.Principal, req.GetTenant(), req.GetAccess())
+	if err := api.core.Reads.CatchUp(ctx); err != nil {
+		return err
+	}
+	// A leader on an earlier release would write the link and ignore the setting.
+	if level := api.cfg.Region.Status().FeatureLevel; level < record.LevelRecovery {
+		return fault.New(fault.Unsupported, "shared access requires feature level %d, but the region is at level %d", record.LevelRecovery, level).
+			WithHint("finish the upgrade of the region; `supercluster upgrade check` shows the next step")
+	}
+	return rbac.CheckLinkAccess(&core.CallFrom(ctx).Principal, req.GetTenant(), req.GetAccess())
 }
 
 // withLinkAccess runs change, which writes a tenant link, and keeps the access setting in step. A new

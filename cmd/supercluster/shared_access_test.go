@@ -140,6 +140,12 @@ func TestSharedAccess_Tokens(t *testing.T) {
 		dc2.lists(ci, "config", tokenAllowed)
 		dc2.run("token revoke ci@dc1", "only to this region")
 		ended()
+		const byName = "tenant link default --region dc1 --as default "
+		dc2.run(byName + "--accept-access --ceiling-kinds flag")
+		dc2.lists(other, "config", tokenDenied)
+		dc2.run(byName + "--accept-access=false")
+		dc2.lists(other, "config", tokenRejected)
+		dc2.run(link + "--accept-access")
 	})
 	dc1.token("later", "dc3")
 	dc3.prints("token list", "later@dc1")
@@ -251,6 +257,12 @@ func TestSharedAccess_Certificates(t *testing.T) {
 	dc1.must(dc1.putCertificate(renewed, "dc2"))
 	dc3.servesKey("shop", "none")
 
+	dc3.run(dc1.linkCommand() + "--accept-access --ceiling-kinds certificate --ceiling-verbs put")
+	dc1.must(dc1.putCertificate(renewed, "dc2", "dc3"))
+	dc3.servesKey("shop", renewed.GetKey())
+	dc3.run(dc1.linkCommand() + "--accept-access --ceiling-verbs get,list")
+	dc3.prints("federation status", "no longer follows its origin")
+
 	dc2.run("region peer remove dc1 --yes")
 	dc2.prints("federation status", "no longer follows its origin")
 	dc2.servesKey("shop", renewed.GetKey())
@@ -302,4 +314,66 @@ func TestSharedAccess_Restore(t *testing.T) {
 	check()
 	dc2.restoreFrom(backup2)
 	check()
+}
+
+// holds waits until the region has a number of access replicas whose names start with a prefix.
+func (s sharingSite) holds(prefix string, want int) {
+	s.t.Helper()
+	s.until(fmt.Sprintf("(%d)", want), func() string {
+		n := 0
+		_, err := s.running().region.Load(s.ctx, func(r record.Record) error {
+			if strings.HasPrefix(r.Key.Name, prefix) {
+				n++
+			}
+			return nil
+		}, record.KindAccessReplica)
+		return fmt.Sprintf("(%d) %v", n, err)
+	})
+}
+
+func TestSharedAccess_WithdrawalsAroundARestore(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSharingSites(t)
+	link, setting := dc2.linkCommand(), fmt.Sprintf("link/%x", dc2.running().identity.RegionID)
+	dc1.run(link + "--accept-access --ceiling-verbs *")
+	dc2.holds(setting, 1)
+	dc1.run(dc1.applying("{kind: binding, name: ci, roles: [reader], subjects: [{token: ci}]}"))
+	certificates := []*pb.TLSCertificate{dc1.newCertificate("deleted"), dc1.newCertificate("replaced"), dc1.newCertificate("kept")}
+	for _, c := range certificates {
+		dc1.must(dc1.putCertificate(c))
+	}
+	backup := t.TempDir()
+	dc1.run("backup create --out " + backup)
+
+	dc1.run(link + "--remove --yes")
+	dc1.run(link)
+	dc2.holds(setting, 0)
+	dc1.run(dc1.applying(sharedBinding("ci", "reader", "ci")))
+	dc2.holds("binding/ci", 1)
+	for _, c := range certificates {
+		dc1.must(dc1.putCertificate(c, "dc2"))
+		dc2.servesKey(c.GetName(), c.GetKey())
+	}
+	dc3.restart(func() { // it keeps dc1 healing
+		dc1.restoreFrom(backup)
+		dc1.run("delete binding ci")
+	})
+	dc2.holds("binding/ci", 0)
+	dc1.run("!get binding ci", "there is no binding")
+	dc1.until("settings: 0", func() string {
+		return fmt.Sprint("settings: ", len(dc1.running().live.View().Policy().SharedAccess(1)))
+	})
+
+	dc1.prints("federation status", "3 of the shared certificates")
+	dc1.must(dc1.putCertificate(certificates[2]))
+	dc1.run("delete certificate deleted")
+	dc1.must(dc1.putCertificate(dc1.newCertificate("replaced")))
+	dc2.servesKey("deleted", "none")
+	dc2.servesKey("replaced", "none")
+	dc1.prints("federation status", "1 of the shared certificates")
+	dc2.servesKey("kept", certificates[2].GetKey())
+
+	dc3.run("federation channel put all --class config --select config")
+	dc3.run(dc1.linkCommand() + "--accept-access=false")
+	dc3.prints("federation status", "link settings cannot be sent")
 }

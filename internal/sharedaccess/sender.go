@@ -92,7 +92,7 @@ func New(cfg Config) (*Sender, error) {
 	s := &Sender{cfg: cfg, wake: make(chan struct{}, 1)}
 	s.reset()
 	_, err := cfg.Meter.Int64ObservableGauge("supercluster.access.unsent",
-		metric.WithDescription("Tokens, roles and bindings that are not sent to all regions that they name. Reported by the leader while there are any."),
+		metric.WithDescription("Tokens, roles, bindings, local revocations and link settings that are not sent to all regions that they name. Reported by the leader while there are any."),
 		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
 			s.mu.Lock()
 			defer s.mu.Unlock()
@@ -124,7 +124,7 @@ func (s *Sender) Problems() []*pb.FederationProblem {
 	}
 	return []*pb.FederationProblem{{
 		Code: "access-unsent", Command: "supercluster federation channel ls",
-		Summary: fmt.Sprintf("%d of the shared tokens, roles and bindings cannot be sent: %s", len(s.problems), slices.Min(slices.Collect(maps.Values(s.problems)))),
+		Summary: fmt.Sprintf("%d of the shared tokens, roles, bindings, local revocations and link settings cannot be sent: %s", len(s.problems), slices.Min(slices.Collect(maps.Values(s.problems)))),
 	}}
 }
 
@@ -290,7 +290,7 @@ func (s *Sender) finish(st *step, err error) {
 	if lasting(err) {
 		st.problem = fmt.Sprintf("the write failed with an error of the kind %s", fault.KindOf(err))
 	}
-	if st.problem == "" || st.item.IsSetting() {
+	if st.problem == "" || st.defaultLink {
 		delete(s.problems, st.item)
 	} else if st.problem != s.problems[st.item] {
 		s.problems[st.item] = st.problem

@@ -37,6 +37,8 @@ type step struct {
 	regions []string
 	// unlinked is set for the setting of a link that no longer exists.
 	unlinked bool
+	// defaultLink is set for a link with the default ceiling, which is not reported if it is not sent.
+	defaultLink bool
 
 	copies  []stored
 	problem string
@@ -145,8 +147,11 @@ func (s *step) load(rows state.Reader) (err error) {
 }
 
 func (s *step) loadSource(rows state.Reader) (err error) {
-	if s.source, err = get(rows, s.item.Key()); err != nil || s.source.ModifyRevision == 0 {
+	if s.source, err = get(rows, s.item.Key()); err != nil {
 		return err
+	}
+	if s.source.ModifyRevision == 0 {
+		return s.loadDeletion(rows)
 	}
 	if s.item.IsSetting() {
 		return s.loadSetting(rows)
@@ -165,6 +170,19 @@ func (s *step) loadSource(rows state.Reader) (err error) {
 	return err
 }
 
+// loadDeletion reads when a role or a binding was deleted. One that was local in a restored backup has
+// no digest that would show the deletion.
+func (s *step) loadDeletion(rows state.Reader) error {
+	if s.item.Type != rbac.ItemRole && s.item.Type != rbac.ItemBinding {
+		return nil
+	}
+	versions, err := state.History(rows, s.item.Key(), 1)
+	if len(versions) > 0 {
+		s.written = versions[0].Attributes.Writer.Time
+	}
+	return err
+}
+
 // loadSetting reads a link or a revocation. It has a replica only if it restricts a link or the peer
 // shares something, so that a tenant which shares nothing has no replicas.
 func (s *step) loadSetting(rows state.Reader) error {
@@ -175,7 +193,8 @@ func (s *step) loadSetting(rows state.Reader) error {
 	region, _, _ := strings.Cut(s.item.Name, "/")
 	s.written, s.regions = m.GetWritten().AsTime().UnixNano(), []string{region}
 	isLink := s.item.Type == rbac.ItemLink
-	if s.view.Policy().Offers(s.item.Tenant, region) || isLink && !proto.Equal(m.GetAccess(), &pb.LinkAccess{Accept: true}) {
+	s.defaultLink = isLink && proto.Equal(m.GetAccess(), &pb.LinkAccess{Accept: true})
+	if s.view.Policy().Offers(s.item.Tenant, region) || isLink && !s.defaultLink {
 		s.value = s.source.Value
 	}
 	p, err := readPeer(rows, region, s.item.Tenant)
@@ -296,7 +315,7 @@ func (s *step) repair() ([]record.TxnOp, error) {
 				recovered = c.replica.Value
 			}
 		}
-		if !bytes.Equal(recovered, s.source.Value) && (recovered != nil || s.value != nil) {
+		if !bytes.Equal(recovered, s.source.Value) && (recovered != nil || s.value != nil || s.item.Type == rbac.ItemLink) {
 			if ops, err := s.item.Recover(&s.source, recovered); err != nil || len(ops) > 0 {
 				return ops, err
 			}

@@ -41,3 +41,21 @@ func (set *RuleSet) Within(ceiling *RuleSet) *RuleSet {
 	}
 	return out.compile(nil)
 }
+
+// AllowsAll reports whether the rules allow a verb on all resources of a kind.
+func (set *RuleSet) AllowsAll(verb Verb, kind Thing) bool {
+	s, known := slotOf(verb, kind)
+	return known && set.allows(&Request{Match: MatchPrefix}, s)
+}
+
+// Exceeds reports whether a ceiling allows anything that another one does not.
+func (set *RuleSet) Exceeds(other *RuleSet) bool {
+	for _, kind := range grantable {
+		for _, verb := range verbs {
+			if set.AllowsAll(verb, kind) && !other.AllowsAll(verb, kind) {
+				return true
+			}
+		}
+	}
+	return false
+}

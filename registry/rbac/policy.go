@@ -29,9 +29,11 @@ type Policy struct {
 	removals uint64
 
 	settings *tree.Map[string, Setting]
+	// shared holds each record of another region under all of its keys.
+	shared *tree.Map[string, *sharedRecord]
 }
 
-// rules holds everything that the rights of an identity depend on.
+// rules is replaced whenever the rights of an identity may change.
 type rules struct {
 	tenantNames *tree.Map[uint32, string]
 	tenantIDs   *tree.Map[string, uint32]
@@ -44,8 +46,6 @@ type rules struct {
 	usage *tree.Map[uint32, usage]
 	// regions lists this region and its peers.
 	regions []Region
-	// shared holds each record of another region under all of its keys.
-	shared *tree.Map[string, *sharedRecord]
 	// links is indexed by the names of the settings.
 	links *tree.Map[string, *link]
 }
@@ -99,17 +99,17 @@ func Empty(region string) *Policy {
 		rules: &rules{
 			tenantNames: &tree.Map[uint32, string]{}, tenantIDs: &tree.Map[string, uint32]{},
 			roles: &tree.Map[string, *role]{}, bindings: &tree.Map[string, *binding]{}, bySubject: &tree.Map[string, *binding]{},
-			usage: &tree.Map[uint32, usage]{}, shared: &tree.Map[string, *sharedRecord]{}, links: &tree.Map[string, *link]{},
+			usage: &tree.Map[uint32, usage]{}, links: &tree.Map[string, *link]{},
 		},
 		tokens: &tree.Map[string, *Token]{}, named: &tree.Map[string, *Token]{}, logins: &tree.Map[string, *Token]{},
-		settings: &tree.Map[string, Setting]{},
+		settings: &tree.Map[string, Setting]{}, shared: &tree.Map[string, *sharedRecord]{},
 	}
 }
 
 // Fork returns a copy that can be changed. It takes constant time.
 func (p *Policy) Fork() *Policy {
 	return &Policy{
-		regionNames: p.regionNames, rules: p.rules, removals: p.removals,
+		regionNames: p.regionNames, rules: p.rules, removals: p.removals, shared: tree.Fork(p.shared),
 		tokens: tree.Fork(p.tokens), named: tree.Fork(p.named), logins: tree.Fork(p.logins), settings: tree.Fork(p.settings),
 	}
 }
@@ -118,7 +118,7 @@ func (p *Policy) ownRules() *rules {
 	if r := p.rules; !p.ownsRules {
 		p.rules = &rules{
 			tree.Fork(r.tenantNames), tree.Fork(r.tenantIDs), tree.Fork(r.roles), tree.Fork(r.bindings), tree.Fork(r.bySubject), tree.Fork(r.usage),
-			r.regions, tree.Fork(r.shared), tree.Fork(r.links),
+			r.regions, tree.Fork(r.links),
 		}
 		p.ownsRules = true
 	}

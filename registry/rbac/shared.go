@@ -57,7 +57,7 @@ type sharedRecord struct {
 	item    Item
 	alias   uint32
 	regions []string
-	// keys lists its entries in rules.shared.
+	// keys lists its entries in Policy.shared.
 	keys []string
 
 	token   *Token
@@ -65,7 +65,7 @@ type sharedRecord struct {
 	binding *pb.Binding
 }
 
-// The prefixes of the indexes in rules.shared.
+// The prefixes of the indexes in Policy.shared.
 const (
 	byItem     = "item/"     // originKey, TYPE/NAME/, namespace
 	byAccessor = "accessor/" // ACCESSOR/, the key in byItem
@@ -91,16 +91,28 @@ func (p *Policy) PutShared(r *record.Record) bool {
 		return false
 	}
 	for _, key := range s.keys {
-		tree.Of(p.ownRules().shared).Set(key, s)
+		tree.Of(p.shared).Set(key, s)
 	}
+	p.sharedChanged(s)
 	return true
+}
+
+// sharedChanged makes SameRules false if a record has an effect in this region.
+func (p *Policy) sharedChanged(s *sharedRecord) {
+	if slices.Contains(s.regions, p.regionAt(record.ScopeRegion).ID) && p.Ceiling(s.item.Tenant, p.regionAt(s.alias).ID) != nil {
+		p.ownRules()
+	}
+}
+
+func validTimes(m *pb.StoredToken) bool {
+	return (m.GetCreated() == nil || m.GetCreated().IsValid()) && (m.GetExpires() == nil || m.GetExpires().IsValid())
 }
 
 func (s *sharedRecord) decode(value []byte) bool {
 	switch s.item.Type {
 	case ItemToken:
 		m := &pb.StoredToken{}
-		if proto.Unmarshal(value, m) != nil || m.GetLogin() != nil || !valid.IsLabel(m.GetShared().GetAccessor()) ||
+		if proto.Unmarshal(value, m) != nil || m.GetLogin() != nil || !validTimes(m) || !valid.IsLabel(m.GetShared().GetAccessor()) ||
 			cmp.Or(valid.Text("", m.GetDescription(), maxDescription), valid.Line("", m.GetCreator(), 8*maxClaim), CheckRegions("", "", m.GetRegions())) != nil {
 			return false
 		}
@@ -127,10 +139,11 @@ func (s *sharedRecord) decode(value []byte) bool {
 
 // RemoveShared removes an access replica of another region.
 func (p *Policy) RemoveShared(k record.Key) {
-	if s, ok := tree.Of(p.rules.shared).Get(sharedKey(k)); ok {
+	if s, ok := tree.Of(p.shared).Get(sharedKey(k)); ok {
 		for _, key := range s.keys {
-			tree.Of(p.ownRules().shared).Delete(key)
+			tree.Of(p.shared).Delete(key)
 		}
+		p.sharedChanged(s)
 	}
 }
 
@@ -138,7 +151,7 @@ func (p *Policy) RemoveShared(k record.Key) {
 func (p *Policy) offered(prefix string) iter.Seq[*sharedRecord] {
 	return func(yield func(*sharedRecord) bool) {
 		self, last := p.regionAt(record.ScopeRegion).ID, &sharedRecord{}
-		for s := range under(p.rules.shared, prefix) {
+		for s := range under(p.shared, prefix) {
 			if s.item == last.item && s.alias == last.alias || !slices.Contains(s.regions, self) {
 				continue
 			}

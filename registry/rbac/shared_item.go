@@ -95,7 +95,7 @@ func (t *Token) Key() record.Key { return tokenKey(t.Accessor) }
 
 // Recover returns the operations that make the record of an item match its replica, which is nil if
 // it was withdrawn. A withdrawn token was revoked. A withdrawn role or binding may have been deleted
-// or only made local, so it loses its regions.
+// or only made local, so it loses its regions. A withdrawn link accepts nothing, and a revocation stays.
 func (i Item) Recover(current *record.Record, replica []byte) (ops []record.TxnOp, err error) {
 	txn := &record.Txn{}
 	switch {
@@ -103,6 +103,8 @@ func (i Item) Recover(current *record.Record, replica []byte) (ops []record.TxnO
 		err = i.recoverToken(txn, current, replica)
 	case replica != nil:
 		txn.Then = []record.TxnOp{{Type: record.TxnPut, Key: i.Key(), Value: replica}}
+	case i.Type == ItemLink:
+		txn.Then = []record.TxnOp{{Type: record.TxnDelete, Key: i.Key()}}
 	case !i.IsSetting():
 		var m proto.Message = &pb.Role{}
 		if i.Type == ItemBinding {

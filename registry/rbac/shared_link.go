@@ -131,6 +131,29 @@ func (p *Policy) Ceiling(tenant uint32, region string) *access.RuleSet {
 	return nil
 }
 
+// Lowers reports whether a setting turns shared access from a peer off, or only takes permissions away.
+func (p *Policy) Lowers(tenant uint32, region string, a *pb.LinkAccess) bool {
+	if !a.GetAccept() {
+		return a != nil
+	}
+	current, next := p.Ceiling(tenant, region), access.Ceiling(a.GetCeilingVerbs(), a.GetCeilingKinds())
+	return current != nil && current.Exceeds(next) && !next.Exceeds(current)
+}
+
+// Restricts reports whether this region has revoked a shared token, which may be nil, or whether the
+// link of a tenant to its origin has an access setting.
+func (p *Policy) Restricts(tenant uint32, token *pb.SharedToken) bool {
+	if token == nil {
+		return false
+	}
+	if token.GetOrigin() == p.regionAt(record.ScopeRegion).ID {
+		_, exists := p.Token(token.GetAccessor())
+		return !exists
+	}
+	_, limited := p.link(tenant, token.GetOrigin())
+	return limited || p.revoked(&Token{StoredToken: &pb.StoredToken{TenantId: tenant, Shared: token}, Accessor: token.GetAccessor()})
+}
+
 // ObsoleteSettings lists the links and revocations of deleted tenants, and the revocations of tokens
 // that expired before a time.
 func (p *Policy) ObsoleteSettings(before time.Time) (keys []record.Key) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -149,5 +150,44 @@ func TestShared_RequiresAnAdministrator(t *testing.T) {
 	for _, txn := range []*record.Txn{token, putTxn(Key(record.KindRole, shop, "all"), role), putTxn(Key(record.KindBinding, shop, "ci"), sharedBinding("shop", "reader", 2))} {
 		s.write(reader, txn, "only an administrator")
 		s.write(admin, txn, "")
+	}
+}
+
+func TestShared_OnlyEffectiveRecordsChangeTheRules(t *testing.T) {
+	s := newFederatedStore(t)
+	s.accept(2, "{'accept': true}")
+	for i, c := range []struct {
+		from, to byte
+		same     bool
+	}{{3, 1, true}, {3, 1, true}, {2, 3, true}, {2, 1, false}, {2, 3, false}, {2, 3, true}} {
+		before := s.Policy
+		s.Policy = s.Fork()
+		if s.receive(c.from, "token/ci", tokenFrom(c.from, idOf(c.to))); s.SameRules(before) != c.same {
+			t.Errorf("step %d: want SameRules to be %t", i, c.same)
+		}
+	}
+}
+
+func TestShared_InvalidTimes(t *testing.T) {
+	s, created, expires := newFederatedStore(t), tokenFrom(2, idOf(1)), tokenFrom(2, idOf(1))
+	created.Created, expires.Expires = &timestamppb.Timestamp{Nanos: -1}, &timestamppb.Timestamp{Seconds: 1 << 60}
+	if s.receive(2, "token/ci", created) || s.receive(2, "token/ci", expires) {
+		t.Error("a token with an invalid time was imported")
+	}
+}
+
+func TestShared_Lowers(t *testing.T) {
+	s := newFederatedStore(t)
+	s.accept(2, "{'accept': true}")
+	for setting, want := range map[string]bool{
+		"{}":               true,
+		"{'accept': true}": false,
+		"{'accept': true, 'ceilingVerbs': ['get']}":    true,
+		"{'accept': true, 'ceilingVerbs': ['reveal']}": false,
+		"{'accept': true, 'ceilingKinds': ['*']}":      false,
+	} {
+		if s.Lowers(shop, idOf(2), parse(&pb.LinkAccess{}, setting)) != want {
+			t.Errorf("%s: want %t", setting, want)
+		}
 	}
 }

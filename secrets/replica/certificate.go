@@ -29,6 +29,8 @@ type certificateStep struct {
 	revision uint64
 	space    *record.FederatedNamespace // nil if the namespace is not federated
 	healing  bool
+	// replaced is set if a certificate that the restored backup did not share was deleted or replaced since.
+	replaced bool
 
 	// digest is the hash of replica as this region wrote it, followed by that of the certificate. Healing
 	// recovers only the replica, so a mismatch shows that the peers have a newer one.
@@ -113,7 +115,25 @@ func (c *certificateStep) load(rows state.Reader) error {
 		}
 		c.recipients = append(c.recipients, to)
 	}
-	return cmp.Or(err1, err2, err3, err4, c.loadOffers(rows))
+	return cmp.Or(err1, err2, err3, err4, c.loadReplaced(rows, federation.FencedAt), c.loadOffers(rows))
+}
+
+// loadReplaced reads the history of a certificate whose replica has no digest to compare with. It
+// compares chains, because encrypting the key again also writes a version.
+func (c *certificateStep) loadReplaced(rows state.Reader, restored int64) error {
+	if c.replica == nil || c.digest != nil || c.local.GetOrigin() != "" {
+		return nil
+	}
+	versions, err := state.History(rows, c.key(record.KindCertificate, record.ScopeRegion), 0)
+	if err != nil || len(versions) == 0 || versions[0].Attributes.Writer.Time <= restored {
+		return err
+	}
+	old := &pb.TLSCertificate{}
+	if i := slices.IndexFunc(versions, func(r record.Record) bool { return r.Attributes.Writer.Time <= restored }); i >= 0 {
+		err = proto.Unmarshal(versions[i].Value, old)
+	}
+	c.replaced = c.local == nil || c.local.GetChain() != old.GetChain()
+	return err
 }
 
 func carries(ch *record.Channel, region [16]byte, k *record.FeedKey) bool {
@@ -134,7 +154,7 @@ func (c *certificateStep) send(ctx context.Context) error {
 	if len(c.recipients) > 0 {
 		contents = hashOf(fmt.Appendf(nil, "%q %q", c.local.GetChain(), c.local.GetRegions()))
 	}
-	sent, unchanged := c.digest[:len(c.digest)/2], bytes.Equal(c.digest[len(c.digest)/2:], contents)
+	sent, unchanged := c.digest[:len(c.digest)/2], !c.replaced && bytes.Equal(c.digest[len(c.digest)/2:], contents)
 	rec := decode(c.replica)
 	switch {
 	case unchanged && !bytes.Equal(sent, hashOf(c.replica)):

@@ -13,6 +13,7 @@ import (
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
+	"supercluster/registry/access"
 	"supercluster/registry/valid"
 )
 
@@ -52,7 +53,7 @@ func (c *certificateStep) loadOffer(rows state.Reader, alias uint32, region [16]
 		return nil
 	})
 	ceiling := c.view.Policy().Ceiling(c.id.tenant, o.id)
-	o.followed = ceiling != nil && ceiling.Covers(record.KindCertificate) && linked && arrives && selector.Picks(c.feedKey(tenant))
+	o.followed = ceiling != nil && ceiling.AllowsAll(access.VerbPut, record.KindCertificate) && linked && arrives && selector.Picks(c.feedKey(tenant))
 	o.origin, o.filling = c.originIn(region, tenant), fill.InProgress
 	c.offers = append(c.offers, o)
 	return cmp.Or(err1, err2, err3, err)

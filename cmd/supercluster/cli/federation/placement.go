@@ -161,7 +161,8 @@ resolves the name, so the link to it must be up. A tenant UID (32 hex digits) al
 
 With --accept-access, the tokens, roles, bindings and certificates of that tenant which name this region take effect
 here, up to a ceiling. The default ceiling excludes reveal, assume and the administration of access. Without the flag, an
-existing link keeps its setting. See docs/guides/shared-access.md.`,
+existing link keeps its setting. Lowering the ceiling and --accept-access=false apply to the existing link of --as without
+resolving NAME, so they work while the other region is down. See docs/guides/shared-access.md.`,
 		Example: "  supercluster tenant link shop --region dc2 --as shop\n  supercluster tenant link shop --region dc2 --as shop --accept-access\n" +
 			"  supercluster tenant link shop --region dc2 --as shop --remove", Args: cli.Args(1, 1),
 	}
