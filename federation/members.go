@@ -13,6 +13,14 @@ func (f *Federation) SharedWith(region [16]byte, tenant uint32) bool {
 	return f != nil && f.members.SharedWith(region, tenant)
 }
 
+// SharedNamespaces returns the federated namespaces of a tenant if SharedWith is true, or else nil.
+func (f *Federation) SharedNamespaces(region [16]byte, tenant uint32) []string {
+	if !f.SharedWith(region, tenant) {
+		return nil
+	}
+	return f.members.FederatedNamespaces(tenant)
+}
+
 // InviteMember shares tenants, and creates an invitation for one more region.
 func (a Admin) InviteMember(ctx context.Context, req *pb.InviteMemberRequest, w record.Writer) (*pb.InviteMemberResponse, error) {
 	return a.f.members.Invite(ctx, req, w)

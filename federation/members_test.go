@@ -90,10 +90,8 @@ func (s *site) isNoPeerOf(others ...*site) {
 
 func TestMembers_Join(t *testing.T) {
 	withStrangers(t, func(t *testing.T, w *world, a, b, c *site) {
-		price := a.createsShop([16]byte{7})
-		a.put(price, "9")
 		a.put(config("app"), "one")
-		b.joinsWith(a.invitesMember("shop", "default"))
+		b.joinsWith(a.invitesMember("default"))
 		a.place("beta/", b)
 		b.place("beta/", b)
 		b.put(config("beta/x"), "two")
@@ -104,6 +102,9 @@ func TestMembers_Join(t *testing.T) {
 			t.Errorf("members: %v", m)
 		}
 		w.awaitMembers(a, b, c)
+		price := a.createsShop([16]byte{7})
+		a.put(price, "9")
+		b.joinsWith(a.invitesMember("shop", "default"))
 		w.allShow(price, "9", b)
 		w.allShow(config("app"), "one", b, c)
 		w.allShow(config("beta/x"), "two", a, c)
@@ -115,6 +116,9 @@ func TestMembers_Join(t *testing.T) {
 		}
 		if invited, introduced := a.fed().peers.RuleName(b.id), a.fed().peers.RuleName(c.id); invited != "beta" || introduced != "" {
 			t.Errorf("rules match the invited region as %q and the introduced one as %q", invited, introduced)
+		}
+		if inviter, listed := c.fed().peers.RuleName(b.id), c.fed().peers.RuleName(a.id); inviter != "beta" || listed != "" {
+			t.Errorf("rules match the inviting region as %q and the one that it listed as %q", inviter, listed)
 		}
 	})
 }
@@ -208,6 +212,9 @@ func TestMembers_PeeredByHand(t *testing.T) {
 		c.joinsWith(inv)
 		w.awaitMembers(a, b, c)
 		w.allShow(config("app"), "one", c)
+		if got := a.fed().SharedNamespaces(b.id, 1); len(got) != 1 || got[0] != "default" {
+			t.Errorf("the grant covers the namespaces %q", got)
+		}
 		if a.store.eventsOf(config("app")) != events {
 			t.Error("opting in changed a record")
 		}

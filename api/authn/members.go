@@ -35,14 +35,18 @@ var memberRoles = sync.OnceValue(func() map[access.Role]access.Source {
 	}
 })
 
-// memberGrant returns the role that a join gives a call. It has no rules if the tenant is not shared.
+// memberGrant returns the role that a join gives a call. It has no rules if no namespace is shared.
 func (p *PeerCallers) memberGrant(policy *rbac.Policy, f *federation.ForwardedCall) access.Source {
 	tenant, exists := policy.TenantName(f.Tenant)
-	if !exists || f.Tenant == rbac.RegionID || p.Shared == nil || !p.Shared(f.Origin, f.Tenant) {
+	if !exists || f.Tenant == rbac.RegionID || p.Shared == nil {
+		return access.Source{}
+	}
+	namespaces := p.Shared(f.Origin, f.Tenant)
+	if len(namespaces) == 0 { // a source without namespaces would cover the whole tenant
 		return access.Source{}
 	}
 	grant := memberRoles()[min(peerRole(f), access.RoleOperator)]
-	grant.Tenant = tenant
+	grant.Tenant, grant.Namespaces = tenant, namespaces
 	return grant
 }
 

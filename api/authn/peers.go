@@ -23,8 +23,8 @@ type PeerCallers struct {
 	Region string
 	// MapRole evaluates the built-in bindings. If it is nil, all calls are rejected.
 	MapRole RoleMapper
-	// Shared reports whether this region shares a tenant with another as a member. It may be nil.
-	Shared func(region [16]byte, tenant uint32) bool
+	// Shared returns the federated namespaces of a tenant that is shared with a member. It may be nil.
+	Shared func(region [16]byte, tenant uint32) []string
 	// Policy returns the current policy of this node.
 	Policy func() *rbac.Policy
 	// CatchUp waits until Policy covers all acknowledged writes.
@@ -96,7 +96,7 @@ func PeerIdentity(f *federation.ForwardedCall) *pb.Identity {
 
 func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal) *access.Rights {
 	grant := p.memberGrant(policy, f)
-	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace, grant.Tenant, grant.Role))
+	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace, grant.Tenant, grant.Role, grant.Namespaces))
 	p.mu.Lock()
 	if !policy.SameRules(p.policy) || p.size >= maxCached {
 		p.policy, p.rights, p.size = policy, map[[sha256.Size]byte]*access.Rights{}, 0

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -11,26 +13,39 @@ import (
 )
 
 func TestForward_GrantOfAJoin(t *testing.T) {
-	var shared atomic.Bool
+	var shared atomic.Pointer[[]string]
 	r := &homeAndOrigin{}
 	r.origin, r.home, r.link, _ = pair(t, func(c *Config) {
 		if c.RegionName == "dc1" {
 			c.Homes, c.Principal = allInDC2{c.Homes.(*exchange)}, r.caller.principal
 		} else {
-			c.ForwardedRole, c.SharedWith = ForwardedAs(nil, nil), func([16]byte, uint32) bool { return shared.Load() }
+			c.ForwardedRole, c.SharedNamespaces = ForwardedAs(nil, nil), func([16]byte, uint32) []string { return *shared.Load() }
 		}
 	})
 	for _, granted := range []bool{false, true, false} {
-		shared.Store(granted)
+		shared.Store(new([]string))
+		if granted {
+			shared.Store(&[]string{"default", "other"})
+		}
 		for _, who := range []*access.Principal{{Name: "ops", Role: access.RoleOperator}, boundTo(access.BuiltInRules("editor"))} {
 			for _, call := range forwardableCalls {
-				if _, err := r.forwarded(t, who, call[0], call[1]); fault.Is(err, fault.Denied) == granted {
+				allowed := granted && !strings.Contains(call[1], tenantPolicy) // it applies to local namespaces too
+				if _, err := r.forwarded(t, who, call[0], call[1]); fault.Is(err, fault.Denied) == allowed {
 					t.Errorf("shared: %t; %s, %s: %v", granted, who.Name, call, err)
 				}
 			}
 		}
 	}
-	shared.Store(true)
+	for _, federated := range [][]string{{"default", "private"}, nil, {"default"}} {
+		shared.Store(&federated)
+		who, err := r.home.peers.Principal(t.Context(), &federation.ForwardedCall{Principal: "ops", Role: "operator", Tenant: 1})
+		for _, verb := range []access.Verb{access.VerbGet, access.VerbPut} {
+			req := access.Request{Verb: verb, Kind: record.KindConfig, Tenant: "default", Namespace: "private", Name: "x"}
+			if err != nil || who.Allows(req) != slices.Contains(federated, "private") {
+				t.Errorf("%v in namespace private while %q are federated: %v", verb, federated, err)
+			}
+		}
+	}
 	for _, tt := range []struct {
 		claimed string
 		verb    access.Verb
@@ -50,7 +65,7 @@ func TestForward_GrantOfAJoin(t *testing.T) {
 		{"operator", access.VerbDelete, record.KindRegion, "", false},
 	} {
 		who, err := r.home.peers.Principal(t.Context(), &federation.ForwardedCall{Principal: "ops", Role: tt.claimed, Tenant: 1})
-		if err != nil || who.Allows(access.Request{Verb: tt.verb, Kind: tt.kind, Tenant: tt.tenant, Name: "x"}) != tt.want {
+		if err != nil || who.Allows(access.Request{Verb: tt.verb, Kind: tt.kind, Tenant: tt.tenant, Namespace: "default", Name: "x"}) != tt.want {
 			t.Errorf("%v: %v", tt, err)
 		}
 	}

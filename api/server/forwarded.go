@@ -21,7 +21,7 @@ import (
 // newPeerCallers returns the authenticator of callers from other regions.
 func (s *Server) newPeerCallers() *authn.PeerCallers {
 	return &authn.PeerCallers{
-		Region: s.cfg.RegionName, MapRole: s.cfg.ForwardedRole, Shared: s.cfg.SharedWith, CatchUp: s.core.Reads.CatchUp,
+		Region: s.cfg.RegionName, MapRole: s.cfg.ForwardedRole, Shared: s.cfg.SharedNamespaces, CatchUp: s.core.Reads.CatchUp,
 		Policy: func() *rbac.Policy { return s.cfg.Views.View().Policy() },
 	}
 }

@@ -71,8 +71,8 @@ type Config struct {
 	// ForwardedRole maps the role of a caller from another region; see authn.ForwardedAs and
 	// authn.ForwardedUpTo. If it is nil, calls from other regions are rejected.
 	ForwardedRole func(f *federation.ForwardedCall, claimed access.Role) access.Role
-	// SharedWith reports whether this region shares a tenant with another as a member. It may be nil.
-	SharedWith func(region [16]byte, tenant uint32) bool
+	// SharedNamespaces returns the federated namespaces of a tenant that is shared with a member. It may be nil.
+	SharedNamespaces func(region [16]byte, tenant uint32) []string
 	// NotReady lists why this node does not serve yet; empty when it does. nil: always ready.
 	NotReady func() []string
 

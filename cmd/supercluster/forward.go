@@ -49,11 +49,11 @@ func (p *process) forwardedRole() authn.RoleMapper {
 }
 
 // mayAdopt reports whether this region follows the adoptions that a caller of another region orders.
-// That region has already required a region-wide permission for them. With a tenant, the grant of a
-// join decides. Without one, the region-wide bindings and lists do.
+// That region has already required a region-wide permission for them. The grant of a join allows them
+// in a shared tenant. Otherwise, the region-wide bindings and lists decide.
 func (p *process) mayAdopt(c *federation.ForwardedCall) bool {
-	if c.Tenant != 0 {
-		return p.federation.SharedWith(c.Origin, c.Tenant)
+	if p.federation.SharedWith(c.Origin, c.Tenant) {
+		return true
 	}
 	who := access.Principal{Role: p.forwardedRole()(c, access.RoleOperator), Rights: p.live.View().Policy().Rights(authn.PeerIdentity(c))}
 	return who.RegionWide(access.VerbPut, access.KindPlacement)

@@ -37,7 +37,7 @@ func (h *healing) recoverSetup(ctx context.Context, from *loss, found *survey) e
 		return err
 	}
 	// The steps continue after a failure, so that one setting does not hold back unrelated records.
-	err := cmp.Or(s.recoverPeers(ctx, found), s.recoverNames(ctx), s.recoverPlacements(ctx), s.recoverImports(ctx))
+	err := cmp.Or(s.recoverPeers(ctx, found), s.recoverNames(ctx), s.mergeSharedTenants(ctx), s.recoverPlacements(ctx), s.recoverImports(ctx))
 	if err == nil && s.incomplete {
 		return errBlocked
 	}
@@ -140,6 +140,39 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 		})
 		return err
 	}, registry.RegionRecordKey(s.f.here.Identity.RegionID))
+}
+
+// mergeSharedTenants restores the members if recoverNames has left the document alone because an
+// operator has changed it. A mark of removal on either side takes precedence.
+func (s *lostSetup) mergeSharedTenants(ctx context.Context) error {
+	if len(s.doc.GetSharedTenants()) == 0 {
+		return nil
+	}
+	key, changed := registry.RegionRecordKey(s.f.here.Identity.RegionID), true
+	if err := s.unlessChanged(func() error { changed = false; return nil }, key); err != nil || !changed {
+		return err
+	}
+	// With s.writer(), a repeated recoverNames would no longer notice the operator's change.
+	w := record.Writer{Actor: "membership", Message: "merged the recovered members with a local change"}
+	_, err := s.f.peers.ChangeSelf(ctx, w, func(doc *pb.Region) error {
+		for _, lost := range s.doc.GetSharedTenants() {
+			at := slices.IndexFunc(doc.SharedTenants, func(t *pb.SharedTenant) bool { return t.GetUid() == lost.GetUid() })
+			if at < 0 {
+				doc.SharedTenants = append(doc.SharedTenants, lost)
+				continue
+			}
+			members := map[string]string{}
+			maps.Copy(members, doc.SharedTenants[at].GetMembers())
+			for region, uid := range lost.GetMembers() {
+				if _, listed := members[region]; !listed || uid == "" {
+					members[region] = uid
+				}
+			}
+			doc.SharedTenants[at].Members = members
+		}
+		return nil
+	})
+	return err
 }
 
 // tenant returns the tenant with a UID, and creates it if necessary. The links of the peers refer to

@@ -246,10 +246,14 @@ func (g *Registry) markReplaced(ctx context.Context, id [16]byte, doc *pb.Region
 // a peer before, its addresses take precedence over the imported ones.
 func (g *Registry) admitPeer(ctx context.Context, id [16]byte, doc *pb.Region, w record.Writer) error {
 	known := false
+	var row record.Region
 	err := g.here.Read(func(r state.Reader) (err error) {
-		_, _, known, err = state.FindRegion(r, id)
+		_, row, known, err = state.FindRegion(r, id)
 		return err
 	})
+	if err == nil && row.Removed {
+		err = g.endGrants(ctx, doc.GetId(), w)
+	}
 	if err == nil && known {
 		err = g.storeAnnounced(ctx, id, doc)
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -40,6 +42,11 @@ func (a *Admission) NewInvitation(lifetime time.Duration) (*pb.Invitation, error
 func (a *Admission) welcomeMember(ctx context.Context, region [16]byte, doc *pb.Region, m *pb.JoinRequest) ([]byte, error) {
 	if a.Apply == nil {
 		return nil, nil
+	}
+	if m.GetApplication() != nil { // an ordinary request is how a rebuilt region recovers
+		if err := a.rejectIfRebuilt(doc.GetName(), m.GetHead()); err != nil {
+			return nil, err
+		}
 	}
 	roster, err := a.Apply(ctx, doc, m)
 	if err != nil || roster == nil {
@@ -80,12 +87,13 @@ func (a *Admission) rejectIfRebuilt(peer string, encoded []byte) error {
 	if malformed != nil || head.Region != a.peers.self {
 		return nil
 	}
+	own := a.peers.Name(a.peers.self)
 	return a.here.Read(func(r state.Reader) error {
 		if relation, err := state.RelateHead(r, &head); err != nil || !relation.Foreign() {
 			return err
 		}
-		return fault.New(fault.Conflict, "region %q has records that this region has lost", peer).
-			WithHint("recover them first, with `supercluster region peer invite` there and `supercluster region peer accept` here")
+		return fault.New(fault.Conflict, "region %q has records that region %q has lost", peer, own).
+			WithHint("recover them first, with `supercluster region peer invite` in %s and `supercluster region peer accept` in %s", peer, own)
 	})
 }
 
@@ -101,7 +109,46 @@ func (g *Registry) CheckPeer(doc *pb.Region) error {
 	if err := g.fits(id, doc, false); err != nil || g.Find(id) != nil {
 		return err
 	}
+	if err := g.checkRemovedKeys(id, doc); err != nil {
+		return err
+	}
 	return g.nameIsFree(doc.GetId(), doc.GetName())
+}
+
+// checkRemovedKeys fails if a document has the ID of a removed peer, but not its last keys. Links,
+// placements and bindings still refer to that ID.
+func (g *Registry) checkRemovedKeys(id [16]byte, doc *pb.Region) error {
+	return g.here.Read(func(r state.Reader) error {
+		alias, row, found, err := state.FindRegion(r, id)
+		if err != nil || !found || !row.Removed {
+			return err
+		}
+		value, _, err := r.Get(record.AppendFormerPeerKey(nil, alias))
+		if last := new(pb.Region); err != nil || proto.Unmarshal(value, last) == nil && sameKeys(last, doc) {
+			return err
+		}
+		return fault.New(fault.Exists, "region %q has the ID of a removed peer whose feed key or CA was different or is no longer known", doc.GetName()).
+			WithHint("peer the regions with `supercluster region peer invite` and `accept`, compare the fingerprints, and join again")
+	})
+}
+
+// endGrants marks a region as removed in every shared tenant, so that it does not get its earlier
+// grants back by becoming a peer again.
+func (g *Registry) endGrants(ctx context.Context, region string, w record.Writer) error {
+	granted := func(t *pb.SharedTenant) bool { return t.GetMembers()[region] != "" }
+	own, _, err := g.StoredSelf()
+	if err != nil || !slices.ContainsFunc(own.GetSharedTenants(), granted) {
+		return err
+	}
+	_, err = g.ChangeSelf(ctx, w, func(doc *pb.Region) error {
+		for _, t := range doc.GetSharedTenants() {
+			if granted(t) {
+				t.Members[region] = ""
+			}
+		}
+		return nil
+	})
+	return err
 }
 
 // AddMember adds a region that has passed CheckPeer, unless it is a peer already. If no operator of

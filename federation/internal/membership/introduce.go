@@ -46,9 +46,22 @@ func (m *Members) roster(s *setup, tenants []*tenant) *pb.Roster {
 				}
 			}
 		}
+		s.markBarred(share)
 		roster.Tenants = append(roster.Tenants, share)
 	}
 	return roster
+}
+
+// markBarred marks the removed members of all tenants in a roster's list. It leaves room for the
+// sender and for a joining region.
+func (s *setup) markBarred(share *pb.SharedTenant) {
+	for _, t := range s.tenants {
+		for _, region := range sortedKeys(t.share.GetMembers()) {
+			if s.barred[region] && len(share.GetMembers()) < maxMembers-2 {
+				share.Members[region] = ""
+			}
+		}
+	}
 }
 
 // rosterFor returns the roster of the tenants that are shared with a region.
@@ -141,8 +154,12 @@ func (m *Members) noteResult(region string, err error) {
 	}
 }
 
-// Problems lists the members that reject an introduction. Only the leader knows them.
-func (m *Members) Problems(state.Reader) (all []*pb.FederationProblem, _ error) {
+// Problems lists the introductions that this region blocks and, on the leader, those that members reject.
+func (m *Members) Problems(r state.Reader) ([]*pb.FederationProblem, error) {
+	all, err := m.blockedProblems(r)
+	if err != nil {
+		return nil, err
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, region := range sortedKeys(m.rejected) {
@@ -181,7 +198,7 @@ func (m *Members) Answer(ctx context.Context, from [16]byte, payload []byte) err
 			}
 			for _, region := range sortedKeys(theirs.GetMembers()) {
 				if region != m.self && !lists(t.share, region) {
-					failed = cmp.Or(failed, m.accept(ctx, s, t, region, theirs.GetMembers()[region], roster, w))
+					failed = cmp.Or(failed, m.accept(ctx, s, t, sender, region, theirs.GetMembers()[region], roster, w))
 				}
 			}
 		}
@@ -190,16 +207,22 @@ func (m *Members) Answer(ctx context.Context, from [16]byte, payload []byte) err
 }
 
 // accept adds a member that another has introduced.
-func (m *Members) accept(ctx context.Context, s *setup, t *tenant, region, uid string, roster *pb.Roster, w record.Writer) error {
+func (m *Members) accept(ctx context.Context, s *setup, t *tenant, sender, region, uid string, roster *pb.Roster, w record.Writer) error {
 	if err := checkRoom(t, region); err != nil {
 		return err
 	}
-	if uid == "" || s.removed[region] {
+	doc := findRegion(roster.GetRegions(), region)
+	if uid == "" && doc != nil && !s.barred[region] && !s.isPeer(region) {
+		return nil // the sender has readmitted it for another tenant, which an early mark would prevent
+	}
+	if uid == "" || s.barred[region] {
 		return m.enroll(ctx, s, t, map[string]string{region: ""}, w)
 	}
-	doc := findRegion(roster.GetRegions(), region)
 	if err := m.checkMember(s, t, doc, uid); err != nil {
 		return err
+	}
+	if s.exposedBy(sender, roster.GetTenants(), region) != nil {
+		return fault.New(fault.Conflict, "the channels of region %q would send region %q a tenant that is not shared with it", m.name(m.self), doc.GetName())
 	}
 	if err := m.Peers.AddMember(ctx, doc, false, w); err != nil {
 		return err

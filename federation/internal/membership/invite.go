@@ -17,6 +17,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry"
 )
 
 const (
@@ -169,7 +170,7 @@ func (m *Members) Welcome(ctx context.Context, doc *pb.Region, req *pb.JoinReque
 			WithHint("upgrade the joining region, and run `supercluster federation join`")
 	}
 	err = m.change(ctx, func(s *setup) error {
-		tenants, err := m.invited(s, stored, doc)
+		tenants, err := m.invited(s, stored, revision, doc)
 		if err != nil {
 			return err
 		}
@@ -191,10 +192,31 @@ func userOf(doc *pb.Region) []byte {
 	return append(id[:], doc.GetFeedKey()...)
 }
 
+// returningUser is userOf during the readmission of a removed or unlinked region.
+func returningUser(doc *pb.Region) []byte { return append(userOf(doc), 1) }
+
+// resumes reports whether a region continues an interrupted readmission, and has not been removed
+// again since the revision at which that began.
+func (m *Members) resumes(s *setup, stored *pb.StoredMemberInvitation, revision uint64, doc *pb.Region) (ok bool, err error) {
+	if ok = bytes.Equal(stored.GetUsedBy(), returningUser(doc)); ok && s.removed[doc.GetId()] {
+		err = m.Here.Read(func(r state.Reader) error {
+			removal, err := state.LastChange(r, registry.RegionRecordKey(idOf(doc.GetId())))
+			ok = removal.Revision < revision
+			return err
+		})
+	}
+	return ok, err
+}
+
 // invited returns the tenants of an invitation if a region may use it. The region that has used it
-// may do so again, but not to undo its removal or that of its link.
-func (m *Members) invited(s *setup, stored *pb.StoredMemberInvitation, doc *pb.Region) (tenants []*tenant, err error) {
-	region, used := doc.GetId(), len(stored.GetUsedBy()) > 0
+// may do so again, but not to undo its removal or that of its link. For an interrupted readmission,
+// the invitation counts as unused, so it ends at its normal expiry.
+func (m *Members) invited(s *setup, stored *pb.StoredMemberInvitation, revision uint64, doc *pb.Region) (tenants []*tenant, err error) {
+	resumes, err := m.resumes(s, stored, revision, doc)
+	if err != nil {
+		return nil, err
+	}
+	region, used := doc.GetId(), len(stored.GetUsedBy()) > 0 && !resumes
 	deadline := stored.GetExpires().AsTime()
 	if used {
 		deadline = deadline.Add(keepExpired)
@@ -210,7 +232,7 @@ func (m *Members) invited(s *setup, stored *pb.StoredMemberInvitation, doc *pb.R
 		if t == nil {
 			return nil, m.refuse("is for a tenant that has been deleted")
 		}
-		if used && lists(t.share, region) && !s.active(t, region) {
+		if used && s.left(t, region) {
 			return nil, m.refuse("has already been used")
 		}
 		if err := checkRoom(t, region); err != nil {
@@ -235,6 +257,9 @@ func (m *Members) admit(ctx context.Context, s *setup, tenants []*tenant, doc *p
 	w := record.Writer{Actor: stored.GetInviter(), Message: "the region joined with an invitation", Time: m.Here.Now().UnixNano()}
 	if len(stored.GetUsedBy()) == 0 {
 		stored.UsedBy = userOf(doc)
+		if slices.ContainsFunc(tenants, func(t *tenant) bool { return s.left(t, doc.GetId()) }) {
+			stored.UsedBy = returningUser(doc)
+		}
 		if err := m.storeInvitation(ctx, req.GetSecret(), stored, revision, w); err != nil {
 			return err
 		}
@@ -248,5 +273,15 @@ func (m *Members) admit(ctx context.Context, s *setup, tenants []*tenant, doc *p
 		}
 	}
 	m.Here.Log.Info("a region joined the federation", "region", doc.GetName(), "id", doc.GetId(), "ca", m.Here.Identity.Fingerprints(doc.GetCaCertificates()))
-	return nil
+	return m.finishReadmission(ctx, req.GetSecret(), doc, w)
+}
+
+// finishReadmission uses up an invitation with which a region has returned.
+func (m *Members) finishReadmission(ctx context.Context, secret []byte, doc *pb.Region, w record.Writer) error {
+	stored, revision, err := m.readInvitation(secret)
+	if err != nil || !bytes.Equal(stored.GetUsedBy(), returningUser(doc)) {
+		return err
+	}
+	stored.UsedBy = userOf(doc)
+	return m.storeInvitation(ctx, secret, stored, revision, w)
 }

@@ -130,7 +130,7 @@ func (p *plan) addMember(t *plannedTenant, region, uid string) error {
 	case region == p.self || region == p.inviter.GetId():
 	case uid == "":
 		t.members[region] = ""
-	case p.s.removed[region] || lists(t.share, region) && !p.s.active(t.tenant, region):
+	case p.s.left(t.tenant, region):
 		t.members[region] = ""
 		p.warnings = append(p.warnings, fmt.Sprintf("tenant %q is not shared with member %s, which was removed or unlinked; to undo that, join with an invitation from it", t.name, p.regionName(region)))
 	default:
@@ -204,7 +204,7 @@ func (p *plan) commit(ctx context.Context, application *pb.MemberApplication, w 
 		}
 	}
 	for _, doc := range p.regions {
-		if err := p.Peers.AddMember(ctx, doc, true, w); err != nil {
+		if err := p.Peers.AddMember(ctx, doc, doc == p.inviter, w); err != nil {
 			return err
 		}
 	}

@@ -25,6 +25,21 @@ func (m *Members) namespaces(t *tenant) (map[string]uint32, error) {
 	})
 }
 
+// FederatedNamespaces returns the names of a tenant's federated namespaces, or nil after an error.
+func (m *Members) FederatedNamespaces(number uint32) (names []string) {
+	if m.Here.Read(func(r state.Reader) error {
+		return state.EachFederated(r, func(tenant, _ uint32, ns *record.FederatedNamespace) error {
+			if tenant == number {
+				names = append(names, strings.Clone(ns.Namespace))
+			}
+			return nil
+		})
+	}) != nil {
+		return nil
+	}
+	return names
+}
+
 // listPlacements lists placements in order. name converts the IDs of their homes.
 func listPlacements(tenant string, spaces map[string]homes, name func(string) string) (all []*pb.Placement) {
 	for _, namespace := range sortedKeys(spaces) {
@@ -47,15 +62,22 @@ func (m *Members) checkPlacements(t *tenant, want map[string]homes, name func(st
 		if numbers[namespace] == 0 || maps.Equal(have, next) {
 			continue
 		}
+		differs := func(what, key string) error {
+			return fault.New(fault.Conflict, "the home of %s %q in namespace %s/%s is region %q here, but region %q in the federation",
+				what, key, t.name, namespace, name(have.of(key)), name(next.of(key))).
+				WithHint("compare `supercluster placement ls` in both regions, wait for a move to finish or make the placements match, and join again")
+		}
 		for _, prefix := range sortedKeys(have) {
 			if len(t.links) > 0 && have[prefix] != next.of(prefix) {
-				return fault.New(fault.Conflict, "the home of prefix %q in namespace %s/%s is region %q here, but region %q in the federation",
-					prefix, t.name, namespace, name(have[prefix]), name(next.of(prefix))).
-					WithHint("compare `supercluster placement ls` in both regions, make the placements match, and join again")
+				return differs("prefix", prefix)
 			}
 		}
 		if err := m.eachPlaced(t.number, numbers[namespace], func(rec *record.Record) error {
-			if home := next.of(rec.Key.Name); home != cmp.Or(have.of(rec.Key.Name), m.self) {
+			switch home, now := next.of(rec.Key.Name), cmp.Or(have.of(rec.Key.Name), m.self); {
+			case home == now:
+			case now != m.self || have != nil && len(t.links) > 0: // deleting it would delete it in other regions too
+				return differs(rec.Key.Kind.Name(), rec.Key.Name)
+			default:
 				return fault.New(fault.Conflict, "this region has %s %q in namespace %s/%s, whose home would become region %q",
 					rec.Key.Kind.Name(), rec.Key.Name, t.name, namespace, name(home)).
 					WithHint("save such records with `supercluster get KIND -o yaml`, delete them, join, and apply them again")

@@ -3,6 +3,7 @@ package membership
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,7 +21,11 @@ type setup struct {
 	level   uint32
 	fenced  bool
 	removed map[string]bool
-	tenants []*tenant
+	// barred has the regions that no introduction makes peers: the removed ones, and the
+	// others that are not peers and are marked as removed in any tenant.
+	barred   map[string]bool
+	tenants  []*tenant
+	channels []record.Channel
 }
 
 // tenant is a tenant of this region. Its number is 0 if a join has yet to create it.
@@ -75,11 +80,12 @@ func (m *Members) readSetup(r state.Reader) (*setup, error) {
 	row, _, rowErr := state.ReadFederation(r)
 	regions, regionsErr := state.Regions(r)
 	own, _, ownErr := state.Get(r, registry.RegionRecordKey(m.Here.Identity.RegionID), 0)
+	channels, channelsErr := state.Channels(r)
 	doc := &pb.Region{}
-	if err := errors.Join(levelErr, rowErr, regionsErr, ownErr, proto.Unmarshal(own.Value, doc)); err != nil {
+	if err := errors.Join(levelErr, rowErr, regionsErr, ownErr, channelsErr, proto.Unmarshal(own.Value, doc)); err != nil {
 		return nil, err
 	}
-	s, byNumber := &setup{level: level, fenced: row.Fence != record.FenceNone, removed: map[string]bool{}}, map[uint32]*tenant{}
+	s, byNumber := &setup{level: level, channels: channels, fenced: row.Fence != record.FenceNone, removed: map[string]bool{}}, map[uint32]*tenant{}
 	if err := state.Load(r, []record.Kind{record.KindTenant}, func(rec record.Record) error {
 		t, err := tenantOf(&rec)
 		if err == nil {
@@ -102,6 +108,7 @@ func (m *Members) readSetup(r state.Reader) (*setup, error) {
 			}
 		}
 	}
+	s.findBarred(doc.GetSharedTenants())
 	return s, state.EachFederated(r, func(number, _ uint32, ns *record.FederatedNamespace) error {
 		if t := byNumber[number]; t != nil {
 			h := homes{}
@@ -112,6 +119,22 @@ func (m *Members) readSetup(r state.Reader) (*setup, error) {
 		}
 		return nil
 	})
+}
+
+func (s *setup) findBarred(shares []*pb.SharedTenant) {
+	s.barred = maps.Clone(s.removed)
+	for _, share := range shares {
+		for region, uid := range share.GetMembers() {
+			if uid == "" && !s.isPeer(region) {
+				s.barred[region] = true
+			}
+		}
+	}
+}
+
+func (s *setup) isPeer(region string) bool {
+	removed, known := s.removed[region]
+	return known && !removed
 }
 
 func (s *setup) named(name string) *tenant {
@@ -127,6 +150,11 @@ func (s *setup) linkedTo(region, uid string) *tenant {
 func (s *setup) active(t *tenant, region string) bool {
 	uid := t.share.GetMembers()[region]
 	return uid != "" && t.links[region] == uid && !s.removed[region]
+}
+
+// left reports whether a region was removed, or is listed for a tenant without having its grant.
+func (s *setup) left(t *tenant, region string) bool {
+	return s.barred[region] || lists(t.share, region) && !s.active(t, region)
 }
 
 // checkMember fails if a region cannot be a peer, or its tenant cannot be linked to t.

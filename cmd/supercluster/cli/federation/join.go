@@ -86,9 +86,14 @@ func grantLines(grants []*pb.MemberGrant, warnings []string) []string {
 		tenants = append(tenants, g.GetTenant())
 	}
 	lines := []string{
-		"Grant: the operators of every member may write, move, adopt and drain these tenants, and nothing else: " + strings.Join(tenants, ", "),
-		"  Each member decides which of its callers may do so.",
-		"  Any member can invite more regions. They become peers of this region and get the same grant.",
+		"Grant: every member gets these rights in the federated namespaces of these tenants: " + strings.Join(tenants, ", "),
+		"  Every caller that a member authorizes, not only its operators, may read instances, and read, write and delete",
+		"    config entries, flags, schemas, service definitions, routes, gateways, consumers and policies.",
+		"  A member's operators may also move, adopt and drain these namespaces.",
+		"  The grant covers nothing else: no other namespaces, secret values, keys, registrations, access control or settings.",
+		"  As a peer, a member also receives what this region's channels offer: by default, the federated namespaces of all tenants.",
+		"  Any member can invite more regions. They become peers of this region and get the same grant,",
+		"    unless this region's channels would send them a tenant that is not shared with them.",
 	}
 	for _, w := range warnings {
 		lines = append(lines, "warning: "+w)
@@ -102,8 +107,9 @@ func joinCommand(a *cli.App) *cobra.Command {
 		Long: `Join with an invitation from ` + "`federation invite`" + `. Use - to read it from standard input. Missing tenants and namespaces
 are created. A member that is down is introduced when it returns.
 
-Joining lets the operators of every member write, move, adopt and drain the shared tenants, and is the consent to be
-introduced to later members. Regions that were peered by hand opt in with the same command.
+Joining lets every caller that a member authorizes read and write the federated namespaces of the shared tenants, and lets
+the members' operators move, adopt and drain them. It is also the consent to be introduced to later members.
+Regions that were peered by hand opt in with the same command.
 
 If the command is interrupted, run it again with the same file.`,
 		Example: "  supercluster federation join dc2.invitation --dry-run\n  supercluster federation join dc2.invitation", Args: cli.Args(1, 1),
@@ -132,7 +138,7 @@ func joinTable(t *cli.Table, r *pb.JoinFederationResponse, dryRun bool) {
 			state = "would join"
 		} else if !m.GetConfirmed() {
 			state = "pending"
-			t.Note("Region %s has not confirmed yet. The members introduce this region when they reach it, unless it has removed this region.", m.GetRegion())
+			t.Note("Region %s has not confirmed yet. The members introduce this region when they reach it, unless it has removed this region or rejects it; see `supercluster federation status` there.", m.GetRegion())
 		}
 		t.Add(state, fmt.Sprintf("%s, fingerprint %s", m.GetRegion(), strings.Join(m.GetFingerprints(), ", ")))
 	}
