@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // down is an address at which nothing listens.
 const down = "127.0.0.1:1"
 
-// fakeServer stores config entries in memory.
+// fakeServer stores config entries in memory. The entry override/NAME is the override of NAME.
 type fakeServer struct {
 	pb.UnimplementedConfigServiceServer
 	pb.UnimplementedTenantServiceServer
@@ -41,7 +41,10 @@ func (f *fakeServer) PutConfig(_ context.Context, r *pb.PutConfigRequest) (*pb.P
 }
 
 func (f *fakeServer) GetConfig(_ context.Context, r *pb.GetConfigRequest) (*pb.GetConfigResponse, error) {
-	entry, ok := f.entries.Load(r.GetName())
+	entry, ok := f.entries.Load("override/" + r.GetName())
+	if !ok || r.GetIgnoreOverrides() {
+		entry, ok = f.entries.Load(r.GetName())
+	}
 	if !ok {
 		return nil, status.ToGRPC(fault.New(fault.NotFound, "the entry does not exist"))
 	}
@@ -120,4 +123,14 @@ func TestPrepareWrite(t *testing.T) {
 	if retried.GetRequestId() != "release-7" || retried.GetSeenRevision() != 3 {
 		t.Errorf("the options of a retry changed to %v", retried)
 	}
+}
+
+func TestGetStoredConfig_IgnoresOverrides(t *testing.T) {
+	address, stop := startServer()
+	defer stop()
+	c := connect(t, address)
+	must(c.PutJSON(t.Context(), "a", 1))(t)
+	must(c.PutJSON(t.Context(), "override/a", 2))(t)
+	equal(t, string(must(c.GetConfig(t.Context(), "a"))(t).GetValue()), "2")
+	equal(t, string(must(c.GetStoredConfig(t.Context(), "a"))(t).GetValue()), "1")
 }

@@ -50,13 +50,25 @@ func configOptions(opts []WriteOption) (writeOptions, error) {
 	return o, nil
 }
 
-// GetConfig reads an entry from a server, in its stored format.
+// GetConfig reads an entry from a server, in its stored format. If the region has an override of the
+// entry, that is returned, and Source.OverrideExpires is set.
 func (c *Client) GetConfig(ctx context.Context, name string) (entry *pb.Config, err error) {
+	return c.getConfig(ctx, name, false)
+}
+
+// GetStoredConfig is like [Client.GetConfig], but ignores overrides. Use it to change an entry and write it back.
+func (c *Client) GetStoredConfig(ctx context.Context, name string) (entry *pb.Config, err error) {
+	return c.getConfig(ctx, name, true)
+}
+
+func (c *Client) getConfig(ctx context.Context, name string, ignoreOverrides bool) (entry *pb.Config, err error) {
 	if c.hub.ctx.Err() != nil {
 		return nil, errClosed
 	}
 	err = c.call(ctx, func(ctx context.Context) error {
-		r, err := pb.NewConfigServiceClient(c).GetConfig(ctx, &pb.GetConfigRequest{Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name})
+		r, err := pb.NewConfigServiceClient(c).GetConfig(ctx, &pb.GetConfigRequest{
+			Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name, IgnoreOverrides: ignoreOverrides,
+		})
 		entry = r.GetConfig()
 		return err
 	})
@@ -76,7 +88,7 @@ func (c *Client) PutConfig(ctx context.Context, entry *pb.Config, opts ...WriteO
 	}
 	if entry.GetSource().GetOverrideExpires() != nil {
 		return 0, fault.New(fault.Invalid, "the entry %q was read from an override, which applies only in one region", entry.GetName()).
-			WithHint("to store its value in every region, clear its Source")
+			WithHint("read it with GetStoredConfig, or clear its Source to store this value in every region")
 	}
 	entry = &pb.Config{
 		Tenant: cmp.Or(entry.GetTenant(), c.config.Tenant), Namespace: cmp.Or(entry.GetNamespace(), c.config.Namespace),

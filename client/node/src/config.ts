@@ -19,9 +19,14 @@ export interface ConfigEntry<T> {
   readonly format: Format;
   /** The revision to pass as `expectRevision`. */
   readonly revision: number;
+  /** Set if the value is a temporary override of the region. A write rejects its revision. */
+  readonly override?: true;
 }
 
-export interface GetOptions<T> extends CallOptions, EntryOptions<T> {}
+export interface GetOptions<T> extends CallOptions, EntryOptions<T> {
+  /** Reads the stored value even if the region has an override. */
+  ignoreOverrides?: boolean;
+}
 
 export interface WriteOptions extends CallOptions {
   /** Fails with `conflict` unless the entry is at this revision. */
@@ -42,23 +47,28 @@ export interface PutOptions extends WriteOptions {
 }
 
 export async function getEntry<T>(calls: Calls, name: string, options: GetOptions<T>): Promise<ConfigEntry<T>> {
-  checkOptions(options, ["signal", "timeoutMs", "decode", "raw", "largeIntegers"]);
+  checkOptions(options, ["signal", "timeoutMs", "decode", "raw", "largeIntegers", "ignoreOverrides"]);
   const decode = entryDecoder(options);
   const response = await calls.json(
     "GET",
     recordPath("config", name),
-    { ...calls.scope, as_json: !options.raw || undefined },
+    {
+      ...calls.scope,
+      as_json: !options.raw || undefined,
+      ignore_overrides: options.ignoreOverrides ? true : undefined,
+    },
     options,
   );
   const config = asObject(response.config);
   const format = FORMATS.find((known) => config.format === `FORMAT_${known.toUpperCase()}`) ?? "text";
   const revision = asInteger(asObject(config.source ?? {}).revision ?? asObject(config.meta ?? {}).modify_revision);
+  const mark = asObject(config.source ?? {}).override_expires ? { override: true as const } : {};
   try {
     let value = asString(response.json);
     if (options.raw) value = Buffer.from(asString(config.value), "base64").toString();
     else if (format === "text") value = asString(parseQuietly(value));
     const entry = { name, revision, deleted: false, format, value, error: "" };
-    return Object.freeze({ name, value: decode(entry), format, revision });
+    return Object.freeze({ name, value: decode(entry), format, revision, ...mark });
   } catch (cause) {
     throw decodeError(`"${name}"`, cause);
   }

@@ -28,6 +28,17 @@ test("get, put and delete", async (t) => {
   await assert.rejects(client.get(name), { kind: "not-found" });
 });
 
+test("get marks an override, or ignores it", async (t) => {
+  const client = connect(t, region.url);
+  const name = "overridden";
+  const revision = await client.put(name, 1);
+  const body = { resource: { config: { name, value: "Mg==" } }, duration: "3600s" };
+  await until(async () => (await region.api("PUT", "overrides", body)).status === 200);
+  const entry = await client.get(name);
+  assert.deepEqual([entry.value, entry.override], [2, true]);
+  assert.deepEqual(await client.get(name, { ignoreOverrides: true }), { name, value: 1, format: "json", revision });
+});
+
 test("JSON, YAML and TOML decode to the same value", async (t) => {
   const client = connect(t, region.url);
   for (const [format, text] of Object.entries({ json: '{"max": 5}', yaml: "max: 5\r\n", toml: "max = 5" })) {

@@ -97,6 +97,15 @@ def test_conditional_and_repeated_writes(client):
         client.get("a")
 
 
+def test_get_entry_marks_or_ignores_an_override(client, server, namespace):
+    revision = client.put("a", 1)
+    config = {"namespace": namespace, "name": "a", "value": "Mg=="}
+    server.api("PUT", "overrides", {"resource": {"config": config}, "duration": "3600s"})
+    served, stored = client.get_entry("a"), client.get_entry("a", ignore_overrides=True)
+    assert (served.text, served.override) == ("2", True)
+    assert (stored.text, stored.override, stored.revision) == ("1", False, revision)
+
+
 def test_invalid_writes(client):
     for name, value, options in [
         ("a/../b", 1, {}),

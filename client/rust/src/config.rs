@@ -42,6 +42,8 @@ pub struct Entry {
     pub format: Format,
     /// The revision of the last change in the entry's home region, for [`Expect::Revision`].
     pub revision: u64,
+    /// Whether the text is a temporary override of the region. A write rejects its revision.
+    pub is_override: bool,
 }
 
 /// The condition of a write.
@@ -91,7 +93,15 @@ struct Read {
 struct Config {
     value: String,
     format: Format,
-    source: Revision,
+    source: Source,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Source {
+    #[serde(with = "uint64")]
+    revision: u64,
+    override_expires: Option<String>,
 }
 
 pub(crate) fn path(collection: &str, name: &str) -> Result<String> {
@@ -130,13 +140,23 @@ impl Client {
         decode::record(&Record { name: name.into(), revision, format: format.into(), value, ..Record::default() })
     }
 
-    /// Reads an entry from a server as it is stored. The read is linearizable.
+    /// Reads the text of an entry, or of its override, from a server. The read is linearizable.
     pub fn get_entry(&self, name: &str) -> Result<Entry> {
-        let call = Call::new(Method::GET, format!("{}?{}", path("config", name)?, self.core().scope()), None);
+        self.read_entry(name, "")
+    }
+
+    /// Like [`get_entry`](Self::get_entry), but ignores overrides. Use it to change an entry and write it back.
+    pub fn get_stored_entry(&self, name: &str) -> Result<Entry> {
+        self.read_entry(name, "&ignore_overrides=true")
+    }
+
+    fn read_entry(&self, name: &str, query: &str) -> Result<Entry> {
+        let call = Call::new(Method::GET, format!("{}?{}{query}", path("config", name)?, self.core().scope()), None);
         let Read { config, .. } = self.core().transport.call(&call)?;
         let text = STANDARD.decode(config.value).ok().and_then(|bytes| String::from_utf8(bytes).ok());
         let text = text.ok_or_else(|| Error::new(ErrorKind::Decode, format!("{name} is not UTF-8 text")))?;
-        Ok(Entry { text, format: config.format, revision: config.source.revision })
+        let is_override = config.source.override_expires.is_some();
+        Ok(Entry { text, format: config.format, revision: config.source.revision, is_override })
     }
 
     /// Stores a value as JSON and returns the revision of the write. Retries apply it only once.

@@ -276,9 +276,11 @@ class AsyncClient(AsyncCoordination):
         decoder = Decoder(type, decode, raw, None if default is MISSING else default)
         return await self._run(lambda: self._session.get(name, decoder, default, timeout))
 
-    async def get_entry(self, name: str, *, timeout: float | None = None) -> StoredEntry:
+    async def get_entry(
+        self, name: str, *, ignore_overrides: bool = False, timeout: float | None = None
+    ) -> StoredEntry:
         """See ``Client.get_entry``."""
-        return await self._run(lambda: self._session.entries.get(name, timeout))
+        return await self._run(lambda: self._session.entries.get(name, timeout, ignore_overrides))
 
     async def put(
         self,

@@ -296,9 +296,11 @@ class Client(Coordination):
         decoder = Decoder(type, decode, raw, None if default is MISSING else default)
         return self._session.get(name, decoder, default, timeout)
 
-    def get_entry(self, name: str, *, timeout: float | None = None) -> StoredEntry:
-        """Read the stored text of an entry, with its format and revision."""
-        return self._session.entries.get(name, timeout)
+    def get_entry(
+        self, name: str, *, ignore_overrides: bool = False, timeout: float | None = None
+    ) -> StoredEntry:
+        """Read the text of an entry or of its override, with its format and revision."""
+        return self._session.entries.get(name, timeout, ignore_overrides)
 
     def put(
         self,

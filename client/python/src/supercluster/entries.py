@@ -50,6 +50,8 @@ class StoredEntry:
     format: str
     revision: int
     """The revision in the home region of the entry, for ``expect_revision``."""
+    override: bool = False
+    """Whether the text is a temporary override of the region. A write rejects its revision."""
 
 
 def record_path(collection: str, name: str) -> str:
@@ -94,7 +96,7 @@ class Entries:
         self._transport = transport
         self._scope = scope
 
-    def get(self, name: str, timeout: float | None) -> StoredEntry:
+    def get(self, name: str, timeout: float | None, ignore_overrides: bool = False) -> StoredEntry:
         def read(connection: Connection) -> StoredEntry:
             config = connection.read()["config"]
             return StoredEntry(
@@ -102,9 +104,12 @@ class Entries:
                 base64.b64decode(config.get("value", "")).decode(),
                 config.get("format", "FORMAT_TEXT").removeprefix("FORMAT_").lower(),
                 int(config["source"]["revision"]),
+                bool(config["source"].get("override_expires")),
             )
 
         path = f"{record_path('config', name)}?{urlencode(self._scope)}"
+        if ignore_overrides:
+            path += "&ignore_overrides=true"
         return self._transport.call("GET", path, None, read, timeout=timeout)
 
     def get_value(self, name: str, raw: bool, timeout: float | None) -> Entry:

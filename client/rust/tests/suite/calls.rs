@@ -111,3 +111,14 @@ fn a_wrong_port_or_scheme_has_a_hint() {
         assert!(error.hint().is_some_and(|hint| hint.contains(expected)), "{error}");
     }
 }
+
+#[test]
+fn an_override_is_marked_or_ignored() {
+    let client = PLAIN.client();
+    let revision = client.put("overridden", &1).unwrap();
+    PLAIN.cli("config put overridden 2 --override 1h");
+    let served = client.get_entry("overridden").unwrap();
+    assert_eq!((&*served.text, served.is_override), ("2", true));
+    let stored = client.get_stored_entry("overridden").unwrap();
+    assert_eq!((&*stored.text, stored.is_override, stored.revision), ("1", false, revision));
+}
