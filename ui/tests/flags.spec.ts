@@ -104,3 +104,14 @@ test("an override is shown beside the stored flag, and can be ended", async ({ p
   await page.getByRole("dialog").getByRole("button", { name: "End override" }).click();
   await expect(note).toBeHidden();
 });
+
+test("the config tree omits an entry that exists only as an override", async ({ page, dev }) => {
+  await dev.sh("supercluster tenant create temporary");
+  await dev.sh("supercluster config put stored 1 -t temporary");
+  await dev.sh("supercluster config put added 1 --override 1h -t temporary");
+  await page.goto(dev.url("config?tenant=temporary"));
+  await expect(page.getByText("added has an override in this region")).toBeVisible();
+  const tree = page.getByRole("navigation", { name: "Config entries" });
+  await expect(tree).toContainText("stored");
+  await expect(tree).not.toContainText("added");
+});

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { maySome } from "../../api/access.svelte";
-  import { listAll } from "../../api/http";
+  import { ApiError, listAll } from "../../api/http";
   import { listResources, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
   import type { ListConfigsResponse } from "../../api/types";
@@ -13,8 +13,8 @@
   import Page from "../../components/Page.svelte";
   import { findKind } from "../../editor/kinds";
   import { asResource } from "../../editor/read";
-  import ResourceView from "../../editor/ResourceView.svelte";
   import Overrides from "../../editor/Overrides.svelte";
+  import ResourceView from "../../editor/ResourceView.svelte";
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, inScope, navigate, route, scope, setParams } from "../../shell/router.svelte";
   import Recent from "./Recent.svelte";
@@ -27,11 +27,16 @@
   const filter = $derived(route.param("q"));
 
   async function list(where: { tenant: string; namespace: string }) {
-    const found = await listResources("config", where, (prefix) =>
-      listAll("/config", { ...where, prefix, keys_only: true }, (page: ListConfigsResponse) =>
-        page.configs.map(asResource),
-      ),
-    );
+    const rows = (page: ListConfigsResponse) => page.configs.map(asResource);
+    const found = await listResources("config", where, async (prefix) => {
+      const params = { ...where, prefix, keys_only: true };
+      try {
+        return await listAll("/config", { ...params, ignore_overrides: true }, rows);
+      } catch (error) {
+        if (ApiError.from(error).field !== "ignore_overrides") throw error;
+        return listAll("/config", params, rows); // release 0.3.0 has no such parameter
+      }
+    });
     return found.flatMap(({ config }) => config ?? []);
   }
   const listable = $derived(maySome("list", "config"));
@@ -42,9 +47,7 @@
     // The tree needs only the names, so an edit of a known entry does not read the whole list again.
     {
       on: (change): boolean =>
-        ["config", "override"].includes(change.kind) &&
-        inScope(change) &&
-        (!editing || change.deleted || !names.includes(change.name)),
+        change.kind === "config" && inScope(change) && (!editing || change.deleted || !names.includes(change.name)),
     },
   );
   let wasEditing = false;
