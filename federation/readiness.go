@@ -33,9 +33,21 @@ func (f *Federation) answerReadiness(ctx context.Context, from [16]byte) ([]byte
 	if err := f.rejectWhileHealing(); err != nil {
 		return nil, err
 	}
+	tenants, err := f.Admin().TenantsLinkedWith(from)
+	if err != nil {
+		return nil, err
+	}
+	if len(tenants) == 0 {
+		return nil, fault.New(fault.Denied, "it has linked no tenant with region %q", f.peers.Name(from))
+	}
+	return local.Encode(f.cfg.Readiness(ctx, tenants))
+}
+
+// TenantsLinkedWith returns the IDs of the tenants that this region has linked with a peer.
+func (a Admin) TenantsLinkedWith(region [16]byte) ([]uint32, error) {
 	var tenants []uint32
-	err := f.here.Read(func(r state.Reader) error {
-		alias, _, known, err := state.FindRegion(r, from)
+	err := a.f.here.Read(func(r state.Reader) error {
+		alias, _, known, err := state.FindRegion(r, region)
 		if err != nil || !known {
 			return err
 		}
@@ -47,11 +59,5 @@ func (f *Federation) answerReadiness(ctx context.Context, from [16]byte) ([]byte
 		}
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	if len(tenants) == 0 {
-		return nil, fault.New(fault.Denied, "it has linked no tenant with region %q", f.peers.Name(from))
-	}
-	return local.Encode(f.cfg.Readiness(ctx, tenants))
+	return tenants, err
 }

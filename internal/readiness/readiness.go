@@ -28,6 +28,7 @@ const nodeTimeout, peerTimeout = 2 * time.Second, 5 * time.Second
 type Federation interface {
 	Name(region [16]byte) string
 	Federated(tenant, namespace uint32) bool
+	TenantsLinkedWith(region [16]byte) ([]uint32, error)
 	Placements(tenantOf func(uint32) string) ([]*pb.Placement, error)
 	AskReadiness(ctx context.Context, region [16]byte) (*pb.RegionReadiness, error)
 }
@@ -46,15 +47,37 @@ type Reporter struct {
 	Federation Federation
 }
 
-func (r Reporter) federated(tenant, namespace uint32) bool {
-	return r.Federation != nil && r.Federation.Federated(tenant, namespace)
+// federated selects the federated namespaces of the linked tenants. Those of other tenants have no copy.
+func (r Reporter) federated(linked []uint32) func(tenant, namespace uint32) bool {
+	return func(tenant, namespace uint32) bool {
+		return r.Federation != nil && slices.Contains(linked, tenant) && r.Federation.Federated(tenant, namespace)
+	}
+}
+
+// linkedTenants returns the tenants that are linked with any peer.
+func (r Reporter) linkedTenants(v *registry.View) (all []uint32, _ error) {
+	for region := range v.Regions() {
+		if r.Federation == nil || region.IsLocal() {
+			continue
+		}
+		tenants, err := r.Federation.TenantsLinkedWith(region.ID)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, tenants...)
+	}
+	return all, nil
 }
 
 // Report returns the report of this region, followed by those of its peers. It names the items that
 // mayName selects.
 func (r Reporter) Report(ctx context.Context, mayName func(registry.Ref) bool) ([]*pb.RegionReadiness, error) {
 	v := r.Views.View()
-	inv := inventory{v, func(uint32) bool { return true }, mayName, r.federated}
+	linked, err := r.linkedTenants(v)
+	if err != nil {
+		return nil, err
+	}
+	inv := inventory{v, func(uint32) bool { return true }, mayName, r.federated(linked)}
 	own := inv.own(time.Now())
 	own.Region, own.Local, own.Homes = v.CurrentName(), true, &pb.RegionLoss{}
 	all := []*pb.RegionReadiness{own}
@@ -108,7 +131,7 @@ func (r Reporter) ask(ctx context.Context, region [16]byte, out *pb.RegionReadin
 // ForPeer returns the report of this region for a peer with which some tenants are linked.
 func (r Reporter) ForPeer(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
 	linked := func(id uint32) bool { return id != 0 && slices.Contains(tenants, id) }
-	out := inventory{r.Views.View(), linked, func(registry.Ref) bool { return false }, r.federated}.own(time.Now())
+	out := inventory{r.Views.View(), linked, func(registry.Ref) bool { return false }, r.federated(tenants)}.own(time.Now())
 	r.addBackup(ctx, out)
 	return out
 }
