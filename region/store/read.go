@@ -199,6 +199,34 @@ func (s *Store) Changed() <-chan struct{} { return s.applied.wait() }
 // It lets readers look for overrides in a view that is behind the store.
 func (s *Store) OverridesChanged() uint64 { return s.overridden.Load() }
 
+// mayHaveOverrides reports whether a database retains any version of an override, or cannot be read.
+func mayHaveOverrides(d *database) bool {
+	r := &reader{rows: d}
+	found, err := retains(r, record.KindOverride)
+	return r.close() != nil || err != nil || found
+}
+
+// retains reports whether any version of a kind is stored. It reads at most two rows of each namespace.
+func retains(r state.Reader, kind record.Kind) (bool, error) {
+	from, to := []byte{record.SpaceVersions}, []byte{record.SpaceVersions + 1}
+	for {
+		key, _, found, err := r.First(from, to)
+		if err != nil || !found {
+			return false, err
+		}
+		switch k, _, err := record.DecodeVersionKey(key); {
+		case err != nil:
+			return false, err
+		case k.Kind == kind:
+			return true, nil
+		case k.Kind < kind:
+			from, _ = record.RangeBounds(record.Range{Shard: k.Shard, Tenant: k.Tenant, Namespace: k.Namespace, Kind: kind})
+		default:
+			_, from = record.NamespaceBounds(k.Shard, k.Tenant, k.Namespace)
+		}
+	}
+}
+
 func (s *Store) noteOverrides(commits []record.Commit) {
 	for i := range commits {
 		for j := range commits[i].Events {

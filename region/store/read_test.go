@@ -209,3 +209,22 @@ func TestSummary(t *testing.T) {
 		t.Errorf("Summary() = %+v, %v", s, err)
 	}
 }
+
+func TestOverridesChanged_AfterRestart(t *testing.T) {
+	r := start(t, testConfig(vfs.NewMem()))
+	revision := r.must(put("a", "1")).Revision
+	for i, c := range []struct {
+		kind record.Kind
+		want uint64
+	}{{record.KindConfig, 0}, {record.KindOverride + 1, 0}, {record.KindOverride, revision}} {
+		for _, kind := range []record.Kind{record.KindService, c.kind} {
+			k := record.Key{Shard: record.ShardData, Tenant: 1, Namespace: uint32(2 + i), Kind: kind, Name: "config/a"}
+			if err := errors.Join(r.live.Set(record.AppendVersionKey(nil, k, revision), nil, nil), r.Sync()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if r.restart(); r.OverridesChanged() != c.want {
+			t.Errorf("with a version of kind %d, the result is %d, want %d", c.kind, r.OverridesChanged(), c.want)
+		}
+	}
+}

@@ -185,7 +185,9 @@ func (s *Store) install(c current, d *database, summary state.Summary) {
 	s.tail.reset(summary.AppliedIndex)
 	s.sequence++
 	s.cache.reset(s.sequence)
-	s.overridden.Store(summary.Positions.Data)
+	if mayHaveOverrides(d) {
+		s.overridden.Store(summary.Positions.Data)
+	}
 	s.publish(newView(d, Published{Positions: summary.Positions, Applied: summary.AppliedIndex}, s.sequence, &s.rowCache.shared))
 	s.ring.reset(summary.Positions)
 }
