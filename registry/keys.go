@@ -145,3 +145,14 @@ func (s namespaceIDs) rangeOf(kind record.Kind, from, to string) record.Range {
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 	return slices.Sorted(maps.Keys(m))
 }
+
+// OverrideKey returns the key of the override of a record.
+func OverrideKey(target record.Key) record.Key {
+	return namespaceIDs{target.Tenant, target.Namespace}.key(record.KindOverride, target.Kind.Name()+"/"+target.Name)
+}
+
+// OverrideTarget is the inverse of OverrideKey.
+func OverrideTarget(k record.Key) record.Key {
+	kind, name, _ := strings.Cut(k.Name, "/")
+	return namespaceIDs{k.Tenant, k.Namespace}.key(record.KindNamed(kind), name)
+}

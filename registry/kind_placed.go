@@ -1,10 +1,15 @@
 package registry
 
 import (
+	"strings"
+	"time"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client/flags"
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/compat"
@@ -163,4 +168,52 @@ func (k placedKind[M]) put(v *View, m proto.Message, c Condition, w Write) (reco
 		op.Txn.Needs = record.LevelRecovery
 	}
 	return op, in, err
+}
+
+const maxOverrideSummary = 48
+
+// Override replaces a placed record in this region for a time. Config values stay in the store, since they can be large.
+type Override struct {
+	// Target is the key of the record that it replaces.
+	Target   record.Key
+	Revision uint64
+	Expires  time.Time
+	Writer   record.Writer
+	// Summary is the default variant of a flag, or the start of a config value.
+	Summary string
+	// Flag is nil for a config entry.
+	Flag *FlagView
+}
+
+// OverrideExpiry returns the time at which the record of an override expires.
+func OverrideExpiry(r *record.Record) time.Time { return time.UnixMilli(int64(r.Attributes.Flags)) }
+
+// DecodeOverride decodes the record of an override. It returns nil if that fails.
+func DecodeOverride(r *record.Record) *Override {
+	o := &Override{Target: OverrideTarget(r.Key), Revision: r.ModifyRevision, Expires: OverrideExpiry(r), Writer: r.Attributes.Writer}
+	if o.Target.Kind != record.KindFlag {
+		if o.Summary = strings.ToValidUTF8(string(r.Value[:min(len(r.Value), maxOverrideSummary)]), ""); len(r.Value) > maxOverrideSummary {
+			o.Summary += "..."
+		}
+		return o
+	}
+	def := &pb.Flag{}
+	if proto.Unmarshal(r.Value, def) != nil {
+		return nil
+	}
+	def.Name = o.Target.Name
+	compiled, err := flags.Compile(def)
+	o.Summary, o.Flag = def.GetDefaultVariant(), &FlagView{RecordView[*pb.Flag]{Message: def, Meta: metaOf(r)}, compiled, err}
+	return o
+}
+
+// overrideKind has no verbs, because an override is authorized as the record that it replaces.
+func overrideKind() Kind {
+	shown := Shown{scopes{record.ScopeRegion, record.ScopeRegion}, setOverride, removeOverride}
+	return Kind{Words{"the override of", "override", "overrides", noOverride}, nil, shown, nil, Watch{}, Resource{}, nil}
+}
+
+func noOverride(stored string) error {
+	kind, name, _ := strings.Cut(stored, "/")
+	return fault.New(fault.NotFound, "%s %q has no override in this region", kind, name).WithHint("see `supercluster override list`")
 }

@@ -239,3 +239,51 @@ func (s *step) changeQueries(k *record.Key, revision uint64) *tree.Map[string, *
 	p.queries, s.changes.Queries = next, true
 	return next.byID
 }
+
+// OverrideOf returns the override of a record, or nil.
+func OverrideOf(v *View, target record.Key) *Override {
+	if !HasOverrides(v) {
+		return nil
+	}
+	o, _ := tree.Of(v.overrides).Get(packed(target))
+	return o
+}
+
+// HasOverrides reports whether the region has any override.
+func HasOverrides(v *View) bool { return tree.Of(v.overrides).Len() > 0 }
+
+// Overrides lists the overrides of the region.
+func Overrides(v *View) iter.Seq[*Override] {
+	return func(yield func(*Override) bool) {
+		tree.Of(v.overrides).Scan(func(_ string, o *Override) bool { return yield(o) })
+	}
+}
+
+// OverridesIn returns the overrides of a namespace, by kind and name.
+func OverridesIn(v *View, tenant, namespace uint32) (all []*Override) {
+	if !HasOverrides(v) {
+		return nil
+	}
+	tree.Of(v.overrides).Ascend(packed(record.Key{Shard: record.ShardData, Tenant: tenant, Namespace: namespace}), func(_ string, o *Override) bool {
+		inside := o.Target.Tenant == tenant && o.Target.Namespace == namespace
+		if inside {
+			all = append(all, o)
+		}
+		return inside
+	})
+	return all
+}
+
+func setOverride(s *step, r *record.Record) bool {
+	o := DecodeOverride(r)
+	if o != nil {
+		s.next.overrides = tree.Fork(s.next.overrides)
+		tree.Of(s.next.overrides).Set(packed(o.Target), o)
+	}
+	return o != nil
+}
+
+func removeOverride(s *step, k record.Key, _ uint64) {
+	s.next.overrides = tree.Fork(s.next.overrides)
+	tree.Of(s.next.overrides).Delete(packed(OverrideTarget(k)))
+}

@@ -257,3 +257,10 @@ func tenancyFault(op record.Op, status record.Status) error {
 		return nil
 	}
 }
+
+// DeleteOverrideOp removes the override of a record. Unless expect is 0, the override must have that revision.
+func DeleteOverrideOp(target record.Key, expect uint64, w Write) (record.Op, error) {
+	key := OverrideKey(target)
+	compare, otherwise := expecting(key, expect)
+	return w.txn(key.Tenant, record.ShardData, compare, []record.TxnOp{remove(key)}, otherwise), w.check()
+}

@@ -1,6 +1,8 @@
 package core
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -13,7 +15,7 @@ import (
 	"supercluster/registry"
 )
 
-// The source revision of an override is in a range that no region reaches, and that JavaScript still
+// The revision that a read reports for an override is in a range that no region reaches, and that JavaScript still
 // represents exactly. So its ETag differs from that of every stored version, and a client that knows
 // nothing about overrides cannot use it for a conditional write.
 const (
@@ -46,12 +48,45 @@ func newRecords(reads *Reads) *Records {
 
 // SourceOf is Placed for a record that may be an override.
 func (r *Reading) SourceOf(rec *record.Record) *pb.Source {
-	out := r.Placed(&rec.Origin, rec.ModifyRevision)
+	out := r.Placed(&rec.Origin, overrides.StoredRevision(rec))
 	if overrides.Is(rec) {
 		out.Revision = firstOverrideRevision + rec.ModifyRevision%overrideRevisions
 		out.OverrideExpires = timestamppb.New(registry.OverrideExpiry(rec))
 	}
 	return out
+}
+
+// MaskOverride gives an override in a response the same unusable revision in its meta as in its source,
+// because clients take their conditions from either.
+func MaskOverride(answer registry.Historic) {
+	if meta, source := answer.GetMeta(), answer.GetSource(); meta != nil && source.GetOverrideExpires() != nil {
+		meta.ModifyRevision = source.GetRevision()
+	}
+}
+
+// HasOverrideUnder reports whether a record whose name starts with that of prefix has an override.
+func HasOverrideUnder(v *registry.View, prefix registry.Ref) bool {
+	tenant, namespace, _ := v.NamespaceIDs(prefix.Tenant, prefix.Namespace)
+	return slices.ContainsFunc(registry.OverridesIn(v, tenant, namespace), func(o *registry.Override) bool {
+		return o.Target.Kind == prefix.Kind && strings.HasPrefix(o.Target.Name, prefix.Name)
+	})
+}
+
+// listsOverride reports whether a list includes an override. The view covers the other pages, but can be behind this one.
+func (e *Records) listsOverride(v *registry.View, prefix registry.Ref, page []record.Record) bool {
+	_, shown := e.store.(*overrides.Overlay)
+	return shown && (HasOverrideUnder(v, prefix) || slices.ContainsFunc(page, func(r record.Record) bool { return overrides.Is(&r) }))
+}
+
+// TooOldWithOverrides turns an error of Reading.Bounded into one that does not forward the read to the
+// home, whose response would lack the overrides.
+func TooOldWithOverrides(err error) error {
+	e, ok := fault.As(err)
+	if !ok {
+		return err
+	}
+	return fault.New(e.Kind, "%s, and the home does not have the overrides of this region", e.Message).
+		WithHint("use consistency level local to read the copy with the overrides, or home to read without them")
 }
 
 // RejectOverrides rejects an ordinary write that is based on the read of an override.
@@ -60,7 +95,7 @@ func RejectOverrides(request proto.Message) error {
 	based := expect != nil && isOverrideRevision(*expect)
 	switch r := request.(type) {
 	case *pb.PutConfigRequest:
-		based = based || isOverrideRevision(r.GetConfig().GetSource().GetRevision())
+		based = based || hasOverrideRevision(r.GetConfig())
 	case *pb.PutResourceRequest:
 		based = based || isOverride(r.GetResource())
 	case *pb.ApplyResourcesRequest:
@@ -77,11 +112,15 @@ func RejectOverrides(request proto.Message) error {
 	}
 	// This is not a conflict, because a client would then retry until the override ends.
 	return fault.New(fault.Invalid, "the write is based on an override, which applies only in one region").
-		WithHint("read the stored value at the consistency level home, or end the override with `supercluster override delete`")
+		WithHint("read the stored value with ignore_overrides or at the consistency level home, or end the override with `supercluster override delete`")
 }
 
 func isOverride(r *pb.Resource) bool {
-	return isOverrideRevision(r.GetConfig().GetSource().GetRevision()) || isOverrideRevision(r.GetFlag().GetSource().GetRevision())
+	return hasOverrideRevision(r.GetConfig()) || hasOverrideRevision(r.GetFlag())
+}
+
+func hasOverrideRevision(r registry.Historic) bool {
+	return isOverrideRevision(r.GetSource().GetRevision()) || isOverrideRevision(r.GetMeta().GetModifyRevision())
 }
 
 // WarnOfOverrides adds a warning to the response of a put whose result an override hides in this region.
@@ -118,7 +157,7 @@ func hiddenBy(v *registry.View, r *pb.Resource) []string {
 
 // OverrideNamed returns the override of a record, or nil.
 func OverrideNamed(v *registry.View, ref registry.Ref) *registry.Override {
-	if !registry.HasOverrides(v) || !registry.Overridable(ref.Kind) {
+	if !registry.HasOverrides(v) || !overrides.Supported(ref.Kind) {
 		return nil
 	}
 	key, err := registry.ResourceKey(v, ref)

@@ -65,6 +65,7 @@ func (e *Records) History(ctx context.Context, key registry.Ref, limit int) ([]r
 func (r *Reading) Config(key registry.ConfigKey, rec *record.Record) *pb.Config {
 	answer := registry.ConfigAnswer(key, r.RegionOf(rec), *rec)
 	answer.Source = r.SourceOf(rec)
+	MaskOverride(answer)
 	return answer
 }
 

@@ -95,6 +95,9 @@ func (e *Records) List(ctx context.Context, c *Caller, l Listing, o *pb.ReadOpti
 			t.Record(&res.Records[i].Origin)
 		}
 	}); err != nil {
+		if e.listsOverride(v.View, l.Ref, res.Records) {
+			err = TooOldWithOverrides(err)
+		}
 		return nil, nil, res, err
 	}
 	if l.Revision != 0 {

@@ -81,7 +81,7 @@ func (w *Watches) filter(ctx context.Context, ns registry.NamespaceKey, req *pb.
 		shard: record.ShardData, ns: ns, kind: registry.WatchedAs(req.GetKind()), prefix: req.GetPrefix(),
 		previous: req.GetPrevious(), progress: progress,
 	}
-	if !req.GetIgnoreOverrides() && (f.kind == 0 || registry.Overridable(f.kind)) {
+	if !req.GetIgnoreOverrides() && (f.kind == 0 || overrides.Supported(f.kind)) {
 		f.overlay = overrides.NewOverlay(w.cfg.Region, w.cfg.Views)
 	}
 	if shard, one := f.kind.Shard(); one && shard == record.ShardSystem { // what is in no namespace
@@ -194,7 +194,7 @@ func (w *Watches) event(ctx context.Context, f *eventFilter, ev *record.Event) (
 			CreateRevision: rec.CreateRevision, ModifyRevision: rec.ModifyRevision, Version: rec.Version, Region: w.cfg.Views.View().RegionOf(rec),
 		},
 	}
-	if rec.Origin.Home != ([16]byte{}) || overrides.Is(rec) {
+	if rec.Origin.Home != ([16]byte{}) || overrides.Is(rec) || overrides.StoredRevision(rec) != rec.ModifyRevision {
 		out.Source = f.reading.SourceOf(rec)
 	}
 	if f.previous && rec.Key.Kind == record.KindConfig && ev.Previous != 0 {

@@ -66,14 +66,18 @@ func (s flagService) EvaluateFlags(ctx context.Context, req *pb.EvaluateFlagsReq
 		return nil, err
 	}
 	v, header, err := s.read(ctx, in, req.GetRead())
-	if err == nil {
-		err = v.Bounded(req.GetRead(), func(t core.Touched) { t.Prefix(in.Tenant, in.Namespace, req.GetPrefix()) })
-	}
 	if err != nil {
 		return nil, err
 	}
+	overridden := core.SeesOverrides(core.CallFrom(ctx).Caller, req.GetRead())
+	if err := v.Bounded(req.GetRead(), func(t core.Touched) { t.Prefix(in.Tenant, in.Namespace, req.GetPrefix()) }); err != nil {
+		if overridden && core.HasOverrideUnder(v.View, registry.Ref{NamespaceKey: in, Kind: record.KindFlag, Name: req.GetPrefix()}) {
+			err = core.TooOldWithOverrides(err)
+		}
+		return nil, err
+	}
 	resp, size := &pb.EvaluateFlagsResponse{Header: header}, 0
-	for f, expires := range servedFlags(v.View, in, req.GetPrefix(), core.SeesOverrides(core.CallFrom(ctx).Caller, req.GetRead())) {
+	for f, expires := range servedFlags(v.View, in, req.GetPrefix(), overridden) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}

@@ -88,6 +88,8 @@ func (r resourceService) put(
 
 func (r resourceService) answer(v *core.Reading, ref registry.Ref, rec *record.Record) (*pb.Resource, error) {
 	answer, err := registry.ResourceAnswer(v.View, ref.NamespaceKey, v.SourceOf(rec), rec)
+	core.MaskOverride(answer.GetConfig())
+	core.MaskOverride(answer.GetFlag())
 	if secret := answer.GetSecret(); secret.GetSource() != nil {
 		var origin record.Origin
 		if id, _ := hex.DecodeString(secret.GetStatus().GetHomeId()); copy(origin.Home[:], id) > 0 {

@@ -44,6 +44,19 @@ func NewOverlay(store Store, views Views) *Overlay {
 // entries and flags have no locks.
 const mark = "\x00override"
 
+// endMark is like mark for the stored record in the event that ends an override. The flags of that
+// record hold its own revision.
+const endMark = "\x00end"
+
+// StoredRevision returns the revision at which a record from an Overlay was written. It differs from
+// ModifyRevision only in the event that ends an override.
+func StoredRevision(r *record.Record) uint64 {
+	if r.Attributes.Session == endMark {
+		return r.Attributes.Flags
+	}
+	return r.ModifyRevision
+}
+
 // Is reports whether a record from an Overlay is an override.
 func Is(r *record.Record) bool { return r.Attributes.Session == mark }
 
@@ -77,7 +90,7 @@ func (o *Overlay) find(ctx context.Context, k record.Key, revision uint64) (reco
 // Get implements Store.
 func (o *Overlay) Get(ctx context.Context, k record.Key, revision uint64, level record.Level) (record.Record, bool, record.Freshness, error) {
 	rec, found, fresh, err := o.store.Get(ctx, k, revision, level)
-	if err != nil || !registry.Overridable(k.Kind) {
+	if err != nil || !Supported(k.Kind) {
 		return rec, found, fresh, err
 	}
 	if override, ok, err := o.find(ctx, k, cmp.Or(revision, fresh.Positions.Data)); ok || err != nil {
@@ -89,7 +102,7 @@ func (o *Overlay) Get(ctx context.Context, k record.Key, revision uint64, level 
 // Range implements Store.
 func (o *Overlay) Range(ctx context.Context, rng record.Range, revision uint64, level record.Level) (record.RangeResult, record.Freshness, error) {
 	res, fresh, err := o.store.Range(ctx, rng, revision, level)
-	if revision = cmp.Or(revision, fresh.Positions.Data); err != nil || revision == 0 || !registry.Overridable(rng.Kind) {
+	if revision = cmp.Or(revision, fresh.Positions.Data); err != nil || revision == 0 || !Supported(rng.Kind) {
 		return res, fresh, err
 	}
 	if v := o.viewAt(revision); v != nil && len(registry.OverridesIn(v, rng.Tenant, rng.Namespace)) == 0 {
@@ -183,7 +196,7 @@ func (o *Overlay) event(ctx context.Context, e *record.Event, revision uint64, w
 		target = registry.OverrideTarget(target)
 	}
 	switch {
-	case !registry.Overridable(target.Kind) || wanted != nil && !wanted(target):
+	case !Supported(target.Kind) || wanted != nil && !wanted(target):
 		return e, nil
 	case !isOverride:
 		if _, hidden, err := o.find(ctx, target, revision); hidden || err != nil {
@@ -194,6 +207,7 @@ func (o *Overlay) event(ctx context.Context, e *record.Event, revision uint64, w
 		return &record.Event{Type: record.EventPut, Record: substitute(e.Record), Previous: revision - 1}, nil
 	}
 	rec, found, _, err := o.store.Get(ctx, target, revision, record.LevelLocal)
+	rec.Attributes.Session, rec.Attributes.Flags = endMark, rec.ModifyRevision
 	end := &record.Event{Type: record.EventPut, Record: rec, Previous: e.Previous}
 	if !found {
 		end.Type, end.Record = record.EventDelete, record.Record{Key: target, Deleted: true}

@@ -56,7 +56,7 @@ func (f fixture) propose(op record.Op, err error) {
 }
 
 func (f fixture) override(name, value string, expires time.Time) {
-	f.propose(registry.PutOverrideOp(f.Views.View(), entry(name, value), expires, registry.Write{}))
+	f.propose(PutOp(f.Views.View(), entry(name, value), expires, registry.Write{}))
 }
 
 // frozen is a view that has fallen behind the store.
@@ -198,11 +198,11 @@ func TestExpirer_KeepsAnExtendedOverride(t *testing.T) {
 
 func TestPutOverride_Limit(t *testing.T) {
 	f := start(t)
-	for i := range registry.MaxOverrides {
+	for i := range maxPerNamespace {
 		f.override(fmt.Sprint(i), "1", time.Now())
 	}
 	f.override("0", "replaced", time.Now())
-	if _, err := registry.PutOverrideOp(f.Views.View(), entry("more", ""), time.Now(), registry.Write{}); err == nil {
+	if _, err := PutOp(f.Views.View(), entry("more", ""), time.Now(), registry.Write{}); err == nil {
 		t.Error("an override above the limit was accepted")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/internal/fault"
+	"supercluster/internal/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -48,7 +49,7 @@ func (s *Service) Describe() rpc.Service {
 }
 
 func mayOverride(c *core.Caller, ref registry.Ref) error {
-	if !registry.Overridable(ref.Kind) {
+	if !overrides.Supported(ref.Kind) {
 		return fault.Field("kind", "only config entries and flags can have an override").WithHint("use config or flag")
 	}
 	return c.Decide(core.About(access.VerbPut, ref))
@@ -75,7 +76,7 @@ func (s *Service) PutOverride(ctx context.Context, req *pb.PutOverrideRequest) (
 		entry.Format = s.Core.Records.Format(ctx, ref)
 	}
 	op, res, err := s.Core.Writes.Put(ctx, func(v *registry.View) (record.Op, error) {
-		return registry.PutOverrideOp(v, req.GetResource(), time.Now().Add(d), s.Core.Writes.Of(ctx, c, req.GetOptions()))
+		return overrides.PutOp(v, req.GetResource(), time.Now().Add(d), s.Core.Writes.Of(ctx, c, req.GetOptions()))
 	})
 	if err != nil {
 		return nil, err

@@ -69,6 +69,11 @@ func (a *App) ShowOne(cmd *cobra.Command, watch bool, kind pb.Kind, name string,
 	return a.show(cmd, watch, &pb.WatchRequest{Kind: kind, Prefix: name}, v, true)
 }
 
+// ShowStored is Show, or ShowOne if one is true, for a view that shows stored values instead of overrides.
+func (a *App) ShowStored(cmd *cobra.Command, watch bool, kind pb.Kind, name string, one bool, v View) error {
+	return a.show(cmd, watch, &pb.WatchRequest{Kind: kind, Prefix: name, IgnoreOverrides: true}, v, one || kind == pb.Kind_KIND_UNSPECIFIED)
+}
+
 // show implements Show. wider is true if the watch covers more kinds or names than the view shows.
 // A caller who is denied such a watch gets the view by polling.
 func (a *App) show(cmd *cobra.Command, watch bool, of *pb.WatchRequest, v View, wider bool) error {
@@ -88,7 +93,7 @@ func (a *App) show(cmd *cobra.Command, watch bool, of *pb.WatchRequest, v View, 
 			}
 			err := r.drawChanges(ctx, c, o, &pb.WatchRequest{
 				Tenant: c.Tenant, Namespace: c.NamespaceUnless(of.GetAllNamespaces()), AllNamespaces: of.GetAllNamespaces(),
-				Kind: of.GetKind(), Prefix: of.GetPrefix(),
+				Kind: of.GetKind(), Prefix: of.GetPrefix(), IgnoreOverrides: of.GetIgnoreOverrides() || strings.EqualFold(a.Flags.level, "home"),
 				FromRevision: at.GetRevision() + 1, FromIncarnation: at.GetIncarnation(),
 			})
 			if polling = wider && fault.Is(err, fault.Denied); polling {

@@ -22,6 +22,8 @@ const setHelp = `Change a flag and keep the rest of its definition. VARIANT beco
 matches. A flag that does not exist is created: with the variants of --variant, or as a boolean flag with the variants
 on and off. --disable and --enable never create a flag.
 
+With --override, everyone in this region receives VARIANT: the rules are skipped, unless you add --enable or --split.
+
 --split sets the last rule, which divides all remaining contexts by their targetingKey. Variants keep their order when
 you change the percentages, so raising the first share never takes its variant away from anyone. To write rules with
 conditions, use ` + "`apply`."
@@ -142,6 +144,9 @@ func setOverride(ctx context.Context, a *cli.App, c *cli.Client, name string, e 
 	}
 	if err := e.apply(def); err != nil {
 		return err
+	}
+	if e.defaultVariant != nil && !e.enable && len(e.split) == 0 && len(def.GetRules()) > 0 {
+		def.Disabled = true // in an emergency, no rule may serve another variant
 	}
 	def.Meta, def.Source = nil, nil
 	req.Resource = &pb.Resource{Value: &pb.Resource_Flag{Flag: def}}

@@ -83,14 +83,14 @@ func resourceGetCommand(a *cli.App) *cobra.Command {
 			if err := cli.RejectFlags(cmd, "requires a NAME: lists always show the latest revision", "revision"); err != nil {
 				return err
 			}
-			return a.Show(cmd, *watch, watchedKind(args[0]), *prefix, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+			return a.ShowStored(cmd, *watch, watchedKind(args[0]), *prefix, false, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 				return listResources(ctx, a, c, args[0], *prefix)
 			})
 		}
 		if err := cli.RejectFlags(cmd, "filters a list and cannot be used with a NAME", "prefix"); err != nil {
 			return err
 		}
-		return a.ShowOne(cmd, *watch, watchedKind(args[0]), args[1], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
+		return a.ShowStored(cmd, *watch, watchedKind(args[0]), args[1], true, func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {
 			return getResource(ctx, a, c, args[0], args[1], *revision)
 		})
 	}
