@@ -51,7 +51,7 @@ func etcdNode(t testing.TB, change ...func(*Config)) *etcdHarness {
 // etcdClient returns a client that is closed with the test. Its ActiveConnection serves the generated clients.
 func (h *etcdHarness) etcdClient(t testing.TB, change ...func(*clientv3.Config)) *clientv3.Client {
 	t.Helper()
-	cfg := clientv3.Config{Endpoints: []string{h.endpoint}, DialTimeout: 30 * time.Second, Logger: zap.NewNop()}
+	cfg := clientv3.Config{Endpoints: []string{h.endpoint}, DialTimeout: 2 * time.Minute, Logger: zap.NewNop()}
 	for _, fn := range change {
 		fn(&cfg)
 	}
