@@ -11,6 +11,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/registry/rbac"
 )
 
 // federationService shows and changes what this region exchanges with others. What it only shows comes from this node,
@@ -299,6 +300,9 @@ func (f federationService) beginSharing(ctx context.Context) (*core.Call, joiner
 		{Verb: access.VerbPut, Kind: access.KindPlacement, Match: access.MatchPrefix},
 		{Verb: access.VerbPut, Kind: record.KindBinding, Match: access.MatchPrefix},
 	}); err != nil {
+		return nil, nil, err
+	}
+	if err := rbac.CheckLinkAccess(&core.CallFrom(ctx).Principal, access.AllTenants, &pb.LinkAccess{Accept: true}); err != nil {
 		return nil, nil, err
 	}
 	c, fed, err := f.begin(ctx, access.Request{Verb: access.VerbCreate, Kind: access.KindRegion, Match: access.MatchPrefix})

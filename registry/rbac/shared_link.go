@@ -29,10 +29,12 @@ type link struct {
 }
 
 // AcceptSharedOp returns the operation with which a tenant link accepts shared access, with the default
-// ceiling. It replaces an earlier setting. Propose it after the link, because the leader removes a
+// ceiling. It keeps an earlier setting. Propose it after the link, because the leader removes a
 // setting that has none.
 func AcceptSharedOp(region, remote [16]byte, tenant uint32, w record.Writer) record.Op {
-	return LinkAccessOp(&record.Link{RegionID: region, Remote: remote, Tenant: tenant, Writer: w}, &pb.LinkAccess{Accept: true})
+	op := LinkAccessOp(&record.Link{RegionID: region, Remote: remote, Tenant: tenant, Writer: w}, &pb.LinkAccess{Accept: true})
+	op.Txn.Compare = []record.Compare{{Key: op.Txn.Then[0].Key, Target: record.CompareModifyRevision, Operator: record.CompareEqual}}
+	return op
 }
 
 // LinkAccessOp returns the operation that stores a valid access setting of a tenant link.

@@ -18,6 +18,7 @@ import (
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry/rbac"
 )
 
 // maxMembers limits the other members of a tenant, including former ones.
@@ -136,10 +137,14 @@ func (m *Members) change(ctx context.Context, fn func(s *setup) error) error {
 	return fn(s)
 }
 
-// link links a tenant to that of a member. All links of joins and introductions are made here. It
-// also runs for a link that was made by hand, when its region opts in.
+// link links a tenant to that of a member, and accepts its shared access. All links of joins and
+// introductions are made here. It also runs for a link that was made by hand, when its region opts in.
 func (m *Members) link(ctx context.Context, region, remote [16]byte, tenant uint32, w record.Writer) error {
-	return m.Placements.LinkTenant(ctx, region, remote, tenant, w)
+	if err := m.Placements.LinkTenant(ctx, region, remote, tenant, w); err != nil {
+		return err
+	}
+	_, err := m.Here.Propose(ctx, rbac.AcceptSharedOp(region, remote, tenant, w))
+	return err
 }
 
 // enroll shares a tenant, and links and lists members that are peers already. members has the UIDs
