@@ -323,6 +323,27 @@ func TestMoveHome_RestoreFromBefore(t *testing.T) {
 	}
 }
 
+// The backup has neither the prefix nor its home, whose records arrive last.
+func TestMoveHome_RestoreFromBeforeASplit(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		backup := a.store.pin()
+		a.moves("", b, "")
+		a.moves("app", c, "")
+		c.put(config("app"), "new")
+		w.until(time.Minute, "the peers have the placements", func() bool { return b.behind(a)+c.behind(a) == "" })
+		a.servers[0].stop()
+		rows, err := rowsAfterRestore(backup, a.store.index)
+		w.ends(err, "")
+		a.store.restore(rows)
+		a.delays(10*time.Second, func(op *record.Op) bool { return op.Import != nil && op.Import.RegionID == c.id })
+		a.start("n1")
+		a.awaitApp(c, "new")
+		if a.awaitHome("other", b); a.superseded() != "" {
+			t.Errorf("superseded: %q", a.superseded())
+		}
+	})
+}
+
 func TestTakeOver_FromTheNewestCopy(t *testing.T) {
 	withMembers(t, func(w *world, a, b, c *site) {
 		a.put(config("revoked"), "x")
@@ -347,7 +368,7 @@ func TestTakeOver_FromTheNewestCopy(t *testing.T) {
 			t.Error("a request ID or a condition has changed its meaning")
 		}
 		w.isolate(a, false)
-		w.until(time.Minute, "the lost changes are listed", func() bool { return b.superseded() == "app=late revoked=deleted" })
+		w.until(time.Minute, "the lost changes are listed", func() bool { return b.superseded() == "app=late revoked=deleted" && a.superseded() == b.superseded() })
 		a.awaitHome("eu/", b)
 		w.wantWritable("app", "beta")
 		if all, _, _ := b.fed().Adopter().Superseded(defaultSpace, ""); len(all) != 1 {

@@ -188,7 +188,9 @@ func (m *moving) record(name string, value int, err error) {
 // judge checks that each value of each counter was acknowledged exactly once, and written exactly once.
 func (m *moving) judge(ctx context.Context) error {
 	m.Check(m.failure == nil && len(m.won) == counters, "%d moves: writers of %d counters got %d conflicts and no other error%s", m.moves, len(m.won), m.conflicts, tally.Because(m.failure))
-	m.Check(m.moveKills > 0 || m.retries == 0, "calls were repeated only for killed servers (%d times)", m.retries)
+	if fmt.Printf("     %d calls were repeated\n", m.retries); m.moveKills == 0 {
+		m.Check(m.retries == 0, "no call fails while all servers run")
+	}
 	for _, r := range m.fleet.Regions {
 		if err := r.Equal(ctx, time.Minute); err != nil {
 			return err

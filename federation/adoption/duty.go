@@ -71,7 +71,7 @@ func (d *round) plan(r state.Reader, s *space) error {
 		case c.by == state.AliasSelf && !c.arrived:
 			err = d.announce(r, s, c)
 		case c.by == state.AliasSelf && c.stored.GetMove().GetFollowedAt() != 0:
-			err = d.listDeletions(s, c)
+			err = d.reconcile(s, c)
 		case c.by == state.AliasSelf && s.Home(c.prefix).From == state.AliasSelf && d.swept[placementID{s.Space, c.prefix}] != c.stored.GetTime():
 			if d.ops, err = s.leftovers(r, c.prefix, d.writer("superseded by an adoption")); err == nil && len(d.ops) == 0 {
 				d.swept[placementID{s.Space, c.prefix}] = c.stored.GetTime()

@@ -132,6 +132,7 @@ func (s *lostSetup) recoverPlacement(ctx context.Context, in *localSpace, p *los
 		case p.from != [16]byte{}:
 			if op.From = regions[now.Home-1].ID; !created {
 				due, err = s.successorsArrived(r, in, p)
+				due = due && !s.waitsForSplit(ns, p.prefix)
 			}
 		}
 		if now := ns.Home(p.prefix); err == nil && (now.State != 0 || p.adoption.GetMove() != nil) && (op.From != [16]byte{} || regions[now.Home-1].ID == p.home) {
@@ -139,6 +140,9 @@ func (s *lostSetup) recoverPlacement(ctx context.Context, in *localSpace, p *los
 			stored, _, err = state.Get(r, placementKey(space{in.Tenant, in.Namespace}, now.Prefix), 0)
 			op.State, op.Revision = local.PlacementState(p.adoption, p.home == s.f.here.Identity.RegionID), stored.ModifyRevision
 			due = due || regions[now.Home-1].ID == p.home && op.State != now.State&^record.PlacementHandedOver
+			if due && err == nil && op.From == s.f.here.Identity.RegionID && now.Home == state.AliasSelf && handedOver(r, in, ns, p, &stored, op.From) {
+				op.State |= record.PlacementHandedOver
+			}
 		}
 		return err
 	})
@@ -146,6 +150,40 @@ func (s *lostSetup) recoverPlacement(ctx context.Context, in *localSpace, p *los
 		return err
 	}
 	return s.place(ctx, in, op)
+}
+
+// waitsForSplit postpones a placement while it covers a longer prefix that is postponed. Otherwise this region
+// would not be the former home of that prefix, and its old records would hide those of the new one.
+func (s *lostSetup) waitsForSplit(ns *record.FederatedNamespace, prefix string) bool {
+	front := placementKey(space{ns.Tenant, ns.Namespace}, "").Name
+	waits := slices.ContainsFunc(s.postponed, func(name string) bool {
+		longer, ok := strings.CutPrefix(name, front)
+		return ok && longer != prefix && strings.HasPrefix(longer, prefix) && ns.Home(longer).Prefix == ns.Home(prefix).Prefix
+	})
+	if waits {
+		s.postponed = append(s.postponed, front+prefix)
+	}
+	return waits
+}
+
+// handedOver reports whether the old data's tenure as the home ended with a planned move, and all of its
+// records were written before that. They are then outdated rather than lost. It is false if a read fails.
+func handedOver(r state.Reader, in *localSpace, ns *record.FederatedNamespace, p *lostPlacement, old *record.Record, self [16]byte) bool {
+	tenure, steps := &pb.StoredAdoption{}, p.adoption.GetSteps()
+	handed := proto.Unmarshal(old.Value, tenure) == nil
+	at := slices.IndexFunc(steps, func(step *pb.AdoptionStep) bool { return step.GetTime() == tenure.GetTime() }) + 1
+	if at == len(steps) || at == 0 && tenure.GetTime() != 0 || steps[at].GetKind() != pb.AdoptionStep_KIND_MOVE || !bytes.Equal(steps[at].GetFrom(), self[:]) {
+		return false
+	}
+	for _, kind := range record.PlacedKinds() {
+		names := record.Range{Shard: record.ShardData, Tenant: in.tenant, Namespace: in.namespace, Kind: kind, From: p.prefix, To: record.PrefixEnd(p.prefix)}
+		err := state.EachRecord(r, names, 0, func(rec *record.Record) bool {
+			handed = handed && (len(ns.Home(rec.Key.Name).Prefix) > len(p.prefix) || rec.Attributes.Writer.Time < steps[at].GetTime())
+			return handed
+		})
+		handed = handed && err == nil
+	}
+	return handed
 }
 
 // successorsArrived reports whether this region has imported the records that another region has

@@ -58,12 +58,18 @@ func restoreSuperseded(ctx context.Context, a *cli.App, c *cli.Client, all []*pb
 	}
 	kind, _ := subjectOf(s)
 	_, _, _, revision := resource.Unwrap(s.GetCurrent())
+	note := func(done string, header *pb.WriteHeader) func(*cli.Table) {
+		return func(t *cli.Table) {
+			t.Note("%s %s %s at revision %s", kind, name, done, cli.WrittenAt(header))
+			t.Note("The change stays in the list until you run --discard in each region that reports superseded-records.")
+		}
+	}
 	if s.GetDeleted() {
 		r, err := c.Resources.DeleteResource(ctx, &pb.DeleteResourceRequest{Kind: kind, Tenant: c.Tenant, Namespace: c.Namespace, Name: name, ExpectRevision: revision, Options: options})
 		if err != nil {
 			return err
 		}
-		return a.Print(r, func(t *cli.Table) { t.Note("%s %s deleted at revision %s", kind, name, cli.WrittenAt(r.GetHeader())) })
+		return a.Print(r, note("deleted", r.GetHeader()))
 	}
 	r, err := c.Resources.PutResource(ctx, &pb.PutResourceRequest{
 		Resource: &pb.Resource{Value: s.GetKept().GetValue()}, ExpectRevision: revision, CreateOnly: s.GetCurrent() == nil, Options: options,
@@ -71,5 +77,5 @@ func restoreSuperseded(ctx context.Context, a *cli.App, c *cli.Client, all []*pb
 	if err != nil {
 		return err
 	}
-	return a.Print(r, func(t *cli.Table) { t.Note("%s %s restored at revision %s", kind, name, cli.WrittenAt(r.GetHeader())) })
+	return a.Print(r, note("restored", r.GetHeader()))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"supercluster/region/record"
@@ -42,9 +43,55 @@ func undone(r state.Reader, original record.Key, region string) (*Superseded, er
 	return &Superseded{Region: region, Kept: record.Record{Key: original, Deleted: true}, Current: &current}, nil
 }
 
-// listDeletions finds the records that reappeared when this region followed a takeover.
-func (d *round) listDeletions(s *space, c *claim) error {
-	former, m := s.Home(c.prefix).From, s.moveState(c.prefix)
+// reconcile corrects the superseded records after this region has followed a takeover, so that they are the
+// changes that the new home lacked.
+func (d *round) reconcile(s *space, c *claim) (err error) {
+	m, w := s.moveState(c.prefix), d.writer("superseded by a takeover")
+	var deletes []record.TxnOp
+	if s.Home(c.prefix).From == state.AliasSelf {
+		if d.ops, err = s.leftovers(s.rows, c.prefix, w); err != nil || len(d.ops) > 0 {
+			return err
+		}
+		deletes, err = s.replicated(c)
+	}
+	puts, failed := s.undoneDeletions(c)
+	if err := errors.Join(err, failed); err != nil {
+		return err
+	}
+	d.ops, m.FollowedAt = transactions(append(deletes, puts...), w), 0
+	return d.add(s.update(c.prefix, m, w))
+}
+
+// replicated returns deletions for the versions that this region has set aside although the new home had
+// adopted them, and has only changed them since. After a restore of either region, that is not known.
+func (s *space) replicated(c *claim) (deletes []record.TxnOp, err error) {
+	row, _, rowErr := state.ReadFederation(s.rows)
+	channels, err := state.Channels(s.rows)
+	step := lastStep(c.stored)
+	known := s.aliasOf(step.GetFrom()) == state.AliasSelf
+	if err := errors.Join(err, rowErr, s.eachPlacing(c.home, func(_ *record.Channel, f *record.FeedState) error {
+		known = known && f.Position.Incarnation == c.stored.GetIncarnation()
+		return nil
+	})); err != nil || !known {
+		return nil, err
+	}
+	err = state.EachHead(s.rows, s.records(record.KindSuperseded, record.ScopeRegion, c.prefix), func(head *record.Record) error {
+		original, ok := record.SupersededOf(head.Key)
+		revision, err := strconv.ParseUint(head.Key.Name[strings.LastIndexByte(head.Key.Name, '.')+1:], 10, 64)
+		// The time of the write was not kept, so only a revision of the same incarnation counts.
+		was := &record.Record{Key: original, ModifyRevision: revision, Attributes: record.Attributes{Writer: record.Writer{Time: step.GetTime()}}}
+		if ok && err == nil && head.CreateRevision > c.stored.GetMove().GetFollowedAt() && s.covers(c.prefix, original.Name) &&
+			adoptedOwn(was, step, channels, s.FederatedNamespace, row.Incarnation) {
+			deletes = append(deletes, record.TxnOp{Type: record.TxnDelete, Key: head.Key})
+		}
+		return nil
+	})
+	return deletes, err
+}
+
+// undoneDeletions returns puts for the records that reappeared with the takeover.
+func (s *space) undoneDeletions(c *claim) ([]record.TxnOp, error) {
+	former, m := s.Home(c.prefix).From, c.stored.GetMove()
 	var origin [16]byte
 	if former != state.AliasSelf {
 		origin = s.id(former)
@@ -76,10 +123,5 @@ func (d *round) listDeletions(s *space, c *claim) error {
 			puts = append(puts, record.TxnOp{Type: record.TxnPut, Key: deletionKey(rec.Key, former)})
 		}
 	})
-	if err := errors.Join(err, failed); err != nil {
-		return err
-	}
-	w := d.writer("superseded by a takeover")
-	d.ops, m.FollowedAt = transactions(puts, w), 0
-	return d.add(s.update(c.prefix, m, w))
+	return puts, errors.Join(err, failed)
 }
