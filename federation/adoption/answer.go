@@ -115,7 +115,7 @@ func (a *Adopter) report(s *space, caller uint32, call *pb.MoveCall) (*pb.MoveRe
 		}
 		return nil
 	})
-	for alias := uint32(state.AliasSelf + 1); err == nil && int(alias) <= len(s.regions); alias++ {
+	for alias := state.AliasSelf + 1; err == nil && int(alias) <= len(s.regions); alias++ {
 		if id := hex.EncodeToString(s.regions[alias-1].ID[:]); !s.regions[alias-1].Removed {
 			if out.Exports[id], err = s.exported(state.AliasSelf, alias, s.FederatedNamespace.Tenant, prefix); err == nil {
 				out.Imports[id], _, err = s.imported(alias, prefix)

@@ -239,7 +239,7 @@ func (s *space) lostWith(p record.Placement, lost, candidate uint32) bool {
 
 // peerRecords returns the placement of a prefix in each peer that federates the namespace.
 func (s *space) peerRecords(prefix string) (all []*claim) {
-	for alias := uint32(state.AliasSelf + 1); int(alias) <= len(s.regions); alias++ {
+	for alias := state.AliasSelf + 1; int(alias) <= len(s.regions); alias++ {
 		if c := s.governing(alias, prefix); c.by != 0 {
 			all = append(all, c)
 		}
