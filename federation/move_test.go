@@ -417,7 +417,31 @@ func TestTakeOver_ThirdRegionListsWhatTheAdopterLacked(t *testing.T) {
 		b.takesOver(a, true, "")
 		w.isolate(a, true)
 		w.heal(b, c)
-		w.until(time.Minute, "the changes are listed", func() bool { return c.superseded() == "app=deleted new=1" })
+		w.until(time.Minute, "the changes are listed", func() bool { return c.superseded() == "app=deleted new=1" && b.superseded() == c.superseded() })
+	})
+}
+
+func TestTakeOver_HomeReturnsAndIsLostBeforeItFollows(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.put(config("same"), "x")
+		w.converge(time.Minute)
+		w.isolate(a, true)
+		a.do(writing(putOf(config("new"), "1"), deletionOf(config("app"))))
+		b.takesOver(a, false, "")
+		b.put(config("created"), "x")
+		a.delays(time.Hour, isPlacement)
+		w.isolate(a, false)
+		w.until(time.Minute, "the changes have arrived", func() bool { return b.age(a) < time.Second && c.age(a) < time.Second })
+		w.isolate(a, true)
+		const want = "app=deleted new=1"
+		w.until(time.Minute, "the survivors list them", func() bool { return b.superseded() == want && c.superseded() == want })
+		_, err := c.fed().Adopter().Discard(context.Background(), defaultSpace, "", record.Writer{})
+		if time.Sleep(5 * time.Second); err != nil || c.superseded() != "" { // virtual
+			t.Errorf("after discarding: %q, %v", c.superseded(), err)
+		}
+		a.refusing(nil)
+		w.isolate(a, false)
+		w.until(time.Minute, "the home lists them, and each appears once", func() bool { return c.superseded() == want && b.behind(a) == "" && b.superseded() == want })
 	})
 }
 

@@ -65,16 +65,24 @@ func (s *space) notAdopted(r state.Reader, p *record.Place) (puts []record.TxnOp
 	if level, err := state.AppliedLevel(r); err != nil || level < record.LevelRecovery {
 		return nil, err
 	}
-	remote, linked, err := state.LinkedTenant(r, from, p.Tenant)
-	if err != nil || !linked || s.id(from) != p.From || proto.Unmarshal(p.Value, adoption) != nil {
+	if s.id(from) != p.From || proto.Unmarshal(p.Value, adoption) != nil {
 		return nil, err
 	}
 	if step := stepFrom(adoption, p.From); step.GetKind() == pb.AdoptionStep_KIND_MOVE && step.GetTime() > s.current(p.Prefix).GetTime() {
 		return nil, nil
 	}
-	governing := s.Home(p.Prefix).Prefix
-	seen, adopted := map[record.Key]bool{}, stepFrom(adoption, p.From).GetAdopted()
-	err = state.EachFeedState(r, from, func(channel uint32, f *record.FeedState) error {
+	return s.changedAfter(from, p.Prefix, stepFrom(adoption, p.From))
+}
+
+// changedAfter returns puts for the records that a former home wrote after the position that was adopted.
+func (s *space) changedAfter(from uint32, prefix string, step *pb.AdoptionStep) (puts []record.TxnOp, err error) {
+	remote, linked, err := state.LinkedTenant(s.rows, from, s.Space.Tenant)
+	if err != nil || !linked {
+		return nil, err
+	}
+	governing := s.Home(prefix).Prefix
+	seen, adopted := map[record.Key]bool{}, step.GetAdopted()
+	err = state.EachFeedState(s.rows, from, func(channel uint32, f *record.FeedState) error {
 		at := record.FeedPosition{Incarnation: adopted[channel].GetIncarnation(), Sequence: adopted[channel].GetRevision()}
 		later := func(revision uint64) bool {
 			return record.FeedPosition{Incarnation: f.Position.Incarnation, Sequence: revision}.After(at)
@@ -82,12 +90,12 @@ func (s *space) notAdopted(r state.Reader, p *record.Place) (puts []record.TxnOp
 		if !later(f.Revision) {
 			return nil
 		}
-		return eachImported(r, from, channel, &record.FeedKey{Tenant: remote, Namespace: p.Name}, func(k *record.FeedKey, e *record.FeedEntry) {
+		return eachImported(s.rows, from, channel, &record.FeedKey{Tenant: remote, Namespace: s.FederatedNamespace.Namespace}, func(k *record.FeedKey, e *record.FeedEntry) {
 			d := record.Dropped{
-				Record: record.Key{Shard: record.ShardData, Tenant: p.Tenant, Namespace: p.Namespace, Kind: k.Kind, Name: k.Name},
+				Record: record.Key{Shard: record.ShardData, Tenant: s.Space.Tenant, Namespace: s.Space.Namespace, Kind: k.Kind, Name: k.Name},
 				Alias:  from, Incarnation: f.Position.Incarnation, Revision: e.Revision,
 			}
-			if later(e.Revision) && strings.HasPrefix(k.Name, p.Prefix) && s.Home(k.Name).Prefix == governing && !seen[d.Key()] {
+			if later(e.Revision) && strings.HasPrefix(k.Name, prefix) && s.Home(k.Name).Prefix == governing && !seen[d.Key()] {
 				seen[d.Key()] = true
 				puts = append(puts, record.TxnOp{Type: record.TxnPut, Key: d.Key(), Value: e.Value, Attributes: record.Attributes{Format: e.Attributes.Format}})
 			}
@@ -164,16 +172,21 @@ func (a *Adopter) lost(r state.Reader, d *record.Dropped, home [16]byte) (*Super
 	return one, nil
 }
 
-// prune deletes the dropped copies that are not the last ones. It runs at most once per second, and
-// for a twentieth of the time.
+// prune deletes the dropped copies that are not the last ones, and adds those that arrived late. It runs at
+// most once per second, and for a twentieth of the time.
 func (a *Adopter) prune(ctx context.Context) error {
 	began := time.Now()
 	if began.Before(a.nextPrune) {
 		return nil
 	}
 	var deletes []record.TxnOp
+	var late []record.Op
 	err := a.cfg.Here.Read(func(r state.Reader) error {
-		return state.EachFederated(r, func(tenant, namespace uint32, _ *record.FederatedNamespace) error {
+		return state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
+			some, err := a.lateChanges(r, Space{tenant, namespace}, ns)
+			if late = append(late, some...); err != nil {
+				return err
+			}
 			return a.eachDropped(r, Space{tenant, namespace}, "", func(key record.Key, lost *Superseded) {
 				if lost == nil {
 					deletes = append(deletes, record.TxnOp{Type: record.TxnDelete, Key: key})
@@ -183,6 +196,11 @@ func (a *Adopter) prune(ctx context.Context) error {
 	})
 	if a.nextPrune = began.Add(max(time.Second, 20*time.Since(began))); err != nil {
 		return err
+	}
+	for _, op := range late {
+		if _, err := a.cfg.Here.Propose(ctx, op); err != nil {
+			return err
+		}
 	}
 	return a.write(ctx, deletes, record.Writer{Actor: "federation", Message: "the home has the record"})
 }
@@ -210,7 +228,7 @@ func (a *Adopter) Problems(r state.Reader) (all []*pb.FederationProblem, err err
 				all = append(all, &pb.FederationProblem{
 					Code: "superseded-records", Command: fmt.Sprintf("supercluster federation superseded --tenant %s -n %s", t.Key.Name, ns.Namespace),
 					Summary: fmt.Sprintf("namespace %s/%s has records that a recovery or an adoption set aside (%d); "+
-						"apply those that you need with --export, then --discard them", t.Key.Name, ns.Namespace, n),
+						"apply those that you need with --restore or --export, then --discard them", t.Key.Name, ns.Namespace, n),
 				})
 			}
 			return nil

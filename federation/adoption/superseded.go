@@ -3,6 +3,7 @@ package adoption
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"slices"
 
@@ -107,11 +108,23 @@ func (a *Adopter) SupersededAfter(in Space, prefix string, skip uint64) (all []S
 // SupersededChanges is SupersededAfter, and can include the deletions that a takeover has undone. In those,
 // Kept.Deleted is set.
 func (a *Adopter) SupersededChanges(in Space, prefix string, skip uint64, deletions bool) (all []Superseded, total uint64, err error) {
-	size := 0
+	// A former home lists the changes that this region has already set aside for it.
+	type change struct {
+		region  string
+		key     record.Key
+		deleted bool
+		value   [sha256.Size]byte
+	}
+	size, seen := 0, map[change]bool{}
 	add := func(_ record.Key, one *Superseded) {
 		if one == nil || one.Kept.Deleted && !deletions {
 			return
 		}
+		c := change{one.Region, one.Kept.Key, one.Kept.Deleted, sha256.Sum256(one.Kept.Value)}
+		if seen[c] {
+			return
+		}
+		seen[c] = true
 		if total++; total > skip && len(all) < listRecords && size < listBytes {
 			if all, size = append(all, *one), size+len(one.Kept.Value); one.Current != nil {
 				size += len(one.Current.Value)

@@ -113,11 +113,17 @@ func exportSuperseded(a *cli.App, r *pb.ListSupersededResponse) error {
 	if r.GetTotal() == 0 {
 		a.Remark("warning: no superseded records to export")
 	}
+	seen := map[[2]string]bool{}
 	for _, s := range r.GetRecords() {
-		if kind, name := subjectOf(s); s.GetDeleted() {
-			a.Remark("warning: the deletion of %s %s is not exported; apply it with --restore", kind, name)
+		its, name := subjectOf(s)
+		if s.GetDeleted() {
+			a.Remark("warning: the deletion of %s %s is not exported; apply it with --restore", its, name)
 			continue
 		}
+		if seen[[2]string{its, name}] {
+			a.Remark("warning: %s %s has several versions, and `apply` takes only one; select a region with --from, or edit the output", its, name)
+		}
+		seen[[2]string{its, name}] = true
 		kind, m, _, _ := resource.Unwrap(s.GetKept())
 		text, err := resource.Describe(kind, m)
 		if err != nil {
