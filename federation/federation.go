@@ -107,6 +107,7 @@ type Federation struct {
 	adopter    *adoption.Adopter
 	verifier   *heal.Verifier
 	contact    *contact
+	relays     *relays
 	gauges     metric.Registration
 	forwards   atomic.Int64 // forwarded calls of peers that are being executed
 }
@@ -133,6 +134,9 @@ func New(cfg Config) (*Federation, error) {
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}
 	l.Accept, l.Join, l.Level, l.Log, l.Meter = f.accept, f.admission.Join, record.FeatureLevel, cfg.Log, cfg.Meter
 	var err error
+	if f.relays, err = newRelays(f, l); err != nil {
+		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
+	}
 	f.endpoint, err = link.New(l, cfg.Socket)
 	return f, err
 }
@@ -192,6 +196,7 @@ func (f *Federation) Addr() net.Addr { return f.endpoint.Addr() }
 // Run serves peers, and imports their channels while this node leads, until ctx ends.
 func (f *Federation) Run(ctx context.Context) error {
 	defer func() { _ = f.gauges.Unregister() }() // fails if the meter is already closed at shutdown
+	defer f.relays.Close()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
 		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.exports.Run, f.contact.run,

@@ -69,8 +69,13 @@ func (h Homes) Forward(ctx context.Context, region [16]byte, c *ForwardedCall) (
 		return nil, err
 	}
 	if leads, _ := f.here.Store.Leads(); leads {
-		return f.uplinks.Forward(ctx, region, body)
+		return f.relays.forward(ctx, region, body)
 	}
+	return f.throughLeader(ctx, region, body)
+}
+
+// throughLeader calls HandleForward on the leader.
+func (f *Federation) throughLeader(ctx context.Context, region [16]byte, body []byte) ([]byte, error) {
 	leader := f.here.Store.Leader()
 	if leader == "" || leader == f.here.Node {
 		return nil, fault.New(fault.Unavailable, "no node of this region currently holds the federation links; try again")
@@ -136,9 +141,11 @@ func (f *Federation) HandleForward(ctx context.Context, _ string, payload []byte
 	if len(payload) < 16 {
 		return nil, fault.New(fault.Invalid, "a forwarded call does not specify a region")
 	}
-	var region [16]byte
-	copy(region[:], payload)
-	body, err := f.uplinks.Forward(ctx, region, payload[16:])
+	send := f.relays.forward
+	if [16]byte(payload) == relayedPacket && len(payload) >= 32 {
+		send, payload = f.relays.sendOnLink, payload[16:]
+	}
+	body, err := send(ctx, [16]byte(payload), payload[16:])
 	return rpc.AppendAnswer(nil, body, err), nil
 }
 

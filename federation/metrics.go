@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -16,8 +17,8 @@ import (
 
 // gauges show the imported channels and the links by peer, and the fence of this region.
 type gauges struct {
-	age                                              metric.Float64ObservableGauge
-	behind, up, fence, quarantined, shared, problems metric.Int64ObservableGauge
+	age                                                    metric.Float64ObservableGauge
+	behind, up, fence, quarantined, shared, problems, held metric.Int64ObservableGauge
 }
 
 // newGauges registers the gauges.
@@ -38,6 +39,7 @@ func newGauges(m metric.Meter, f *Federation) (metric.Registration, error) {
 		{&c.fence, "supercluster.federation.fence", "Fence state: 0 if the region is exporting, 1 if it is healing, 2 if a clone of it is running."},
 		{&c.quarantined, "supercluster.federation.quarantined", "Imported records that are stored but hidden, by region."},
 		{&c.problems, "supercluster.federation.problems", "States that need an operator, by code. A code without problems has no series. Reported by the leader."},
+		{&c.held, "supercluster.federation.placements.held", "Placements whose writes wait for a move. Omitted if there are none. Reported by the leader."},
 		{&c.shared, "supercluster.federation.names.shared", "Names that several regions share and that therefore resolve to none of them."},
 	} {
 		if *g.to, err = m.Int64ObservableGauge(g.name, metric.WithDescription(g.help)); err != nil {
@@ -49,7 +51,7 @@ func newGauges(m metric.Meter, f *Federation) (metric.Registration, error) {
 		// While the store is not open there are no values.
 		_ = f.here.Read(func(r state.Reader) error { return c.observe(o, f, r) })
 		return nil
-	}, c.age, c.behind, c.up, c.fence, c.quarantined, c.shared, c.problems)
+	}, c.age, c.behind, c.up, c.fence, c.quarantined, c.shared, c.problems, c.held)
 }
 
 func (c *gauges) observe(o metric.Observer, f *Federation, r state.Reader) error {
@@ -77,7 +79,23 @@ func (c *gauges) observe(o metric.Observer, f *Federation, r state.Reader) error
 	if !leads {
 		return nil
 	}
-	return c.observeProblems(o, f, r)
+	return errors.Join(c.observeHeld(o, r), c.observeProblems(o, f, r))
+}
+
+func (c *gauges) observeHeld(o metric.Observer, r state.Reader) error {
+	var held int64
+	err := state.EachFederated(r, func(_, _ uint32, ns *record.FederatedNamespace) error {
+		for _, p := range ns.Placements {
+			if p.State.Has(record.PlacementHeld) {
+				held++
+			}
+		}
+		return nil
+	})
+	if held > 0 {
+		o.ObserveInt64(c.held, held)
+	}
+	return err
 }
 
 func (c *gauges) observeProblems(o metric.Observer, f *Federation, r state.Reader) error {

@@ -42,6 +42,7 @@ type world struct {
 	wrap   func(own string, c net.PacketConn) net.PacketConn // of simulated sockets
 	// operator authorizes the adoptions of other regions; nil: none.
 	operator func(*ForwardedCall) bool
+	forward  func(context.Context, *ForwardedCall) ([]byte, error)
 
 	mu   sync.Mutex
 	cuts map[[2]string]bool // by address; packets from the first to the second are lost
@@ -231,7 +232,7 @@ func (me *server) run() {
 		log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug})).With("at", s.name+"/"+me.node)
 	}
 	fed, err := New(Config{
-		Store: replica{s.store, me.node}, Node: me.node, Socket: socket, Tuning: w.tuning, Log: log, Operator: w.operator,
+		Store: replica{s.store, me.node}, Node: me.node, Socket: socket, Tuning: w.tuning, Log: log, Forward: w.forward, Operator: w.operator,
 		Now:       func() time.Time { return s.store.now().Add(time.Duration(me.ahead.Load())) },
 		Addresses: s.addresses, AddressOf: s.addressOf, ProbeAddresses: s.addresses, Probe: me.probe, View: s.viewer(),
 		Identity: Identity{

@@ -191,6 +191,19 @@ func TestRegions_Forward(t *testing.T) {
 	wait.For(t, time.Minute, "the new home", func() bool { return p.federation.Homes().Home(tenant, namespace, "odd/a").Region == id })
 	_, err = dc3.put(ctx, "odd/a", "1", "")
 	requireKind(t, err, fault.NotHome, "dc1")
+
+	// Without a link to the home, dc2 relays the write. The home still knows its origin.
+	if err := d.setCut("dc1", "dc3", true); err != nil {
+		t.Fatal(err)
+	}
+	ctx = within(t, time.Minute)
+	wait.For(t, time.Minute, "a relayed write", func() bool {
+		_, err := dc3.put(within(t, 2*time.Second), "relayed", "1", "id-2")
+		return err == nil
+	})
+	if got, err := dc3.get(ctx, "relayed", home); err != nil || got.GetConfig().GetAuthor() != "dev@dc3" || got.GetConfig().GetMeta().GetVersion() != 1 {
+		t.Errorf("%v, %v", got, err)
+	}
 }
 
 func TestRegions_HomeIsAway(t *testing.T) {

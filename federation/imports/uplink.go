@@ -2,6 +2,7 @@ package imports
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -97,7 +98,7 @@ func (u *Uplink) forward(ctx context.Context, payload []byte) ([]byte, error) {
 	c := u.calls
 	u.mu.Unlock()
 	if c == nil || c.Silent() {
-		return nil, unreachable(name, nil)
+		return nil, unreachable(name, ErrNoLink)
 	}
 	sent, err := local.Encode(&pb.ForwardedCall{Sent: c.PeerTime()}) // fields that are appended to an encoded message are merged into it
 	if err != nil {
@@ -113,9 +114,12 @@ func (u *Uplink) forward(ctx context.Context, payload []byte) ([]byte, error) {
 	case fault.Is(err, fault.TooLarge):
 		return nil, err
 	default:
-		return nil, unreachable(name, err)
+		return nil, unreachable(name, errors.Join(ErrNoLink, err))
 	}
 }
+
+// ErrNoLink is the cause of a forwarded call that was not sent.
+var ErrNoLink = fault.New(fault.Unavailable, "the link is down")
 
 // unreachable is the error for a region that cannot be called.
 func unreachable(name string, cause error) error {

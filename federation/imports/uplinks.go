@@ -209,6 +209,12 @@ func (l *Uplinks) Forward(ctx context.Context, region [16]byte, payload []byte) 
 	return u.forward(ctx, payload)
 }
 
+// Responds reports whether the link to a region is connected and its calls are answered.
+func (l *Uplinks) Responds(region [16]byte) bool {
+	u := l.to(region)
+	return u != nil && !u.ended() && !u.quiet()
+}
+
 // Via returns the peer that sends a channel to this region: its home or a relay. It is false if no peer does.
 func (l *Uplinks) Via(name feed.ChannelID) (peer [16]byte, ok bool) { return l.routes.through(name) }
 

@@ -142,10 +142,13 @@ const protocolName = "supercluster-link"
 
 // harden returns a copy of a TLS configuration with the settings that nobody may change: TLS 1.3, this protocol only, and
 // no session resumption.
-func harden(c *tls.Config) *tls.Config {
+func harden(c *tls.Config) *tls.Config { return Harden(c, protocolName) }
+
+// Harden returns a copy of a TLS configuration with the settings of a link, for the given ALPN protocol.
+func Harden(c *tls.Config, name string) *tls.Config {
 	c = c.Clone()
 	c.MinVersion = tls.VersionTLS13
-	c.NextProtos = []string{protocolName}
+	c.NextProtos = []string{name}
 	c.SessionTicketsDisabled = true
 	c.ClientSessionCache = nil
 	if get := c.GetConfigForClient; get != nil {
@@ -154,7 +157,7 @@ func harden(c *tls.Config) *tls.Config {
 			if inner == nil || err != nil {
 				return nil, err
 			}
-			return harden(inner), nil
+			return Harden(inner, name), nil
 		}
 	}
 	return c

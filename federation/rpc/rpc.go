@@ -31,6 +31,7 @@ const (
 	SecretCopy Method = 13 // report whether the copy of one of the caller's secrets is outdated
 	Move       Method = 14 // report on a placement, or take a step of its move
 	Leave      Method = 15 // remove the caller, which retires
+	Relay      Method = 16 // pass a packet of a forwarded call on, or answer it
 
 	Introduce Method = 17 // introduce the members of shared tenants
 

@@ -1,0 +1,77 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"supercluster/federation/imports"
+	"supercluster/federation/internal/relay"
+	"supercluster/federation/link"
+	"supercluster/federation/rpc"
+	"supercluster/internal/fault"
+)
+
+// relays forwards calls over the link to their home, or else through other regions.
+type relays struct {
+	*relay.Relay
+	f        *Federation
+	duration metric.Float64Histogram
+}
+
+func newRelays(f *Federation, l link.Config) (r *relays, err error) {
+	r = &relays{f: f}
+	r.Relay = relay.New(relay.Config{
+		Link: l, Responds: f.uplinks.Responds, Send: r.send, Execute: f.answerForward,
+		Peers: func() (ids [][16]byte) {
+			peers, _ := f.peers.List()
+			for _, p := range peers {
+				ids = append(ids, p.ID)
+			}
+			return ids
+		},
+	})
+	r.duration, err = f.here.Meter.Float64Histogram("supercluster.federation.relayed.duration", metric.WithUnit("s"),
+		metric.WithDescription("Duration of the calls that this region forwarded through a relay, because the link to their home was down."),
+		metric.WithExplicitBucketBoundaries(.05, .1, .25, .5, 1, 2.5, 5))
+	return r, err
+}
+
+// forward sends a call from the leader.
+func (r *relays) forward(ctx context.Context, home [16]byte, call []byte) ([]byte, error) {
+	body, direct := r.f.uplinks.Forward(ctx, home, call)
+	if !errors.Is(direct, imports.ErrNoLink) {
+		return body, direct
+	}
+	began := time.Now()
+	a, err := r.Call(ctx, home, call)
+	if err != nil && !fault.Is(err, fault.OutcomeUnknown) {
+		return nil, direct
+	}
+	r.duration.Record(ctx, time.Since(began).Seconds())
+	if err != nil {
+		return nil, fault.Wrap(fault.OutcomeUnknown, err, "region %q did not respond through a relay: the request may have been applied", r.f.peers.Name(home)).
+			WithHint("retry with the same request id, or read the record to check the outcome")
+	}
+	return a.Body, a.Err
+}
+
+// relayedPacket takes the place of the region in a MethodForward that has a peer and a packet for it.
+var relayedPacket [16]byte
+
+// send sends a packet to a peer. Packets can arrive at any node, but only the leader has links.
+func (r *relays) send(ctx context.Context, peer [16]byte, packet []byte) ([]byte, error) {
+	if leads, _ := r.f.here.Store.Leads(); !leads {
+		return r.f.throughLeader(ctx, relayedPacket, append(peer[:], packet...))
+	}
+	return r.sendOnLink(ctx, peer, packet)
+}
+
+func (r *relays) sendOnLink(ctx context.Context, peer [16]byte, packet []byte) ([]byte, error) {
+	if !r.f.uplinks.Responds(peer) {
+		return nil, imports.ErrNoLink
+	}
+	return r.f.uplinks.Ask(ctx, peer, rpc.Relay, packet)
+}
