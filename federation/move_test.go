@@ -279,6 +279,17 @@ func TestMoveHome_RefusalResumesTheHome(t *testing.T) {
 	})
 }
 
+func TestRetire_ReportsARefusal(t *testing.T) {
+	withMembers(t, func(w *world, a, b, _ *site) {
+		a.stallsMove(b, 40*time.Second)
+		_, err := untilDone(time.Minute, func(*pb.MoveProgress) (*pb.MoveProgress, error) {
+			return a.fed().Adopter().Retire(context.Background(), a.id, adoption.RegionOrder{Region: b.id, Principal: "ops"})
+		})
+		w.ends(err, "beta refused it")
+		w.wantWritable("app", "alpha")
+	})
+}
+
 func TestMoveHome_LostTarget(t *testing.T) {
 	withMembers(t, func(w *world, a, b, c *site) {
 		a.stallsMove(b, 5*time.Second)
@@ -429,6 +440,10 @@ func TestTakeOver_HomeReturnsAndIsLostBeforeItFollows(t *testing.T) {
 		a.do(writing(putOf(config("new"), "1"), deletionOf(config("app"))))
 		b.takesOver(a, false, "")
 		b.put(config("created"), "x")
+		for i := range record.ConfigVersions + 1 {
+			b.put(config("app"), fmt.Sprint(i))
+		}
+		b.moves("", c, "")
 		a.delays(time.Hour, isPlacement)
 		w.isolate(a, false)
 		w.until(time.Minute, "the changes have arrived", func() bool { return b.age(a) < time.Second && c.age(a) < time.Second })
@@ -439,9 +454,16 @@ func TestTakeOver_HomeReturnsAndIsLostBeforeItFollows(t *testing.T) {
 		if time.Sleep(5 * time.Second); err != nil || c.superseded() != "" { // virtual
 			t.Errorf("after discarding: %q, %v", c.superseded(), err)
 		}
+		a.put(config("other"), "2")
+		w.isolate(a, false)
+		w.until(time.Minute, "another change has arrived", func() bool { return c.age(a) < time.Second })
+		w.isolate(a, true)
+		w.until(time.Minute, "only that is listed", func() bool { return c.superseded() == "other=2" })
 		a.refusing(nil)
 		w.isolate(a, false)
-		w.until(time.Minute, "the home lists them, and each appears once", func() bool { return c.superseded() == want && b.behind(a) == "" && b.superseded() == want })
+		w.until(time.Minute, "the home lists them, and each appears once", func() bool {
+			return strings.Contains(c.superseded(), "new=1") && b.behind(a) == "" && b.superseded() == want+" other=2"
+		})
 	})
 }
 

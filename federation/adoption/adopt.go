@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -60,6 +61,8 @@ type Adopter struct {
 	// nextPrune is the earliest time at which Duty looks at the dropped copies again.
 	nextPrune time.Time
 	handovers handovers
+	// retiring is the last move that a retirement has begun.
+	retiring atomic.Pointer[MoveOrder]
 }
 
 type placementID struct {

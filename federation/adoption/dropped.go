@@ -83,10 +83,7 @@ func (s *space) changedAfter(from uint32, prefix string, step *pb.AdoptionStep) 
 	governing := s.Home(prefix).Prefix
 	seen, adopted := map[record.Key]bool{}, step.GetAdopted()
 	err = state.EachFeedState(s.rows, from, func(channel uint32, f *record.FeedState) error {
-		at := record.FeedPosition{Incarnation: adopted[channel].GetIncarnation(), Sequence: adopted[channel].GetRevision()}
-		later := func(revision uint64) bool {
-			return record.FeedPosition{Incarnation: f.Position.Incarnation, Sequence: revision}.After(at)
-		}
+		later := func(revision uint64) bool { return isLater(f, revision, adopted[channel]) }
 		if !later(f.Revision) {
 			return nil
 		}

@@ -1,12 +1,16 @@
 package adoption
 
 import (
-	"cmp"
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
+	"supercluster/federation/peering"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -16,26 +20,25 @@ import (
 
 // lateChanges returns the operations that set such changes aside in a namespace.
 func (a *Adopter) lateChanges(r state.Reader, in Space, ns *record.FederatedNamespace) (ops []record.Op, err error) {
-	var s *space
-	var regions []record.Region
-	for _, p := range ns.Placements {
-		if p.From <= state.AliasSelf || p.State == 0 || p.State.Has(record.PlacementHandedOver) {
-			continue
-		}
-		if regions, err = state.Regions(r); err != nil {
-			return nil, err
-		}
-		lost := regions[p.From-1]
-		if lost.Removed || a.silence(lost.ID) < silence {
-			continue
-		}
-		if s == nil {
-			if s, err = readSpace(r, in); err != nil {
-				return nil, err
+	if !slices.ContainsFunc(ns.Placements, func(p record.Placement) bool { return p.State != 0 }) {
+		return nil, nil
+	}
+	peers, _ := a.cfg.Peers.List()
+	if peers = slices.DeleteFunc(slices.Clone(peers), func(p *peering.Peer) bool { return a.silence(p.ID) < silence }); len(peers) == 0 {
+		return nil, nil
+	}
+	s, err := readSpace(r, in)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range s.Placements {
+		for _, lost := range peers {
+			step, theirs := stepFrom(s.current(p.Prefix), lost.ID), s.governing(lost.Alias, p.Prefix)
+			followed := theirs.home != lost.Alias && theirs.stored.GetTime() >= step.GetTime()
+			if !isTakeover(step) || p.Home == lost.Alias || theirs.by == 0 || followed {
+				continue
 			}
-		}
-		if step := stepFrom(s.current(p.Prefix), lost.ID); isTakeover(step) && s.governing(p.From, p.Prefix).home == p.From {
-			some, err := s.setAsideLate(p, step)
+			some, err := s.setAsideLate(lost.Alias, p.Prefix, step)
 			if err != nil {
 				return nil, err
 			}
@@ -45,50 +48,70 @@ func (a *Adopter) lateChanges(r state.Reader, in Space, ns *record.FederatedName
 	return ops, nil
 }
 
-// setAsideLate lists the changes once for each position of the lost home, so that discarded ones stay away.
-func (s *space) setAsideLate(p record.Placement, step *pb.AdoptionStep) ([]record.Op, error) {
-	var position []byte
-	err := s.eachPlacing(p.From, func(c *record.Channel, f *record.FeedState) error {
-		if at := step.GetAdopted()[c.ID]; at.GetIncarnation() == f.Position.Incarnation && f.Revision > at.GetRevision() {
-			position = fmt.Appendln(position, c.ID, f.Position.Incarnation, f.Position.Sequence)
+// setAsideLate lists each change once, so that a discarded one stays away. A setting has the positions so far.
+func (s *space) setAsideLate(lost uint32, prefix string, step *pb.AdoptionStep) ([]record.Op, error) {
+	mark := record.Key{Kind: record.KindSetting, Scope: record.ScopeRegion, Name: fmt.Sprintf("late/%x/%d/%d/%s", s.id(lost), s.Space.Tenant, s.Space.Namespace, prefix)}
+	since, now, arrived := &pb.AdoptionStep{}, &pb.AdoptionStep{Time: step.GetTime(), Adopted: map[uint32]*pb.AdoptedPosition{}}, false
+	stored, _, err := state.Get(s.rows, mark, 0)
+	if proto.Unmarshal(stored.Value, since) != nil || since.GetTime() != step.GetTime() {
+		since = step
+	}
+	var deletions []record.TxnOp
+	failed := s.eachPlacing(lost, func(c *record.Channel, f *record.FeedState) error {
+		now.Adopted[c.ID] = &pb.AdoptedPosition{Incarnation: f.Position.Incarnation, Revision: f.Revision}
+		if !isLater(f, f.Revision, since.GetAdopted()[c.ID]) {
+			return nil
 		}
-		return nil
+		some, err := s.deletedAfter(lost, c.ID, f, prefix, since.GetAdopted()[c.ID])
+		deletions, arrived = append(deletions, some...), true
+		return err
 	})
-	mark := record.Key{Kind: record.KindSetting, Scope: record.ScopeRegion, Name: fmt.Sprintf("late/%d/%d/%s", s.Space.Tenant, s.Space.Namespace, p.Prefix)}
-	listed, _, failed := state.Get(s.rows, mark, 0)
-	if err := errors.Join(err, failed); err != nil || position == nil || slices.Equal(listed.Value, position) {
+	if err := errors.Join(err, failed); err != nil || !arrived {
 		return nil, err
 	}
-	puts, err := s.changedAfter(p.From, p.Prefix, step)
-	deletions, failed := s.deletedBy(p.From, p.Prefix)
+	puts, err := s.changedAfter(lost, prefix, since)
+	puts = slices.DeleteFunc(puts, func(put record.TxnOp) bool {
+		d, _ := record.DroppedOf(put.Key)
+		current, found, err := state.Get(s.rows, d.Record, 0)
+		return err == nil && found && bytes.Equal(current.Value, put.Value)
+	})
+	value, failed := local.Encode(now)
 	w := record.Writer{Actor: "federation", Message: "arrived after a takeover"}
 	return append(transactions(append(puts, deletions...), w),
-		record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark, Value: position}}}}), errors.Join(err, failed)
+		record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark, Value: value}}}}), errors.Join(err, failed)
 }
 
-// deletedBy returns puts for the records that came from a former home and are no longer in its channels.
-func (s *space) deletedBy(former uint32, prefix string) (puts []record.TxnOp, err error) {
-	remote, _, err := state.LinkedTenant(s.rows, former, s.Space.Tenant)
-	whole, failed := s.copyOf(former, prefix)
-	if err := errors.Join(err, failed); err != nil || whole != everything {
-		return nil, err
+// isLater reports whether a revision of an imported channel is after a position.
+func isLater(f *record.FeedState, revision uint64, at *pb.AdoptedPosition) bool {
+	return record.FeedPosition{Incarnation: f.Position.Incarnation, Sequence: revision}.After(record.FeedPosition{Incarnation: at.GetIncarnation(), Sequence: at.GetRevision()})
+}
+
+// deletedAfter returns puts for the records whose last change in the log of a channel is a client's deletion.
+// Absence from the channel is no proof: a region that follows a takeover withdraws all its records.
+func (s *space) deletedAfter(lost, channel uint32, f *record.FeedState, prefix string, at *pb.AdoptedPosition) (puts []record.TxnOp, _ error) {
+	var homeSince int64 // without a position, it excludes the deletions from an earlier time as the home
+	for _, step := range s.current(prefix).GetSteps() {
+		if at == nil && s.aliasOf(step.GetHome()) == lost {
+			homeSince = step.GetTime()
+		}
 	}
-	has := map[record.Key]bool{}
-	err = s.eachPlacing(former, func(c *record.Channel, _ *record.FeedState) error {
-		return eachImported(s.rows, former, c.ID, &record.FeedKey{Tenant: remote, Namespace: s.FederatedNamespace.Namespace}, func(k *record.FeedKey, _ *record.FeedEntry) {
-			has[record.Key{Kind: k.Kind, Name: k.Name}] = true
-		})
-	})
-	failed = s.each(s.rows, prefix, func(rec *record.Record) {
-		if err != nil || has[record.Key{Kind: rec.Key.Kind, Name: rec.Key.Name}] {
+	tenant, _, err := state.LinkedTenant(s.rows, lost, s.Space.Tenant)
+	deleted, end := map[record.Key]bool{}, f.Position.Sequence
+	failed := s.eachLogged(lost, channel, f, max(f.FloorSequence, end-min(end, recalledChanges)), func(rec *record.FeedRecord) {
+		if rec.Backfill || rec.Writer.Actor == "federation" || rec.Writer.Time < homeSince || !isLater(f, rec.Revision, at) {
 			return
 		}
-		var versions []record.Record
-		versions, err = state.History(s.rows, rec.Key, record.ConfigVersions)
-		// A deletion in between means that the record is a new one.
-		if at := slices.IndexFunc(versions, func(v record.Record) bool { return v.Deleted || v.Origin.Home == s.id(former) }); at >= 0 && !versions[at].Deleted {
-			puts = append(puts, record.TxnOp{Type: record.TxnPut, Key: deletionKey(rec.Key, former)})
+		for _, c := range rec.Changes {
+			if k, err := record.DecodeFeedKey(c.Key); err == nil && !k.Regional && slices.Contains(record.PlacedKinds(), k.Kind) &&
+				k.Tenant == tenant && k.Namespace == s.FederatedNamespace.Namespace && s.covers(prefix, k.Name) {
+				deleted[record.Key{Shard: record.ShardData, Tenant: s.Space.Tenant, Namespace: s.Space.Namespace, Kind: k.Kind, Name: k.Name}] = len(c.Entry) == 0
+			}
 		}
 	})
-	return puts, cmp.Or(err, failed)
+	for k, is := range deleted {
+		if is {
+			puts = append(puts, record.TxnOp{Type: record.TxnPut, Key: deletionKey(k, lost)})
+		}
+	}
+	return puts, errors.Join(err, failed)
 }

@@ -162,7 +162,9 @@ func (d *round) answerRelease(s *space, p record.Placement) error {
 		m := s.moveState(p.Prefix)
 		m.Refused = append(slices.DeleteFunc(m.Refused, func(a *pb.MoveAttempt) bool { return bytes.Equal(a.GetRegion(), home.Self[:]) }),
 			&pb.MoveAttempt{Region: home.Self[:], Number: c.release().GetTime(), Reason: reason})
-		return d.add(s.update(p.Prefix, m, d.writer("refused a move")))
+		w := d.writer("refused a move")
+		d.ops = append(d.ops, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{{Type: record.TxnDelete, Key: s.consentKey(p.Prefix)}}}})
+		return d.add(s.update(p.Prefix, m, w))
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package adoption
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -58,17 +59,26 @@ func (s *space) requestsIn(alias, channel uint32, f *record.FeedState, after uin
 		k, err := record.DecodeFeedKey(c.Key)
 		return err == nil && k.Tenant == tenant && k.Namespace == s.FederatedNamespace.Namespace && strings.HasPrefix(k.Name, prefix)
 	}
-	for more := err == nil; more; {
-		var rows []state.FeedLogEntry
-		rows, err = state.FeedLog(s.rows, alias, channel, f, after, listBytes)
+	failed := s.eachLogged(alias, channel, f, after, func(change *record.FeedRecord) {
+		if request, ok := change.Request(); ok && slices.ContainsFunc(change.Changes, concerns) {
+			all = append(all, request)
+		}
+	})
+	return all, errors.Join(err, failed)
+}
+
+// eachLogged visits the well-formed records after a sequence in the log of a channel.
+func (s *space) eachLogged(alias, channel uint32, f *record.FeedState, after uint64, visit func(*record.FeedRecord)) error {
+	for {
+		rows, err := state.FeedLog(s.rows, alias, channel, f, after, listBytes)
+		if err != nil || len(rows) == 0 {
+			return err
+		}
 		for _, row := range rows {
-			change, _ := record.DecodeFeedRecord(row.Record) // a malformed one has no request
-			if request, ok := change.Request(); ok && slices.ContainsFunc(change.Changes, concerns) {
-				all = append(all, request)
+			if change, err := record.DecodeFeedRecord(row.Record); err == nil {
+				visit(&change)
 			}
 			after = row.Sequence
 		}
-		more = err == nil && len(rows) > 0
 	}
-	return all, err
 }

@@ -69,6 +69,10 @@ func (a *Adopter) moveAll(ctx context.Context, o RegionOrder, progress *pb.MoveP
 	err := a.eachSpace(func(s *space) error {
 		for _, p := range s.Placements {
 			order := MoveOrder{Space: s.Space, Prefix: p.Prefix, To: o.Region, Principal: o.Principal, DryRun: o.DryRun}
+			// The ID of the move that has begun reveals a refusal, which would otherwise start the next attempt.
+			if last := a.retiring.Load(); last != nil && !o.DryRun && last.Space == s.Space && last.Prefix == p.Prefix && last.To == o.Region && !hasStep(s.current(p.Prefix), last.ID) {
+				order.ID = last.ID
+			}
 			if p.State.Has(record.PlacementHeld) {
 				orders = slices.Insert(orders, 0, order)
 			} else if p.Home == state.AliasSelf {
@@ -82,8 +86,10 @@ func (a *Adopter) moveAll(ctx context.Context, o RegionOrder, progress *pb.MoveP
 	}
 	if !o.DryRun {
 		if err := a.stepMove(ctx, &orders[0], &pb.MoveProgress{}); err != nil && !fault.Is(err, fault.Busy) {
+			a.retiring.Store(nil)
 			return err
 		} else if e, ok := fault.As(err); ok {
+			a.retiring.Store(&orders[0])
 			return busy("placements left: %d; %s", len(orders), e.Message)
 		}
 		return busy("placements left: %d", len(orders)-1)

@@ -52,7 +52,7 @@ func (r *Relay) Call(ctx context.Context, home [16]byte, request []byte) (rpc.An
 	r.bind(ctx, t)
 	response, err := io.ReadAll(t.conn)
 	if err != nil { // whatever a relay reports, it may have delivered the request
-		to.fail(t.via)
+		to.fail(ctx, t.via)
 		return rpc.Answer{}, fault.Wrap(fault.OutcomeUnknown, err, "no response arrived through the relay")
 	}
 	return rpc.DecodeAnswer(response), nil

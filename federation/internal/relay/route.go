@@ -2,6 +2,7 @@ package relay
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -65,7 +66,7 @@ func (r *Relay) connect(ctx context.Context, to *route) *tunnel {
 			if t := r.race(ctx, to.home, current); t != nil {
 				return t
 			}
-			to.fail(current[0])
+			to.fail(ctx, current[0])
 		}
 		if t, found := r.search(ctx, to); t != nil || !found {
 			return t
@@ -96,7 +97,7 @@ func (r *Relay) search(ctx context.Context, to *route) (_ *tunnel, found bool) {
 		to.inVain = time.Now()
 	}
 	for _, via := range untried { // one that stalls must not keep the next search from the others
-		to.fail(via)
+		to.fail(ctx, via)
 	}
 	return nil, false
 }
@@ -126,7 +127,11 @@ func (to *route) use(via way) {
 	}
 }
 
-func (to *route) fail(via way) {
+// fail puts a way last, unless the caller has canceled its call.
+func (to *route) fail(ctx context.Context, via way) {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
 	to.mu.Lock()
 	defer to.mu.Unlock()
 	if to.failed[via] = true; slices.Contains(to.via, via) {
