@@ -30,6 +30,8 @@ type Config struct {
 	Servers func(*http.Request) []string
 	// Proxied tells the page that `supercluster ui` serves it and supplies the credentials.
 	Proxied bool
+	// Regions has the addresses of the UIs of other regions, as NAME=ORIGIN. Pages only link to them.
+	Regions []string
 }
 
 // Handler serves the paths for which Serves returns true.
@@ -120,12 +122,13 @@ type settings struct {
 	Node    string   `json:"node"`
 	Servers []string `json:"servers"`
 	Proxied bool     `json:"proxied"`
+	Regions []string `json:"regions,omitempty"`
 }
 
 var entryScript = regexp.MustCompile(`<script[^>]* type="module"[^>]* src="[^"]*/([^"/]+)"`)
 
 func (h *Handler) serveSettings(w http.ResponseWriter, servers []string) {
-	s := settings{Region: h.cfg.Region, Node: h.cfg.Node, Servers: append([]string{}, servers...), Proxied: h.cfg.Proxied}
+	s := settings{Region: h.cfg.Region, Node: h.cfg.Node, Servers: append([]string{}, servers...), Proxied: h.cfg.Proxied, Regions: h.cfg.Regions}
 	if index, err := h.open(indexFile); err == nil {
 		if match := entryScript.FindSubmatch(index.content); match != nil {
 			s.Build = string(match[1])

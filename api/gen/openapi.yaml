@@ -10752,6 +10752,33 @@ components:
                 output:
                     type: string
             description: HeartbeatTarget identifies the TTL check to renew.
+        HomeChange:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                prefix:
+                    type: string
+                from:
+                    type: string
+                    description: The names of the former and the new home.
+                to:
+                    type: string
+                kind:
+                    type: string
+                    description: One of `move`, `takeover`, `forced-takeover` and `adoption`.
+                state:
+                    type: string
+                    description: One of `done`, `in-progress` and `stalled`.
+                time:
+                    type: string
+                    description: When the change was requested, and by whom.
+                    format: date-time
+                principal:
+                    type: string
+            description: HomeChange is a move or a takeover of a placement, as far as the responding region knows of it.
         Identity:
             type: object
             properties:
@@ -12188,6 +12215,11 @@ components:
                     type: array
                     items:
                         $ref: '#/components/schemas/Placement'
+                changes:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/HomeChange'
+                    description: For each placement, its last move or takeover, followed by the one in progress. Either can be absent.
         ListProxiesResponse:
             type: object
             properties:

@@ -179,7 +179,10 @@ func (f federationService) ListPlacements(ctx context.Context, req *pb.ListPlace
 			resp.Placements = append(resp.Placements, p)
 		}
 	}
-	return resp, nil
+	if f.api.cfg.Adopter != nil {
+		resp.Changes, err = f.api.cfg.Adopter.HomeChanges(names, resp.GetPlacements())
+	}
+	return resp, err
 }
 
 // namespaceID is a namespace by its number in this region and its name.

@@ -51,7 +51,7 @@ func (s *Server) newHTTP() (http.Handler, error) {
 		reject: func(x httpExchange, err error) { writeError(x.w, x.r, err, x.call.requestID) },
 	}
 	if s.cfg.UI {
-		h.pages = ui.New(ui.Config{Dir: s.cfg.UIDir, Region: s.cfg.RegionName, Node: s.cfg.Node, Servers: s.guard.Others})
+		h.pages = ui.New(ui.Config{Dir: s.cfg.UIDir, Region: s.cfg.RegionName, Node: s.cfg.Node, Servers: s.guard.Others, Regions: s.cfg.UIRegions})
 	}
 	return h, nil
 }

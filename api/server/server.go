@@ -104,6 +104,8 @@ type Config struct {
 	// UI enables the web UI. UIDir, if set, replaces its embedded files.
 	UI    bool
 	UIDir string
+	// UIRegions has the addresses of the UIs of other regions, as NAME=ORIGIN.
+	UIRegions []string
 	// Consul enables the Consul API on the HTTP listener.
 	Consul bool
 	// DNS, if set, gets the data of Consul's names from that API.

@@ -83,7 +83,22 @@ func newDevRegions(flags map[string][]string, regions, offset int, delay time.Du
 		ports.skipTaken(&c)
 		d.all = append(d.all, &devRegion{number: n, config: c, ports: ports})
 	}
+	d.linkUIs()
 	return d, nil
+}
+
+// linkUIs gives the UI of each region the addresses of the others, unless a flag has set them.
+func (d *devRegions) linkUIs() {
+	for _, r := range d.all {
+		if !r.config.UI.Enabled || len(r.config.UI.Regions) > 0 {
+			continue
+		}
+		for _, other := range d.all {
+			if other != r {
+				r.config.UI.Regions = append(r.config.UI.Regions, other.config.Region+"=http://"+other.config.Listen.HTTP)
+			}
+		}
+	}
 }
 
 // run runs the regions until ctx ends, or until one fails that nobody killed.

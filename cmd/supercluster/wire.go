@@ -315,7 +315,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),
 			Watches: c.Limits.Watches,
 		}, BlockingQueries: c.Consul.BlockingQueries},
-		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir, Consul: c.Consul.Enabled, DNS: p.dns,
+		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir, UIRegions: c.UI.Regions, Consul: c.Consul.Enabled, DNS: p.dns,
 		Audit: p.apiAudit(), SecretParts: p.secret, Mesh: p.mesh, Discovery: p.discovery,
 		Log: t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})

@@ -48,6 +48,11 @@ func (s *space) refused(release *pb.AdoptionStep, name string) bool {
 	})
 }
 
+// stalled reports whether the target of a release is silent, or should have answered by now.
+func (a *Adopter) stalled(release *pb.AdoptionStep) bool {
+	return a.silence(regionID(release.GetHome())) >= silence || a.cfg.Here.Now().Sub(time.Unix(0, release.GetTime())) > 2*acceptWithin
+}
+
 // MoveProblems lists the placements that this region has released to a target which has not answered.
 func (a *Adopter) MoveProblems(r state.Reader) (all []*pb.FederationProblem, err error) {
 	err = state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
@@ -60,7 +65,7 @@ func (a *Adopter) MoveProblems(r state.Reader) (all []*pb.FederationProblem, err
 				return err
 			}
 			release := s.own(p.Prefix).release()
-			if to := regionID(release.GetHome()); release != nil && (a.silence(to) >= silence || a.cfg.Here.Now().Sub(time.Unix(0, release.GetTime())) > 2*acceptWithin) {
+			if to := regionID(release.GetHome()); release != nil && a.stalled(release) {
 				name := a.cfg.Peers.Name(to)
 				all = append(all, &pb.FederationProblem{
 					Code: "move-stalled", Region: name, Command: fmt.Sprintf("supercluster region adopt %x", to),

@@ -261,6 +261,8 @@ func TestCheck(t *testing.T) {
 		}, "advertise.grpc: 0.0.0.0:8502 is not an address that clients can connect to"},
 		{"a host", func(s *Server) { s.HTTP.Hosts = []string{"registry.example.org", "10.0.0.9"} }, ""},
 		{"origins", func(s *Server) { s.OFREP.Origins = []string{"https://a.example", "http://[::1]:3000/"} }, ""},
+		{"a script as the UI of a region", func(s *Server) { s.UI.Regions = []string{"dc2=javascript:x"} }, "ui.regions: \"dc2=javascript:x\" is not NAME=ORIGIN"},
+		{"two UIs of a region", func(s *Server) { s.UI.Regions = []string{"dc2=https://a", "dc2=https://b"} }, "ui.regions: has more than one address"},
 		{"a wildcard as an origin", func(s *Server) { s.OFREP.Origins = []string{"*"} }, "ofrep.origins: \"*\" is not an origin"},
 		{"a URL as a host", func(s *Server) { s.HTTP.Hosts = []string{"https://a.example"} }, "http.hosts: \"https://a.example\" is not a valid host name"},
 		{"log level", func(s *Server) { s.Log.Level = "loud" }, "log.level: \"loud\" is not one of"},

@@ -73,6 +73,7 @@ xds:
 ui:
   enabled: true
   dir: ""
+  regions: []
 consul:
   enabled: true
   blocking-queries: 16384

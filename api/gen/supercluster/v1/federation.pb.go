@@ -4484,8 +4484,10 @@ func (x *ListPlacementsRequest) GetTenant() string {
 }
 
 type ListPlacementsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Placements    []*Placement           `protobuf:"bytes,1,rep,name=placements,proto3" json:"placements,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Placements []*Placement           `protobuf:"bytes,1,rep,name=placements,proto3" json:"placements,omitempty"`
+	// For each placement, its last move or takeover, followed by the one in progress. Either can be absent.
+	Changes       []*HomeChange `protobuf:"bytes,2,rep,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4527,6 +4529,126 @@ func (x *ListPlacementsResponse) GetPlacements() []*Placement {
 	return nil
 }
 
+func (x *ListPlacementsResponse) GetChanges() []*HomeChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+// HomeChange is a move or a takeover of a placement, as far as the responding region knows of it.
+type HomeChange struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Prefix    string                 `protobuf:"bytes,3,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// The names of the former and the new home.
+	From string `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	To   string `protobuf:"bytes,5,opt,name=to,proto3" json:"to,omitempty"`
+	// One of `move`, `takeover`, `forced-takeover` and `adoption`.
+	Kind string `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"`
+	// One of `done`, `in-progress` and `stalled`.
+	State string `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`
+	// When the change was requested, and by whom.
+	Time          *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=time,proto3" json:"time,omitempty"`
+	Principal     string                 `protobuf:"bytes,9,opt,name=principal,proto3" json:"principal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HomeChange) Reset() {
+	*x = HomeChange{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HomeChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HomeChange) ProtoMessage() {}
+
+func (x *HomeChange) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HomeChange.ProtoReflect.Descriptor instead.
+func (*HomeChange) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{65}
+}
+
+func (x *HomeChange) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *HomeChange) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *HomeChange) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *HomeChange) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *HomeChange) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *HomeChange) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *HomeChange) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *HomeChange) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *HomeChange) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
 // ForwardedCall is a call that a region forwards to the home region, or that a node relays to its
 // leader. It never contains a credential.
 type ForwardedCall struct {
@@ -4564,7 +4686,7 @@ type ForwardedCall struct {
 
 func (x *ForwardedCall) Reset() {
 	*x = ForwardedCall{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4576,7 +4698,7 @@ func (x *ForwardedCall) String() string {
 func (*ForwardedCall) ProtoMessage() {}
 
 func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4589,7 +4711,7 @@ func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedCall.ProtoReflect.Descriptor instead.
 func (*ForwardedCall) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{65}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ForwardedCall) GetPrincipal() string {
@@ -4700,7 +4822,7 @@ type ForwardedScope struct {
 
 func (x *ForwardedScope) Reset() {
 	*x = ForwardedScope{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4712,7 +4834,7 @@ func (x *ForwardedScope) String() string {
 func (*ForwardedScope) ProtoMessage() {}
 
 func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +4847,7 @@ func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedScope.ProtoReflect.Descriptor instead.
 func (*ForwardedScope) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{66}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ForwardedScope) GetRole() string {
@@ -4774,7 +4896,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4786,7 +4908,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4799,7 +4921,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{67}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *JoinRequest) GetSecret() []byte {
@@ -4850,7 +4972,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4862,7 +4984,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4875,7 +4997,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{68}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *JoinResponse) GetRegion() *SignedRegion {
@@ -4913,7 +5035,7 @@ type AddressExchange struct {
 
 func (x *AddressExchange) Reset() {
 	*x = AddressExchange{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4925,7 +5047,7 @@ func (x *AddressExchange) String() string {
 func (*AddressExchange) ProtoMessage() {}
 
 func (x *AddressExchange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4938,7 +5060,7 @@ func (x *AddressExchange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressExchange.ProtoReflect.Descriptor instead.
 func (*AddressExchange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{69}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AddressExchange) GetRegion() *SignedRegion {
@@ -4969,7 +5091,7 @@ type SignedRegion struct {
 
 func (x *SignedRegion) Reset() {
 	*x = SignedRegion{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4981,7 +5103,7 @@ func (x *SignedRegion) String() string {
 func (*SignedRegion) ProtoMessage() {}
 
 func (x *SignedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4994,7 +5116,7 @@ func (x *SignedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedRegion.ProtoReflect.Descriptor instead.
 func (*SignedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{70}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SignedRegion) GetDocument() []byte {
@@ -5357,11 +5479,23 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x17DeletePlacementResponse\x12\x1a\n" +
 	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"/\n" +
 	"\x15ListPlacementsRequest\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"T\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"\x8b\x01\n" +
 	"\x16ListPlacementsResponse\x12:\n" +
 	"\n" +
 	"placements\x18\x01 \x03(\v2\x1a.supercluster.v1.PlacementR\n" +
-	"placements\"\xb8\x03\n" +
+	"placements\x125\n" +
+	"\achanges\x18\x02 \x03(\v2\x1b.supercluster.v1.HomeChangeR\achanges\"\xf6\x01\n" +
+	"\n" +
+	"HomeChange\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06prefix\x18\x03 \x01(\tR\x06prefix\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x05 \x01(\tR\x02to\x12\x12\n" +
+	"\x04kind\x18\x06 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05state\x18\a \x01(\tR\x05state\x12.\n" +
+	"\x04time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1c\n" +
+	"\tprincipal\x18\t \x01(\tR\tprincipal\"\xb8\x03\n" +
 	"\rForwardedCall\x12\x1c\n" +
 	"\tprincipal\x18\x01 \x01(\tR\tprincipal\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1d\n" +
@@ -5450,7 +5584,7 @@ func file_supercluster_v1_federation_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_federation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
 var file_supercluster_v1_federation_proto_goTypes = []any{
 	(Fence)(0),                       // 0: supercluster.v1.Fence
 	(ReachState)(0),                  // 1: supercluster.v1.ReachState
@@ -5519,30 +5653,31 @@ var file_supercluster_v1_federation_proto_goTypes = []any{
 	(*DeletePlacementResponse)(nil),  // 64: supercluster.v1.DeletePlacementResponse
 	(*ListPlacementsRequest)(nil),    // 65: supercluster.v1.ListPlacementsRequest
 	(*ListPlacementsResponse)(nil),   // 66: supercluster.v1.ListPlacementsResponse
-	(*ForwardedCall)(nil),            // 67: supercluster.v1.ForwardedCall
-	(*ForwardedScope)(nil),           // 68: supercluster.v1.ForwardedScope
-	(*JoinRequest)(nil),              // 69: supercluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 70: supercluster.v1.JoinResponse
-	(*AddressExchange)(nil),          // 71: supercluster.v1.AddressExchange
-	(*SignedRegion)(nil),             // 72: supercluster.v1.SignedRegion
-	nil,                              // 73: supercluster.v1.StoredRecovery.HeadsEntry
-	nil,                              // 74: supercluster.v1.StoredRecovery.AskedEntry
-	nil,                              // 75: supercluster.v1.MemberApplication.TenantsEntry
-	(*Region)(nil),                   // 76: supercluster.v1.Region
-	(*timestamppb.Timestamp)(nil),    // 77: google.protobuf.Timestamp
-	(*RecoveredIncarnation)(nil),     // 78: supercluster.v1.RecoveredIncarnation
-	(*durationpb.Duration)(nil),      // 79: google.protobuf.Duration
-	(*SharedTenant)(nil),             // 80: supercluster.v1.SharedTenant
-	(*RegionCost)(nil),               // 81: supercluster.v1.RegionCost
-	(*LinkAccess)(nil),               // 82: supercluster.v1.LinkAccess
-	(*Meta)(nil),                     // 83: supercluster.v1.Meta
-	(*Identity)(nil),                 // 84: supercluster.v1.Identity
-	(*SharedToken)(nil),              // 85: supercluster.v1.SharedToken
+	(*HomeChange)(nil),               // 67: supercluster.v1.HomeChange
+	(*ForwardedCall)(nil),            // 68: supercluster.v1.ForwardedCall
+	(*ForwardedScope)(nil),           // 69: supercluster.v1.ForwardedScope
+	(*JoinRequest)(nil),              // 70: supercluster.v1.JoinRequest
+	(*JoinResponse)(nil),             // 71: supercluster.v1.JoinResponse
+	(*AddressExchange)(nil),          // 72: supercluster.v1.AddressExchange
+	(*SignedRegion)(nil),             // 73: supercluster.v1.SignedRegion
+	nil,                              // 74: supercluster.v1.StoredRecovery.HeadsEntry
+	nil,                              // 75: supercluster.v1.StoredRecovery.AskedEntry
+	nil,                              // 76: supercluster.v1.MemberApplication.TenantsEntry
+	(*Region)(nil),                   // 77: supercluster.v1.Region
+	(*timestamppb.Timestamp)(nil),    // 78: google.protobuf.Timestamp
+	(*RecoveredIncarnation)(nil),     // 79: supercluster.v1.RecoveredIncarnation
+	(*durationpb.Duration)(nil),      // 80: google.protobuf.Duration
+	(*SharedTenant)(nil),             // 81: supercluster.v1.SharedTenant
+	(*RegionCost)(nil),               // 82: supercluster.v1.RegionCost
+	(*LinkAccess)(nil),               // 83: supercluster.v1.LinkAccess
+	(*Meta)(nil),                     // 84: supercluster.v1.Meta
+	(*Identity)(nil),                 // 85: supercluster.v1.Identity
+	(*SharedToken)(nil),              // 86: supercluster.v1.SharedToken
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
-	76,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
+	77,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
 	0,   // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
-	77,  // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
+	78,  // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
 	14,  // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
 	13,  // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
 	12,  // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
@@ -5551,51 +5686,51 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	5,   // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
 	36,  // 9: supercluster.v1.GetFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
 	4,   // 10: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
-	73,  // 11: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
-	74,  // 12: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
-	78,  // 13: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	74,  // 11: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
+	75,  // 12: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
+	79,  // 13: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
 	12,  // 14: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
 	5,   // 15: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
-	79,  // 16: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	80,  // 16: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
 	9,   // 17: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
 	10,  // 18: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
 	8,   // 19: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	79,  // 20: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	80,  // 20: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
 	1,   // 21: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	79,  // 22: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	79,  // 23: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	79,  // 24: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	79,  // 25: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	79,  // 26: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	79,  // 27: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	79,  // 28: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	79,  // 29: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	79,  // 30: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	79,  // 31: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	79,  // 32: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	80,  // 22: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	80,  // 23: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	80,  // 24: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	80,  // 25: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	80,  // 26: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	80,  // 27: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	80,  // 28: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	80,  // 29: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	80,  // 30: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	80,  // 31: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	80,  // 32: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
 	11,  // 33: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	77,  // 34: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	79,  // 35: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	77,  // 36: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	76,  // 37: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	79,  // 38: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	77,  // 39: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	79,  // 40: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	78,  // 34: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	80,  // 35: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	78,  // 36: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	77,  // 37: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	80,  // 38: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	78,  // 39: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	80,  // 40: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
 	16,  // 41: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
 	18,  // 42: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
 	19,  // 43: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	79,  // 44: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	80,  // 44: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
 	20,  // 45: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
 	19,  // 46: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
 	19,  // 47: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	79,  // 48: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	80,  // 48: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
 	26,  // 49: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
 	18,  // 50: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
 	31,  // 51: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	79,  // 52: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	77,  // 53: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	80,  // 52: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	78,  // 53: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
 	35,  // 54: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
-	79,  // 55: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
+	80,  // 55: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
 	34,  // 56: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
 	36,  // 57: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
 	60,  // 58: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
@@ -5603,79 +5738,81 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	41,  // 60: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
 	36,  // 61: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
 	60,  // 62: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
-	77,  // 63: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
-	80,  // 64: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
-	76,  // 65: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
+	78,  // 63: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
+	81,  // 64: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
+	77,  // 65: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
 	60,  // 66: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
-	75,  // 67: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
+	76,  // 67: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
 	34,  // 68: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
 	34,  // 69: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
 	14,  // 70: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
 	14,  // 71: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	79,  // 72: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	81,  // 73: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	76,  // 74: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	80,  // 72: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	82,  // 73: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	77,  // 74: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
 	5,   // 75: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	82,  // 76: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
-	83,  // 77: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	83,  // 76: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
+	84,  // 77: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
 	60,  // 78: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
 	60,  // 79: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
 	60,  // 80: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	79,  // 81: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	68,  // 82: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	84,  // 83: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	85,  // 84: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
-	72,  // 85: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	44,  // 86: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
-	72,  // 87: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	43,  // 88: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
-	72,  // 89: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	76,  // 90: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,   // 91: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15,  // 92: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21,  // 93: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23,  // 94: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25,  // 95: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28,  // 96: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30,  // 97: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33,  // 98: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	46,  // 99: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	37,  // 100: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
-	39,  // 101: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
-	48,  // 102: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	50,  // 103: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	52,  // 104: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	54,  // 105: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	56,  // 106: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	58,  // 107: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	61,  // 108: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	63,  // 109: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	65,  // 110: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,   // 111: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17,  // 112: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22,  // 113: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24,  // 114: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27,  // 115: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29,  // 116: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32,  // 117: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	45,  // 118: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	47,  // 119: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	38,  // 120: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
-	40,  // 121: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
-	49,  // 122: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	51,  // 123: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	53,  // 124: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	55,  // 125: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	57,  // 126: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	59,  // 127: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	62,  // 128: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	64,  // 129: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	66,  // 130: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	111, // [111:131] is the sub-list for method output_type
-	91,  // [91:111] is the sub-list for method input_type
-	91,  // [91:91] is the sub-list for extension type_name
-	91,  // [91:91] is the sub-list for extension extendee
-	0,   // [0:91] is the sub-list for field type_name
+	67,  // 81: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
+	78,  // 82: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
+	80,  // 83: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	69,  // 84: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	85,  // 85: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	86,  // 86: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
+	73,  // 87: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	44,  // 88: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
+	73,  // 89: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	43,  // 90: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
+	73,  // 91: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	77,  // 92: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,   // 93: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15,  // 94: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21,  // 95: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23,  // 96: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25,  // 97: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28,  // 98: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30,  // 99: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33,  // 100: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	46,  // 101: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	37,  // 102: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
+	39,  // 103: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
+	48,  // 104: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	50,  // 105: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	52,  // 106: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	54,  // 107: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	56,  // 108: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	58,  // 109: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	61,  // 110: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	63,  // 111: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	65,  // 112: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,   // 113: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17,  // 114: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22,  // 115: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24,  // 116: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27,  // 117: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29,  // 118: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32,  // 119: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	45,  // 120: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	47,  // 121: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	38,  // 122: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
+	40,  // 123: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
+	49,  // 124: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	51,  // 125: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	53,  // 126: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	55,  // 127: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	57,  // 128: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	59,  // 129: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	62,  // 130: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	64,  // 131: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	66,  // 132: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	113, // [113:133] is the sub-list for method output_type
+	93,  // [93:113] is the sub-list for method input_type
+	93,  // [93:93] is the sub-list for extension type_name
+	93,  // [93:93] is the sub-list for extension extendee
+	0,   // [0:93] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -5693,7 +5830,7 @@ func file_supercluster_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_federation_proto_rawDesc), len(file_supercluster_v1_federation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   74,
+			NumMessages:   75,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
