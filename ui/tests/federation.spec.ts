@@ -1,5 +1,5 @@
 import { expect, hostile, review, test } from "./fixtures";
-import { Server } from "./server";
+import { freeOffset, Server } from "./server";
 
 // The test changes placements and cuts a link, so it has regions of its own.
 let regions: Server;
@@ -72,9 +72,47 @@ test("a problem is shown with the command that resolves it", async ({ page }) =>
   await expect(problem).toHaveCount(0);
 });
 
-test("a region without peers says how to federate", async ({ page, dev }) => {
-  await page.goto(dev.url("federation"));
-  await expect(page.getByRole("heading", { name: "This region has no peers" })).toBeVisible();
-  const invite = await page.getByText("region peer invite").textContent();
-  await dev.sh(`${invite} && test -s dc1.invitation`);
+test("the commands of the setup page federate two regions", async ({ page }) => {
+  const first = await Server.dev();
+  const second = new Server(await freeOffset());
+  try {
+    const ports = { http: 8500, grpc: 8502, dns: 8600, federation: 8302, probe: 8303, admin: 8505 };
+    const listeners = Object.entries(ports).map(([flag, port]) => `--${flag}=127.0.0.1:${port + second.offset}`);
+    await second.sh("supercluster region init --name dc2 --out identity");
+    await second.start(
+      [
+        "server",
+        "--bootstrap",
+        "--region=dc2",
+        "--node=n1",
+        `--member=n1=127.0.0.1:${8300 + second.offset}`,
+        "--data-dir=data",
+        "--identity-dir=identity",
+        ...listeners,
+      ],
+      /ready in/,
+    );
+    await page.goto(first.url("homes?tab=superseded"));
+    await expect(page.getByText("This namespace has no superseded records")).toBeVisible();
+    await page.goto(first.url("federation"));
+    await expect(page.getByRole("heading", { name: "This region has no peers" })).toBeVisible();
+    const switcher = page.getByRole("banner").getByRole("combobox", { name: "Region" });
+    await expect(switcher).toBeHidden();
+    await review(page, "federation-setup");
+    const [invite, join] = await page.getByTestId("command").allTextContents();
+    await first.sh(`${invite}; ${join} --server ${second.env.SUPERCLUSTER_SERVER}`);
+    await switcher.selectOption("dc2");
+    await expect(page.getByText("Its address is not known here")).toBeVisible();
+    await expect(page.getByRole("link", { name: /Open in the UI/ })).toBeHidden();
+    await second.sh("supercluster service register web --id far-1 --address 10.0.0.2 --port 80");
+    await second.sh("supercluster region rename west");
+    await page.goto(first.url("services?region=west"));
+    await page
+      .getByRole("row", { name: /web Passing/ })
+      .getByRole("link")
+      .click();
+    await expect(page.getByRole("row", { name: /far-1/ })).toBeVisible();
+  } finally {
+    await Promise.all([first.close(), second.close()]);
+  }
 });

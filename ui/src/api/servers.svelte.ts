@@ -7,10 +7,17 @@ interface Config {
   node: string;
   servers?: string[];
   proxied?: boolean;
+  regions?: string[];
 }
 
 /** `proxied` is true if `supercluster ui` serves the page. */
 export const servers = $state({ region: "", node: "", outdated: false, proxied: false });
+
+let addresses = $state.raw<string[]>([]);
+
+/** Returns the origin of another region's UI, if the server's configuration has it. It is only for links. */
+export const addressOf = (region: string): string | undefined =>
+  addresses.map((entry) => /^([^=]+)=(https?:\/\/[^/]+)/.exec(entry)).find((parts) => parts?.[1] === region)?.[2];
 
 let current = location.origin;
 let members: string[] = [];
@@ -53,6 +60,7 @@ export async function loadServers(): Promise<void> {
     const config = (await response.json()) as Config;
     servers.region = config.region;
     servers.node = config.node;
+    addresses = config.regions ?? [];
     if (server !== location.origin) return;
     servers.proxied = !!config.proxied;
     // The content security policy allows only the members that there were when the page was loaded.

@@ -61,7 +61,10 @@
       {#if error}<ErrorNote {error} />{/if}
       <footer class="row">
         <button type="button" disabled={busy} onclick={cancel}>Cancel</button>
-        <button class={action.destructive ? "danger" : "primary"} disabled={busy || typed !== (action.retype ?? "")}>
+        <button
+          class={action.destructive ? "danger" : "primary"}
+          disabled={busy || action.ready?.() === false || typed !== (action.retype ?? "")}
+        >
           {busy ? "Working…" : action.confirm}
         </button>
       </footer>

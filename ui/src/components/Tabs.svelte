@@ -12,7 +12,7 @@
 </script>
 
 <script lang="ts">
-  import { href } from "../shell/router.svelte";
+  import { href, remoteRegion } from "../shell/router.svelte";
 
   let { tabs }: { tabs: Tab[] } = $props();
 
@@ -28,7 +28,11 @@
   {/each}
 </nav>
 {#if route.param("tab") && route.param("tab") !== selectedTab(tabs)}
-  <p class="note">The tab in this address does not exist here, or your roles do not allow it.</p>
+  <p class="note">
+    {remoteRegion()
+      ? "The tab in this address is not available for another region."
+      : "The tab in this address does not exist here, or your roles do not allow it."}
+  </p>
 {/if}
 
 <style>

@@ -13,6 +13,8 @@ export interface Action {
   retype?: string;
   /** Inputs or a preview. */
   form?: Snippet;
+  /** Keeps the action from being confirmed while it returns false, as until a preview has loaded. */
+  ready?: () => boolean;
   /** Returns the command. It is called again when the form changes. */
   command: () => string;
   /** Performs the change. If it throws, the dialog stays open and shows the error. */

@@ -2,11 +2,14 @@
 // of the requested names is too old, and it requires no permission on the federation.
 import { listableNames, type Where } from "../api/access.svelte";
 import { api, ApiError, segment, type Params } from "../api/http";
+import type { KindInfo } from "../api/types";
 import { findKind } from "./kinds";
 import { oldAge, type Copy } from "./stale.svelte";
 
 /** The kinds in a namespace that placements do not apply to. */
 const regional = ["certificate", "discovery", "placement", "secret", "webhook"];
+
+export const hasHome = (kind: KindInfo | null): boolean => kind?.scope === "namespace" && !regional.includes(kind.name);
 
 /** A role can have thousands of prefixes and names, and each takes a request. */
 const mostProbes = 10;
@@ -26,7 +29,7 @@ async function probe(path: string, params: Params): Promise<Copy | undefined> {
 
 /** Returns the old copy from the home of a name, or one for each part of a list that the user may read. */
 export async function readOldHomes(kind: string, where: Where, name?: string): Promise<(Copy | undefined)[]> {
-  if (regional.includes(kind) || (await findKind(kind))?.scope !== "namespace") return [];
+  if (!hasHome(await findKind(kind))) return [];
   const limit = name ? { prefixes: [], names: [name] } : await listableNames(kind, where);
   const { prefixes, names } = limit ?? { prefixes: [""], names: [] };
   const copies = [];

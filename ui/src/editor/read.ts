@@ -68,6 +68,16 @@ async function yamlOf(resource: Resource): Promise<Content> {
   return { text: texts[0], language: "yaml" };
 }
 
+/** Returns the value of a config entry if it is text, and otherwise the resource as YAML. */
+export async function contentOf(resource: Resource): Promise<Content> {
+  try {
+    if (resource.config) return valueOf(resource.config);
+  } catch {
+    // YAML can represent a binary value.
+  }
+  return yamlOf(resource);
+}
+
 function absentAs<T>(value: T): (error: unknown) => T {
   return (error) => {
     const { kind, field } = ApiError.from(error);

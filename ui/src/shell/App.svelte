@@ -1,25 +1,31 @@
 <script lang="ts">
+  import { untrack } from "svelte";
   import { notify } from "../api/changes.svelte";
   import { session } from "../api/session.svelte";
+  import { actions } from "../components/action.svelte";
   import ActionDialog from "../components/ActionDialog.svelte";
   import Empty from "../components/Empty.svelte";
   import ErrorNote from "../components/ErrorNote.svelte";
   import Page from "../components/Page.svelte";
   import Toasts from "../components/Toasts.svelte";
+  import RemotePage from "../remote/RemotePage.svelte";
   import Banners from "./Banners.svelte";
   import { pages } from "./pages";
-  import { href, route, scope } from "./router.svelte";
+  import { href, remoteRegion, route, scope } from "./router.svelte";
   import Sidebar from "./Sidebar.svelte";
   import SignIn from "./SignIn.svelte";
   import TopBar from "./TopBar.svelte";
 
   const page = $derived(pages.find(({ path }) => path === route.page));
-  const view = $derived([route.page, scope.tenant, scope.namespace].join("/"));
+  const view = $derived([route.page, scope.tenant, scope.namespace, remoteRegion()].join("/"));
   let menu = $state(false);
   let main = $state<HTMLElement>();
 
   // A page that stayed open while the session was expired reads everything again.
   $effect(() => void (session.epoch > 1 && queueMicrotask(() => notify("all"))));
+
+  // The browser's history can select another region while the dialog of a local change is open.
+  $effect(() => void (remoteRegion() && actions.open && untrack(() => actions.open?.close(false))));
 
   let shown = route.page;
   $effect(() => {
@@ -38,7 +44,7 @@
         <Banners />
         {#key view}
           <svelte:boundary onerror={(error) => console.error(error)}>
-            {#if page}
+            {#if page && remoteRegion()}<RemotePage {page} region={remoteRegion()} />{:else if page}
               <page.component />
             {:else}
               <Page title="Page not found">

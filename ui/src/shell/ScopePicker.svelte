@@ -1,8 +1,11 @@
 <script lang="ts">
   import { listAll, segment } from "../api/http";
   import { query } from "../api/query.svelte";
+  import { session } from "../api/session.svelte";
   import type { ListNamespacesResponse, ListTenantsResponse } from "../api/types";
-  import { href, navigate, route, scope } from "./router.svelte";
+  import { visible } from "../components/format";
+  import { followRegions, regions } from "../remote/regions.svelte";
+  import { href, navigate, remoteRegion, route, scope, withParams } from "./router.svelte";
 
   const tenants = query(() => listAll("/tenants", {}, (page: ListTenantsResponse) => page.tenants), { on: ["tenant"] });
   const namespaces = query(
@@ -25,8 +28,31 @@
     if (route.has("namespace") || route.rest.length || !names.length || names.includes("default")) return;
     open(scope.tenant, names[0], true);
   });
+
+  followRegions();
+  const others = $derived(
+    !remoteRegion() || regions.others.some(({ region }) => region === remoteRegion())
+      ? regions.others
+      : [...regions.others, { region: remoteRegion(), state: "" }],
+  );
+
+  function switchRegion({ currentTarget: select }: { currentTarget: HTMLSelectElement }): void {
+    navigate(withParams({ region: select.value }));
+    select.value = remoteRegion(); // an editor with unsaved text can refuse to be left
+  }
 </script>
 
+{#if others.length}
+  <label>
+    <span class="muted">Region</span>
+    <select value={remoteRegion()} onchange={switchRegion}>
+      <option value="">{session.user?.region} (local)</option>
+      {#each others as { region, state } (region)}
+        <option value={region}>{visible(region)}{state && ` (${state})`}</option>
+      {/each}
+    </select>
+  </label>
+{/if}
 <label>
   <span class="muted">Tenant</span>
   <select bind:value={() => scope.tenant, (tenant) => open(tenant, "default")}>
@@ -57,6 +83,9 @@
     }
   }
   @media (width <= 860px) {
+    select {
+      padding-inline: 2px 0;
+    }
     span {
       position: absolute;
       clip-path: inset(50%);

@@ -2,12 +2,13 @@
   import { may } from "../api/access.svelte";
   import { api } from "../api/http";
   import { query } from "../api/query.svelte";
+  import { session } from "../api/session.svelte";
   import type { ListProxiesResponse, SearchResponse } from "../api/types";
   import ErrorNote from "../components/ErrorNote.svelte";
   import { count } from "../components/format";
   import Name from "../components/Name.svelte";
   import { listKinds } from "../editor/kinds";
-  import { navigate, scope } from "./router.svelte";
+  import { navigate, remoteRegion, scope } from "./router.svelte";
   import { kindHits, pageHits, proxyHits, ranked, recordHit } from "./search";
 
   let { close }: { close: () => void } = $props();
@@ -86,6 +87,9 @@
     bind:value={typed}
     onkeydown={press}
   />
+  {#if remoteRegion()}<p>
+      The search covers {session.user?.region}. Opening a record switches back to that region.
+    </p>{/if}
   <div id="hits" role="listbox" aria-label="Results" aria-busy={pending} hidden={!hits.length}>
     {#each hits as hit, index (index)}
       <a

@@ -10,6 +10,8 @@ export interface PageInfo {
   /** The path data of a 24 by 24 line icon. */
   icon: string;
   component: Component;
+  /** Replaces `component` while another region is selected. It shows only that region's data, and changes nothing. */
+  remote?: Component<{ region: string }>;
   /** Hides the page from the navigation if the user may use no part of it. */
   visible?: () => boolean | undefined;
 }

@@ -1,6 +1,6 @@
-// The URL is the state of every view: /ui/PAGE/…?tenant=T&namespace=N&….
+// The URL is the state of every view: /ui/PAGE/…?tenant=T&namespace=N&region=R&….
 import { queryString, segment, type Params } from "../api/http";
-import { session } from "../api/session.svelte";
+import { localLabel, session } from "../api/session.svelte";
 
 const base = "/ui";
 
@@ -45,13 +45,21 @@ export const scope = {
   },
 };
 
+/** Reports whether a name is that of the region which serves the UI. */
+export const isLocal = (name: string): boolean => name === session.user?.region || name === localLabel();
+
+const region = $derived(isLocal(route.param("region")) ? "" : route.param("region"));
+
+/** Returns the selected region. It is empty for the region which serves the UI. */
+export const remoteRegion = (): string => region;
+
 /** Reports whether a change is in the selected namespace. */
 export const inScope = (change: { tenant: string; namespace: string }): boolean =>
   change.tenant === tenant && change.namespace === namespace;
 
-/** Returns the URL of a view, such as href(["services", name]), in the selected namespace by default. */
+/** Returns the URL of a view, such as href(["services", name]), in the selected region and namespace by default. */
 export function href(parts: readonly string[], extra: Params = {}): string {
-  const all: Params = { tenant, namespace, ...extra };
+  const all: Params = { tenant, namespace, region, ...extra };
   if (all.tenant === "default" && ownTenant() === "default") delete all.tenant;
   if (all.namespace === "default") delete all.namespace;
   return `${base}/${parts.map(segment).join("/")}${queryString(all)}`;

@@ -19,10 +19,11 @@ const placeOf = ({ tenant, namespace }: { tenant: string; namespace: string }): 
   tenant === "*" ? "region-wide" : [tenant, namespace].filter(Boolean).join(" / ");
 
 function linkTo({ kind, tenant, namespace, name }: SearchResult): string {
-  const where = tenant === "*" ? { "region-wide": true } : tenant ? { tenant, namespace } : {};
+  // The search covers the region that serves the UI, so its links return there.
+  const where = { region: "", ...(tenant === "*" ? { "region-wide": true } : tenant ? { tenant, namespace } : {}) };
   const [service, instance] = name.split("/");
-  if (kind === "tenant") return href(["services"], { tenant: name, namespace: "" });
-  if (kind === "namespace") return href(["services"], { tenant, namespace: name });
+  if (kind === "tenant") return href(["services"], { tenant: name, namespace: "", region: "" });
+  if (kind === "namespace") return href(["services"], { tenant, namespace: name, region: "" });
   if (kind === "service" || kind === "instance") return href(["services", service], { ...where, instance });
   if (kind === "secret") return href(["secrets", name], where);
   return href(kind === "config" ? ["config", name] : ["resources", kind, name], where);
@@ -61,7 +62,7 @@ export const proxyHits = (text: string, proxies: Proxy[]): Hit[] =>
       kind: "proxy",
       name: id,
       place: placeOf({ tenant, namespace }),
-      href: href(["proxies"], { tenant, namespace, id }),
+      href: href(["proxies"], { tenant, namespace, id, region: "" }),
     }));
 
 /** Puts exact matches first, then names that start with the text. */

@@ -1,9 +1,7 @@
 <script lang="ts">
   import { may } from "../../api/access.svelte";
-  import { api, ApiError } from "../../api/http";
   import { query } from "../../api/query.svelte";
   import { session } from "../../api/session.svelte";
-  import type { ListPlacementsResponse, Placement } from "../../api/types";
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import { cli, scopeFlags } from "../../components/cli";
@@ -11,17 +9,10 @@
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
+  import { listPlacements } from "../../remote/regions.svelte";
   import { href, scope } from "../../shell/router.svelte";
 
-  async function read(): Promise<Placement[]> {
-    try {
-      return (await api.get<ListPlacementsResponse>("/federation/placements")).placements;
-    } catch (error) {
-      if (ApiError.from(error).kind === "unsupported") return []; // the region has no identity
-      throw error;
-    }
-  }
-  const placements = query(read, { on: ["placement", "namespace", "tenant"] });
+  const placements = query(() => listPlacements(), { on: ["placement", "namespace", "tenant"] });
   const region = $derived(session.user?.region ?? "");
   const federate = $derived(
     cli("namespace", "federate", scope.namespace, "--home", region, scopeFlags({ tenant: scope.tenant })),
@@ -34,10 +25,11 @@
   flush
 >
   {#snippet actions()}
+    <a class="button" href={href(["homes"])}>Show moves</a>
     {#if may("put", "placement")}<a class="button" href={href(["resources", "placement"])}>Edit placements</a>{/if}
   {/snippet}
   <Load query={placements}>
-    {#snippet children(rows)}
+    {#snippet children({ placements: rows })}
       <Table label="Placements" columns={["Tenant", "Namespace", "Prefix", "Home", ">Epoch"]} {rows} key={(_, i) => i}>
         {#snippet cells(row)}
           <td><Name value={row.tenant} /></td>

@@ -7,6 +7,7 @@
   import Card from "../../components/Card.svelte";
   import { cli } from "../../components/cli";
   import Command from "../../components/Command.svelte";
+  import { scope } from "../../shell/router.svelte";
 
   let { identity }: { identity: boolean } = $props();
 
@@ -21,16 +22,12 @@
         command: cli("region", "init", "--out", "/etc/supercluster/identity", "--name", region, "--region-id", id),
       },
       {
-        text: "Create an invitation, and transfer it over a confidential channel.",
-        command: cli("region", "peer", "invite", "--out", `${region}.invitation`),
+        text: `Invite a region to share the tenant ${scope.tenant}. This region becomes the home of its namespaces.`,
+        command: cli("federation", "invite", "--share", scope.tenant, "--out", `${region}.invitation`),
       },
-      { text: "Accept it in the other region.", command: cli("region", "peer", "accept", `${region}.invitation`) },
       {
-        text: "In both regions, link a tenant to that of the other region, and federate a namespace.",
-        command: [
-          cli("tenant", "link", "default", "--region", "OTHER", "--as", "default"),
-          cli("namespace", "federate", "default", "--home", region),
-        ].join("\n"),
+        text: "Transfer the file over a confidential channel, and join in the other region within 10 minutes.",
+        command: cli("federation", "join", `${region}.invitation`),
       },
     ].filter((step) => !!step),
   );
@@ -49,6 +46,10 @@
         </li>
       {/each}
     </ol>
+    <p>
+      Members can write, move, adopt and drain the shared tenant; both commands print the full grant. Each further
+      region needs a new invitation.
+    </p>
     <p class="muted">
       For details, see docs/guides/federation.md. To try it on one machine, run <code>
         supercluster dev --regions 3

@@ -1,3 +1,4 @@
+import RemoteServices from "../../remote/RemoteServices.svelte";
 import type { PageInfo } from "../../shell/pages";
 import Overview from "./Overview.svelte";
 
@@ -7,4 +8,5 @@ export default {
   order: 0,
   icon: "M4 4h7v9H4zM15 4h5v5h-5zM15 13h5v7h-5zM4 17h7v3H4z",
   component: Overview,
+  remote: RemoteServices,
 } satisfies PageInfo;

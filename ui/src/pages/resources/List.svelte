@@ -6,7 +6,7 @@
   import type { KindInfo, ListResourcesResponse } from "../../api/types";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
-  import { count } from "../../components/format";
+  import { count, visible } from "../../components/format";
   import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
@@ -19,7 +19,14 @@
   import type { Version } from "../../editor/types";
   import { route, scope, setParams } from "../../shell/router.svelte";
 
-  let { kind, trail }: { kind: KindInfo; trail: { title: string; href: string }[] } = $props();
+  interface Props {
+    kind: KindInfo;
+    trail: { title: string; href: string }[];
+    /** Limits the list to the records of another region, and makes it read-only. */
+    home?: string;
+    link?: (name: string) => string;
+  }
+  let { kind, trail, home, link }: Props = $props();
 
   const all = $derived(targetOf(kind));
   const tenant = $derived(all.tenant);
@@ -43,15 +50,24 @@
       more ||= !!page_token;
       return part;
     });
-    return { rows: found.map((resource) => versionOf(kind, resource)), more };
+    return {
+      rows: found.map((resource) => versionOf(kind, resource)).filter(({ region }) => !home || region === home),
+      more,
+    };
   }
 
   const resources = query(() => list(tenant, namespace, pages), { on: (change) => concerns(all, change) });
   const matches = ({ name }: Version): boolean => name.toLowerCase().includes(filter.trim().toLowerCase());
-  const mayCreate = $derived(maySome(kind.conditional_put ? "create" : "put", kind.name, { tenant, namespace }));
+  const mayCreate = $derived(
+    !home && maySome(kind.conditional_put ? "create" : "put", kind.name, { tenant, namespace }),
+  );
 </script>
 
-<Page title={tenant === "*" ? `Region-wide ${kind.plural}` : pluralTitle(kind)} {trail}>
+<Page
+  title={tenant === "*" ? `Region-wide ${kind.plural}` : pluralTitle(kind)}
+  description={home && `Only those whose home is ${visible(home)}.`}
+  {trail}
+>
   {#snippet actions()}
     {#if mayCreate}<a class="button primary" href={resourceHref(all, true)}>New {noun(kind)}</a>{/if}
   {/snippet}
@@ -81,7 +97,9 @@
           key={(row) => row.name}
         >
           {#snippet cells(row)}
-            <td><a href={resourceHref({ ...all, name: row.name })}><Name value={row.name} /></a></td>
+            <td>
+              <a href={link?.(row.name) ?? resourceHref({ ...all, name: row.name })}><Name value={row.name} /></a>
+            </td>
             <td class="nowrap">{row.region}</td>
             <td class="number">{row.revision}</td>
             <td><Time value={row.time} /></td>
@@ -91,6 +109,9 @@
           {#snippet empty()}
             {#if rows.length}
               <Empty title="No name matches the filter">Try a shorter filter.</Empty>
+            {:else if home}<Empty title="The copy has no {kind.plural} to show">
+                Switch back to see the records of all homes.
+              </Empty>
             {:else}
               <Empty
                 title="There are no {kind.plural} {limitOf(kind.name, { tenant, namespace })

@@ -7,6 +7,7 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
+  import { remoteRegion } from "../../shell/router.svelte";
   import { instanceTitle, nodeService } from "./catalog";
   import { describe } from "./describe";
   import { stateOf, states } from "./health";
@@ -61,7 +62,7 @@
     {#snippet empty()}
       {#if name === nodeService}<Empty title="No node has a health check">
           A node without checks counts as passing.
-        </Empty>{:else}
+        </Empty>{:else if remoteRegion()}<Empty title="The copy has no health checks of this service" />{:else}
         <Empty
           title="No instance has a health check"
           command={cli(

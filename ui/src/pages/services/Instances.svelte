@@ -12,7 +12,7 @@
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
-  import { href, route, scope, setParams } from "../../shell/router.svelte";
+  import { href, remoteRegion, route, scope, setParams } from "../../shell/router.svelte";
   import { instanceTitle, nodeService } from "./catalog";
   import { hostPort, maintenanceOf, stateOf } from "./health";
   import Health from "./Health.svelte";
@@ -180,6 +180,7 @@
     {#snippet empty()}
       {#if data.instances.length}
         <Empty title="No {ofNodes ? 'node' : 'instance'} matches the filter">Change or clear the filter.</Empty>
+      {:else if remoteRegion()}<Empty title="The copy has no instances of this service" />
       {:else}
         <Empty
           title="This service has no instances"

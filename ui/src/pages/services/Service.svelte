@@ -28,7 +28,8 @@
   import Register from "./Register.svelte";
   import Routes from "./Routes.svelte";
 
-  let { name }: { name: string } = $props();
+  /** `region` limits the page to the copy from another region, and makes it read-only. */
+  let { name, region }: { name: string; region?: string } = $props();
 
   const ofNodes = $derived(name === nodeService);
   // The health of an instance includes that of its node.
@@ -37,7 +38,14 @@
 
   async function read(): Promise<GetServiceResponse> {
     const pages = await listAll(`/services/${encodeURIComponent(name)}`, { ...scope }, (p: GetServiceResponse) => [p]);
-    return { ...pages[0], instances: pages.flatMap(({ instances }) => instances) };
+    const all = { ...pages[0], instances: pages.flatMap(({ instances }) => instances) };
+    if (!region) return all;
+    return {
+      ...all,
+      instances: all.instances.filter((instance) => instance.region === region),
+      summaries: all.summaries.filter(({ source }) => source?.region === region),
+      service: all.service?.source?.region === region ? all.service : undefined,
+    };
   }
 
   // The age of another region's records grows without a change.
@@ -59,7 +67,7 @@
       { id: "routes", title: "Routes", allowed: maySome("list", "route") },
       { id: "policies", title: "Policies" },
       { id: "history", title: "History", allowed: may("list", "service", name) },
-    ].filter(({ id, allowed }) => allowed !== false && (!ofNodes || id === "instances" || id === "checks")),
+    ].filter(({ id, allowed }) => allowed !== false && (!(ofNodes || region) || id === "instances" || id === "checks")),
   );
   const tab = $derived(selectedTab(tabs));
 
@@ -78,15 +86,17 @@
 
 <Page title={serviceTitle(name)} trail={[{ title: "Services", href: href(["services"]) }]}>
   {#snippet actions()}
-    {#if !ofNodes && service.data && may("put", "service", name)}
+    {#if !ofNodes && !region && service.data && may("put", "service", name)}
       <a class="button" href={href(["resources", "service", name])}>
         {service.data.defined ? "Edit definition" : "Add definition"}
       </a>
     {/if}
-    {#if !ofNodes}<Register service={name} />{/if}
+    {#if !ofNodes && !region}<Register service={name} />{/if}
   {/snippet}
-  {#if !ofNodes}<StaleHome kinds={["service"]} {name} />{/if}
-  {#if service.error?.kind === "not-found" && ofNodes}
+  {#if !ofNodes && !region}<StaleHome kinds={["service"]} {name} />{/if}
+  {#if service.error?.kind === "not-found" && region}
+    <Card flush><Empty title="The copy has no service with this name" /></Card>
+  {:else if service.error?.kind === "not-found" && ofNodes}
     <Card flush>
       <Empty title="This namespace has no catalog nodes">Consul clients and agents register them.</Empty>
     </Card>
