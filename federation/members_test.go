@@ -249,6 +249,11 @@ func TestMembers_BadInput(t *testing.T) {
 		c.cannotJoin(inv, fault.Denied, "already been used")
 		c.rename("alpha")
 		c.cannotJoin(b.invitesMember("default"), fault.Exists, `already named "alpha"`)
+		c.rename("renamed")
+		c.joinsWith(a.invitesMember("default"))
+		if id, err := c.fed().peers.RegionID("alpha"); err != nil || id != a.id {
+			t.Errorf("the former name refers to %x: %v", id, err)
+		}
 
 		a.store.ahead.Store(int64(26 * time.Hour))
 		b.cannotJoin(inv, fault.Denied, "expired at")

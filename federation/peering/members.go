@@ -112,7 +112,7 @@ func (g *Registry) CheckPeer(doc *pb.Region) error {
 	if err := g.checkRemovedKeys(id, doc); err != nil {
 		return err
 	}
-	return g.nameIsFree(doc.GetId(), doc.GetName())
+	return g.checkName(doc.GetId(), doc.GetName(), false)
 }
 
 // checkRemovedKeys fails if a document has the ID of a removed peer, but not its last keys. Links,

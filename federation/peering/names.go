@@ -103,9 +103,13 @@ func (g *Registry) SharedNames() (all []*pb.Disagreement) {
 }
 
 // nameIsFree fails if another region than the one with this id has the name, had it, or joined with it.
-func (g *Registry) nameIsFree(id, name string) error {
+func (g *Registry) nameIsFree(id, name string) error { return g.checkName(id, name, true) }
+
+// checkName is nameIsFree, and can ignore former names. It does for members, since a region that was renamed
+// in order to join has the name of a member as an alias. The current name takes precedence.
+func (g *Registry) checkName(id, name string, former bool) error {
 	has := func(d *pb.Region) bool {
-		return d.GetId() != id && (d.GetName() == name || slices.Contains(d.GetAliases(), name))
+		return d.GetId() != id && (d.GetName() == name || former && slices.Contains(d.GetAliases(), name))
 	}
 	peers, _ := g.List()
 	if !has(g.ownDocument()) && !slices.ContainsFunc(peers, func(p *Peer) bool { return has(p.Doc) || p.joined == name && p.Doc.GetId() != id }) {
