@@ -51,6 +51,8 @@ type Principal struct {
 	Identity *pb.Identity
 	// Rights holds the permissions that bindings grant to Identity. It may be nil.
 	Rights *Rights
+	// Limit, if set, narrows Role and Rights.
+	Limit *Limit
 	// Credential describes the token of the caller, if it sent one.
 	Credential Credential
 }
@@ -73,6 +75,9 @@ func (p *Principal) RegionWide(verb Verb, kind Thing) bool {
 // Administers reports whether the caller has every permission in a tenant, or with AllTenants in
 // the whole region.
 func (p *Principal) Administers(tenant string) bool {
+	if p.Limit != nil {
+		return false
+	}
 	if (p.Role == RoleOperator || p.Role == RoleDev) && p.Tenant == "" {
 		return true
 	}

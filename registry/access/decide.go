@@ -136,9 +136,15 @@ func (p *Principal) Allows(r Request) bool {
 
 func (p *Principal) decide(r *Request) (*Source, bool) {
 	s, ok := r.slot()
-	switch {
-	case !ok:
+	if !ok || p.Limit != nil && !p.Limit.Allows(*r) {
 		return nil, false
+	}
+	return p.granted(r, s)
+}
+
+// granted is decide without the limit.
+func (p *Principal) granted(r *Request, s slot) (*Source, bool) {
+	switch {
 	case r.Match == MatchRange:
 		return p.decideRange(r, s)
 	case r.Kind == KindSelf:
@@ -197,6 +203,8 @@ func (p *Principal) denial(r Request) string {
 	switch {
 	case !ok:
 		return "nobody may " + string(r.Verb) + " " + r.about() + ": unknown verb or kind"
+	case !p.Limit.Allows(r):
+		return "missing permission in region " + strconv.Quote(p.Limit.region) + ": " + r.String()
 	case p.Identity != nil && p.Role == RoleAnonymous:
 		text := "missing permission: " + r.String()
 		if !r.isPrefix() && r.Match != MatchRange {

@@ -106,7 +106,7 @@ func (r *Rights) reach(req *Request, name string, s slot) (end string, source *S
 func (p *Principal) decideRange(r *Request, s slot) (first *Source, allowed bool) {
 	whole := *r
 	whole.Name, whole.Match = "", MatchPrefix
-	if first, allowed = p.decide(&whole); allowed || p.Rights == nil {
+	if first, allowed = p.granted(&whole, s); allowed || p.Rights == nil {
 		return first, allowed
 	}
 	for at := r.Name; ; {
