@@ -45,11 +45,8 @@ const (
 
 // Principal returns the caller of a forwarded call, named NAME@REGION.
 func (p *PeerCallers) Principal(ctx context.Context, f *federation.ForwardedCall) (access.Principal, error) {
-	switch {
-	case p.MapRole == nil:
-		return access.Principal{}, fault.New(fault.Unsupported, "this region does not accept calls from other regions")
-	case len(f.Principal) > maxPeerName || len(f.Groups) > maxPeerGroups:
-		return access.Principal{}, fault.New(fault.Invalid, "a caller from another region can have a name of at most %d bytes and at most %d groups", maxPeerName, maxPeerGroups)
+	if err := p.check(f); err != nil {
+		return access.Principal{}, err
 	}
 	if who, restricted, err := p.restrictedCaller(ctx, f); restricted || err != nil {
 		return who, err
@@ -70,8 +67,19 @@ func (p *PeerCallers) Principal(ctx context.Context, f *federation.ForwardedCall
 		}
 		who.Namespace = f.Scope.GetNamespace()
 	}
-	who.Rights = p.rightsOf(policy, f, &who)
+	who.Rights = p.rightsOf(policy, f, &who, p.memberGrant(policy, f))
 	return who, nil
+}
+
+// check rejects a call whose caller this region cannot accept.
+func (p *PeerCallers) check(f *federation.ForwardedCall) error {
+	switch {
+	case p.MapRole == nil:
+		return fault.New(fault.Unsupported, "this region does not accept calls from other regions")
+	case len(f.Principal) > maxPeerName || len(f.Groups) > maxPeerGroups:
+		return fault.New(fault.Invalid, "a caller from another region can have a name of at most %d bytes and at most %d groups", maxPeerName, maxPeerGroups)
+	}
+	return nil
 }
 
 // peerRole returns the role that the origin claims for a call. It only limits the role from the lists.
@@ -100,8 +108,7 @@ func PeerIdentity(f *federation.ForwardedCall) *pb.Identity {
 	return id
 }
 
-func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal) *access.Rights {
-	grant := p.memberGrant(policy, f)
+func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal, grant access.Source) *access.Rights {
 	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q %q %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace, grant.Tenant, grant.Role, grant.Namespaces,
 		f.Scope.GetToken().GetOrigin(), f.Scope.GetToken().GetAccessor()))
 	p.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
+	"supercluster/registry/rbac"
 )
 
 // restrictedCaller returns the caller of a call with a shared token that this region restricts, and
@@ -21,7 +22,12 @@ func (p *PeerCallers) restrictedCaller(ctx context.Context, f *federation.Forwar
 	if err := p.CatchUp(ctx); err != nil { // another node may just have revoked it
 		return access.Principal{}, false, err
 	}
-	policy := p.Policy()
+	return p.restrictedBy(p.Policy(), f)
+}
+
+// restrictedBy is restrictedCaller under a given policy.
+func (p *PeerCallers) restrictedBy(policy *rbac.Policy, f *federation.ForwardedCall) (access.Principal, bool, error) {
+	token := f.Scope.GetToken()
 	if !policy.Restricts(f.Tenant, token) {
 		return access.Principal{}, false, nil
 	}

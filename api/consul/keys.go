@@ -3,6 +3,7 @@ package consul
 import (
 	"slices"
 
+	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/event"
 	"supercluster/api/consul/kv"
 	"supercluster/api/consul/session"
@@ -17,8 +18,8 @@ func (a *API) addKeys(cfg Config, plan txn.Catalog) error {
 	if err != nil {
 		return err
 	}
-	a.endpoints = slices.Concat(a.endpoints, kv.Endpoints(cfg.Keys), sessions.Endpoints(),
-		txn.Endpoints(txn.Config{Core: cfg.Core, Keys: cfg.Keys, Catalog: plan}),
+	regional := slices.Concat(kv.Endpoints(cfg.Keys), sessions.Endpoints(), txn.Endpoints(txn.Config{Core: cfg.Core, Keys: cfg.Keys, Catalog: plan}))
+	a.endpoints = slices.Concat(a.endpoints, endpoint.Forwarded(regional),
 		event.Endpoints(event.Config{Keys: cfg.Keys, Views: cfg.Views, Node: cfg.Node}))
 	a.tasks = append(a.tasks, sessions.Run)
 	return nil

@@ -37,6 +37,8 @@ func (s *Server) Auditor() core.Auditor { return s.core.Audit }
 
 // audited is the state of a call that only the audit log needs.
 type audited struct {
+	// home is the region to which a Consul request was forwarded. target is then set.
+	home     string
 	response any
 	// target describes the request of a call that was rejected before it was decoded. It may be nil.
 	target func() target
@@ -171,7 +173,7 @@ func followsItself(c *call) bool {
 func (s *Server) auditEntry(ctx context.Context, c *call) audit.Entry {
 	e := audit.Entry{
 		Actor: c.Principal.Name, Accessor: c.Principal.Credential.Accessor, Method: c.row.shortName(),
-		Verb: string(c.row.Verb), Outcome: audit.OutcomeOK, RequestID: c.ID(),
+		Verb: string(c.row.Verb), Outcome: audit.OutcomeOK, RequestID: c.ID(), Home: c.audited.home,
 	}
 	if c.row.Kind != nil {
 		e.Kind = c.row.Kind.Name()
@@ -265,6 +267,11 @@ func txnRan(req *pb.TxnRequest, resp *pb.TxnResponse, e *audit.Entry) (decided [
 func (s *Server) auditRequests(c *call, e *audit.Entry, decided []core.Decided) {
 	var name [1]string
 	switch {
+	case c.audited.home != "":
+		s.describeTarget(c, e, c.audited.target())
+		e.TenantUID = s.auditTenant(c, e.Tenant, true)
+		s.recordCall(c, e)
+		return
 	case len(decided) == 0:
 		s.describeTarget(c, e, targetOf(c.shared.Request))
 		s.recordCall(c, e)

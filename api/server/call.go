@@ -43,6 +43,8 @@ type httpCall struct {
 	forwarded *access.Principal
 	// listing says what would let that caller in.
 	listing func() string
+	// again, if set, authenticates that caller under the current policy.
+	again func() (access.Principal, error)
 	// charged is set after the first call of a request to the Vault API, which makes its calls in turn.
 	charged bool
 	// unauthenticated, if set, rejects every call of the request.

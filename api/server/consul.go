@@ -10,6 +10,7 @@ import (
 	"supercluster/api/consul"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
+	"supercluster/api/internal/crossdc"
 	"supercluster/api/keyspace"
 	"supercluster/internal/fault"
 	"supercluster/registry/rbac"
@@ -26,6 +27,8 @@ type consulHandler struct {
 	handler  *endpoint.Handler
 	rows     map[*endpoint.Endpoint]*row
 	blocking *blockingQueries
+	sender   *crossdc.Sender
+	receiver *crossdc.Receiver
 }
 
 // createConsul creates the Consul API, if it is enabled or Consul's DNS names need it.
@@ -65,9 +68,11 @@ func (s *Server) createConsul() (err error) {
 		reject: func(x httpExchange, err error) { endpoint.WriteError(x.w, err) },
 		serve:  func(ctx context.Context, x httpExchange) { h.handler.ServeHTTP(x.w, x.r.WithContext(ctx)) },
 	}
+	h.sender, h.receiver = crossdc.NewSender(s.core, cfg.Views, cfg.Homes), crossdc.NewReceiver(h)
 	s.consul = h
 	h.handler, err = endpoint.NewHandler(endpoint.Config{
 		Endpoints: endpoints, Gate: h, DefaultPolicy: policy, Datacenter: func() string { return cfg.RegionName },
+		Forward: h.sender.Forward,
 		IsLocal: func(name string) bool { return cfg.Views.View().IsLocalRegion(name) },
 		Freshness: func() (bool, time.Duration) {
 			return cfg.Region.Leaderless() == 0, time.Duration(cfg.Region.Freshness().AgeNanos)
@@ -89,7 +94,7 @@ func (h *consulHandler) tasks() []func(context.Context) error {
 	if h == nil {
 		return nil
 	}
-	return append([]func(context.Context) error{h.blocking.run}, h.api.Tasks()...)
+	return append([]func(context.Context) error{h.blocking.run, h.sender.Run, h.receiver.Run}, h.api.Tasks()...)
 }
 
 // inspect finds the token of a request. Like Consul without ACLs, `dev` ignores a token of another
@@ -120,6 +125,9 @@ func (h *consulHandler) Serve(ctx context.Context, e *endpoint.Endpoint, r *endp
 		return err
 	}
 	c, version := newCall(h.rows[e], request), h.s.openStreams.Version()
+	if c.Forwarded() {
+		c.Admission = func() string { return admissionOf(c) }
+	}
 	describe := func(admitted bool) {
 		if !admitted {
 			r.SetCaller(&c.Caller)
@@ -130,6 +138,14 @@ func (h *consulHandler) Serve(ctx context.Context, e *endpoint.Endpoint, r *endp
 	}
 	err = h.s.chain(ctx, c, describe, func(ctx context.Context) error {
 		r.SetCaller(&c.Caller)
+		defer func() {
+			if e.Forwarding != endpoint.NotForwarded && r.Datacenter != "" {
+				if to, ok := h.s.cfg.Views.View().RegionNamed(r.Datacenter); ok {
+					c.audited.home = to.Name
+				}
+				describe(true)
+			}
+		}()
 		if err := h.s.reserveAudit(ctx, c); err != nil {
 			return err
 		}

@@ -25,6 +25,9 @@ func (s *Server) etcdCaller(ctx context.Context) (access.Principal, registry.Nam
 
 // streamPrincipal authenticates the caller of an open stream again.
 func (s *Server) streamPrincipal(ctx context.Context) (access.Principal, error) {
+	if h, ok := ctx.Value(httpCallKey{}).(*httpCall); ok && h.again != nil {
+		return h.again()
+	}
 	if s.etcd.rows[core.CallFrom(ctx).Method] == nil {
 		return s.cfg.Principal(ctx)
 	}

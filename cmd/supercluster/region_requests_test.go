@@ -2,6 +2,7 @@ package main
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +34,9 @@ func TestRegions_ConsulDatacenterAfterARename(t *testing.T) {
 			"/v1/catalog/register":         `{"Node": "host", ` + node + `}`,
 			"/v1/internal/agent/heartbeat": `{"TTL": "30s", "Node": {"Node": "agent", "ID": "11111111-2222-3333-4444-555555555555", ` + node + `}}`,
 		} {
+			if !local && !strings.HasPrefix(path, "/v1/internal/") { // it would be forwarded
+				continue
+			}
 			if res := askCatalog(ctx, d.all[0], path, body); (res.status == http.StatusOK) != local {
 				t.Errorf("%s in datacenter %s: %d %s", path, name, res.status, res.body)
 			}

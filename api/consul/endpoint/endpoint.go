@@ -31,8 +31,9 @@ type Endpoint struct {
 	// requires, and the size limit of its body. Handle authorizes again for the specific resource.
 	Row rpc.Method
 	// Replicated marks an endpoint that serves `?dc=` from this region's replica of the other region.
-	// Other endpoints are only called for this region.
 	Replicated bool
+	// Forwarding lets the other region serve `?dc=`. An endpoint with neither field rejects other regions.
+	Forwarding Forwarding
 	// Verbatim marks an endpoint whose path ends in an ID. Repeated slashes and dots in it cause no redirect.
 	Verbatim bool
 	Handle   func(ctx context.Context, r *Request) (Response, error)
@@ -60,7 +61,10 @@ type Request struct {
 	Stale bool
 	// Consistent requires a linearizable read.
 	Consistent bool
+	// Origin is set if another region has forwarded the request.
+	Origin *Origin
 
+	exchange *exchange
 	// selected is the tenant and namespace as the request names them. Either can be empty.
 	selected registry.NamespaceKey
 	// filter is the `filter` expression, compiled for the type filtered.

@@ -17,6 +17,10 @@ import (
 // Prefix is the start of every path of the API.
 const Prefix = "/v1/"
 
+// selfPath describes the process that the client talks to, whatever `dc` is. A client that is configured
+// for another datacenter, such as `consul lock -datacenter`, reads it first.
+const selfPath = "/v1/agent/self"
+
 // Config configures a Handler. Gate is required.
 type Config struct {
 	// Endpoints are passed to the Gate as pointers into this slice.
@@ -31,6 +35,8 @@ type Config struct {
 	Freshness func() (knownLeader bool, age time.Duration)
 	// DefaultPolicy is sent as X-Consul-Default-ACL-Policy, unless it is empty.
 	DefaultPolicy string
+	// Forward sends an admitted request to the region r.Datacenter. It may be nil.
+	Forward func(ctx context.Context, e *Endpoint, r *Request) (Response, error)
 }
 
 // Handler serves a set of endpoints. It is safe for concurrent use.
@@ -160,13 +166,18 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	x := &exchange{h: h, w: w, endpoint: e, request: Request{HTTP: r, Rest: rest}}
 	x.invalid = x.parse()
-	err := h.cfg.Gate.Serve(r.Context(), e, &x.request, x.handle)
-	if err == nil {
-		err = x.respond()
-	}
-	if err != nil {
+	if err := x.serve(); err != nil {
 		WriteError(w, err)
 	}
+}
+
+// serve passes a parsed request through the gate, and writes the response unless it fails.
+func (x *exchange) serve() error {
+	x.request.exchange = x
+	if err := x.h.cfg.Gate.Serve(x.request.HTTP.Context(), x.endpoint, &x.request, x.handle); err != nil {
+		return err
+	}
+	return x.respond()
 }
 
 // rejectMethod responds to a method that a path does not have, and to OPTIONS.
@@ -189,12 +200,19 @@ func (x *exchange) handle(ctx context.Context) (err error) {
 		return x.invalid
 	}
 	r := &x.request
-	if r.Datacenter != "" && !x.endpoint.Replicated && x.h.datacenter() != "" {
+	if x.endpoint.Path == selfPath {
+		r.Datacenter = ""
+	}
+	if r.Datacenter != "" && !x.endpoint.Replicated && x.endpoint.Forwarding == NotForwarded && x.h.datacenter() != "" {
 		return Errorf(http.StatusInternalServerError,
 			"No path to datacenter %q: this endpoint serves only the region %q; send the request to a server of the other region",
 			r.Datacenter, x.h.datacenter())
 	}
 	if err := x.readBody(); err != nil {
+		return err
+	}
+	if r.Datacenter != "" && x.endpoint.Forwarding == ByParameter {
+		x.response, err = r.Forward(ctx)
 		return err
 	}
 	x.useCache()

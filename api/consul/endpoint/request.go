@@ -46,6 +46,9 @@ func (r *Request) Block(ctx context.Context, read func() (Response, <-chan struc
 	if err != nil || r.Index == 0 || res.Index > r.Index {
 		return res, err
 	}
+	if r.Origin != nil {
+		r.Origin.Waiting()
+	}
 	timer := time.NewTimer(r.Wait)
 	defer timer.Stop()
 	for {

@@ -1,6 +1,12 @@
 package register
 
 import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"strings"
+
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 )
@@ -71,4 +77,23 @@ func decodeDeregistration(r *endpoint.Request) (*wire.Deregistration, error) {
 		return nil, err
 	}
 	return &body.Deregistration, body.validate()
+}
+
+// forward sends a catalog write to another region, without the token that its body may contain.
+func forward(ctx context.Context, r *endpoint.Request) (endpoint.Response, error) {
+	var fields map[string]json.RawMessage
+	if err := r.Decode(&fields); err != nil {
+		return endpoint.Response{}, err
+	}
+	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool {
+		return strings.EqualFold(strings.ReplaceAll(name, "_", ""), "Token")
+	})
+	var body bytes.Buffer
+	encoder := json.NewEncoder(&body)
+	encoder.SetEscapeHTML(false) // the body must not outgrow its limit
+	if err := encoder.Encode(fields); err != nil {
+		return endpoint.Response{}, err
+	}
+	r.Body = bytes.TrimSpace(body.Bytes())
+	return r.Forward(ctx)
 }

@@ -33,18 +33,24 @@ func (g *Registrar) catalogEndpoints() []endpoint.Endpoint {
 	deregister.OrVerb = access.VerbPut // which removes a check
 	return []endpoint.Endpoint{
 		{
-			Verb: http.MethodPut, Path: "/v1/catalog/register", Handle: g.register,
+			Verb: http.MethodPut, Path: "/v1/catalog/register", Handle: g.register, Forwarding: endpoint.ByHandler,
 			Row: rpc.Row("CatalogRegister", access.VerbPut, access.KindInstance, core.ClassWrite, rpc.Medium, slog.LevelInfo),
 		},
-		{Verb: http.MethodPut, Path: "/v1/catalog/deregister", Handle: g.deregister, Row: deregister},
+		{Verb: http.MethodPut, Path: "/v1/catalog/deregister", Handle: g.deregister, Forwarding: endpoint.ByHandler, Row: deregister},
 	}
 }
 
-func (g *Registrar) validateDatacenter(name string) error {
-	if name != "" && !strings.EqualFold(name, g.cfg.Datacenter) && !g.cfg.Views.View().IsLocalRegion(name) {
-		return rejected("No path to datacenter: this server writes only to %q; send the request to a server of %q", g.cfg.Datacenter, name)
+// elsewhere reports whether a write is for another region, and sets r.Datacenter. The datacenter in the body
+// takes precedence over `dc`. In a forwarded request, it is the origin's name for this region.
+func (g *Registrar) elsewhere(r *endpoint.Request, inBody string) bool {
+	switch {
+	case inBody == "" || r.Origin != nil:
+	case strings.EqualFold(inBody, g.cfg.Datacenter) || g.cfg.Views.View().IsLocalRegion(inBody):
+		r.Datacenter = ""
+	default:
+		r.Datacenter = strings.ToLower(inBody)
 	}
-	return nil
+	return r.Datacenter != ""
 }
 
 func validateNode(n *wire.Node) error {
@@ -104,7 +110,7 @@ func normalizeCheck(node string, c *wire.Check) error {
 // normalizeRegistration validates a registration, and returns the node.
 func (g *Registrar) normalizeRegistration(r *endpoint.Request, reg *wire.Registration) (*wire.Node, error) {
 	node := &wire.Node{ID: reg.ID, Node: reg.Node, Address: reg.Address, TaggedAddresses: reg.TaggedAddresses, Meta: reg.NodeMeta, Locality: reg.Locality}
-	if err := cmp.Or(g.validateDatacenter(reg.Datacenter), validateNode(node)); err != nil {
+	if err := validateNode(node); err != nil {
 		return nil, err
 	}
 	if reg.Address == "" && !reg.SkipNodeUpdate {
@@ -130,7 +136,7 @@ func (g *Registrar) normalizeRegistration(r *endpoint.Request, reg *wire.Registr
 	if mixed {
 		return nil, endpoint.Errorf(http.StatusBadRequest, "A registration cannot span several partitions or namespaces")
 	}
-	agentapi.UseNamespace(r, partition, namespace)
+	agentapi.UseNamespace(r, r.Tenant(partition), namespace)
 	return node, nil
 }
 
@@ -142,6 +148,9 @@ func (g *Registrar) register(ctx context.Context, r *endpoint.Request) (endpoint
 	node, err := g.normalizeRegistration(r, reg)
 	if err != nil {
 		return endpoint.Response{}, err
+	}
+	if g.elsewhere(r, reg.Datacenter) {
+		return forward(ctx, r)
 	}
 	var serviceID, name string
 	if reg.Service != nil {
@@ -198,10 +207,13 @@ func (g *Registrar) deregister(ctx context.Context, r *endpoint.Request) (endpoi
 	if err != nil {
 		return endpoint.Response{}, err
 	}
-	if err := cmp.Or(g.validateDatacenter(req.Datacenter), validateNode(&wire.Node{Node: req.Node})); err != nil {
+	if err := validateNode(&wire.Node{Node: req.Node}); err != nil {
 		return endpoint.Response{}, err
 	}
-	agentapi.UseNamespace(r, req.Partition, req.Namespace)
+	agentapi.UseNamespace(r, r.Tenant(req.Partition), req.Namespace)
+	if g.elsewhere(r, req.Datacenter) {
+		return forward(ctx, r)
+	}
 	return accepted, g.edit(ctx, r, func(d *draft) error { return d.deregister(req) })
 }
 

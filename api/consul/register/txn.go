@@ -28,6 +28,7 @@ const (
 // transaction is a draft with the results of the operations so far.
 type transaction struct {
 	*draft
+	request *endpoint.Request
 	// visible shows what the caller may read.
 	visible catalog.Reader
 	// index is that of the current operation.
@@ -43,7 +44,7 @@ type transaction struct {
 // Plan evaluates the operations of a transaction on nodes, services and checks. It is a txn.Catalog.
 func (g *Registrar) Plan(ctx context.Context, r *endpoint.Request, ops []txn.Op) (*txn.Plan, error) {
 	d := g.draft(g.cfg.Views.View(), r)
-	t := &transaction{draft: d, visible: d.reader.For(r.Caller.Current()), results: map[int][]txn.Result{}}
+	t := &transaction{draft: d, request: r, visible: d.reader.For(r.Caller.Current()), results: map[int][]txn.Result{}}
 	plan := &txn.Plan{}
 	for t.index = range ops {
 		err := t.run(&ops[t.index])
@@ -107,7 +108,7 @@ func runOp[T any](body json.RawMessage, run func(*T) error) error {
 
 // begin validates the verb and the namespace of an operation.
 func (t *transaction) begin(kind, verb, partition, namespace string) error {
-	if partition != "" && partition != t.ns.Tenant || namespace != "" && namespace != t.ns.Namespace {
+	if partition != "" && t.request.Tenant(partition) != t.ns.Tenant || namespace != "" && namespace != t.ns.Namespace {
 		return malformedOp{endpoint.Errorf(http.StatusBadRequest,
 			"Operation %d is in another namespace or partition than the request: select them with ?ns= and ?partition=", t.index)}
 	}

@@ -97,7 +97,7 @@ func parse(r *endpoint.Request, node string) (s *Session, ttl time.Duration, err
 		}
 	}
 	other := func(namespace string) bool { return namespace != "" && namespace != r.Namespace.Namespace }
-	if other(in.Namespace) || in.Partition != "" && in.Partition != r.Namespace.Tenant ||
+	if other(in.Namespace) || in.Partition != "" && r.Tenant(in.Partition) != r.Namespace.Tenant ||
 		slices.ContainsFunc(in.ServiceChecks, func(c ServiceCheck) bool { return other(c.Namespace) }) {
 		return nil, 0, endpoint.Errorf(http.StatusBadRequest, "A session and its checks must be in the namespace and partition of the request: select them with ?ns= and ?partition=")
 	}

@@ -99,7 +99,7 @@ func (t *transaction) add(r *endpoint.Request, index int, op *KVOp) error {
 	if len(op.Value) > kv.MaxValue {
 		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "Value for key %q is too large (%d > %d bytes)", op.Key, len(op.Value), kv.MaxValue)
 	}
-	if op.Namespace != "" && op.Namespace != r.Namespace.Namespace || op.Partition != "" && op.Partition != r.Namespace.Tenant {
+	if op.Namespace != "" && op.Namespace != r.Namespace.Namespace || op.Partition != "" && r.Tenant(op.Partition) != r.Namespace.Tenant {
 		return endpoint.Errorf(http.StatusBadRequest, "Operation %d is in another namespace or partition than the request: select them with ?ns= and ?partition=", index)
 	}
 	verb, known := verbs[op.Verb]

@@ -20,6 +20,7 @@ import (
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
 	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
@@ -117,6 +118,7 @@ func (cfg Config) handle(ctx context.Context, r *endpoint.Request) (endpoint.Res
 		}
 		if len(out.Errors) == 0 {
 			out.Results = cfg.results(ctx, t, plan, &result)
+			renamePartition(out.Results, r.Origin)
 		}
 		return cfg.respond(out, t.writes || plan.Writes, result.Filtered), nil
 	}
@@ -160,6 +162,27 @@ func (cfg Config) results(ctx context.Context, t *transaction, plan *Plan, resul
 		}
 	}
 	return results
+}
+
+// renamePartition gives the results for another region the name that the tenant has there.
+func renamePartition(results []Result, origin *endpoint.Origin) {
+	if origin == nil {
+		return
+	}
+	name := origin.Partition
+	if name == registry.DefaultTenant {
+		name = ""
+	}
+	for i, r := range results {
+		if r.Service != nil {
+			service := *r.Service
+			service.Partition, results[i].Service = name, &service
+		}
+		if r.Check != nil {
+			check := *r.Check
+			check.Partition, results[i].Check = name, &check
+		}
+	}
 }
 
 func (cfg Config) respond(out outcome, writes, filtered bool) endpoint.Response {

@@ -1,0 +1,46 @@
+package authn
+
+import (
+	"fmt"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
+	"supercluster/region/record"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
+)
+
+func TestPeerCallers_RegionalGrant(t *testing.T) {
+	origin, accept := [16]byte{2}, &pb.LinkAccess{Accept: true}
+	policy := rbac.Empty("dc1")
+	policy.PutTenant(1, "shop")
+	policy.SetRegions([]rbac.Region{{Alias: 2, ID: fmt.Sprintf("%x", origin)}})
+	peers := &PeerCallers{MapRole: ForwardedUpTo(access.RoleOperator), Policy: func() *rbac.Policy { return policy }}
+	for _, tt := range []struct {
+		name, role string
+		shared     []string
+		link       *pb.LinkAccess
+		get, put   bool
+	}{
+		{"an operator of a member", "operator", []string{"prod"}, accept, true, true},
+		{"a lower ceiling", "operator", []string{"prod"}, &pb.LinkAccess{Accept: true, CeilingVerbs: []string{"get"}}, true, false},
+		{"no shared access", "operator", []string{"prod"}, &pb.LinkAccess{}, false, false},
+		{"another caller", "anonymous", []string{"prod"}, accept, false, false},
+		{"a local namespace", "operator", []string{"other"}, accept, false, false},
+		{"peered by hand", "operator", nil, accept, false, false},
+	} {
+		value, _ := proto.Marshal(&pb.StoredSharingSetting{Access: tt.link})
+		policy = policy.Fork()
+		policy.Put(&record.Record{Key: rbac.Item{Tenant: 1, Type: rbac.ItemLink, Name: fmt.Sprintf("%x", origin)}.Key(), Value: value})
+		peers.Shared = func([16]byte, uint32) []string { return tt.shared }
+		who, err := peers.Regional(&federation.ForwardedCall{Origin: origin, Principal: "ops", Tenant: 1, Scope: &pb.ForwardedScope{Role: tt.role, Namespace: "prod"}}, false)
+		for verb, want := range map[access.Verb]bool{access.VerbGet: tt.get, access.VerbPut: tt.put} {
+			if got := who.Allows(access.Request{Verb: verb, Kind: access.KindKV, Tenant: "shop", Namespace: "prod", Name: "a"}); got != want || err != nil {
+				t.Errorf("%s: %s: got %t, %v", tt.name, verb, got, err)
+			}
+		}
+	}
+}
