@@ -50,10 +50,17 @@ func (p *PeerCallers) memberGrant(policy *rbac.Policy, f *federation.ForwardedCa
 	return grant
 }
 
-// rightsWith is RightsOf with the result of memberGrant.
-func rightsWith(policy *rbac.Policy, who *access.Principal, grant access.Source) *access.Rights {
-	if grant.Rules == nil {
-		return RightsOf(policy, who)
+// rightsWith is RightsOf with the result of memberGrant, within a ceiling unless that is nil.
+func rightsWith(policy *rbac.Policy, who *access.Principal, grant access.Source, ceiling *access.RuleSet) *access.Rights {
+	sources := policy.Sources(who.Identity)
+	if grant.Rules != nil {
+		sources = append(sources, grant)
 	}
-	return access.NewRights(confine(append(policy.Sources(who.Identity), grant), who.Tenant, who.Namespace))
+	sources = confine(sources, who.Tenant, who.Namespace)
+	if ceiling != nil {
+		for i := range sources {
+			sources[i].Rules = sources[i].Rules.Within(ceiling)
+		}
+	}
+	return access.NewRights(sources)
 }

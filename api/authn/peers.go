@@ -67,7 +67,7 @@ func (p *PeerCallers) Principal(ctx context.Context, f *federation.ForwardedCall
 		}
 		who.Namespace = f.Scope.GetNamespace()
 	}
-	who.Rights = p.rightsOf(policy, f, &who, p.memberGrant(policy, f))
+	who.Rights = p.rightsOf(policy, f, &who, p.memberGrant(policy, f), nil)
 	return who, nil
 }
 
@@ -108,9 +108,10 @@ func PeerIdentity(f *federation.ForwardedCall) *pb.Identity {
 	return id
 }
 
-func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal, grant access.Source) *access.Rights {
-	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q %q %q %q %q %q", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace, grant.Tenant, grant.Role, grant.Namespaces,
-		f.Scope.GetToken().GetOrigin(), f.Scope.GetToken().GetAccessor()))
+// rightsOf caches rightsWith. ceiling is nil or that of the link to the origin.
+func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall, who *access.Principal, grant access.Source, ceiling *access.RuleSet) *access.Rights {
+	key := sha256.Sum256(fmt.Appendf(nil, "%x %q %q %q %q %q %q %q %q %q %t", f.Origin, f.Principal, f.Groups, who.Tenant, who.Namespace, grant.Tenant, grant.Role, grant.Namespaces,
+		f.Scope.GetToken().GetOrigin(), f.Scope.GetToken().GetAccessor(), ceiling != nil))
 	p.mu.Lock()
 	if !policy.SameRules(p.policy) || p.size >= maxCached {
 		p.policy, p.rights, p.size = policy, map[[sha256.Size]byte]*access.Rights{}, 0
@@ -119,7 +120,7 @@ func (p *PeerCallers) rightsOf(policy *rbac.Policy, f *federation.ForwardedCall,
 	rights := cache[key]
 	p.mu.Unlock()
 	if rights == nil {
-		rights = rightsWith(policy, who, grant)
+		rights = rightsWith(policy, who, grant, ceiling)
 		p.mu.Lock()
 		cache[key] = rights
 		p.size += rights.Size()

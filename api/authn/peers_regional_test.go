@@ -38,7 +38,7 @@ func TestPeerCallers_RegionalGrant(t *testing.T) {
 		peers.Shared = func([16]byte, uint32) []string { return tt.shared }
 		who, err := peers.Regional(&federation.ForwardedCall{Origin: origin, Principal: "ops", Tenant: 1, Scope: &pb.ForwardedScope{Role: tt.role, Namespace: "prod"}}, false)
 		for verb, want := range map[access.Verb]bool{access.VerbGet: tt.get, access.VerbPut: tt.put} {
-			if got := who.Allows(access.Request{Verb: verb, Kind: access.KindKV, Tenant: "shop", Namespace: "prod", Name: "a"}); got != want || err != nil {
+			if got := who.Allows(access.Request{Verb: verb, Kind: access.KindKV, Tenant: "shop", Namespace: "prod", Name: "a"}); got != want || (err == nil) != tt.link.GetAccept() {
 				t.Errorf("%s: %s: got %t, %v", tt.name, verb, got, err)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/wait"
+	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
 )
@@ -30,6 +31,8 @@ type datacenters struct {
 	before         atomic.Pointer[func(*federation.ForwardedCall) error]
 	open, parked   atomic.Int64
 	requests, lose atomic.Int64
+	// answer, if set, replaces every answer.
+	answer atomic.Pointer[string]
 
 	mu   sync.Mutex
 	sent strings.Builder
@@ -60,6 +63,9 @@ func (d *datacenters) Forward(ctx context.Context, _ [16]byte, sent *federation.
 			return nil, err
 		}
 	}
+	if answer := d.answer.Load(); answer != nil {
+		return []byte(*answer + "\n"), nil
+	}
 	answer, err := d.there.api.Forwarded(ctx, &call)
 	if strings.HasPrefix(string(answer), `{"Parked"`) {
 		d.parked.Add(1)
@@ -73,6 +79,19 @@ func (d *datacenters) Forward(ctx context.Context, _ [16]byte, sent *federation.
 func (d *datacenters) intercept(fn func(*federation.ForwardedCall) error) { d.before.Store(&fn) }
 
 func newDatacenters(t *testing.T, change ...func(*server.Config)) *datacenters {
+	d := linkedDatacenters(t, change...)
+	d.setAccess(&pb.LinkAccess{Accept: true})
+	return d
+}
+
+func (d *datacenters) setAccess(a *pb.LinkAccess) {
+	tenant, _ := d.there.views.View().Policy().TenantID("store")
+	_, err := d.there.region.Propose(d.there.t.Context(), rbac.LinkAccessOp(&record.Link{RegionID: westID, Tenant: tenant}, a))
+	d.there.must(err)
+}
+
+// linkedDatacenters returns datacenters whose link has no access setting, as after an upgrade.
+func linkedDatacenters(t *testing.T, change ...func(*server.Config)) *datacenters {
 	t.Parallel()
 	d := &datacenters{}
 	start := func(tenant, peer string, id [16]byte, change ...func(*server.Config)) *client {
@@ -177,6 +196,58 @@ func TestDatacenter_BothRegionsAuthorize(t *testing.T) {
 	c.do(http.MethodPut, catalogDeregister+"?dc=dc2", `{"Node": "h"}`).want(http.StatusForbidden, "Permission denied")
 	if d.requests.Load() != before {
 		t.Error("a request without any permission was sent")
+	}
+}
+
+func TestDatacenter_LinkMustAcceptAccess(t *testing.T) {
+	for _, dev := range []bool{false, true} {
+		t.Run(fmt.Sprint("dev=", dev), func(t *testing.T) {
+			d := linkedDatacenters(t, func(c *server.Config) { c.Dev = dev })
+			c := d.here
+			if !dev {
+				d.bind(c, "editor")
+			}
+			const path = "/v1/kv/a?dc=dc2"
+			c.do(http.MethodGet, path, nil).want(http.StatusForbidden, "--region west --as store --accept-access")
+			d.setAccess(&pb.LinkAccess{Accept: true, CeilingKinds: []string{"config"}})
+			c.do(http.MethodGet, path, nil).want(http.StatusForbidden, "ceiling")
+			d.setAccess(&pb.LinkAccess{Accept: true})
+			c.put(path, "v")
+			c.put("/v1/session/create?dc=dc2", nil)
+			c.put(catalogRegister+"?dc=dc2", `{"Node": "h", "Address": "10.0.0.1", "Service": {"Service": "web"}}`)
+			d.setAccess(&pb.LinkAccess{Accept: true, CeilingVerbs: []string{"get"}})
+			c.do(http.MethodPut, path, "w").want(http.StatusForbidden, "ceiling")
+			reply := d.park(c, "a", 1)[0]
+			d.setAccess(&pb.LinkAccess{})
+			reply().want(http.StatusForbidden, "--accept-access")
+		})
+	}
+}
+
+func TestDatacenter_LostPollAtTheLimit(t *testing.T) {
+	d := newDatacenters(t, func(c *server.Config) { c.Limits.BlockingQueries = 1 })
+	var lost atomic.Bool
+	d.intercept(func(call *federation.ForwardedCall) error {
+		if call.Method == crossdc.MethodPoll && !lost.Swap(true) {
+			return fault.New(fault.Unavailable, "the link closed")
+		}
+		return nil
+	})
+	reply := d.park(d.bind(d.here, "reader"), "a", 1)[0]
+	wait.For(t, patience, "the query to be parked again", func() bool { return d.parked.Load() >= 2 })
+	d.there.put("/v1/kv/a", "v")
+	reply().want(http.StatusOK, "v")
+}
+
+func TestDatacenter_FaultyPeer(t *testing.T) {
+	d := newDatacenters(t)
+	c := d.bind(d.here, "reader")
+	large := strings.Repeat("x", 64<<20)
+	d.intercept(func(call *federation.ForwardedCall) error { call.RequestID = large; return nil })
+	c.do(http.MethodGet, "/v1/kv/a?dc=dc2&index=99999&wait=20s", nil).want(http.StatusTooManyRequests, "has reached its limit")
+	for _, answer := range []string{`{"Parked": "x"}`, `{"Status": 500, "Error": "No cluster leader"}`, `{"Status": 500}` + "\nNo cluster leader"} {
+		d.answer.Store(&answer)
+		c.do(http.MethodGet, "/v1/kv/a?dc=dc2&index=1&wait=1ns", nil).want(http.StatusInternalServerError, "No path to datacenter")
 	}
 }
 

@@ -3,6 +3,7 @@ package crossdc
 import (
 	"context"
 	"crypto/rand"
+	"net/http"
 	"time"
 
 	"supercluster/federation"
@@ -24,13 +25,18 @@ const (
 	maxHeldBySender = 8
 )
 
-// poller follows one mailbox in another region. After a failed poll it is replaced, and the mailbox expires.
+// poller follows one mailbox in another region. After a failed poll both are replaced.
 type poller struct {
 	mailbox  string
+	replaces string
 	started  bool
 	last     uint64
 	tickets  map[uint64]*ticket
 	canceled []uint64
+}
+
+func newPoller(replaces string) *poller {
+	return &poller{mailbox: rand.Text(), replaces: replaces, tickets: map[uint64]*ticket{}}
 }
 
 // ticket stands for one attempt of a blocking query.
@@ -61,7 +67,7 @@ func (o *outgoing) block(ctx context.Context) (*response, error) {
 			if began.After(deadline.Add(patience)) {
 				return nil, err
 			}
-		case outage && waited:
+		case waited && (outage || res != nil && res.Status == http.StatusTooManyRequests): // its last attempt may still be counted
 			if failingSince.IsZero() {
 				failingSince = began
 			}
@@ -79,7 +85,7 @@ func (o *outgoing) block(ctx context.Context) (*response, error) {
 func (o *outgoing) attempt(ctx context.Context, deadline time.Time) (*response, error) {
 	t, who := o.newTicket(), o.r.Caller.Current()
 	res, err := o.inTurn(ctx, func() (*response, error) {
-		return o.call(ctx, who, &block{Index: o.r.Index, Wait: time.Until(deadline), Mailbox: t.poller.mailbox, Ticket: t.id})
+		return o.call(ctx, who, &block{Index: o.r.Index, Wait: time.Until(deadline), Mailbox: t.poller.mailbox, Ticket: t.id, Replaces: t.poller.replaces})
 	})
 	defer o.drop(t, err != nil || res.Parked != "")
 	switch {
@@ -113,9 +119,6 @@ func (o *outgoing) inTurn(ctx context.Context, call func() (*response, error)) (
 func (o *outgoing) newTicket() *ticket {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.route.poller == nil {
-		o.route.poller = &poller{mailbox: rand.Text(), tickets: map[uint64]*ticket{}}
-	}
 	p := o.route.poller
 	p.last++
 	p.tickets[p.last] = &ticket{poller: p, id: p.last, tenant: o.tenant, ended: make(chan struct{})}
@@ -222,6 +225,6 @@ func (s *Sender) deliver(to *route, p *poller, answer polled, err error) {
 		}
 	}
 	if err != nil {
-		to.poller = nil
+		to.poller = newPoller(p.mailbox)
 	}
 }

@@ -6,13 +6,15 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"supercluster/federation"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 )
 
 const (
-	// These limits apply to each origin. maxParkedBytes counts the sizes of the requests.
+	// These limits apply to each origin. maxParkedBytes counts the sizes of the calls.
 	maxParked      = 16384
 	maxParkedBytes = 64 << 20
 	maxMailboxes   = 256
@@ -64,9 +66,10 @@ func (r *Receiver) park(ctx context.Context, in *Incoming, b *block) *response {
 
 // start runs a query in its mailbox. query returns whether it was parked, so that its end must be reported.
 func (r *Receiver) start(call *federation.ForwardedCall, b *block, query func(context.Context) bool) (string, context.CancelFunc, error) {
+	size := sizeOf(call)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	m, err := r.mailboxFor(call, b)
+	m, err := r.mailboxFor(call, b, size)
 	if err != nil {
 		return "", nil, err
 	}
@@ -77,30 +80,38 @@ func (r *Receiver) start(call *federation.ForwardedCall, b *block, query func(co
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(m.queries, b.Ticket)
-		if m.bytes -= len(call.Request); parked && ctx.Err() == nil {
+		if m.bytes -= size; parked && ctx.Err() == nil {
 			m.ended = append(m.ended, b.Ticket)
 			m.changed.try()
 		}
 	})
 	if !started {
 		cancel()
-		return "", nil, errStopping()
+		return "", nil, fault.New(fault.Unavailable, "the server in that datacenter is stopping")
 	}
 	m.queries[b.Ticket] = cancel
-	m.bytes += len(call.Request)
+	m.bytes += size
 	return m.epoch, cancel, nil
 }
 
-func errStopping() error {
-	return fault.New(fault.Unavailable, "the server in that datacenter is stopping")
+// sizeOf returns the size of all that the origin has put into a call. A parked query keeps it in memory.
+func sizeOf(call *federation.ForwardedCall) int {
+	size := len(call.Request) + len(call.Principal) + len(call.Role) + len(call.RequestID) + len(call.TraceParent) + proto.Size(call.Scope)
+	for _, group := range call.Groups {
+		size += len(group)
+	}
+	return size
 }
 
 // mailboxFor returns the mailbox for one more query, and creates it if necessary. The caller holds the mutex.
-func (r *Receiver) mailboxFor(call *federation.ForwardedCall, b *block) (*mailbox, error) {
+func (r *Receiver) mailboxFor(call *federation.ForwardedCall, b *block, size int) (*mailbox, error) {
 	if r.origins[call.Origin] == nil {
 		r.origins[call.Origin] = map[string]*mailbox{}
 	}
-	boxes, queries, size := r.origins[call.Origin], 0, len(call.Request)
+	boxes, queries := r.origins[call.Origin], 0
+	if old := boxes[b.Replaces]; old != nil {
+		old.expiry.Reset(0)
+	}
 	for _, m := range boxes {
 		queries, size = queries+len(m.queries)+len(m.ended), size+m.bytes
 	}
@@ -110,8 +121,7 @@ func (r *Receiver) mailboxFor(call *federation.ForwardedCall, b *block) (*mailbo
 	case queries >= maxParked || size > maxParkedBytes || m == nil && len(boxes) >= maxMailboxes:
 		return nil, fault.New(fault.Busy, "datacenter %q has reached its limit with %d blocking queries in the other datacenter", call.OriginName, queries).
 			WithHint("send some of them to a server of that datacenter").WithRetryAfter(time.Second)
-	case m != nil:
-		m.expiry.Reset(mailboxTTL)
+	case m != nil && m.expiry.Reset(mailboxTTL): // otherwise it has expired, and would cancel the query
 		return m, nil
 	}
 	ctx, cancel := context.WithCancel(r.tasks.ctx)

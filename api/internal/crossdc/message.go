@@ -56,6 +56,8 @@ type block struct {
 	Wait    time.Duration
 	Mailbox string
 	Ticket  uint64
+	// Replaces is a mailbox that the node no longer polls. Its queries still count against their callers' limits.
+	Replaces string `json:",omitempty"`
 }
 
 // response is the head of the answer to a request.

@@ -123,7 +123,7 @@ func (s *Sender) routeTo(region [16]byte) *route {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.routes[region] == nil {
-		s.routes[region] = &route{region: region, requests: make(slots, maxRequests), queries: make(slots, maxQueries)}
+		s.routes[region] = &route{region: region, requests: make(slots, maxRequests), queries: make(slots, maxQueries), poller: newPoller("")}
 	}
 	return s.routes[region]
 }
@@ -171,6 +171,9 @@ func (o *outgoing) call(ctx context.Context, who *access.Principal, b *block) (*
 	if res.body, err = decode(answer, res); err != nil {
 		return nil, fault.Wrap(fault.OutcomeUnknown, err, "the response is malformed")
 	}
+	if res.Parked != "" && (b == nil || b.Wait <= 0) { // the query would be repeated forever
+		return nil, fault.New(fault.OutcomeUnknown, "the response is malformed")
+	}
 	return res, nil
 }
 
@@ -199,7 +202,11 @@ func (o *outgoing) relay(res *response) (endpoint.Response, error) {
 	return out, nil
 }
 
-func (res *response) unavailable() bool { return res.Error != "" && res.Kind == fault.Unavailable }
+// unavailable includes every response that an agent would read as the loss of a leader.
+func (res *response) unavailable() bool {
+	return res.Error != "" && res.Kind == fault.Unavailable ||
+		res.Status == http.StatusInternalServerError && (res.Error == "" || strings.HasPrefix(res.Error, "No cluster leader"))
+}
 
 // explain converts the error of a call.
 func (o *outgoing) explain(err error) error {

@@ -171,7 +171,7 @@ resolving NAME, so they work while the other region is down. See docs/guides/sha
 	as := f.String("as", "", "local tenant in which the records are visible")
 	remove := f.Bool("remove", false, "remove the tenant link")
 	shared := &pb.LinkAccess{}
-	f.BoolVar(&shared.Accept, "accept-access", false, "accept the tokens, roles, bindings and certificates that the region shares; =false ends that")
+	f.BoolVar(&shared.Accept, "accept-access", false, "accept the tokens, roles, bindings and certificates that the region shares, and its Consul requests with ?dc=; =false ends that")
 	f.StringSliceVar(&shared.CeilingVerbs, "ceiling-verbs", nil, "`verbs` that shared tokens can have here, or * (by default, all except reveal and assume)")
 	f.StringSliceVar(&shared.CeilingKinds, "ceiling-kinds", nil, "`kinds` that shared tokens can use here, or * (by default, all except access control and the audit log)")
 	g := newGuard(a, cmd)
