@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/failover"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 )
@@ -20,51 +21,103 @@ const unreachableRounds = 3
 // executed or its outcome is unknown. It returns [ErrSealed] as soon as every server is either sealed
 // or unreachable.
 func (c *Client) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
-	_, write := request.(interface{ GetOptions() *pb.WriteOptions })
+	u := unary{method: method, request: request, reply: reply, opts: opts, federated: failover.Allows(method, false)}
+	at, err := c.invoke(ctx, &u)
+	if at >= 0 && u.federated {
+		c.announce(at)
+	}
+	return err
+}
+
+// invoke returns the server that answered, with a result or a final error. It is -1 if none did.
+func (c *Client) invoke(ctx context.Context, u *unary) (int, error) {
 	ctx, _, err := c.authorize(ctx)
 	if err != nil {
-		return err
+		return -1, err
 	}
 	if c.config.NoForward {
 		ctx = metadata.AppendToOutgoingContext(ctx, "x-forward", "never")
 	}
 	backoff, start, report := retry.Backoff{}, time.Now(), c.config.OnRetry
-	var unknown error  // of the first attempt that may have been applied
-	var rejected error // the last error from a server, which is more useful than a connection error
-	var sealed sealedServers
-	for at, failures := c.index(), 1; ; failures++ {
-		err := c.conns[at].Invoke(ctx, method, request, reply, opts...)
+	var failed attempts
+	for at, failures := c.first(u.federated), 1; ; failures++ {
+		err := c.attempt(ctx, at, u)
 		if err == nil {
 			c.accepted.Store(true)
-			return nil
+			c.answered(at, u.federated)
+			return at, nil
 		}
-		err = c.convert(at, err, write)
-		if unknown == nil && fault.Is(err, fault.OutcomeUnknown) {
-			unknown = err
+		if failures == 1 && !u.federated && c.regions.several() {
+			failed.refusal = fault.New(fault.Unavailable, "this call cannot fail over to another region")
 		}
-		if sealed.record(err) >= len(c.conns) {
-			return finalError(sealed.err, unknown)
+		if err = failed.record(err); failed.unknown != nil && c.regions.active {
+			ctx = forwardWithoutAsking(ctx)
 		}
-		if e, ok := fault.As(err); ok && fromServer(e) {
-			rejected = err
-		} else if ok && e.Kind == fault.Unavailable && rejected != nil {
-			err = rejected
+		if failed.sealed.err != nil && failed.sealed.streak >= len(c.conns) {
+			return -1, failed.final(failed.sealed.err)
 		}
 		if ctx.Err() != nil || !c.shouldRetry(err, failures) {
-			return finalError(err, unknown)
+			return c.conclude(at, u, &failed, err)
 		}
-		if at = c.advance(at); failures%len(c.conns) != 0 {
+		if at = c.after(at, u.federated); failures%len(c.conns) != 0 {
 			continue // pause only after all servers have failed
 		}
 		if !retry.Sleep(ctx, retry.Jitter(backoff.Next())) {
-			return finalError(err, unknown)
+			return -1, failed.final(err)
 		}
-		if rejected != nil && report != nil && time.Since(start) > retry.ReportAfter {
-			report(rejected)
+		if failed.rejected != nil && report != nil && time.Since(start) > retry.ReportAfter {
+			report(failed.rejected)
 			report = nil
 		}
 	}
 }
+
+// conclude returns the result of invoke after the last attempt has failed.
+func (c *Client) conclude(at int, u *unary, failed *attempts, err error) (int, error) {
+	if e, ok := fault.As(err); !ok || !fromServer(e) || Temporary(err) {
+		return -1, failed.final(err)
+	}
+	if c.answered(at, u.federated); failed.unknown != nil && c.regions.of(at) != "" {
+		return at, failed.unknown // another region may not know the request ID
+	}
+	return at, failed.final(err)
+}
+
+// attempts collects the errors of a call.
+type attempts struct {
+	// unknown is the error of the first attempt that may have been applied.
+	unknown error
+	// rejected is the last error from a server, which is more useful than a connection error.
+	rejected error
+	// refusal is the reason why another region does not serve the call, and last is the last other error.
+	refusal, last error
+	sealed        sealedServers
+}
+
+// record adds a failed attempt, and returns the error that stands for it. A server of another region that
+// refuses the call counts as unreachable.
+func (a *attempts) record(err error) error {
+	refused := failover.Refused(err)
+	if e, _ := fault.As(err); refused {
+		a.refusal, err = err, fault.New(fault.Unavailable, "%s", e.Message)
+	}
+	if a.unknown == nil && fault.Is(err, fault.OutcomeUnknown) {
+		a.unknown = err
+	}
+	a.sealed.record(err)
+	switch e, ok := fault.As(err); {
+	case ok && fromServer(e):
+		a.rejected = err
+	case ok && e.Kind == fault.Unavailable && a.rejected != nil:
+		err = a.rejected
+	case refused && a.last != nil:
+		err = a.last
+	}
+	a.last = err
+	return err
+}
+
+func (a *attempts) final(err error) error { return finalError(withRefusal(err, a.refusal), a.unknown) }
 
 // shouldRetry reports whether a call is sent again after a number of failed attempts.
 func (c *Client) shouldRetry(err error, failures int) bool {
@@ -89,8 +142,8 @@ type sealedServers struct {
 	streak int
 }
 
-// record adds a failed attempt. It returns the streak, or 0 if no server has been sealed.
-func (s *sealedServers) record(err error) int {
+// record adds a failed attempt.
+func (s *sealedServers) record(err error) {
 	switch e, ok := fault.As(err); {
 	case ok && e.Kind == fault.Sealed:
 		s.err = err
@@ -100,10 +153,6 @@ func (s *sealedServers) record(err error) int {
 	default:
 		s.streak = 0
 	}
-	if s.err == nil {
-		return 0
-	}
-	return s.streak
 }
 
 // finalError returns the error of the last attempt, unless an earlier attempt may have been
@@ -124,19 +173,25 @@ func finalError(err, unknown error) error {
 
 // PrepareWrite fills in the options that make a write safe to retry, unless they are already set:
 // a random RequestId, and SeenRevision, which it reads from a server. The region uses SeenRevision
-// to detect a retry that arrives after the request ID has expired.
+// to detect a retry that arrives after the request ID has expired. It stays 0 while the client
+// uses another region than its own.
 //
 // Use new options for each write. To repeat a write whose outcome is unknown, send the same options
 // again.
 func (c *Client) PrepareWrite(ctx context.Context, options *pb.WriteOptions) error {
 	if options.GetSeenRevision() == 0 {
-		r, err := pb.NewTenantServiceClient(c).ListTenants(ctx, &pb.ListTenantsRequest{
-			PageSize: 1, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
+		r := &pb.ListTenantsResponse{}
+		at, err := c.invoke(withRevisions(ctx), &unary{
+			method: pb.TenantService_ListTenants_FullMethodName, reply: r, federated: true,
+			request: &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}},
 		})
 		if err != nil && !fault.Is(err, fault.Denied) { // the write itself may be allowed
 			return err
 		}
-		options.SeenRevision = r.GetHeader().GetRevision()
+		if err == nil && c.regions.of(at) == "" {
+			options.SeenRevision = r.GetHeader().GetRevision()
+			c.regions.prepared(options.GetSeenRevision())
+		}
 	}
 	if options.GetRequestId() == "" {
 		options.RequestId = rand.Text()

@@ -40,8 +40,10 @@ const (
 
 // Config configures a [Client]. Only Servers is required.
 type Config struct {
-	// Servers are the gRPC addresses (host:port) of servers of one region, in the order in which
-	// they are tried.
+	// Servers are the gRPC addresses (host:port) of the servers, in the order in which they are tried.
+	// The region of the first is the client's own. Servers of other regions get only lookups and calls
+	// about federated records, while the own region is down. An address can name its region, as in
+	// "dc1=10.0.0.1:8502". See docs/guides/client-failover.md.
 	Servers []string
 	// TLS enables TLS. If it is nil, connections are not encrypted.
 	TLS *tls.Config
@@ -70,6 +72,10 @@ type Config struct {
 	// OnRetry, if set, is called with the last error from a server when a call has been retried for
 	// more than a second. It runs at most once per call, on the goroutine of that call.
 	OnRetry func(err error)
+	// OnRegion, if set, is called whenever a server has answered a call that may fail over. region is the
+	// name of that server's region, or empty for the client's own. It runs on the goroutine of the call or
+	// the stream, and must not block.
+	OnRegion func(region string)
 	// Hints are added to connection errors.
 	Hints Hints
 }
@@ -103,6 +109,7 @@ type Client struct {
 	// accepted is set after the first successful response. From then on, a closed connection does
 	// not mean that the server requires a client certificate.
 	accepted atomic.Bool
+	regions  regions
 
 	hub           *hub
 	lookups       lookups
@@ -124,6 +131,9 @@ func New(config Config) (*Client, error) {
 	}
 	config.Servers, config.Timeout = slices.Clone(config.Servers), cmp.Or(config.Timeout, defaultTimeout)
 	c := &Client{config: config}
+	if err := c.regions.parse(config.Servers); err != nil {
+		return nil, err
+	}
 	c.hub = newHub(c)
 	for _, server := range config.Servers {
 		conn, err := newConn(server, &config)
@@ -181,17 +191,12 @@ func (c *Client) Close() error {
 }
 
 // Server returns the address of the current server.
-func (c *Client) Server() string { return c.config.Servers[c.index()] }
+func (c *Client) Server() string { return c.config.Servers[c.first(true)] }
 
 // Next makes the next server current. Call it before reopening a stream that failed.
-func (c *Client) Next() { c.advance(c.index()) }
+func (c *Client) Next() { c.after(int(c.current.Load()), true) }
 
-func (c *Client) index() int { return int(c.current.Load()) }
+// index and advance are first and after for a call that does not fail over.
+func (c *Client) index() int { return c.first(false) }
 
-// advance returns the server after one that failed, and makes it current unless a concurrent call
-// has already left the failed server.
-func (c *Client) advance(failed int) int {
-	next := (failed + 1) % len(c.conns)
-	c.current.CompareAndSwap(int64(failed), int64(next))
-	return next
-}
+func (c *Client) advance(failed int) int { return c.after(failed, false) }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/failover"
 	"supercluster/internal/retry"
 )
 
@@ -39,7 +40,7 @@ type rounds struct {
 
 // fail records an error. If every server has now failed once more, it returns the time to wait.
 func (r *rounds) fail(err error) (pause time.Duration, complete bool) {
-	if r.failures%r.servers == 0 || transient(r.cause) {
+	if r.failures%r.servers == 0 || transient(r.cause) && (!failover.Refused(r.cause) || !transient(err)) {
 		r.cause = err
 	}
 	if r.failures++; r.failures%r.servers != 0 {
@@ -67,6 +68,8 @@ type session struct {
 	*receiver
 	hub     *hub
 	members []*target
+	// visiting is set once the stream is established in another region than the client's own.
+	visiting bool
 
 	// The following fields are guarded by hub.mu.
 	position position
@@ -80,26 +83,29 @@ type session struct {
 func (h *hub) follow() {
 	c := h.client
 	failed := rounds{servers: len(c.conns)}
-	for at := c.index(); h.ctx.Err() == nil; {
+	for at := c.first(true); h.ctx.Err() == nil; {
 		s, request := h.begin(at)
 		if s == nil {
 			select {
 			case <-h.wake:
 			case <-h.ctx.Done():
 			}
-			at = c.index()
+			at = c.first(true)
 			continue
 		}
 		err := s.run(request)
 		if h.end(s) {
 			failed = rounds{servers: len(c.conns)}
 		}
+		if s.visiting && errors.Is(err, errReopen) {
+			at = c.first(true)
+		}
 		if errors.Is(err, errReopen) || h.ctx.Err() != nil {
 			continue
 		}
 		pause, complete := failed.fail(err)
 		h.disconnect(failed.cause, complete)
-		at = c.advance(at)
+		at = c.after(at, true)
 		sleep(h.ctx, pause, h.wake)
 	}
 }
@@ -185,7 +191,13 @@ func (s *session) run(request []*pb.SubscribeTarget) error {
 		}
 		if !established && !m.GetBehind() {
 			established = true
+			s.visiting = s.client.regions.of(s.at) != ""
+			s.client.answered(s.at, true)
+			s.client.announce(s.at)
 			s.establish()
+		}
+		if s.visiting && s.client.regions.returned() {
+			return errReopen
 		}
 	}
 }

@@ -60,7 +60,7 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 	rounds, servers := rounds{servers: len(c.conns)}, time.Duration(len(c.conns))
 	deadline, _ := ctx.Deadline()
 	share := min(max(cacheAfter/servers, minShare), time.Until(deadline)/servers)
-	for at := c.index(); ; at = c.advance(at) {
+	for at := c.first(true); ; at = c.after(at, true) {
 		patience := maxSilence
 		if cached {
 			patience = share
@@ -72,6 +72,8 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 		r.close()
 		switch {
 		case err == nil:
+			c.answered(at, true)
+			c.announce(at)
 			return nil
 		case h.ctx.Err() != nil:
 			return errClosed
@@ -79,7 +81,7 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 			return fault.Wrap(fault.Canceled, parent.Err(), "cannot watch %s", &t.selector)
 		case ctx.Err() != nil || fault.Is(err, fault.Deadline):
 			if rounds.cause == nil {
-				c.advance(at)
+				c.after(at, true)
 				return r.silent()
 			}
 			return rounds.cause
@@ -88,7 +90,7 @@ func (h *hub) fetch(parent context.Context, t *target, cached bool) error {
 		}
 		pause, complete := rounds.fail(err)
 		if complete && (t.connected || cached) {
-			c.advance(at)
+			c.after(at, true)
 			return rounds.cause
 		}
 		sleep(ctx, pause, nil)

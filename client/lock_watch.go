@@ -51,7 +51,7 @@ func (c *Client) watchLock(ctx context.Context, name string, handle func(*pb.Loc
 	at, received := c.index(), false
 	timer := time.AfterFunc(maxPatience, func() { cancel(errStreamUsed) })
 	defer timer.Stop()
-	s, err := c.open(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.LockService_WatchLock_FullMethodName)
+	s, err := c.open(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.LockService_WatchLock_FullMethodName, false)
 	if err == nil {
 		at = s.at
 		err = cmp.Or(s.SendMsg(&pb.WatchLockRequest{Tenant: c.config.Tenant, Namespace: c.config.Namespace, Name: name}), s.CloseSend())

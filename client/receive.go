@@ -86,10 +86,12 @@ func (r *receiver) open(targets []*pb.SubscribeTarget, once bool) error {
 		return err
 	}
 	r.targets = len(targets)
-	r.stream, err = c.conns[r.at].NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.SubscriptionService_Subscribe_FullMethodName)
+	ctx, introduced := c.regions.introduce(ctx, r.at)
+	s, err := c.conns[r.at].NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.SubscriptionService_Subscribe_FullMethodName)
 	if err != nil {
 		return r.explain(err)
 	}
+	r.stream = &stream{ClientStream: s, client: c, at: r.at, introduced: introduced}
 	request := &pb.SubscribeRequest{Tenant: c.config.Tenant, Namespace: c.config.Namespace, Targets: targets, Once: once}
 	if err := r.stream.SendMsg(request); err != nil && !errors.Is(err, io.EOF) { // after EOF, RecvMsg has the error
 		return r.explain(err)
@@ -105,9 +107,7 @@ func (r *receiver) next() (*pb.SubscribeResponse, error) {
 		if err := r.stream.RecvMsg(m); err != nil {
 			return nil, r.explain(err)
 		}
-		if r.heard.Swap(int64(max(1, time.Since(r.opened)))) == 0 {
-			r.client.accepted.Store(true)
-		}
+		r.heard.Store(int64(max(1, time.Since(r.opened))))
 		for _, u := range m.GetUpdates() {
 			if int(u.GetTarget()) >= r.targets {
 				return nil, fault.New(fault.Internal, "%s sent an update for a target that was not requested", r.server())

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/failover"
 	"supercluster/internal/fault"
 )
 
@@ -24,7 +25,7 @@ const leaderCheckInterval, leaderCheckTimeout = 2 * time.Second, 2 * time.Second
 // NewStream implements grpc.ClientConnInterface. It tries each server once, starting with the
 // current one. The stream itself returns plain gRPC errors: see [Client.StreamError].
 func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	s, err := c.open(ctx, desc, method, opts...)
+	s, err := c.open(ctx, desc, method, failover.Allows(method, false), opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -42,20 +43,23 @@ type stream struct {
 	at     int
 	// token is the token with which the stream was opened, if any.
 	token string
+	// introduced is true until the server has said whether it is in the client's region.
+	introduced bool
 }
 
-func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (*stream, error) {
+func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string, federated bool, opts ...grpc.CallOption) (*stream, error) {
 	ctx, token, err := c.authorize(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for at, failures := c.index(), 1; ; failures++ {
-		s, err := c.conns[at].NewStream(ctx, desc, method, opts...)
+	for at, failures := c.first(federated), 1; ; failures++ {
+		attempt, introduced := c.regions.introduce(ctx, at)
+		s, err := c.conns[at].NewStream(attempt, desc, method, opts...)
 		if err == nil {
-			return &stream{ClientStream: s, client: c, at: at, token: token}, nil
+			return &stream{ClientStream: s, client: c, at: at, token: token, introduced: introduced}, nil
 		}
 		err = c.convert(at, err, false)
-		if at = c.advance(at); failures >= len(c.conns) || ctx.Err() != nil {
+		if at = c.after(at, federated); failures >= len(c.conns) || ctx.Err() != nil {
 			return nil, err
 		}
 	}
@@ -64,8 +68,16 @@ func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string,
 // RecvMsg implements grpc.ClientStream.
 func (s *stream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
-	if err == nil {
+	if err == nil && !s.client.accepted.Load() {
 		s.client.accepted.Store(true)
+	}
+	if s.introduced {
+		s.introduced = false
+		md, _ := s.Header() // it has arrived, unless the stream has failed
+		if md == nil && err != nil {
+			md = s.Trailer()
+		}
+		s.client.regions.note(s.at, md)
 	}
 	return err
 }
@@ -74,6 +86,9 @@ func (s *stream) RecvMsg(m any) error {
 // server even if unary calls have moved on in the meantime.
 func (s *stream) fail(err error) error {
 	s.client.current.Store(int64(s.at))
+	if s.client.regions.leave(s.at); errors.Is(err, io.EOF) {
+		return fault.New(fault.Unavailable, "the server closed the stream")
+	}
 	if err = s.client.convert(s.at, err, false); s.client.superseded(s.token, err) {
 		return fault.New(fault.Unavailable, "the token of the stream was replaced")
 	}
@@ -88,15 +103,24 @@ func (s *stream) fail(err error) error {
 // pause, call [Client.Next] and call WatchOnce with the same request to resume. With several
 // servers, it also requests progress responses, and fails if its server has no leader. If the token
 // of the stream expires or is revoked after Config.Token has replaced it, the error is temporary.
+//
+// The watch stays in the client's own region. See [Client.WatchFederated].
 func (c *Client) WatchOnce(
 	ctx context.Context, request *pb.WatchRequest, opened func(header metadata.MD) error, handle func(*pb.WatchResponse) error,
+) error {
+	return c.watch(ctx, request, nil, opened, handle)
+}
+
+// watch implements WatchFederated, or WatchOnce if region is nil.
+func (c *Client) watch(
+	ctx context.Context, request *pb.WatchRequest, region *string, opened func(header metadata.MD) error, handle func(*pb.WatchResponse) error,
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if len(c.conns) > 1 {
 		request.Progress = durationpb.New(leaderCheckInterval)
 	}
-	s, err := c.open(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.WatchService_Watch_FullMethodName)
+	s, err := c.open(ctx, &grpc.StreamDesc{ServerStreams: true}, pb.WatchService_Watch_FullMethodName, region != nil)
 	if err != nil {
 		return err
 	}
@@ -104,6 +128,11 @@ func (c *Client) WatchOnce(
 		return s.fail(err)
 	}
 	header, _ := s.Header() // without a header, RecvMsg returns the error
+	if region != nil {
+		if err := s.enterRegion(request, region, header); err != nil {
+			return err
+		}
+	}
 	if header != nil && request.GetAllNamespaces() && len(header.Get("x-supercluster-all-namespaces")) == 0 {
 		return fault.New(fault.Unsupported, "%s runs a release that cannot watch all namespaces", c.config.Servers[s.at]).
 			WithHint("upgrade the server, or watch each namespace separately")
@@ -115,9 +144,7 @@ func (c *Client) WatchOnce(
 	}
 	for {
 		w := &pb.WatchResponse{}
-		if err := s.RecvMsg(w); errors.Is(err, io.EOF) {
-			return fault.New(fault.Unavailable, "the server closed the stream")
-		} else if err != nil {
+		if err := s.RecvMsg(w); err != nil {
 			return s.fail(err)
 		}
 		if err := handle(w); err != nil {
@@ -126,8 +153,12 @@ func (c *Client) WatchOnce(
 		if w.GetRevision() > 0 {
 			request.FromRevision, request.FromIncarnation = w.GetRevision()+1, w.GetIncarnation()
 		}
+		if region != nil && *region != "" && c.regions.returned() {
+			return ErrRegionChanged
+		}
 		if w.GetProgress() && len(c.conns) > 1 && c.leaderless(ctx, s.at) {
 			c.current.Store(int64(s.at))
+			c.regions.leave(s.at)
 			return fault.New(fault.Unavailable, "%s has no leader", c.config.Servers[s.at])
 		}
 	}
@@ -135,10 +166,6 @@ func (c *Client) WatchOnce(
 
 // leaderless reports whether the health check of a server shows that it has no leader.
 func (c *Client) leaderless(ctx context.Context, at int) bool {
-	ctx, cancel := context.WithTimeout(ctx, leaderCheckTimeout)
-	defer cancel()
-	r, _ := grpc_health_v1.NewHealthClient(c.conns[at]).Check(ctx, &grpc_health_v1.HealthCheckRequest{
-		Service: pb.ConfigService_ServiceDesc.ServiceName,
-	})
-	return r.GetStatus() == grpc_health_v1.HealthCheckResponse_NOT_SERVING
+	state, _ := c.health(ctx, at)
+	return state == grpc_health_v1.HealthCheckResponse_NOT_SERVING
 }

@@ -158,3 +158,11 @@ func (p *parts) nodeRecord(name string) (*pb.Node, bool) {
 	n := &pb.Node{}
 	return n, proto.Unmarshal(rec.Value, n) == nil
 }
+
+// Vacated returns the Raft addresses of the last members that were removed. The caller must not modify them.
+func (r *Region) Vacated() []string {
+	if p := r.parts.Load(); p != nil {
+		return p.folder.Roster().Vacated
+	}
+	return nil
+}

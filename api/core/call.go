@@ -11,6 +11,8 @@ type Call struct {
 	Request any
 	// Wish returns the caller's forwarding preference.
 	Wish func(ctx context.Context) Wish
+	// Visitor is set if the client has failed over from another region.
+	Visitor *Visitor
 	// Relayed is set if another node of the region passed the call to this node, the leader.
 	Relayed bool
 	// Abort is set for a stream. It ends the stream with an error, and unblocks a send. It must not be

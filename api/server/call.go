@@ -8,9 +8,12 @@ import (
 
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/api/core"
+	"supercluster/api/internal/visitor"
+	"supercluster/internal/failover"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -27,6 +30,8 @@ type call struct {
 	// tried is set for a delete of a record whose home is another region, which is tried here first.
 	tried   *core.Away
 	audited audited
+	// visit is nil unless the client lists several servers, and does not know that this one is of its region.
+	visit *visitor.Visit
 }
 
 // httpCall holds the parts of an HTTP request that the chain uses.
@@ -34,6 +39,8 @@ type httpCall struct {
 	protocol  string
 	requestID string
 	header    http.Header
+	// response has the headers of the response. It is set only in the native API.
+	response http.Header
 	// origin is the region that forwarded the call.
 	origin string
 	// writeQuery is the query of a request with a body. The gateway decodes the query of other requests.
@@ -116,6 +123,32 @@ func wishOf(ctx context.Context) core.Wish {
 	default:
 		return core.WishForward
 	}
+}
+
+// failoverHeader is failover.Header as a key of an http.Header.
+var failoverHeader = http.CanonicalHeaderKey(failover.Header)
+
+// beginVisit tells a client whether this is its region, if it asks, and rejects a method that it may not call here.
+func (c *call) beginVisit(ctx context.Context, guard *visitor.Guard) (err error) {
+	var header []string
+	if c.http == nil {
+		header = metadata.ValueFromIncomingContext(ctx, failover.Header)
+	} else if c.http.response != nil {
+		header = c.http.header[failoverHeader]
+	}
+	if len(header) == 0 {
+		return nil
+	}
+	revisions := len(metadata.ValueFromIncomingContext(ctx, failover.RevisionsHeader)) > 0
+	if c.visit, err = guard.Begin(header[0], revisions, &c.Principal); err != nil {
+		return err
+	}
+	if c.shared.Visitor = c.visit.Visitor; c.http != nil {
+		c.http.response.Set(failoverHeader, c.visit.Verdict)
+	} else {
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(failover.Header, c.visit.Verdict)) // fails only if the client has left
+	}
+	return c.visit.CheckMethod(c.row.fullName)
 }
 
 // startSpan starts the span of a call when traces are on, as a child of the caller's.

@@ -65,6 +65,7 @@ func (s *Server) serveUnary(ctx context.Context, u *unaryMethod, decode func(*en
 	err = s.chain(ctx, c, describe, func(ctx context.Context) (err error) {
 		if resp, err = u.handle(ctx, s, c, decode); err == nil {
 			c.audited.response = resp
+			c.visit.MarkResponse(resp)
 		}
 		return err
 	})
@@ -85,6 +86,9 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 			return err
 		}
 		if err := s.check(c.row, &c.in); err != nil {
+			return err
+		}
+		if err := c.visit.CheckRequest(req); err != nil {
 			return err
 		}
 		if err := s.reserveAudit(ctx, c); err != nil {
@@ -140,7 +144,7 @@ func (s *Server) admit(ctx context.Context, c *call) error {
 			return fault.New(fault.Unavailable, "this server is starting: %s", strings.Join(waits, ", "))
 		}
 	}
-	if err := s.authenticate(ctx, c); err != nil {
+	if err := cmp.Or(s.authenticate(ctx, c), c.beginVisit(ctx, s.visitors)); err != nil {
 		return err
 	}
 	if h := c.http; c.uses(protocolVault) {
@@ -242,7 +246,7 @@ func (s *Server) finish(ctx context.Context, c *call, span trace.Span, err error
 	if c.uses(protocolConsul) { // it has no gRPC form
 		return err
 	}
-	return c.row.toGRPC(err, c.ID())
+	return c.row.toGRPC(c.visit.Explain(err), c.ID())
 }
 
 // toGRPC converts an error for the clients of a method.
@@ -299,7 +303,7 @@ func (s *Server) serveStream(r *row, stream grpc.ServerStream, h *httpCall, hand
 		if err := s.auditStream(ctx, c); err != nil {
 			return err
 		}
-		return s.runStream(ctx, c, version, stream, handler)
+		return s.runStream(ctx, c, version, stream, c.visit.Wrap(handler))
 	})
 }
 

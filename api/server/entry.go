@@ -71,6 +71,7 @@ func (e *entry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header["X-Request-Id"], header["X-Content-Type-Options"], header["Cross-Origin-Resource-Policy"] = []string{id}, noSniff, sameOrigin
 	if e.protocol == protocolNative {
+		x.call.response = header
 		x.compressed = compress.NewWriter(w, r)
 		defer x.compressed.Close()
 		w = x.compressed

@@ -21,6 +21,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/discovery"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/visitor"
 	"supercluster/api/keyspace"
 	"supercluster/api/kv"
 	"supercluster/api/mesh"
@@ -166,6 +167,7 @@ type Server struct {
 	metrics   *callMetrics
 	failures  *authn.Failures
 	peers     *authn.PeerCallers
+	visitors  *visitor.Guard
 	forwarded metric.Int64Counter // calls that other regions handed to this one
 
 	methodTable
@@ -239,6 +241,10 @@ func (s *Server) createAPIs() (err error) {
 		return err
 	}
 	s.peers = s.newPeerCallers()
+	s.visitors = &visitor.Guard{Region: cfg.RegionName, View: cfg.Views.View, Nodes: cfg.Region.Nodes, Peers: cfg.Adopter}
+	if r, ok := cfg.Region.(interface{ Vacated() []string }); ok {
+		s.visitors.Vacated = r.Vacated
+	}
 	if cfg.Audit.Log != nil {
 		s.core.Audit = cfg.Audit.Log
 	}

@@ -9,6 +9,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
+	"supercluster/internal/failover"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
@@ -63,7 +64,7 @@ func (s *subscription) admit(call *core.Call, requested []*pb.SubscribeTarget) e
 	}
 	slices.SortStableFunc(all, func(a, b *target) int { return cmp.Compare(len(a.GetPrefix()), len(b.GetPrefix())) })
 	for _, t := range all {
-		err := t.parse(s.cfg.RegionName)
+		err := t.parseFor(call.Visitor, s.cfg.RegionName)
 		if err == nil {
 			if err = s.authorize(call.Caller, t); err != nil && !fault.Is(err, fault.Denied) {
 				return err
@@ -94,6 +95,19 @@ func (s *subscription) admit(call *core.Call, requested []*pb.SubscribeTarget) e
 	}
 	call.AuditDenial(denial)
 	return nil
+}
+
+// parseFor is parse for a client that may have failed over. Its names keep the client's own region.
+func (t *target) parseFor(v *core.Visitor, region string) error {
+	switch {
+	case v == nil:
+		return t.parse(region)
+	case t.GetKind() == "secret":
+		return failover.Refuse(v.Region, "a secret cannot fail over to another region")
+	case v.Region == "" && t.GetExpandRegion() && strings.Contains(strings.Join(t.GetNames(), " "), regionPlaceholder):
+		return failover.Refuse("", "a name contains %s", regionPlaceholder)
+	}
+	return t.parse(v.Region)
 }
 
 // parse validates the fields of a target, and sets its kind and names.

@@ -76,7 +76,9 @@ func New(a *App, commands Commands) *cobra.Command {
 		Long: `supercluster runs a region of the registry (dev, server) and is its command-line client (all other commands).
 
 The server address is taken from --server, then SUPERCLUSTER_SERVER, then the current context, and defaults to
-127.0.0.1:8502. Multiple comma-separated servers are tried in order.
+127.0.0.1:8502. Multiple comma-separated servers are tried in order. The region of the first server is the command's own.
+Lookups and federated records fail over to the servers of other regions; everything else stays in the own region.
+A server can name its region, as in --server dc1=10.0.0.1:8502,dc2=10.1.0.1:8502.
 
 The token is taken from --token or --token-file, then SUPERCLUSTER_TOKEN, then SUPERCLUSTER_TOKEN_FILE, then a saved
 login, then the current context.`,

@@ -71,6 +71,7 @@ type Client struct {
 	Remark func(format string, args ...any)
 	// longRunning is set once --timeout does not end the command.
 	longRunning bool
+	answering   *answering
 }
 
 // dial creates the client that the flags, the environment and the context describe. It does not
@@ -80,14 +81,14 @@ func (a *App) dial() (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{ServerCount: len(s.Servers), Tenant: s.tenant, Namespace: s.namespace, Remark: a.Remark}
+	c := &Client{ServerCount: len(s.Servers), Tenant: s.tenant, Namespace: s.namespace, Remark: a.Remark, answering: &answering{out: a.Err}}
 	if c.Read, err = a.ReadOptions(); err != nil {
 		return nil, err
 	}
 	config := client.Config{
-		Servers: s.Servers, UserAgent: "supercluster-cli/" + a.Version, NoForward: a.Flags.noForward,
+		Servers: s.named, UserAgent: "supercluster-cli/" + a.Version, NoForward: a.Flags.noForward,
 		ConnectTimeout: min(ConnectTimeout, a.Flags.Timeout/time.Duration(len(s.Servers)+1)),
-		OnRetry:        c.reportRetry, Hints: connectionHints,
+		OnRetry:        c.reportRetry, OnRegion: c.answering.set, Hints: connectionHints,
 	}
 	if !s.TLS.Empty() {
 		if config.TLS, err = tlsfiles.ClientConfig(s.TLS, time.Now()); err != nil {

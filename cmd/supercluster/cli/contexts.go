@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/config"
+	"supercluster/internal/failover"
 	"supercluster/internal/fault"
 	"supercluster/internal/syntax"
 	"supercluster/internal/tlsfiles"
@@ -41,6 +42,8 @@ type Settings struct {
 	Servers           []string
 	tenant, namespace string
 	TLS               tlsfiles.Files
+	// named is Servers with the region names.
+	named []string
 }
 
 // target is the selected context, and the servers that the flags, the environment or that context
@@ -49,6 +52,8 @@ type target struct {
 	context string
 	place   place
 	servers []string
+	// regions has the region names in the list, by address.
+	regions map[string]string
 }
 
 func (a *App) target() (target, error) {
@@ -63,18 +68,20 @@ func (a *App) target() (target, error) {
 			return t, noContext(file, t.context)
 		}
 	}
-	t.servers = splitServers(cmp.Or(a.Flags.Server, a.Getenv("SUPERCLUSTER_SERVER"), t.place.Server, DefaultServer))
+	list := cmp.Or(a.Flags.Server, a.Getenv("SUPERCLUSTER_SERVER"), t.place.Server, DefaultServer)
+	t.servers, t.regions = splitServers(list), regionsOf(list)
 	if len(t.servers) == 0 {
 		return t, fault.New(fault.Invalid, "no server specified").WithHint("use --server HOST:PORT")
 	}
 	return t, nil
 }
 
-// splitServers returns the addresses in a comma-separated list.
+// splitServers returns the addresses in a comma-separated list, without their region names.
 func splitServers(list string) (servers []string) {
 	for server := range strings.SplitSeq(list, ",") {
 		if server = strings.TrimSpace(server); server != "" {
-			servers = append(servers, server)
+			_, address := failover.Split(server)
+			servers = append(servers, address)
 		}
 	}
 	return servers
@@ -107,6 +114,7 @@ func (a *App) Settings() (Settings, error) {
 	if len(a.members) > 0 {
 		s.Servers = slices.Clone(a.members)
 	}
+	s.named = t.named(s.Servers)
 	return s, nil
 }
 

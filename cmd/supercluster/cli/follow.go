@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"strconv"
 	"strings"
 	"time"
@@ -18,7 +19,9 @@ import (
 // watch is first accepted.
 func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, started func(), fn func(*pb.WatchResponse) error) error {
 	o, began, running := a.NewOutage(c), time.Now(), false
-	var history string
+	var history, region string
+	// A revision that the user has specified is one of the own region.
+	pinned, moved := request.GetFromRevision() != 0, false
 	opened := func(header metadata.MD) error {
 		o.Reset()
 		if err := SameHistory(&history, header); err != nil {
@@ -29,16 +32,30 @@ func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, s
 			defer started()
 		}
 		if running = true; request.GetFromRevision() == 0 {
-			c.startOf(ctx, header, request)
+			if c.startOf(ctx, header, request); !moved {
+				return nil
+			}
+			moved = false
+			return a.printResync(max(request.GetFromRevision(), 1) - 1)
+		}
+		if region != "" { // checkPosition would ask the own region
 			return nil
 		}
 		return a.checkPosition(ctx, c, request.GetFromRevision()-1, resumed)
 	}
 	for tried := 1; ; tried++ {
-		err := c.Conn.WatchOnce(ctx, request, opened, fn)
+		var err error
+		if pinned {
+			err = c.Conn.WatchOnce(ctx, request, opened, fn)
+		} else {
+			err = c.Conn.WatchFederated(ctx, request, &region, opened, fn)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
+		case errors.Is(err, client.ErrRegionChanged):
+			history, moved = "", true
+			continue
 		case running && fault.Is(err, fault.NotFound):
 		case !client.Temporary(err):
 			return err

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -109,7 +110,8 @@ func (r *redraw) drawChanges(ctx context.Context, c *Client, o *Outage, request 
 	if r.app.readsAway() {
 		request.FromRevision, request.FromIncarnation = 0, 0 // the answer may have the revision of another region
 	}
-	return c.Conn.WatchOnce(ctx, request, func(metadata.MD) error {
+	region := c.answering.get()
+	err := c.Conn.WatchFederated(ctx, request, &region, func(metadata.MD) error {
 		if o.Reset(); request.GetFromRevision() == 0 {
 			return r.catchUp(ctx, c, 0)
 		}
@@ -123,6 +125,10 @@ func (r *redraw) drawChanges(ctx context.Context, c *Client, o *Outage, request 
 		}
 		return r.catchUp(ctx, c, w.GetRevision())
 	})
+	if errors.Is(err, client.ErrRegionChanged) {
+		return nil // the caller draws the view again
+	}
+	return err
 }
 
 // readsAway reports whether another region may answer the reads of this command.
@@ -203,8 +209,11 @@ var agesShown = regexp.MustCompile(`"?age"?: "?[0-9.]+s"?`)
 // from, and another server may be behind.
 func (r *redraw) catchUp(ctx context.Context, c *Client, want uint64) error {
 	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: pollEvery}
-	for {
+	for region := c.answering.get(); ; {
 		got, err := r.draw(ctx, c)
+		if err == nil && c.answering.get() != region {
+			return client.ErrRegionChanged
+		}
 		if err != nil || got.GetRevision() >= want {
 			return err
 		}

@@ -1,0 +1,90 @@
+// Package failover defines what clients and servers exchange so that a client can list the servers
+// of several regions. See docs/guides/client-failover.md. The package has no state.
+package failover
+
+import (
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+)
+
+const (
+	// Header describes the client's region in a request, and has the server's verdict in a response.
+	Header = "x-failover"
+	// RevisionsHeader is set by a client that keeps the revisions of this call apart by region itself.
+	RevisionsHeader = "x-failover-revisions"
+)
+
+// The first word of Header in a request.
+const (
+	// First means that the server is the first in the client's list, and so defines its region.
+	First = "first"
+	// Region is followed by the name of the client's region.
+	Region = "region"
+	// Servers is followed by the addresses of the client's first server, and those of this server.
+	// Each is a comma-separated list.
+	Servers = "servers"
+)
+
+// The first word of Header in a response. The name of the server's region follows for an
+// authenticated caller.
+const (
+	Own     = "own"
+	Other   = "other"
+	Unknown = "unknown"
+)
+
+// Allows reports whether another region may serve a method. The server also checks the request.
+// revisions is true if the call has RevisionsHeader.
+func Allows(method string, revisions bool) bool {
+	switch method {
+	case pb.WatchService_Watch_FullMethodName, pb.TenantService_ListTenants_FullMethodName:
+		return revisions
+	case pb.ConfigService_GetConfig_FullMethodName, pb.ConfigService_ListConfigs_FullMethodName,
+		pb.ConfigService_PutConfig_FullMethodName, pb.ConfigService_DeleteConfig_FullMethodName,
+		pb.ConfigService_ListConfigHistory_FullMethodName, pb.ConfigService_RollbackConfig_FullMethodName,
+		pb.ConfigService_Txn_FullMethodName,
+		pb.ResourceService_GetResource_FullMethodName, pb.ResourceService_ListResources_FullMethodName,
+		pb.ResourceService_PutResource_FullMethodName, pb.ResourceService_DeleteResource_FullMethodName,
+		pb.ResourceService_ListResourceHistory_FullMethodName, pb.ResourceService_RollbackResource_FullMethodName,
+		pb.ResourceService_CheckResources_FullMethodName, pb.ResourceService_ApplyResources_FullMethodName,
+		pb.RegistryService_GetService_FullMethodName, pb.RegistryService_ListServices_FullMethodName,
+		pb.RegistryService_PutService_FullMethodName, pb.RegistryService_DeleteService_FullMethodName,
+		pb.RegistryService_GetRoute_FullMethodName, pb.RegistryService_ListRoutes_FullMethodName,
+		pb.RegistryService_PutRoute_FullMethodName, pb.RegistryService_DeleteRoute_FullMethodName,
+		pb.RegistryService_ListInstances_FullMethodName, pb.RegistryService_Lookup_FullMethodName,
+		pb.FlagService_EvaluateFlag_FullMethodName, pb.FlagService_EvaluateFlags_FullMethodName,
+		pb.SubscriptionService_Subscribe_FullMethodName:
+		return true
+	default:
+		return false
+	}
+}
+
+// Split separates an entry of a server list, [REGION=]ADDRESS.
+func Split(entry string) (region, address string) {
+	if region, address, ok := strings.Cut(entry, "="); ok && region != "" {
+		return region, address
+	}
+	return "", entry
+}
+
+// refusalField marks a refusal.
+const refusalField = "servers"
+
+// Refuse returns the error for a call that only the client's own region can serve. Its kind makes
+// the client try the next server. region is that of the client, or empty if it is not known.
+func Refuse(region, format string, args ...any) error {
+	e := fault.New(fault.Unavailable, format, args...)
+	if e.Field = refusalField; region == "" {
+		e.Message += ", and the region of the first server is unknown: list it as REGION=ADDRESS"
+	}
+	return e
+}
+
+// Refused reports whether an error is from Refuse.
+func Refused(err error) bool {
+	e, ok := fault.As(err)
+	return ok && e.Kind == fault.Unavailable && e.Field == refusalField
+}
