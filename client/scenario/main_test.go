@@ -29,7 +29,9 @@ type suite struct {
 	clients fleet
 }
 
-func TestScenarios(t *testing.T) {
+// serverBinary returns the path of the server, or skips the test.
+func serverBinary(t *testing.T) string {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("SKIP: takes about a minute")
 	}
@@ -40,6 +42,11 @@ func TestScenarios(t *testing.T) {
 		}
 		t.Skip("SKIP: SUPERCLUSTER_BINARY is not set: run `make test-clients`")
 	}
+	return binary
+}
+
+func TestScenarios(t *testing.T) {
+	binary := serverBinary(t)
 	s := &suite{sdks: buildSDKs(t)}
 	s.region = startRegion(t, binary)
 	s.clients = s.connect(t, nil)

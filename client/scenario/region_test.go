@@ -198,7 +198,9 @@ func (r *region) settle(t *testing.T) *pb.GetStatusResponse {
 			all = append(all, status)
 		}
 		if applied == 0 {
-			applied = max(all[0].AppliedIndex, all[1].AppliedIndex, all[2].AppliedIndex)
+			for _, status := range all {
+				applied = max(applied, status.GetAppliedIndex())
+			}
 		}
 		for _, status := range all {
 			if status.Leader == "" || status.Leader != all[0].Leader || status.AppliedIndex < applied {

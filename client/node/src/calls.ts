@@ -5,6 +5,7 @@ import { checkDuration } from "./arguments.js";
 import { SuperClusterError, toError } from "./errors.js";
 import { parseQuietly, type PlainObject } from "./json.js";
 import { asObject } from "./protocol.js";
+import { mayFailOver } from "./regions.js";
 import { SILENCE_MS, type Exchange, type Transport } from "./transport.js";
 
 const FIRST_RESPONSE_MS = 2000;
@@ -95,14 +96,18 @@ export class Calls {
   }
 
   async #attempts<T>(call: Call<T>, signal: AbortSignal, timeoutMs: number): Promise<T> {
-    const count = this.transport.servers.length;
+    const { transport } = this;
+    const count = transport.servers.length;
+    const federated = mayFailOver(call.path);
+    let index = transport.first(federated);
+    let regional = !federated && transport.regions.several() ? "this call cannot fail over to another region" : "";
     let last: SuperClusterError | undefined;
     let sealed: SuperClusterError | undefined;
     let recovering = false;
     let uncertain = false;
     let handshakeFailures = 0;
     let slow = 0;
-    for (let index = this.transport.preferred, failures = 0; !signal.aborted; index = this.transport.next(index)) {
+    for (let failures = 0; !signal.aborted; index = transport.next(index, federated)) {
       const round = Math.floor(failures / count);
       let sent = false;
       // A server that hangs must leave time for the others.
@@ -114,7 +119,8 @@ export class Calls {
       const started = performance.now();
       try {
         const result = await this.#attempt(call, index, { signal, responseMs, silenceMs, onSent: () => (sent = true) });
-        this.transport.preferred = index;
+        transport.preferred = index;
+        transport.answered(index, federated);
         return result;
       } catch (thrown) {
         const error = toError(thrown, "unavailable", "the response is malformed");
@@ -123,7 +129,9 @@ export class Calls {
         last = error;
         if (performance.now() - started > responseMs * 0.9) slow++;
         if (error.kind === "sealed") sealed = error;
+        else if (error.kind === "unavailable" && error.field === "servers") regional = error.message;
         else recovering ||= isRefusal(error);
+        if (!error.retryable && transport.regions.foreign(index)) transport.answered(index, federated);
         // TLS can be misconfigured on only some of the servers.
         const handshake = error.kind === "unauthenticated" && !isRefusal(error);
         handshakeFailures = handshake ? handshakeFailures + 1 : 0;
@@ -140,7 +148,10 @@ export class Calls {
     if (sealed && last?.retryable) last = sealed;
     const reason = signal.aborted ? abortError(signal) : undefined;
     const error = (reason?.kind === "deadline" ? (last ?? reason) : (reason ?? last)) as SuperClusterError;
-    if (!call.requestId || !uncertain || CONCLUSIVE.has(error.kind)) throw error;
+    if (error.kind === "unavailable" && !error.message.includes(regional)) error.message += `; ${regional}`;
+    // Another region may not know the request ID.
+    const conclusive = CONCLUSIVE.has(error.kind) && !transport.regions.foreign(index);
+    if (!call.requestId || !uncertain || conclusive) throw error;
     throw new SuperClusterError("outcome-unknown", `the write may have been applied: ${error.message}`, {
       hint: "repeat the write with the same requestId, or read the record",
       requestId: call.requestId,

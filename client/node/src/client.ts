@@ -81,7 +81,10 @@ export class Client {
   /** Like the global `fetch`, but the host of the URL is the name of a service. */
   readonly fetch: typeof fetch = this.createFetch();
 
-  /** `servers` are the URLs of the HTTP API, as a list or separated by commas. Nothing connects yet. */
+  /**
+   * `servers` are the URLs of the HTTP API, as a list or separated by commas. The region of the first is the client's
+   * own, and `REGION=URL` names the region of a server. Nothing connects yet.
+   */
   constructor(servers: string | URL | readonly (string | URL)[], options: ClientOptions = {}) {
     checkOptions(options, ["tenant", "namespace", "token", "tokenFile", "tls", "cacheFile", "timeoutMs", "onError"]);
     const { tenant = "default", namespace = "default", timeoutMs = 10_000, cacheFile, onError } = options;

@@ -12,6 +12,8 @@ const RETRY_TARGET_MS = 10_000;
 
 /** One request of a stream. */
 interface Connection {
+  /** The index of the server. */
+  readonly index: number;
   readonly targets: readonly Target[];
   readonly rejected: Set<Target>;
   readonly ended: AbortController;
@@ -82,15 +84,16 @@ export class Stream {
     this.#running = true;
     const { transport } = this.#calls;
     await pause(0, new AbortController().signal); // lets the other targets of a batch join
-    for (let index = transport.preferred, failures = 0; this.#targets.size > 0;) {
+    for (let index = transport.first(true), failures = 0; this.#targets.size > 0;) {
       const { error, stable } = await this.#connect(index);
       if (stable) failures = 0;
+      if (!error && transport.regions.foreign(index)) index = transport.first(true);
       if (!error) continue;
       for (const target of this.#targets) target.setConnection(error);
       const key = `${index} ${error.kind}`;
       if (!this.#reported.has(key) && this.#reported.size < 1000) this.#report(error);
       if (this.#reported.size < 1000) this.#reported.add(key);
-      index = transport.next(index);
+      index = transport.next(index, true);
       if (++failures % transport.servers.length > 0) continue;
       this.#backoff = new AbortController();
       await pause(backoffMs(failures / transport.servers.length - 1), this.#backoff.signal);
@@ -104,7 +107,7 @@ export class Stream {
     const { transport, scope } = this.#calls;
     const targets = [...this.#targets];
     const ended = new AbortController();
-    const connection: Connection = { targets, ended, rejected: new Set(), openedAt: performance.now() };
+    const connection: Connection = { index, targets, ended, rejected: new Set(), openedAt: performance.now() };
     this.#connection = connection;
     this.#outdated = false;
     const server = transport.servers[index]?.origin;
@@ -158,7 +161,17 @@ export class Stream {
       this.#rejections.delete(target);
     }
     if (stale) throw new SuperClusterError("unavailable", `${server} has not been up to date for more than 5 s`);
+    const { transport } = this.#calls;
+    if (
+      !first &&
+      !message.behind &&
+      transport.regions.away === undefined &&
+      transport.regions.foreign(connection.index)
+    ) {
+      this.#reopen();
+    }
     if (!first) return;
+    transport.answered(connection.index, true);
     connection.establishedAt = now;
     this.#reported.clear();
     if (this.#outdated) this.#endAfter(connection, this.#intervalMs());

@@ -3,14 +3,17 @@ import http from "node:http";
 import https from "node:https";
 import type { Duplex } from "node:stream";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
-import { abortError, abortable, onAbort } from "./abort.js";
+import { abortError, abortable, onAbort, pause } from "./abort.js";
 import { isLoopback, secureContext, type TlsOptions } from "./credentials.js";
 import { SuperClusterError, invalid, toError, wrap, type ErrorKind } from "./errors.js";
 import { SUBSCRIBE_PATH, parseError } from "./protocol.js";
+import { FAILOVER_HEADER, Regions, splitRegion } from "./regions.js";
 
 /** A server that sends nothing for this long has failed. Heartbeats arrive every 5 s. */
 export const SILENCE_MS = 12_000;
 const CONNECT_MS = 5000;
+const PROBE_INTERVAL_MS = 1000;
+const PROBE_MS = 2000;
 const MAX_ERROR_BYTES = 64 << 10;
 const URL_HINT = "check that the URL is that of the HTTP API (port 8500 by default), with the right scheme";
 
@@ -63,12 +66,18 @@ export class Transport {
   readonly servers: readonly URL[];
   /** The index of the server to try first. Staying on one server lets a client read its own writes. */
   preferred = 0;
+  readonly regions: Regions;
+  #probing = false;
+  readonly #closed = new AbortController();
   readonly #token: (() => Promise<string>) | undefined;
   readonly #pooled: http.Agent;
   readonly #dedicated: http.Agent;
 
   constructor(servers: unknown, tls: TlsOptions | undefined, token: (() => Promise<string>) | undefined) {
-    this.servers = parseServers(servers);
+    const entries = (typeof servers === "string" ? servers.split(",") : [servers ?? []].flat()).map(splitRegion);
+    const names = entries.map(({ region }) => region);
+    this.servers = parseServers(entries.map(({ url }) => url));
+    this.regions = new Regions(this.servers, names);
     this.#token = token;
     const secure = this.servers[0]?.protocol === "https:";
     if (tls !== undefined) {
@@ -84,18 +93,59 @@ export class Transport {
   }
 
   /** Returns the server to try after the one that has failed. */
-  next(failed: number): number {
-    const next = (failed + 1) % this.servers.length;
-    if (this.preferred === failed) this.preferred = next;
+  next(failed: number, federated: boolean): number {
+    const next = this.regions.after(failed, federated);
+    if (this.preferred === failed || (!federated && this.first(false) === failed)) this.preferred = next;
     return next;
+  }
+
+  /** Returns the server for the first attempt. A federated call is one that may fail over. */
+  first(federated: boolean): number {
+    return this.regions.first(this.preferred, federated);
+  }
+
+  /** Records that a server has served a call. */
+  answered(index: number, federated: boolean): void {
+    const { regions } = this;
+    if (regions.foreign(index)) {
+      regions.away = index;
+      if (!this.#probing) void this.#awaitReturn();
+      return;
+    }
+    regions.anchor = index;
+    if (!federated || (regions.away === undefined && !regions.foreign(this.preferred))) return;
+    regions.away = undefined;
+    this.preferred = index;
+  }
+
+  /** Sends federated calls to the own region again once one of its servers has a leader. */
+  async #awaitReturn(): Promise<void> {
+    this.#probing = true;
+    const { signal } = this.#closed;
+    const limits = { signal, responseMs: PROBE_MS, silenceMs: PROBE_MS, background: true };
+    while (this.regions.away !== undefined && !signal.aborted) {
+      await pause(PROBE_INTERVAL_MS, signal);
+      for (const index of this.servers.keys()) {
+        if (signal.aborted || this.regions.away === undefined || this.regions.foreign(index)) continue;
+        try {
+          await this.exchange(index, { method: "GET", path: "/readyz", onResponse: () => () => {}, ...limits });
+          this.answered(index, true);
+        } catch {
+          // The server is still down.
+        }
+      }
+    }
+    this.#probing = false;
   }
 
   /** Sends a request to one server, and resolves at the end of a successful response. */
   async exchange(index: number, exchange: Exchange): Promise<void> {
     const token = this.#token && (await readToken(this.#token, exchange.signal));
+    const region = await this.regions.header(index);
     if (exchange.signal.aborted) throw abortError(exchange.signal);
     const server = this.servers[index] as URL;
     const headers: http.OutgoingHttpHeaders = { "user-agent": "supercluster-node" };
+    if (region) headers[FAILOVER_HEADER] = region;
     if (token) headers.authorization = `Bearer ${token}`;
     if (exchange.body !== undefined) headers["content-type"] = "application/json";
     const request = (server.protocol === "https:" ? https : http).request(server, {
@@ -104,10 +154,12 @@ export class Transport {
       agent: exchange.background ? this.#dedicated : this.#pooled,
       headers,
     });
+    if (region) request.on("response", (response) => this.regions.note(index, response.headers[FAILOVER_HEADER]));
     await complete(request, server, exchange, token);
   }
 
   close(): void {
+    this.#closed.abort();
     this.#pooled.destroy();
     this.#dedicated.destroy();
   }
@@ -222,12 +274,11 @@ function responseError(server: URL, status: number, text: string, token?: string
   });
 }
 
-function parseServers(servers: unknown): URL[] {
-  const list: unknown[] = typeof servers === "string" ? servers.split(",") : [servers ?? []].flat();
+function parseServers(list: string[]): URL[] {
   if (list.length === 0) throw invalid("at least one server is required");
   const urls = list.map((server) => {
     // The text is not quoted, because it can contain a password.
-    const url = URL.canParse(String(server)) ? new URL(String(server)) : undefined;
+    const url = URL.canParse(server) ? new URL(server) : undefined;
     if (url?.protocol !== "http:" && url?.protocol !== "https:") {
       throw invalid("a server must be an http:// or https:// URL, such as http://127.0.0.1:8500");
     }

@@ -109,7 +109,7 @@ impl Builder {
         if !(Duration::from_millis(1)..=Duration::from_secs(24 * 3600)).contains(&self.timeout) {
             return Err(Error::invalid("the timeout must be between 1ms and 24h"));
         }
-        let transport = Transport::new(&self.servers, self.tls, self.tokens.pop(), self.timeout)?;
+        let transport = Arc::new(Transport::new(&self.servers, self.tls, self.tokens.pop(), self.timeout)?);
         let [tenant, namespace] =
             [self.tenant, self.namespace].map(|name| if name.is_empty() { "default".into() } else { name });
         let reporter = Queue::new(self.on_error, None);

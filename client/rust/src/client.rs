@@ -14,7 +14,7 @@ use crate::subscriptions::Core;
 use crate::sync::lock;
 use crate::{Builder, Map, Result, Service};
 
-/// A connection to the servers of one region.
+/// A connection to the servers of a region.
 ///
 /// Clones share one stream. Methods that return a `Result` can block for up to the
 /// [timeout](Builder::timeout); in async code, call them at startup or on a blocking thread.
@@ -42,7 +42,8 @@ impl Client {
         Self::builder([server]).build()
     }
 
-    /// Starts to configure a client for the servers of one region.
+    /// Starts to configure a client. The region of the first server is its own, and only federated
+    /// records and lookups fail over to other regions. `REGION=URL` names the region of a server.
     pub fn builder(servers: impl IntoIterator<Item = impl Into<String>>) -> Builder {
         Builder::new(servers.into_iter().map(Into::into).collect())
     }

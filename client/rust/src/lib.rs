@@ -26,6 +26,7 @@ mod lock_watch;
 mod map;
 mod persist;
 mod random;
+mod regions;
 mod register;
 mod secret;
 mod stream;

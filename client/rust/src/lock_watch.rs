@@ -117,7 +117,7 @@ impl LockWatch {
             let (server, response) = match self.stream.take() {
                 Some((server, response)) => (server, Ok(response)),
                 None => {
-                    let server = transport.current();
+                    let server = transport.regions.first(false);
                     let agent = self.lease.as_ref().map_or_else(|| transport.connections.shared(), |l| l.agent.clone());
                     (server, transport.send(&agent, server, &self.call, SILENCE, None).map_err(|failed| failed.error))
                 }
@@ -135,7 +135,7 @@ impl LockWatch {
                 return Err(error);
             }
             if !established || start.elapsed() < SILENCE {
-                transport.advance(server);
+                transport.regions.after(server, false);
             }
             transport.pause(random::backoff(usize::min(failures, 3)))?;
         }

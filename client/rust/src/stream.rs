@@ -35,11 +35,11 @@ pub(crate) struct Events {
 /// Runs until the client is closed.
 pub(crate) fn run(core: &Arc<Core>) {
     let transport = &core.transport;
-    let (mut failures, mut server) = (0, transport.current());
+    let (mut failures, mut server) = (0, transport.regions.first(true));
     let mut reported = HashMap::new();
     while let Some(targets) = next_targets(core) {
         if failures == 0 {
-            server = transport.current();
+            server = transport.regions.first(true);
         }
         let result = connect(core, server, targets);
         let established = core.state.lock().stream.established;
@@ -55,7 +55,7 @@ pub(crate) fn run(core: &Arc<Core>) {
         if reported.insert(server, error.clone()).as_ref() != Some(&error) {
             core.reporter.push(error);
         }
-        server = transport.advance(server);
+        server = transport.regions.after(server, true);
         failures += 1;
         if failures % transport.servers.len() == 0 {
             let pause = random::backoff(failures / transport.servers.len() - 1);
@@ -140,6 +140,11 @@ fn read(core: &Core, agent: &Agent, server: usize, targets: &[Arc<Target>]) -> R
         }
         if stale {
             return Err(Error::new(ErrorKind::Unavailable, format!("{url} is more than 5s out of date")));
+        }
+        if first {
+            core.transport.answered(server, true);
+        } else if established && core.transport.regions.displaced(server) {
+            core.state.update(|state| state.changed = true);
         }
         if first || rejected {
             core.state.update(|state| {

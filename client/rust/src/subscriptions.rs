@@ -27,7 +27,7 @@ const MIN_PATIENCE: Duration = Duration::from_secs(1);
 pub(crate) struct Core {
     pub tenant: String,
     pub namespace: String,
-    pub transport: Transport,
+    pub transport: Arc<Transport>,
     pub reporter: Reporter,
     pub cache: Option<Cache>,
     pub state: Monitor<State>,

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufReader, Read};
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -12,6 +12,7 @@ use ureq::http::{Method, Request, Uri};
 use ureq::{Agent, BodyReader, Timeout};
 
 use crate::connections::Connections;
+use crate::regions::{self, Regions};
 use crate::sync::Monitor;
 use crate::token::Token;
 use crate::wire::Failure;
@@ -37,6 +38,11 @@ impl Call {
     pub fn new(method: Method, path: impl Into<String>, body: Option<Value>) -> Self {
         let body = body.map(|body| body.to_string().into_bytes()).unwrap_or_default();
         Self { write: method != Method::GET, method, path: path.into(), body }
+    }
+
+    /// Whether another region may serve the call. Its server also checks the request.
+    fn may_fail_over(&self) -> bool {
+        self.path == "subscribe" || self.path.starts_with("config/")
     }
 }
 
@@ -87,31 +93,20 @@ pub(crate) struct Transport {
     pub timeout: Duration,
     token: Option<Token>,
     pub connections: Connections,
-    current: AtomicUsize,
+    pub regions: Regions,
     closed: Monitor<bool>,
 }
 
 impl Transport {
     pub fn new(urls: &[String], tls: Option<Tls>, token: Option<Token>, timeout: Duration) -> Result<Self> {
-        let check = |url: &String| server_url(url, tls.is_some(), token.is_some());
+        let check = |url: &String| server_url(regions::split(url).1, tls.is_some(), token.is_some());
         let servers = urls.iter().map(check).collect::<Result<Vec<_>>>()?;
         if servers.is_empty() {
             return Err(Error::invalid("a client requires at least one server"));
         }
         let secure = servers.iter().any(|url| url.starts_with("https:"));
         let connections = Connections::new(secure.then(|| tls.unwrap_or_default()))?;
-        Ok(Self { servers, timeout, token, connections, current: 0.into(), closed: Monitor::default() })
-    }
-
-    pub fn current(&self) -> usize {
-        self.current.load(Ordering::Relaxed)
-    }
-
-    /// Moves on from a server that failed, and returns the next one.
-    pub fn advance(&self, failed: usize) -> usize {
-        let next = (failed + 1) % self.servers.len();
-        let _ = self.current.compare_exchange(failed, next, Ordering::Relaxed, Ordering::Relaxed);
-        next
+        Ok(Self { servers, timeout, token, connections, regions: Regions::new(urls)?, closed: Monitor::default() })
     }
 
     /// Interrupts all calls and fails later ones.
@@ -134,7 +129,7 @@ impl Transport {
         stall: Duration,
         total: Option<Duration>,
     ) -> Result<Response, Failed> {
-        let server = &self.servers[server];
+        let (index, server) = (server, &self.servers[server]);
         let token = self.token.as_ref().map(Token::read).transpose()?;
         let mut request = Request::builder()
             .method(call.method.clone())
@@ -142,6 +137,9 @@ impl Transport {
             .header("Content-Type", "application/json");
         if let Some(token) = &token {
             request = request.header("Authorization", format!("Bearer {token}"));
+        }
+        if let Some(region) = self.regions.header(&self.servers, index) {
+            request = request.header(regions::HEADER, region);
         }
         let request = request.body(&call.body[..]).map_err(|e| Error::invalid(e.to_string()))?;
         let request = agent
@@ -153,6 +151,9 @@ impl Transport {
             .timeout_per_write(Some(stall))
             .build();
         let reply = agent.run(request).map_err(|e| connection_error(server, e, call.write))?;
+        if let Some(verdict) = reply.headers().get(regions::HEADER) {
+            self.regions.note(index, verdict.to_str().unwrap_or_default());
+        }
         let status = reply.status().as_u16();
         let mut response = Response { body: BufReader::new(reply.into_body().into_reader()), token };
         if status == 200 {
@@ -175,11 +176,11 @@ impl Transport {
     }
 
     /// Sends a call with the default timeout and decodes its response.
-    pub fn call<T: DeserializeOwned>(&self, call: &Call) -> Result<T> {
+    pub fn call<T: DeserializeOwned>(self: &Arc<Self>, call: &Call) -> Result<T> {
         self.call_within(call, self.timeout)
     }
 
-    pub fn call_within<T: DeserializeOwned>(&self, call: &Call, total: Duration) -> Result<T> {
+    pub fn call_within<T: DeserializeOwned>(self: &Arc<Self>, call: &Call, total: Duration) -> Result<T> {
         self.retry(call, Limits { total, probe: None }, |response| {
             serde_json::from_reader((&mut response.body).take(MAX_RESPONSE))
                 .map_err(|e| Error::new(lost(call.write), format!("cannot read the response: {e}")))
@@ -187,36 +188,53 @@ impl Transport {
     }
 
     /// Sends a call to one server after another, until `read` accepts a response.
-    pub fn retry<T>(&self, call: &Call, limits: Limits, read: impl Fn(&mut Response) -> Result<T>) -> Result<T> {
+    pub fn retry<T>(
+        self: &Arc<Self>,
+        call: &Call,
+        limits: Limits,
+        read: impl Fn(&mut Response) -> Result<T>,
+    ) -> Result<T> {
         self.retry_or(call, limits, read, || None)
     }
 
     /// Like `retry`, but returns the value of `last_resort`, if it has one, once all servers have
     /// been tried or the time is up.
     pub fn retry_or<T>(
-        &self,
+        self: &Arc<Self>,
         call: &Call,
         limits: Limits,
         read: impl Fn(&mut Response) -> Result<T>,
         last_resort: impl Fn() -> Option<T>,
     ) -> Result<T> {
-        let (start, count) = (Instant::now(), self.servers.len());
+        let (start, count, federated) = (Instant::now(), self.servers.len(), call.may_fail_over());
         let left = || limits.total.saturating_sub(start.elapsed());
         // A server that hangs must leave time for the others.
         let window = limits.probe.unwrap_or(limits.total);
-        let sharing = if limits.probe.is_some() { count } else { count.min(3) };
+        let sharing = if limits.probe.is_some() || federated { count } else { count.min(3) };
         let stall = window.min(limits.total) / sharing as u32;
-        let (mut server, mut attempts, mut last) = (self.current(), 0, None);
-        let mut recovering = false;
+        let (mut server, mut attempts, mut last) = (self.regions.first(federated), 0, None::<Error>);
+        let (mut recovering, mut refusal) = (false, String::new());
         loop {
             let attempt = self.send(&self.connections.shared(), server, call, stall, Some(left()));
             let failed = match attempt.and_then(|mut r| Ok(read(&mut r).map_err(|e| r.redact(e))?)) {
-                Ok(value) => return Ok(value),
+                Ok(value) => {
+                    self.answered(server, federated);
+                    return Ok(value);
+                }
                 Err(failed) => failed,
             };
             attempts += 1;
-            recovering |= failed.refused && failed.error.kind != ErrorKind::Sealed;
+            if failed.error.kind == ErrorKind::Unavailable && failed.error.field == "servers" {
+                refusal.clone_from(&failed.error.message);
+            } else {
+                recovering |= failed.refused && failed.error.kind != ErrorKind::Sealed;
+            }
             let again = failed.error.kind.is_retryable() || failed.tls && attempts < count;
+            if !again && !failed.tls && self.regions.foreign(server) {
+                self.answered(server, federated);
+                // Another region may not know the request ID.
+                return Err(last.filter(|earlier| earlier.kind == ErrorKind::OutcomeUnknown).unwrap_or(failed.error));
+            }
             let error = last.insert(final_error(last.clone(), failed.error, left().is_zero()));
             let round_over = attempts % count == 0;
             if (again || failed.tls)
@@ -231,7 +249,7 @@ impl Transport {
             recovering &= !round_over;
             let mut pause = Duration::ZERO;
             if again {
-                server = self.advance(server);
+                server = self.regions.after(server, federated);
                 if round_over && !final_round {
                     pause = random::backoff((attempts / count - 1).min(3)).max(failed.retry_after);
                 }
@@ -242,6 +260,12 @@ impl Transport {
             }
             let expired = start.elapsed() >= window.min(limits.total);
             if closed || !again || expired || final_round {
+                if refusal.is_empty() && !federated && self.regions.several() {
+                    refusal = "this call cannot fail over to another region".into();
+                }
+                if error.kind == ErrorKind::Unavailable && !error.message.contains(&refusal) {
+                    error.message = format!("{}; {refusal}", error.message);
+                }
                 return Err(error.clone());
             }
         }

@@ -12,7 +12,7 @@ import os
 import socket
 import ssl
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
 from ._background import end_if_inherited
@@ -25,6 +25,10 @@ from .errors import (
     from_json,
 )
 
+if TYPE_CHECKING:
+    from ._regions import Regions
+
+_FAILOVER = "X-Failover"
 _CONNECT_TIMEOUT = 2.0
 _MAX_MESSAGE = 64 << 20
 
@@ -73,12 +77,13 @@ class HandshakeError(UnauthenticatedError):
 class Connection:
     """One thread uses a connection, but any thread can interrupt it."""
 
-    def __init__(self, server: Server, tls: TLS) -> None:
+    def __init__(self, server: Server, tls: TLS, regions: Regions | None = None) -> None:
         self.server = server
         self.interrupted = False
         self.used = False
         """Whether a request may have reached the server."""
         self._tls = tls
+        self._regions = regions
         self._http = http.client.HTTPConnection(server.host, server.port)
         self._socket: socket.socket | None = None
         self._response: http.client.HTTPResponse | None = None
@@ -107,11 +112,15 @@ class Connection:
         headers = {"Content-Type": "application/json", "User-Agent": "supercluster-python"}
         if token:
             headers["Authorization"] = f"Bearer {token}"
+        if self._regions and (region := self._regions.header(self.server)):
+            headers[_FAILOVER] = region
         self._token, self.used = token, True
         # A server can reject a request before it has read all of it. Its response says why.
         with contextlib.suppress(BrokenPipeError, ConnectionResetError):
             self._http.request(method, self.server.path + path, body, headers)
         self._response = self._http.getresponse()
+        if self._regions and _FAILOVER in headers:
+            self._regions.note(self.server, self._response.getheader(_FAILOVER, ""))
         if self._response.status != 200:
             raise self._rejection(self._response)
 

@@ -73,7 +73,7 @@ class LockWatch:
         """Return the holders, possibly repeated, until ``stop`` or an error that is permanent."""
         transport, failures = self._transport, 0
         while not transport.closed:
-            index, start, received = transport.current, time.monotonic(), False
+            index, start, received = transport.first(False), time.monotonic(), False
             connection = self._connection = transport.connect(transport.servers[index])
             try:
                 if self._stopped.is_set():

@@ -202,7 +202,9 @@ class BaseClient:
         """Create a client. It connects when it is first used.
 
         Args:
-            servers: The URLs of the HTTP API of one region, as a list or separated by commas.
+            servers: The URLs of the HTTP API, as a list or separated by commas. The region of
+                the first is the client's own. Only federated records and lookups fail over to
+                other regions. ``REGION=URL`` names the region of a server.
             tenant: The tenant of all calls.
             namespace: The namespace of all calls.
             token: A token, or a function that returns the current one for each request.

@@ -92,14 +92,14 @@ class Stream:
                 return targets
 
     def _run(self) -> None:
-        servers = self._transport.servers
-        index, failures = self._transport.current, 0
+        servers, regions = self._transport.servers, self._transport.regions
+        index, failures = self._transport.first(True), 0
         while targets := self._next_targets():
             connection = self._transport.connect(servers[index])
             progress = Progress()
             error = None
             try:
-                self._follow(connection, targets, progress)
+                self._follow(index, connection, targets, progress)
             except Exception as cause:
                 error = None if connection.interrupted else connection.explain(cause)
             with self._lock:
@@ -110,14 +110,18 @@ class Stream:
             self._transport.release(connection)
             if stable:
                 failures = 0
+            if not error and regions.foreign(index):
+                index = self._transport.first(True)
             if error and not self._closed:
                 self._owner.disconnected(error, first_of_round=failures % len(servers) == 0)
-                index, failures = (index + 1) % len(servers), failures + 1
+                index, failures = regions.after(index, True), failures + 1
                 if failures % len(servers) == 0:
                     pause = backoff(failures // len(servers))
                     self._wake.wait(max(pause, min(error.retry_after, 5.0)))
 
-    def _follow(self, connection: Connection, targets: list[Target], progress: Progress) -> None:
+    def _follow(
+        self, index: int, connection: Connection, targets: list[Target], progress: Progress
+    ) -> None:
         """Apply messages. Return to reopen the stream, or raise to try the next server."""
         body = json.dumps(self._owner.request([target.request() for target in targets]))
         connection.send("POST", PATH, body.encode(), self._transport.token(), SILENCE)
@@ -136,10 +140,13 @@ class Stream:
             now = time.monotonic()
             if not established:
                 established = True
+                self._transport.answered(index, True)
                 with self._lock:
                     self._established, self._established_at = connection, now
                     self._reopen_at = now + _reopen_interval(len(targets))
                     self._schedule_reopen()
+            if self._transport.regions.away is None and self._transport.regions.foreign(index):
+                return
             if rejected and now - opened >= RETRY_REJECTED:
                 return
             if now - swept >= SWEEP:

@@ -13,8 +13,10 @@ import weakref
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
+from ._background import Thread
 from ._connection import FAILURES, Connection, HandshakeError, Server
 from ._credentials import TLS
+from ._regions import Regions, may_fail_over
 from .errors import (
     ClosedError,
     InvalidError,
@@ -28,6 +30,7 @@ T = TypeVar("T")
 
 _MAX_IDLE = 8
 _MIN_ATTEMPT = 0.5
+_PROBE_INTERVAL = 1.0
 
 PATIENCE = 2.0
 """The seconds that a server initially has to respond to a call about a lease."""
@@ -63,17 +66,20 @@ def _close_all(connections: list[Connection]) -> None:
             connections.pop().close()
 
 
+def _await_return(reference: weakref.ref[Transport], closed: threading.Event) -> None:
+    """Probe the own region, without keeping an unused client alive."""
+    while not closed.wait(_PROBE_INTERVAL) and (transport := reference()) and transport.probe():
+        del transport
+
+
 class Transport:
     """Safe for concurrent use. It needs no lock, since each change to a collection is atomic."""
 
     def __init__(
         self, urls: str | Sequence[str], token: Callable[[], str] | None, tls: TLS, timeout: float
     ) -> None:
-        self.servers = [
-            Server.parse(u) for u in (urls.split(",") if isinstance(urls, str) else urls)
-        ]
-        if not self.servers:
-            raise InvalidError("at least one server is required")
+        self.regions = Regions(urls.split(",") if isinstance(urls, str) else urls)
+        self.servers = self.regions.servers
         for server in self.servers:
             if server.secure:
                 tls.context()
@@ -89,6 +95,7 @@ class Transport:
         self._token = token
         self._tls = tls
         self._closed = threading.Event()
+        self._probing = threading.Lock()
         self._idle: list[Connection] = []
         self._active: set[Connection] = set()
         weakref.finalize(self, _close_all, self._idle).atexit = False
@@ -99,15 +106,47 @@ class Transport:
 
     def leave(self, index: int) -> None:
         """Move on from a server that has failed, unless another call already has."""
-        if self.current == index:
-            self.current = (index + 1) % len(self.servers)
+        if index in (self.current, self.first(False)):
+            self.current = self.regions.after(index, False)
+
+    def first(self, federated: bool) -> int:
+        """Return the server for the first attempt. A federated call is one that may fail over."""
+        return self.regions.first(self.current, federated)
+
+    def answered(self, index: int, federated: bool) -> None:
+        """Record that a server has served a call."""
+        regions = self.regions
+        if not regions.foreign(index):
+            regions.anchor = index
+            if federated and (regions.away is not None or regions.foreign(self.current)):
+                self.current, regions.away = index, None
+            return
+        regions.away = index
+        if self._probing.acquire(blocking=False):
+            reference, closed = weakref.ref(self), self._closed
+            try:
+                Thread("return", lambda: _await_return(reference, closed)).start()
+            except RuntimeError:  # The interpreter is exiting, or has too many threads.
+                self._probing.release()
+
+    def probe(self) -> bool:
+        """Return to the own region if it has a leader. Return whether to probe again."""
+        for index, server in enumerate(self.servers):
+            if self.regions.away is not None and not self.regions.foreign(index):
+                connection = self.connect(server)
+                with contextlib.suppress(SuperClusterError, *FAILURES):
+                    connection.send("GET", "/readyz", None, "", PATIENCE)
+                    self.answered(index, True)
+                self.release(connection)
+        self._probing.release()
+        return self.regions.away is not None and self._probing.acquire(blocking=False)
 
     def token(self) -> str:
         return self._token() if self._token else ""
 
     def connect(self, server: Server) -> Connection:
         """Return a new connection, which the caller must release."""
-        connection = Connection(server, self._tls)
+        connection = Connection(server, self._tls, self.regions)
         self._active.add(connection)
         if self._closed.is_set():
             connection.interrupt()
@@ -152,8 +191,8 @@ class Transport:
         cancel = canceled.get()
         unknown: SuperClusterError | None = None
         sealed: SealedError | None = None
-        recovering = False
-        index, failures, handshakes, slow = self.current, 0, 0, 0
+        recovering, refusal, federated = False, "", may_fail_over(path)
+        index, failures, handshakes, slow = self.first(federated), 0, 0, 0
         connection = None
         while not self._closed.is_set():
             token = self.token()
@@ -169,6 +208,7 @@ class Transport:
                 connection.send(method, path, data, token, max(limit, 0.01))
                 result = read(connection)
                 answered, self.current = True, index
+                self.answered(index, federated)
                 self.writes += bool(request_id)
                 return result
             except (SuperClusterError, *FAILURES) as cause:
@@ -184,10 +224,16 @@ class Transport:
             slow += isinstance(error.__cause__, TimeoutError)
             handshakes += isinstance(error, HandshakeError)
             sealed = error if isinstance(error, SealedError) else sealed
-            recovering |= not lost and error.retryable and error is not sealed
+            if error.kind == "unavailable" and error.field == "servers":
+                refusal = error.message
+            else:
+                recovering |= not lost and error.retryable and error is not sealed
             if not (error.retryable or (isinstance(error, HandshakeError) and handshakes < count)):
+                if self.regions.foreign(index):
+                    self.answered(index, federated)
+                    error = unknown or error  # Another region may not know the request ID.
                 break
-            self.current = index = (index + 1) % count
+            self.current = index = self.regions.after(index, federated)
             if failures % count == 0:
                 # A server stays sealed until an operator acts, so only the others are waited for.
                 if (sealed and not recovering) or last_round():
@@ -205,6 +251,10 @@ class Transport:
             error = sealed
         if unknown and error.kind not in _CONCLUSIVE:
             error = unknown
+        if not (refusal or federated) and self.regions.several():
+            refusal = "this call cannot fail over to another region"
+        if error.kind == "unavailable" and refusal not in error.message:
+            error.message += f"; {refusal}"
         error.request_id = request_id
         raise error
 
@@ -215,6 +265,7 @@ class Transport:
         _close_all(self._idle)
 
     def after_fork(self) -> None:
+        self._probing = threading.Lock()
         self._closed = threading.Event()
         for connection in (*self._idle, *self._active):
             connection.abandon()
