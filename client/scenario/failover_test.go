@@ -138,7 +138,9 @@ func (s twoRegions) connectBoth(t *testing.T, prefix, namespace string) fleet {
 
 func (f fleet) putsAll(t *testing.T) {
 	t.Helper()
-	f.each(t, func(d *driver) error { return d.call(object{"op": "put", "name": "app/out/" + d.name, "value": 1}, nil) })
+	f.each(t, func(d *driver) error {
+		return d.call(object{"op": "put", "name": "app/out/" + d.name, "value": 1}, nil)
+	})
 }
 
 func TestRegionFailover(t *testing.T) {
