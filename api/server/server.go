@@ -21,6 +21,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/discovery"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/visitor"
 	"supercluster/api/keyspace"
 	"supercluster/api/kv"
 	"supercluster/api/mesh"
@@ -168,6 +169,7 @@ type Server struct {
 	metrics   *callMetrics
 	failures  *authn.Failures
 	peers     *authn.PeerCallers
+	visitors  *visitor.Guard
 	forwarded metric.Int64Counter // calls that other regions handed to this one
 
 	methodTable
@@ -241,6 +243,10 @@ func (s *Server) createAPIs() (err error) {
 		return err
 	}
 	s.peers = s.newPeerCallers()
+	s.visitors = &visitor.Guard{Region: cfg.RegionName, View: cfg.Views.View, Nodes: cfg.Region.Nodes, Peers: cfg.Adopter}
+	if r, ok := cfg.Region.(interface{ Vacated() []string }); ok {
+		s.visitors.Vacated = r.Vacated
+	}
 	if cfg.Audit.Log != nil {
 		s.core.Audit = cfg.Audit.Log
 	}
