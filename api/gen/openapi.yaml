@@ -13257,6 +13257,11 @@ components:
                     type: string
                     description: The import selector in its stored encoding. Empty if there is none.
                     format: bytes
+                accepts_access:
+                    type: object
+                    additionalProperties:
+                        type: boolean
+                    description: Whether a link accepts shared access, by the UID of the local tenant. Links without a setting are omitted.
             description: PeerSetup holds a region's settings for one of its peers.
         PeerTrust:
             type: object

@@ -9,9 +9,11 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -331,6 +333,41 @@ func (s sharingSite) holds(prefix string, want int) {
 	})
 }
 
+// hasSettings waits until exactly some links have an access setting, given as REGION=ACCEPTS.
+func (s sharingSite) hasSettings(want ...string) {
+	s.t.Helper()
+	s.until(fmt.Sprint(want), func() string {
+		var got []string
+		for _, link := range s.running().live.View().Policy().SharedAccess(1) {
+			got = append(got, fmt.Sprint(link.GetRegion(), "=", link.GetAccess().GetAccept()))
+		}
+		return fmt.Sprint(got)
+	})
+}
+
+// No replica shows these withdrawals: dc2 shares nothing, and the channel does not carry the setting for dc3.
+func TestSharedAccess_UnsentWithdrawalsSurviveARestore(t *testing.T) {
+	t.Parallel()
+	dc1, dc2, dc3 := startSharingSites(t)
+	dc1.hasSettings("dc2=true", "dc3=true")
+	dc1.run("federation channel put all --class config --select config")
+	backup := t.TempDir()
+	dc1.run("backup create --out " + backup)
+	dc1.run(dc2.linkCommand() + "--remove --yes")
+	dc1.run(dc2.linkCommand())
+	dc1.run(dc3.linkCommand() + "--accept-access=false")
+	dc2.until("[false]", func() string {
+		peers, _ := dc2.running().federation.Homes().List()
+		var published []bool
+		for _, p := range peers[0].Doc.GetSetup().GetPeers() {
+			published = slices.AppendSeq(published, maps.Values(p.GetAcceptsAccess()))
+		}
+		return fmt.Sprint(published)
+	})
+	dc1.restoreFrom(backup)
+	dc1.hasSettings("dc3=false")
+}
+
 func TestSharedAccess_WithdrawalsAroundARestore(t *testing.T) {
 	t.Parallel()
 	dc1, dc2, dc3 := startSharingSites(t)
@@ -360,9 +397,7 @@ func TestSharedAccess_WithdrawalsAroundARestore(t *testing.T) {
 	})
 	dc2.holds("binding/ci", 0)
 	dc1.run("!get binding ci", "there is no binding")
-	dc1.until("settings: 0", func() string {
-		return fmt.Sprint("settings: ", len(dc1.running().live.View().Policy().SharedAccess(1)))
-	})
+	dc1.hasSettings("dc3=true") // from the join
 
 	dc1.prints("federation status", "3 of the shared certificates")
 	dc1.must(dc1.putCertificate(certificates[2]))

@@ -55,10 +55,13 @@ func readSetup(r state.Reader) (*pb.RegionSetup, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.Links = map[string]string{}
+		p.Links, p.AcceptsAccess = map[string]string{}, map[string]bool{}
 		for _, l := range links {
 			if t := tenants[l.Tenant]; t != nil {
 				p.Links[hex.EncodeToString(l.Remote[:])], setup.Tenants[t.GetUid()] = t.GetUid(), t.GetName()
+				if err := readAccess(r, t, p); err != nil {
+					return nil, err
+				}
 			}
 		}
 		selector, err := state.ImportSelector(r, alias)

@@ -213,6 +213,9 @@ func (s *lostSetup) recoverImports(ctx context.Context) error {
 }
 
 func (s *lostSetup) recoverImport(ctx context.Context, have, want *pb.PeerSetup) (err error) {
+	if err := s.withdrawAccess(ctx, have, want); err != nil {
+		return err
+	}
 	peer, _ := peering.ParseID(want.GetId())
 	if encoded := want.GetImportSelector(); !bytes.Equal(encoded, have.GetImportSelector()) {
 		take := &record.Take{RegionID: peer, Writer: s.writer()}

@@ -3214,8 +3214,10 @@ type PeerSetup struct {
 	Links map[string]string `protobuf:"bytes,5,rep,name=links,proto3" json:"links,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The import selector in its stored encoding. Empty if there is none.
 	ImportSelector []byte `protobuf:"bytes,6,opt,name=import_selector,json=importSelector,proto3" json:"import_selector,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether a link accepts shared access, by the UID of the local tenant. Links without a setting are omitted.
+	AcceptsAccess map[string]bool `protobuf:"bytes,7,rep,name=accepts_access,json=acceptsAccess,proto3" json:"accepts_access,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PeerSetup) Reset() {
@@ -3286,6 +3288,13 @@ func (x *PeerSetup) GetLinks() map[string]string {
 func (x *PeerSetup) GetImportSelector() []byte {
 	if x != nil {
 		return x.ImportSelector
+	}
+	return nil
+}
+
+func (x *PeerSetup) GetAcceptsAccess() map[string]bool {
+	if x != nil {
+		return x.AcceptsAccess
 	}
 	return nil
 }
@@ -3919,18 +3928,22 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x1a:\n" +
 	"\fTenantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x84\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x03\n" +
 	"\tPeerSetup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
 	"\bfeed_key\x18\x03 \x01(\fR\afeedKey\x12\x18\n" +
 	"\aremoved\x18\x04 \x01(\bR\aremoved\x12;\n" +
 	"\x05links\x18\x05 \x03(\v2%.supercluster.v1.PeerSetup.LinksEntryR\x05links\x12'\n" +
-	"\x0fimport_selector\x18\x06 \x01(\fR\x0eimportSelector\x1a8\n" +
+	"\x0fimport_selector\x18\x06 \x01(\fR\x0eimportSelector\x12T\n" +
+	"\x0eaccepts_access\x18\a \x03(\v2-.supercluster.v1.PeerSetup.AcceptsAccessEntryR\racceptsAccess\x1a8\n" +
 	"\n" +
 	"LinksEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a@\n" +
+	"\x12AcceptsAccessEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xe2\x01\n" +
 	"\x14RecoveredIncarnation\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12O\n" +
@@ -4014,7 +4027,7 @@ func file_supercluster_v1_resource_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_supercluster_v1_resource_proto_goTypes = []any{
 	(Protocol)(0),                 // 0: supercluster.v1.Protocol
 	(ProxyProtocol)(0),            // 1: supercluster.v1.ProxyProtocol
@@ -4058,28 +4071,29 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	nil,                           // 39: supercluster.v1.SharedTenant.MembersEntry
 	nil,                           // 40: supercluster.v1.RegionSetup.TenantsEntry
 	nil,                           // 41: supercluster.v1.PeerSetup.LinksEntry
-	nil,                           // 42: supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	nil,                           // 43: supercluster.v1.MeshTrust.AcknowledgedEntry
-	nil,                           // 44: supercluster.v1.MeshTrust.TenantsEntry
-	(*durationpb.Duration)(nil),   // 45: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 46: google.protobuf.Timestamp
-	(*ConsulService)(nil),         // 47: supercluster.v1.ConsulService
-	(*ConsulNode)(nil),            // 48: supercluster.v1.ConsulNode
-	(*ConsulCheck)(nil),           // 49: supercluster.v1.ConsulCheck
-	(*RouteMatch)(nil),            // 50: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 51: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 52: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 53: supercluster.v1.Redirect
-	(*Answer)(nil),                // 54: supercluster.v1.Answer
-	(*Mirror)(nil),                // 55: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 56: supercluster.v1.Timeouts
-	(*Files)(nil),                 // 57: supercluster.v1.Files
+	nil,                           // 42: supercluster.v1.PeerSetup.AcceptsAccessEntry
+	nil,                           // 43: supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	nil,                           // 44: supercluster.v1.MeshTrust.AcknowledgedEntry
+	nil,                           // 45: supercluster.v1.MeshTrust.TenantsEntry
+	(*durationpb.Duration)(nil),   // 46: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 47: google.protobuf.Timestamp
+	(*ConsulService)(nil),         // 48: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 49: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 50: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 51: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 52: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 53: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 54: supercluster.v1.Redirect
+	(*Answer)(nil),                // 55: supercluster.v1.Answer
+	(*Mirror)(nil),                // 56: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 57: supercluster.v1.Timeouts
+	(*Files)(nil),                 // 58: supercluster.v1.Files
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
-	45, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
-	45, // 1: supercluster.v1.Source.home_age:type_name -> google.protobuf.Duration
-	46, // 2: supercluster.v1.Source.override_expires:type_name -> google.protobuf.Timestamp
-	45, // 3: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	46, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
+	46, // 1: supercluster.v1.Source.home_age:type_name -> google.protobuf.Duration
+	47, // 2: supercluster.v1.Source.override_expires:type_name -> google.protobuf.Timestamp
+	46, // 3: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
 	8,  // 4: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
 	5,  // 5: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
 	5,  // 6: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
@@ -4097,40 +4111,40 @@ var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	5,  // 18: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
 	2,  // 19: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
 	20, // 20: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	46, // 21: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	47, // 21: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
 	6,  // 22: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	45, // 23: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	47, // 24: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	48, // 25: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	46, // 23: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	48, // 24: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	49, // 25: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
 	14, // 26: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
 	3,  // 27: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	45, // 28: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	45, // 29: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	45, // 30: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	46, // 28: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	46, // 29: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	46, // 30: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
 	18, // 31: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
 	19, // 32: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
 	16, // 33: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
 	17, // 34: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	49, // 35: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	50, // 35: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
 	2,  // 36: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	46, // 37: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	50, // 38: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	51, // 39: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	52, // 40: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	53, // 41: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	54, // 42: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	55, // 43: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	47, // 37: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	51, // 38: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	52, // 39: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	53, // 40: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	54, // 41: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	55, // 42: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	56, // 43: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
 	5,  // 44: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
 	6,  // 45: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	56, // 46: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	57, // 47: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	57, // 46: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	58, // 47: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
 	4,  // 48: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	46, // 49: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	47, // 49: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
 	5,  // 50: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
 	6,  // 51: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
 	5,  // 52: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
 	6,  // 53: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	46, // 54: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	47, // 54: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
 	33, // 55: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
 	31, // 56: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
 	28, // 57: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
@@ -4141,17 +4155,18 @@ var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	40, // 62: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
 	29, // 63: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
 	41, // 64: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	42, // 65: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	32, // 66: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	43, // 67: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	44, // 68: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	45, // 69: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	35, // 70: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	42, // 65: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
+	43, // 66: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	32, // 67: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	44, // 68: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	45, // 69: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	46, // 70: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	35, // 71: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	72, // [72:72] is the sub-list for method output_type
+	72, // [72:72] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -4168,7 +4183,7 @@ func file_supercluster_v1_resource_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resource_proto_rawDesc), len(file_supercluster_v1_resource_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
