@@ -22,6 +22,7 @@ func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err 
 		f.quarantineProblems,
 		f.contact.problems,
 		f.members.Problems,
+		f.members.UncopiedProblems,
 		f.placements.RemovedHomeProblems,
 		f.placements.RetentionProblems,
 	} {

@@ -16594,6 +16594,13 @@ components:
                         The UID of the tenant in each other member, by region ID. An entry stays after its peer or its
                          link is removed, so that it is not introduced again. The UID is empty if the region had already
                          been removed when it was introduced.
+                removed_placements:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The placements that were removed in that region, which it does not copy from the members again.
+                         Each is the first 8 bytes of the SHA-256 hash of `NAMESPACE/PREFIX`.
             description: SharedTenant is a tenant that a region shares with the other members of a federation.
         SharedToken:
             type: object

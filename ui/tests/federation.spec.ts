@@ -16,11 +16,14 @@ test("channels, quarantine, verification and a cut link in three regions @long",
 
   // Records that both regions wrote before the namespace was federated collide.
   await regions.sh(
-    `for server in $SUPERCLUSTER_SERVER 127.0.0.1:${8512 + regions.offset}; do
+    `servers="$SUPERCLUSTER_SERVER 127.0.0.1:${8512 + regions.offset}"
+     for server in $servers; do
        export SUPERCLUSTER_SERVER=$server
        supercluster namespace create late
        for name in "$MARKUP" "$LONG" "$RTL"; do supercluster config put -n late "$name" 1; done
-       supercluster namespace federate late --home dc2
+     done
+     for server in $servers; do
+       supercluster namespace federate late --home dc2 --server $server
      done`,
     { MARKUP: hostile.markup, LONG: hostile.long, RTL: "שלום" },
   );
@@ -55,6 +58,7 @@ test("channels, quarantine, verification and a cut link in three regions @long",
 
 test("a problem is shown with the command that resolves it", async ({ page }) => {
   const prefix = "<b>it's$(false)";
+  await regions.sh(`supercluster placement put "$PREFIX" --home dc1`, { PREFIX: prefix });
   await regions.sh(`supercluster placement put "$PREFIX" --home dc2 --server 127.0.0.1:${8512 + regions.offset}`, {
     PREFIX: prefix,
   });

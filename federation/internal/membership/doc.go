@@ -11,6 +11,8 @@
 //	I3 an introduction never undoes a removal, replaces keys, or changes or restores a link
 //	I4 a join is checked in both regions before either changes, and each of its steps can be repeated
 //	I5 an introduction adds no peer to which a channel would send a tenant that is not shared with it
+//	I6 a placement that is copied after the join hides no record, replaces no placement, federates no
+//	   local namespace, and undoes no removal
 //
-// All methods may be called concurrently; Lead once at a time.
+// All methods may be called concurrently; Lead and CopyPlacements once at a time.
 package membership

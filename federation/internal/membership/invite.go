@@ -98,7 +98,7 @@ func (m *Members) firstPlacements(t *tenant) (spaces map[string]homes, warnings 
 		if first && len(elsewhere) == 0 {
 			spaces[namespace] = homes{"": m.self}
 		} else {
-			warnings = append(warnings, fmt.Sprintf("namespace %s/%s is not federated; to share it, run `supercluster namespace federate` in every member", t.name, namespace))
+			warnings = append(warnings, fmt.Sprintf("namespace %s/%s is not federated; to share it, run `supercluster namespace federate` in every member that has it", t.name, namespace))
 		}
 	}
 	return spaces, warnings, nil

@@ -108,12 +108,8 @@ func (m *Members) writePlacements(ctx context.Context, t *tenant, want map[strin
 		return err
 	}
 	for _, namespace := range sortedKeys(want) {
-		if numbers[namespace] == 0 {
-			created, err := m.Here.Propose(ctx, record.Op{Type: record.OpCreateNamespace, Tenancy: &record.Tenancy{Tenant: t.name, Namespace: namespace, Writer: w}})
-			if err != nil {
-				return err
-			}
-			numbers[namespace] = created.ID
+		if err := m.createNamespace(ctx, t, namespace, numbers, w); err != nil {
+			return err
 		}
 		have := t.federated[namespace]
 		for _, prefix := range writeOrder(have, want[namespace]) {
@@ -125,6 +121,16 @@ func (m *Members) writePlacements(ctx context.Context, t *tenant, want map[strin
 		}
 	}
 	return nil
+}
+
+// createNamespace creates a namespace that numbers lacks, and adds it there.
+func (m *Members) createNamespace(ctx context.Context, t *tenant, name string, numbers map[string]uint32, w record.Writer) error {
+	if numbers[name] != 0 {
+		return nil
+	}
+	created, err := m.Here.Propose(ctx, record.Op{Type: record.OpCreateNamespace, Tenancy: &record.Tenancy{Tenant: t.name, Namespace: name, Writer: w}})
+	numbers[name] = created.ID
+	return err
 }
 
 // writeOrder lists the prefixes so that no visible record changes its home in between: longer ones

@@ -3027,9 +3027,12 @@ type SharedTenant struct {
 	// The UID of the tenant in each other member, by region ID. An entry stays after its peer or its
 	// link is removed, so that it is not introduced again. The UID is empty if the region had already
 	// been removed when it was introduced.
-	Members       map[string]string `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Members map[string]string `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The placements that were removed in that region, which it does not copy from the members again.
+	// Each is the first 8 bytes of the SHA-256 hash of `NAMESPACE/PREFIX`.
+	RemovedPlacements []uint64 `protobuf:"fixed64,4,rep,packed,name=removed_placements,json=removedPlacements,proto3" json:"removed_placements,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SharedTenant) Reset() {
@@ -3079,6 +3082,13 @@ func (x *SharedTenant) GetUid() string {
 func (x *SharedTenant) GetMembers() map[string]string {
 	if x != nil {
 		return x.Members
+	}
+	return nil
+}
+
+func (x *SharedTenant) GetRemovedPlacements() []uint64 {
+	if x != nil {
+		return x.RemovedPlacements
 	}
 	return nil
 }
@@ -3911,11 +3921,12 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\n" +
 	"milestones\x18\x14 \x03(\v2 .supercluster.v1.RegionMilestoneR\n" +
 	"milestones\x12D\n" +
-	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\"\xb6\x01\n" +
+	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\"\xe5\x01\n" +
 	"\fSharedTenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12D\n" +
-	"\amembers\x18\x03 \x03(\v2*.supercluster.v1.SharedTenant.MembersEntryR\amembers\x1a:\n" +
+	"\amembers\x18\x03 \x03(\v2*.supercluster.v1.SharedTenant.MembersEntryR\amembers\x12-\n" +
+	"\x12removed_placements\x18\x04 \x03(\x06R\x11removedPlacements\x1a:\n" +
 	"\fMembersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"e\n" +

@@ -90,6 +90,7 @@ func grantLines(grants []*pb.MemberGrant, warnings []string) []string {
 		"  Every caller that a member authorizes, not only its operators, may read instances, and read, write and delete",
 		"    config entries, flags, schemas, service definitions, routes, gateways, consumers and policies.",
 		"  A member's operators may also move, adopt and drain these namespaces.",
+		"  This region copies the namespaces and placements that a member adds. Its local namespaces stay local.",
 		"  Tokens and certificates that a member shares work in all namespaces of these tenants, also for keys and registrations.",
 		"    `supercluster tenant link` lowers that ceiling.",
 		"  The grant covers nothing else: no other tenants, reading of secret values, workload identities, access control or settings.",

@@ -51,6 +51,7 @@ func putPlacement(a *cli.App, g *guard, p *pb.Placement, force, adopt bool) erro
 		return a.Print(r, func(t *cli.Table) {
 			t.Note("%s", homeText(r.GetPlacement()))
 			t.Note("Run the same command in the other regions: each region uses its own placements, and `supercluster federation status` shows where they differ.")
+			t.Note("Regions that share the tenant through `federation join` copy a new namespace or prefix by themselves.")
 		})
 	})
 }
@@ -69,7 +70,8 @@ func NamespaceFederateCommand(a *cli.App) *cobra.Command {
 		Use: "federate NAME --home REGION", Short: "Federate a namespace and set its home region",
 		Long: `Federate a namespace and set the home of its placed records. Config entries, schemas, service definitions, routes,
 policies, consumers and gateways are written only in the home and replicated to the other regions. Instances and their
-health belong to the region where they are registered. Run the same command in every region.
+health belong to the region where they are registered. Run the same command in every region, except in the members of a
+shared tenant that lack the namespace: they copy it.
 Use ` + "`placement put`" + ` to assign part of the namespace to another home.
 
 ` + movedHelp + adoptHelp,
