@@ -3,11 +3,13 @@ package federation
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/link"
+	"supercluster/federation/peering"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
@@ -124,12 +126,22 @@ func (f *Federation) RejectingPeers() (ids [][16]byte) {
 }
 
 // problems is a problemSource.
-func (c *contact) problems(state.Reader) (all []*pb.FederationProblem, _ error) {
+func (c *contact) problems(r state.Reader) (all []*pb.FederationProblem, _ error) {
 	peers, _ := c.f.peers.List()
+	var left []string
 	for _, p := range peers {
-		if err := c.handshakeError(p.ID); err != nil {
+		_, asked, err := state.Get(r, peering.RetirementKey(p.ID), 0)
+		if err != nil {
+			return nil, err
+		}
+		if asked && c.f.rejects(p.ID) {
+			left = append(left, c.f.peers.Name(p.ID))
+		} else if err := c.handshakeError(p.ID); err != nil {
 			all = append(all, c.rejected(c.f.peers.Name(p.ID), err))
 		}
+	}
+	if len(left) > 0 {
+		return append(all, retired(left, len(peers))), nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,6 +152,21 @@ func (c *contact) problems(state.Reader) (all []*pb.FederationProblem, _ error) 
 		})
 	}
 	return all, nil
+}
+
+// retired describes a region that some of its peers have removed at its request.
+func retired(left []string, peers int) *pb.FederationProblem {
+	if len(left) < peers {
+		return &pb.FederationProblem{
+			Code: "retired", Command: "supercluster federation links",
+			Summary: fmt.Sprintf("this region is retired from %s, but its other peers do not confirm that; "+
+				"repeat `region retire` to finish, or accept new invitations to return", strings.Join(left, ", ")),
+		}
+	}
+	return &pb.FederationProblem{
+		Code: "retired", Command: "supercluster backup create --out DIRECTORY",
+		Summary: "this region is retired: all peers have removed it, and its copies are no longer updated; back it up and shut it down",
+	}
 }
 
 func (c *contact) rejected(peer string, cause error) *pb.FederationProblem {

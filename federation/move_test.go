@@ -248,6 +248,21 @@ func TestMoveHome_BadInputChangesNothing(t *testing.T) {
 	}
 }
 
+// changesNoPlacement checks that no region writes a placement during a rejected command.
+func (w *world) changesNoPlacement(command func()) {
+	w.t.Helper()
+	written := func() (all string) {
+		for _, s := range w.regions {
+			all += fmt.Sprint(s.store.counted(record.OpPlace), " ")
+		}
+		return all
+	}
+	before := written()
+	if command(); written() != before {
+		w.t.Errorf("the writes of placements went from %s to %s", before, written())
+	}
+}
+
 // stallsMove begins a move that its target does not accept for some time.
 func (s *site) stallsMove(to *site, d time.Duration) {
 	to.delays(d, func(op *record.Op) bool { return op.Advance != nil })
@@ -258,8 +273,10 @@ func (s *site) stallsMove(to *site, d time.Duration) {
 func TestMoveHome_OverlapAndInterruption(t *testing.T) {
 	withMembers(t, func(w *world, a, b, c *site) {
 		a.stallsMove(b, 15*time.Second)
-		c.moves("", c, "already moving to region beta")
-		c.moves("app", c, "already moving to region beta")
+		w.changesNoPlacement(func() {
+			c.moves("", c, "already moving to region beta")
+			c.moves("app", c, "already moving to region beta")
+		})
 		_, err := a.store.apply(record.Op{Type: record.OpPlace, Place: &record.Place{Tenant: 1, Namespace: 1, UID: a.id, Name: "default", Prefix: "app", Home: a.id}})
 		w.ends(err, "is moving")
 		a.place("", a)
@@ -323,6 +340,24 @@ func TestMoveHome_RestoreFromBefore(t *testing.T) {
 	}
 }
 
+func TestMoveHome_RestoredHomeRejectsChanges(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		backup := a.store.pin()
+		a.moves("", b, "")
+		b.put(config("app"), "new")
+		w.until(time.Minute, "the peers have the placements", func() bool { return b.behind(a)+c.behind(a) == "" })
+		a.startsFromBackup(backup)
+		w.changesNoPlacement(func() {
+			_, err := a.store.apply(writing(putOf(config("app"), "stale")))
+			w.ends(err, "restored")
+			a.moves("", c, "region gamma")
+		})
+		w.isolate(a, false)
+		a.awaitApp(b, "new")
+		w.wantWritable("app", "beta")
+	})
+}
+
 // The backup has neither the prefix nor its home, whose records arrive last.
 func TestMoveHome_RestoreFromBeforeASplit(t *testing.T) {
 	withMembers(t, func(w *world, a, b, c *site) {
@@ -382,7 +417,7 @@ func TestTakeOver_SecondDuringTheFirst(t *testing.T) {
 		w.isolate(a, true)
 		b.delays(10*time.Second, func(op *record.Op) bool { return op.Advance != nil })
 		b.takesOver(a, false, "delayed")
-		c.takesOver(a, true, "a takeover by region beta is in progress")
+		w.changesNoPlacement(func() { c.takesOver(a, true, "a takeover by region beta is in progress") })
 		time.Sleep(70 * time.Second) // virtual: the candidate gives up
 		c.takesOver(a, false, "")
 		w.wantWritable("app", "alpha gamma")
@@ -484,5 +519,12 @@ func TestRetire(t *testing.T) {
 		if c.keptThroughout(&before); b.fed().peers.Find(a.id) != nil || c.fed().peers.Find(a.id) != nil || !a.has(b, config("app"), "old") {
 			t.Error("a peer has kept the region, or the region has lost its copy")
 		}
+		time.Sleep(time.Minute) // virtual
+		if got := a.status().GetProblems(); len(got) != 1 || got[0].GetCode() != "retired" {
+			t.Errorf("the retired region reports %v", got)
+		}
+		w.ends(a.joins(invite(t, b)), "")
+		b.removesMember(a)
+		w.until(time.Minute, "a later removal is no retirement", func() bool { return a.hasProblem("peer-rejects", "beta") })
 	})
 }

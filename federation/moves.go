@@ -28,11 +28,14 @@ func (f *Federation) newAdopter() *adoption.Adopter {
 		Ask: func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
 			return f.uplinks.Ask(ctx, region, method, payload)
 		},
-		Rejects: func(region [16]byte) bool {
-			s, _ := f.uplinks.Status(region)
-			return s.State == link.Refused && (fault.Is(s.Err, fault.Denied) || fault.Is(s.Err, fault.Unauthenticated))
-		},
+		Rejects: f.rejects,
 	})
+}
+
+// rejects reports whether the link to a peer is refused, as it is after the peer has removed this region.
+func (f *Federation) rejects(region [16]byte) bool {
+	s, _ := f.uplinks.Status(region)
+	return s.State == link.Refused && (fault.Is(s.Err, fault.Denied) || fault.Is(s.Err, fault.Unauthenticated))
 }
 
 // Route returns where the writes of a name go while its home moves, and a channel that is closed when

@@ -10,7 +10,7 @@ import (
 var problemResults = map[string]Result{
 	"home-disagreement": Warning, "quarantined-records": Warning, "retained-records": Warning, "shared-name": Warning,
 	"no-importers": Warning, "secret-detached": Warning, "secret-restored": Warning,
-	"access-unsent": Warning, "certificate-unsynced": Warning,
+	"access-unsent": Warning, "certificate-unsynced": Warning, "namespace-unshared": Warning, "retired": Warning,
 }
 
 // federationProblems reports each state that needs an operator once. advice is for those that have

@@ -140,6 +140,7 @@ func (api *API) moveService() *move.Service {
 			_, _, err := f.begin(ctx, r)
 			return err
 		},
+		Views: api.cfg.Views,
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -103,7 +104,7 @@ func (a *Adopter) askToLeave(ctx context.Context, step byte, principal string) e
 	peers, _ := a.cfg.Peers.List()
 	return inParallel(len(peers), func(i int) error {
 		id, asked := peers[i].ID, false
-		mark := record.Key{Kind: record.KindSetting, Scope: record.ScopeRegion, Name: fmt.Sprintf("retire/%x", id)}
+		mark := peering.RetirementKey(id)
 		err := a.cfg.Here.Read(func(r state.Reader) (err error) {
 			_, asked, err = state.Get(r, mark, 0)
 			return err

@@ -254,6 +254,9 @@ func (g *Registry) admitPeer(ctx context.Context, id [16]byte, doc *pb.Region, w
 	if err == nil && row.Removed {
 		err = g.endGrants(ctx, doc.GetId(), w)
 	}
+	if err == nil {
+		err = g.endRetirement(ctx, id, w)
+	}
 	if err == nil && known {
 		err = g.storeAnnounced(ctx, id, doc)
 	}

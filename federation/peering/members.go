@@ -157,6 +157,8 @@ func (g *Registry) endGrants(ctx context.Context, region string, w record.Writer
 func (g *Registry) AddMember(ctx context.Context, doc *pb.Region, byOperator bool, w record.Writer) (err error) {
 	id, _ := ParseID(doc.GetId())
 	switch {
+	case g.Find(id) != nil && byOperator:
+		return g.endRetirement(ctx, id, w)
 	case g.Find(id) != nil:
 		return nil
 	case byOperator:

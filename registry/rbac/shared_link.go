@@ -169,3 +169,24 @@ func (p *Policy) ObsoleteSettings(before time.Time) (keys []record.Key) {
 	}
 	return keys
 }
+
+// SharedItems lists the unexpired tokens, the roles and the bindings of this region that name other regions.
+func (p *Policy) SharedItems(now time.Time) (all []Item) {
+	for t := range under(p.named, "") {
+		if len(t.GetRegions()) > 0 && !t.Expired(now) {
+			all = append(all, Item{t.GetTenantId(), ItemToken, t.GetName()})
+		}
+	}
+	add := func(key record.Key, regions []string) {
+		if item, ok := ItemOf(key); ok && len(regions) > 0 {
+			all = append(all, item)
+		}
+	}
+	for r := range under(p.rules.roles, "") {
+		add(r.key, r.sharedWith)
+	}
+	for b := range under(p.rules.bindings, "") {
+		add(b.key, b.GetRegions())
+	}
+	return all
+}

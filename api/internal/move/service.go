@@ -23,6 +23,7 @@ import (
 type Service struct {
 	pb.UnimplementedMoveServiceServer
 	Adopter *adoption.Adopter
+	Views   core.Views
 	// Decide authorizes a request, and fails if the region cannot federate.
 	Decide func(context.Context, access.Request) error
 	// Namespace is Decide for the placements with a prefix, and finds their namespace.
@@ -97,7 +98,9 @@ func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest)
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
-	resp.Progress, err = s.Adopter.Retire(ctx, retiring, o)
+	if resp.Progress, err = s.Adopter.Retire(ctx, retiring, o); err == nil {
+		resp.Progress.Warnings = append(resp.Progress.Warnings, lostAccess(s.Views.View().Policy(), &c.Principal, req.GetTo())...)
+	}
 	return resp, err
 }
 

@@ -82,7 +82,7 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 			return r.GetProgress(), err
 		}
 		o.notes = func(t *cli.Table, p *pb.MoveProgress, done bool) {
-			t.Note("only in %s: its audit log, tokens, roles and bindings; shared ones stop working in the other regions", args[0])
+			t.Note("only in %s: its audit log, tokens, roles and bindings", args[0])
 			for _, n := range p.GetRemaining() {
 				t.Note("only in %s: %s in %s/%s", args[0], cli.CountText(n.GetCount(), n.GetKind()+" record"), n.GetTenant(), n.GetNamespace())
 			}
