@@ -29,6 +29,12 @@ type lostPlacement struct {
 	value          []byte
 }
 
+// moved reports whether the last change of the home was a planned move.
+func (p *lostPlacement) moved() bool {
+	steps := p.adoption.GetSteps()
+	return len(steps) > 0 && steps[len(steps)-1].GetKind() == pb.AdoptionStep_KIND_MOVE
+}
+
 func placementKey(in space, prefix string) record.Key {
 	return record.Key{
 		Shard: record.ShardSystem, Kind: record.KindPlacement, Scope: record.ScopeRegion, Name: fmt.Sprintf("%x/%s/%s", in.tenant, in.name, prefix),
@@ -133,6 +139,7 @@ func (s *lostSetup) recoverPlacement(ctx context.Context, in *localSpace, p *los
 			if op.From = regions[now.Home-1].ID; !created {
 				due, err = s.successorsArrived(r, in, p)
 				due = due && !s.waitsForSplit(ns, p.prefix)
+				s.handingOver = s.handingOver || !due && now.Home == state.AliasSelf && p.moved()
 			}
 		}
 		if now := ns.Home(p.prefix); err == nil && (now.State != 0 || p.adoption.GetMove() != nil) && (op.From != [16]byte{} || regions[now.Home-1].ID == p.home) {

@@ -30,6 +30,8 @@ type healing struct {
 	channels  []record.Channel
 	// postponed has the names of the placement records of adoptions that cannot be followed yet.
 	postponed []string
+	// handingOver is set if one of those is a planned move away from this region.
+	handingOver bool
 }
 
 func (h *healing) writer() record.Writer { return record.RecoveryWriter(h.f.here.Now().UnixNano()) }

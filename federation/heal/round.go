@@ -66,6 +66,11 @@ func (h *healing) channel(ctx context.Context, c *record.Channel, s *survey) (mo
 		err = h.recoverSetup(ctx, newest, s)
 	default:
 		err = newest.bringBack(ctx)
+		// The copy lacks the records that have moved. If their new home is lost too, this region stays
+		// the home and needs them from an older copy, so this one does not count as recovered yet.
+		if err == nil && h.handingOver && !c.Class.Registers() {
+			err = errBlocked
+		}
 	}
 	switch {
 	case errors.Is(err, errMore):

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -117,7 +118,7 @@ func (s *lostSetup) recoverPeers(ctx context.Context, found *survey) error {
 	})
 }
 
-// recoverNames restores the name, the former names, the costs and the shared tenants.
+// recoverNames restores the name, the former names, the costs, the milestones of adoptions and the shared tenants.
 func (s *lostSetup) recoverNames(ctx context.Context) error {
 	if s.doc.GetName() == "" {
 		return nil
@@ -133,6 +134,12 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 				return slices.Contains(known, name)
 			})), func(name string) bool { return name == doc.GetName() })
 			doc.Costs = s.doc.GetCosts()
+			for _, lost := range s.doc.GetMilestones() { // they tell sessions which writes an adoption has set aside
+				same := func(m *pb.RegionMilestone) bool { return m.GetEvent() == lost.GetEvent() }
+				if strings.HasPrefix(lost.GetEvent(), "adoption/") && !slices.ContainsFunc(doc.Milestones, same) {
+					doc.Milestones = append(doc.Milestones, lost)
+				}
+			}
 			for _, lost := range s.doc.GetSharedTenants() {
 				doc.SharedTenants = append(slices.DeleteFunc(doc.SharedTenants, func(t *pb.SharedTenant) bool { return t.GetUid() == lost.GetUid() }), lost)
 			}
@@ -169,6 +176,8 @@ func (s *lostSetup) mergeSharedTenants(ctx context.Context) error {
 				}
 			}
 			doc.SharedTenants[at].Members = members
+			removed := slices.Concat(doc.SharedTenants[at].GetRemovedPlacements(), lost.GetRemovedPlacements())
+			doc.SharedTenants[at].RemovedPlacements = slices.Compact(slices.Sorted(slices.Values(removed)))
 		}
 		return nil
 	})

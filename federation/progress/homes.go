@@ -45,8 +45,13 @@ func (c *sessionCheck) checkHomes(adopted bool) error {
 			claims[p.Home] = theirs
 		}
 		// A region that has handed the names over no longer exports their records.
-		if at := claims[p.Home].Home(max(p.Prefix, c.subject.Name)); at.From != 0 && at.Home != home.alias {
+		at := claims[p.Home].Home(max(p.Prefix, c.subject.Name))
+		if at.From != 0 && at.Home != home.alias {
 			return home.hidden(fault.Unavailable, "it has followed an adoption that this region has not followed yet")
+		}
+		// The home may have lost the names and got them back, and a healing region follows neither step.
+		if _, healing := c.t.peers.HealingSince(); healing && at.From != 0 && at.State != 0 && !c.subject.Complete {
+			return c.hidden(fault.Unavailable, "this region is fenced while it recovers its placements and records")
 		}
 	}
 	return nil

@@ -85,6 +85,10 @@ func (c *sessionCheck) resolveHealing() (current bool, err error) {
 	return false, nil
 }
 
+// hasSteps reports whether adoptions may have led to a placement. It has no former home if this
+// region has missed, or has lost in a restore, that the home left and came back.
+func hasSteps(p record.Placement) bool { return p.From != 0 || p.State != 0 }
+
 // adoptionSteps returns the adoptions that led to a placement of this region.
 func adoptionSteps(r state.Reader, space *record.FederatedNamespace, prefix string) ([]*pb.AdoptionStep, error) {
 	stored, err := storedAdoption(r, space, prefix)
@@ -144,7 +148,7 @@ func (t *Tracker) PublishMilestones(ctx context.Context) error {
 func (t *Tracker) endedEvents(r state.Reader, row *record.Federation) (events []string, err error) {
 	err = state.EachFederated(r, func(_, _ uint32, space *record.FederatedNamespace) error {
 		for _, p := range space.Placements {
-			if p.From == 0 {
+			if !hasSteps(p) {
 				continue
 			}
 			steps, err := adoptionSteps(r, space, p.Prefix)

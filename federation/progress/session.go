@@ -278,7 +278,7 @@ func (w Write) after(incarnation, revision uint64) bool {
 func (c *sessionCheck) checkAdoptions() (adopted bool, err error) {
 	home := false
 	for _, p := range c.subject.placements(c.space) {
-		if home = home || p.Home == c.alias; p.From == 0 || c.subject.Complete {
+		if home = home || p.Home == c.alias; !hasSteps(p) || c.subject.Complete {
 			continue
 		}
 		steps, err := adoptionSteps(c.rows, c.space, p.Prefix)
