@@ -88,11 +88,49 @@ func (d *worldDriver) Do(a operator.Action) (operator.Result, error) {
 	case operator.Reconnect:
 		d.partitions = nil
 		d.applyPartitions()
+	case operator.MoveHome, operator.Retire:
+		return d.probeDuring(s, a), nil
 	default:
 		err := d.administer(s, a)
 		return operator.Result{Err: err, Uncertain: (a.Verb == operator.Adopt || a.Verb >= operator.MoveHome) && fault.Is(err, fault.Deadline)}, nil
 	}
 	return operator.Result{}, nil
+}
+
+// probeDuring applies an action, and looks for writable homes more often than a packet can arrive.
+func (d *worldDriver) probeDuring(s *site, a operator.Action) operator.Result {
+	done, most := make(chan error), map[string][]string{}
+	go func() { done <- d.administer(s, a) }()
+	for {
+		select {
+		case err := <-done:
+			return operator.Result{Err: err, Uncertain: fault.Is(err, fault.Deadline), Writable: most}
+		case <-time.After(8 * time.Millisecond):
+		}
+		synctest.Wait()
+		now := map[string][]string{}
+		for _, region := range d.regions {
+			for _, prefix := range writablePrefixes(region) {
+				if now[prefix] = append(now[prefix], region.name); len(now[prefix]) > len(most[prefix]) {
+					most[prefix] = now[prefix]
+				}
+			}
+		}
+	}
+}
+
+// writablePrefixes asks the state machine with deletions of a missing record, which change nothing.
+func writablePrefixes(s *site) (all []string) {
+	ns, federated, _ := state.ReadFederated(s.store.pin(), 1, 1)
+	for _, p := range operator.Placements() {
+		if !federated || ns.Home(p.Prefix).Home != state.AliasSelf {
+			continue
+		}
+		if _, err := s.store.apply(writing(deletionOf(config(p.Prefix + "missing")))); err == nil {
+			all = append(all, p.Prefix)
+		}
+	}
+	return all
 }
 
 func (d *worldDriver) write(s *site, op record.TxnOp) operator.Result {
@@ -116,6 +154,15 @@ func (d *worldDriver) administer(s *site, a operator.Action) (err error) {
 		err = s.tryMove(adoption.MoveOrder{Prefix: a.Name, To: d.sites[a.Peer].id}, 6*time.Second)
 	case operator.TakeOver:
 		err = s.tryTakeOver(d.sites[a.Peer], a.Force, 10*time.Second)
+	case operator.Retire:
+		_, err = untilDone(10*time.Second, func(*pb.MoveProgress) (*pb.MoveProgress, error) {
+			return s.fed().Adopter().Retire(context.Background(), s.id, adoption.RegionOrder{Region: d.sites[a.Peer].id, Principal: "ops", Force: true})
+		})
+	case operator.Join:
+		var invited *pb.InviteMemberResponse
+		if invited, err = admin.InviteMember(ctx, &pb.InviteMemberRequest{Tenants: []string{"default"}}, w); err == nil {
+			_, err = d.sites[a.Peer].fed().Admin().JoinFederation(ctx, &pb.JoinFederationRequest{Invitation: invited.GetInvitation()}, w)
+		}
 	case operator.Remove:
 		err = admin.RemovePeer(ctx, a.Peer, w)
 	case operator.Invite:
@@ -209,13 +256,14 @@ func (d *worldDriver) Observe(region string, services []string) (operator.State,
 		return out, err
 	}
 	out.SetStatus(status, d.nameOf)
+	out.Writable = writablePrefixes(s)
 	if err := observeRecords(s, services, &out); err != nil || !federated {
 		return out, err
 	}
 	if err := d.observeGaps(s, services, &out); err != nil {
 		return out, err
 	}
-	superseded, _, err := s.fed().Adopter().Superseded(defaultSpace, "")
+	superseded, _, err := s.fed().Adopter().SupersededChanges(defaultSpace, "", 0, true)
 	for i := range superseded {
 		kept, deny := &superseded[i].Kept, &pb.Intention{}
 		one := operator.Record{Name: kept.Key.Name, Value: string(kept.Value)}

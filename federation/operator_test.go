@@ -16,7 +16,7 @@ import (
 var revealingSeeds = []int{39, 60, 118, 161, 172, 209, 223, 233}
 
 // TestOperatorActions runs 30 seeds, or as many as SUPERCLUSTER_OPERATOR_SEEDS says, and a third as many with
-// moves and takeovers.
+// moves, takeovers, retirements and joins.
 func TestOperatorActions(t *testing.T) {
 	seeds := 30
 	if testing.Short() {
@@ -78,6 +78,7 @@ func runOperatorSeeds(t *testing.T, seeds int) {
 		})
 	}
 	for _, a := range tried {
+		t.Logf("actions like %q: %d accepted, %d rejected", a.example, a.accepted, a.rejected)
 		if a.rejected >= 10 && a.accepted == 0 {
 			t.Errorf("all %d actions like %q were rejected, so they tested nothing", a.rejected, a.example)
 		}

@@ -131,13 +131,17 @@ func (d *driver) Do(a operator.Action) (operator.Result, error) {
 			}
 		}
 		return operator.Result{}, nil
-	case operator.Invite:
+	case operator.Invite, operator.Join:
+		invite, accept := "region peer invite --out ", "region peer accept "
+		if a.Verb == operator.Join {
+			invite, accept = "federation invite --share default --out ", "federation join "
+		}
 		d.invitations++
 		file := fmt.Sprint("invitation-", d.invitations)
-		if _, err := d.call(a.Region, "region", "peer", "invite", "--out", file); err != nil {
+		if _, err := d.call(a.Region, strings.Fields(invite+file)...); err != nil {
 			return resultOf("", err)
 		}
-		return resultOf(d.call(a.Peer, "region", "peer", "accept", file))
+		return resultOf(d.call(a.Peer, strings.Fields(accept+file)...))
 	case operator.Rename:
 		d.names[a.Name] = a.Region
 	default:

@@ -78,9 +78,11 @@ func readRecords(ctx context.Context, conn *grpc.ClientConn, services []string, 
 }
 
 func readSuperseded(ctx context.Context, conn *grpc.ClientConn, s *operator.State) error {
-	list, err := pb.NewAdoptionServiceClient(conn).ListSuperseded(ctx, &pb.ListSupersededRequest{})
+	list, err := pb.NewAdoptionServiceClient(conn).ListSuperseded(ctx, &pb.ListSupersededRequest{Deletions: true})
 	for _, one := range list.GetRecords() {
-		if c := one.GetKept().GetConfig(); c != nil {
+		if one.GetDeleted() {
+			s.Superseded = append(s.Superseded, operator.Record{Name: one.GetCurrent().GetConfig().GetName()})
+		} else if c := one.GetKept().GetConfig(); c != nil {
 			s.Superseded = append(s.Superseded, operator.Record{Name: c.GetName(), Value: string(c.GetValue())})
 		} else if deny := one.GetKept().GetIntention(); deny != nil {
 			s.Superseded = append(s.Superseded, operator.Record{Name: deny.GetDestination(), Value: operator.Denied})

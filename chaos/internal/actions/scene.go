@@ -66,10 +66,22 @@ func run(ctx context.Context, binary string, plan operator.Plan) error {
 	if err := d.setUp(); err != nil {
 		return fmt.Errorf("cannot federate the regions: %w", err)
 	}
-	if failure := operator.Run(plan, d); failure != nil {
+	if failure := operator.Run(plan, reporting{d}); failure != nil {
 		return fmt.Errorf("%s\n%s", failure, d.logs())
 	}
 	return nil
+}
+
+// reporting prints the outcome of the commands that change homes and members, because a seed also
+// passes if all of them are rejected.
+type reporting struct{ *driver }
+
+func (d reporting) Do(a operator.Action) (operator.Result, error) {
+	result, err := d.driver.Do(a)
+	if a.Verb >= operator.MoveHome {
+		fmt.Printf("%s   # error: %v\n", a, result.Err)
+	}
+	return result, err
 }
 
 // logs returns the end of each server's log.

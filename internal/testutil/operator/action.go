@@ -30,6 +30,8 @@ const (
 	Wait
 	MoveHome // Name is the prefix and Peer the new home
 	TakeOver // Peer is the lost region; Force
+	Retire   // Peer is the new home
+	Join     // Peer joins with an invitation that shares the tenant
 	verbCount
 )
 
@@ -82,6 +84,8 @@ func (a Action) Args() []string {
 		line += " --wait 5s --to " + a.Peer
 	case TakeOver:
 		line = fmt.Sprintf("region adopt %s --wait 5s --force=%t", a.Peer, a.Force)
+	case Retire:
+		line = "region retire " + a.Region + " --wait 5s --force --to " + a.Peer
 	case Remove:
 		line = "region peer remove " + a.Peer
 	case Rename:
@@ -124,6 +128,8 @@ func (a Action) String() string {
 		return "# end all partitions"
 	case Invite:
 		return prompt + "region peer invite --out invitation\n" + a.Peer + "$ supercluster region peer accept invitation"
+	case Join:
+		return prompt + "federation invite --share default --out invitation\n" + a.Peer + "$ supercluster federation join invitation"
 	case Wait:
 		return "# wait"
 	default:

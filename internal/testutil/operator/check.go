@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,6 +18,8 @@ const (
 	KeepsProtections Rule = "no federation command silently weakens a policy"
 	KeepsWithdrawals Rule = "what was withdrawn stays withdrawn"
 	ShowsWrites      Rule = "an acknowledged write is visible to its session"
+	HasOneHome       Rule = "no planned move leaves two writable homes"
+	KeepsLastChanges Rule = "after a takeover, the last change of a record is in the new home or listed as superseded"
 	Converges        Rule = "the regions converge"
 	Runs             Rule = "the regions start and respond"
 )
@@ -42,6 +45,7 @@ func violated(rule Rule, format string, args ...any) *Failure {
 // check compares new states with what the regions have shown before.
 func (m *model) check(states map[string]*State) *Failure {
 	m.states = states
+	writable := map[string][]string{}
 	for _, region := range m.regions {
 		if s := states[region]; !s.Fenced && len(s.Homes) > 0 {
 			delete(m.recovering, region)
@@ -49,8 +53,12 @@ func (m *model) check(states map[string]*State) *Failure {
 		if f := m.checkRecords(region); f != nil {
 			return f
 		}
+		for _, prefix := range states[region].Writable {
+			writable[prefix] = append(writable[prefix], region)
+		}
 	}
-	return m.checkWithdrawals()
+	m.settle()
+	return cmp.Or(m.checkWritable(writable), m.checkWithdrawals())
 }
 
 // afterPause notes which regions have had the time to learn of a removal, and checks that a lasting

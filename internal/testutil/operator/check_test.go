@@ -41,6 +41,7 @@ func TestCheck(t *testing.T) {
 		remove  = Action{Verb: Remove, Region: "eu", Peer: "ap"}
 		write   = Action{ID: 4, Verb: Write, Region: "eu", Name: "app/a"}
 	)
+	twoHomes := func(s states) { s["eu"].Writable, s["us"].Writable = []string{""}, []string{""} }
 	revert := func(all states) {
 		for _, s := range all {
 			s.Records["app/a"] = "v2"
@@ -51,14 +52,17 @@ func TestCheck(t *testing.T) {
 		change  func(states)
 		want    Rule
 	}{
-		"peers revert":         {[]Action{restore}, revert, KeepsRecords},
-		"a record disappears":  {nil, func(s states) { delete(s["us"].Records, "app/a") }, KeepsRecords},
-		"a loss is not listed": {[]Action{restore, adopt}, revert, KeepsRecords},
-		"a loss is listed":     {[]Action{restore, adopt}, func(s states) { revert(s); s["us"].Superseded = []Record{{"app/a", "v3"}} }, ""},
-		"a removal hides":      {[]Action{remove}, func(s states) { delete(s["eu"].Peers, "ap"); delete(s["ap"].Records, "app/a") }, ""},
-		"a removal allows":     {[]Action{remove}, func(s states) { delete(s["eu"].Peers, "ap"); delete(s["ap"].Records, "db") }, KeepsProtections},
-		"a peer returns":       {[]Action{remove}, func(states) {}, KeepsWithdrawals},
-		"a relay leaks":        {[]Action{remove, write}, func(s states) { delete(s["eu"].Peers, "ap"); s["ap"].Records["app/a"] = "v4" }, KeepsWithdrawals},
+		"a move leaves two homes": {[]Action{{Verb: MoveHome, Region: "eu", Peer: "us"}}, twoHomes, HasOneHome},
+		"a takeover leaves two":   {[]Action{{Verb: TakeOver, Region: "us", Peer: "eu"}}, twoHomes, ""},
+		"a retired region stays":  {[]Action{{Verb: Retire, Region: "ap", Peer: "eu"}}, func(states) {}, KeepsWithdrawals},
+		"peers revert":            {[]Action{restore}, revert, KeepsRecords},
+		"a record disappears":     {nil, func(s states) { delete(s["us"].Records, "app/a") }, KeepsRecords},
+		"a loss is not listed":    {[]Action{restore, adopt}, revert, KeepsRecords},
+		"a loss is listed":        {[]Action{restore, adopt}, func(s states) { revert(s); s["us"].Superseded = []Record{{"app/a", "v3"}} }, ""},
+		"a removal hides":         {[]Action{remove}, func(s states) { delete(s["eu"].Peers, "ap"); delete(s["ap"].Records, "app/a") }, ""},
+		"a removal allows":        {[]Action{remove}, func(s states) { delete(s["eu"].Peers, "ap"); delete(s["ap"].Records, "db") }, KeepsProtections},
+		"a peer returns":          {[]Action{remove}, func(states) {}, KeepsWithdrawals},
+		"a relay leaks":           {[]Action{remove, write}, func(s states) { delete(s["eu"].Peers, "ap"); s["ap"].Records["app/a"] = "v4" }, KeepsWithdrawals},
 	} {
 		m, after, got := healthyModel(t), healthy(), Rule("")
 		for _, a := range tt.actions {
@@ -129,6 +133,29 @@ func TestCheckEffects(t *testing.T) {
 		m.apply(Action{ID: 4, Verb: verb, Region: "eu", Name: "new"}, Result{})
 		if f := m.checkEffects(); (f == nil) != (verb == Wait) {
 			t.Errorf("verb %d has no effect: %v", verb, f)
+		}
+	}
+}
+
+func TestCheckTakeovers(t *testing.T) {
+	for verb, value := range map[Verb]string{Write: "v5", Delete: ""} {
+		for _, outcome := range []string{"missing", "listed", "adopted", "destroyed"} {
+			m := healthyModel(t)
+			m.apply(Action{ID: 4, Verb: TakeOver, Region: "us", Peer: "eu"}, Result{})
+			m.states["us"].Homes[""] = "us"
+			m.apply(Action{ID: 5, Verb: verb, Region: "eu", Name: "app/a"}, Result{})
+			m.settle()
+			switch outcome {
+			case "listed":
+				m.states["eu"].Superseded = []Record{{"app/a", value}}
+			case "adopted":
+				m.states["us"].Records["app/a"] = value
+			case "destroyed":
+				m.apply(Action{ID: 6, Verb: Rebuild, Region: "eu"}, Result{})
+			}
+			if m.settle(); (m.checkTakeovers() != nil) != (outcome == "missing") {
+				t.Errorf("the change to %q is %s: %v", value, outcome, m.checkTakeovers())
+			}
 		}
 	}
 }

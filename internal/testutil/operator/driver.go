@@ -37,6 +37,8 @@ type Result struct {
 	Uncertain bool
 	// Token is the session token of a write or a deletion.
 	Token string
+	// Writable has, by prefix, the largest set of regions that accepted writes at one moment of the action.
+	Writable map[string][]string
 }
 
 // Reading is the outcome of a session read.
@@ -58,12 +60,15 @@ type State struct {
 	Peers map[string]time.Duration
 	// Records has the values of the config entries, and Denied for each service that rejects `web`.
 	Records map[string]string
-	// Superseded lists the records that were set aside, in the same form.
+	// Superseded lists the records that were set aside, in the same form. A deletion has no value.
 	Superseded []Record
 	// Registered has the sorted names of the services with instances.
 	Registered []string
 	HasSecret  bool
 	Problems   []Problem
+	// Writable has the prefixes whose writes the region accepts. A driver sets it only if it observes
+	// all regions at the same moment.
+	Writable []string
 }
 
 // Denied is the value that stands for a deny intention, under the name of its destination.

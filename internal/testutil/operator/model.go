@@ -54,6 +54,14 @@ type model struct {
 	withdrawalDue bool
 	// owners has the region of each registered service whose instance must survive.
 	owners map[string]string
+	// forced has the prefixes whose home may have changed in another way than by a planned move.
+	forced map[string]bool
+	// displaced has the lost homes of prefixes, until they follow the takeover.
+	displaced map[placeIn]bool
+	// owed has their last changes by name, until those are in the new home or listed as superseded.
+	owed map[placeIn]*lastChange
+	// destroyed has the last action that restored or rebuilt each region.
+	destroyed map[string]int
 }
 
 func newModel(regions []string) *model {
@@ -61,6 +69,7 @@ func newModel(regions []string) *model {
 		regions: regions, held: map[string]map[string]*version{}, recovering: map[string]bool{}, removals: map[pair]map[string]bool{},
 		backups: map[string]bool{}, adopters: map[string][]string{}, moved: map[string]bool{}, parted: map[pair]bool{},
 		owners: map[string]string{}, hidden: map[[2]string]bool{},
+		forced: map[string]bool{}, displaced: map[placeIn]bool{}, owed: map[placeIn]*lastChange{}, destroyed: map[string]int{},
 	}
 	for _, region := range regions {
 		m.held[region] = map[string]*version{}
@@ -117,19 +126,12 @@ func (m *model) apply(a Action, r Result) {
 		m.destroy(a)
 	case Adopt:
 		m.adopt(a)
-	case MoveHome: // it forfeits nothing
-		m.adopters[a.Name] = append(m.adopters[a.Name], a.Peer)
-		for _, v := range m.versions {
-			if prefixOf(v.Name) == a.Name {
-				clear(v.secretFrom)
-			}
-		}
+	case MoveHome:
+		m.move(a.Name, a.Peer)
 	case TakeOver:
-		for _, p := range Placements() {
-			if m.anyRegion(func(_ string, s *State) bool { return s.Homes[p.Prefix] == a.Peer }) {
-				m.adopt(Action{Name: p.Prefix, Peer: a.Region})
-			}
-		}
+		m.takeOver(a, r)
+	case Retire:
+		m.retire(a, r)
 	case Unfence:
 		m.acceptLoss(a.Region)
 	case Remove:
@@ -140,7 +142,7 @@ func (m *model) apply(a Action, r Result) {
 		if r.Err == nil {
 			m.removals[pair{a.Region, a.Peer}] = map[string]bool{}
 		}
-	case Invite:
+	case Invite, Join:
 		m.endRemoval(pair{a.Region, a.Peer})
 		m.endRemoval(pair{a.Peer, a.Region})
 	default:
@@ -149,9 +151,13 @@ func (m *model) apply(a Action, r Result) {
 
 func (m *model) write(a Action, value string, r Result) {
 	v := &version{Record: Record{a.Name, value}, id: a.ID, writer: a.Region, token: r.Token, acknowledged: r.Err == nil, secretFrom: map[string]bool{}}
-	v.forfeited = m.disputed(prefixOf(a.Name), a.Region)
+	disputed := m.disputed(prefixOf(a.Name), a.Region)
+	v.forfeited = disputed && m.forced[prefixOf(a.Name)]
+	if m.displaced[placeIn{a.Region, prefixOf(a.Name)}] {
+		m.owe(a.Region, v)
+	}
 	for p := range m.removals {
-		if p.region == a.Region && !v.forfeited {
+		if p.region == a.Region && !disputed {
 			v.secretFrom[p.peer] = true
 		}
 	}
@@ -160,6 +166,7 @@ func (m *model) write(a Action, value string, r Result) {
 
 // adopt makes the copies of the new home the valid ones. It may send them to any of its peers.
 func (m *model) adopt(a Action) {
+	m.forced[a.Name] = true
 	m.adopters[a.Name] = append(m.adopters[a.Name], a.Peer)
 	for _, v := range m.versions {
 		if prefixOf(v.Name) == a.Name {
@@ -171,6 +178,13 @@ func (m *model) adopt(a Action) {
 
 // destroy forgets what a region knew.
 func (m *model) destroy(a Action) {
+	if len(m.recovering) > 0 || len(m.parted) > 0 || m.backups[a.BackupDir()] { // it may not reach a peer that knows
+		m.mayForgetMoves()
+	}
+	m.destroyed[a.Region] = a.ID
+	for _, c := range m.owed {
+		delete(c.holders, a.Region)
+	}
 	clear(m.held[a.Region])
 	m.recovering[a.Region] = true
 	if a.Region == m.regions[1] {
@@ -204,6 +218,7 @@ func (m *model) destroy(a Action) {
 
 // acceptLoss gives up what a healing region has not recovered.
 func (m *model) acceptLoss(region string) {
+	m.mayForgetMoves()
 	maps.DeleteFunc(m.owners, func(service, owner string) bool {
 		return owner == region && !slices.Contains(m.states[region].Registered, service)
 	})

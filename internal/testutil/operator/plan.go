@@ -57,24 +57,61 @@ func Generate(seed uint64, secrets bool) Plan {
 	return g.Plan
 }
 
-// FirstMoveSeed is the first seed whose plan has moves and takeovers.
+// FirstMoveSeed is the first seed whose plan has moves, takeovers, retirements and joins.
 const FirstMoveSeed = 1001
 
-// withMoves returns a plan with planned moves between its actions, and with takeovers in place of
-// most adoptions.
+// withMoves returns a plan with changes of homes and members between its actions, with takeovers in
+// place of most adoptions, and with joins before half of the invitations.
 func (p Plan) withMoves(seed uint64) Plan {
 	g := &generator{random: rand.New(rand.NewPCG(seed, 1)), Plan: Plan{Regions: p.Regions}}
 	for _, a := range p.Actions {
-		if a.Verb == Adopt && !g.oneIn(4) {
-			a.Verb, a.Peer = TakeOver, g.region(a.Region)
-			g.add(Action{Verb: Partition, Region: a.Peer, Pause: time.Second})
-			g.add(Action{Verb: pick(g, Write, Delete), Region: a.Peer, Name: pick(g, "app/a", "us/a")})
+		if a.Verb == Invite && g.oneIn(2) {
+			g.add(Action{Verb: Join, Region: a.Region, Peer: a.Peer})
 		}
-		if g.add(a); g.oneIn(4) {
+		if a.Verb == Adopt && !g.oneIn(4) {
+			g.takeOver(a, g.region(a.Region))
+		} else {
+			g.add(a)
+		}
+		// The opening ends with Deny, when all regions are still healthy enough for these to succeed.
+		if a.Verb == Deny || g.oneIn(20) {
+			g.changeMembers()
+		}
+		if g.oneIn(4) {
 			g.add(Action{Verb: MoveHome, Region: g.region(""), Peer: pick(g, p.Regions...), Name: pick(g, Placements()...).Prefix, Pause: pick(g, 0, time.Second)})
 		}
 	}
 	return g.Plan
+}
+
+// takeOver replaces an adoption. The lost region keeps writing before and after the takeover.
+func (g *generator) takeOver(a Action, lost string) {
+	a.Verb, a.Peer = TakeOver, lost
+	g.add(Action{Verb: Partition, Region: lost, Pause: time.Second})
+	g.add(Action{Verb: pick(g, Write, Delete), Region: lost, Name: pick(g, "app/a", "us/a")})
+	g.add(a)
+	g.add(Action{Verb: pick(g, Write, Delete), Region: lost, Name: pick(g, "app/b", "us/a")})
+}
+
+// changeMembers has a region opt in, retire and perhaps return, or be lost and return.
+func (g *generator) changeMembers() {
+	region := g.region("")
+	switch pick(g, Join, Retire, Retire, TakeOver) {
+	case TakeOver:
+		g.takeOver(Action{Region: g.region(region)}, region)
+		g.add(Action{Verb: Reconnect, Pause: settleTime})
+		return
+	case Retire:
+		if g.add(Action{Verb: Retire, Region: region, Peer: g.region(region), Pause: pick(g, 0, settleTime)}); g.oneIn(3) {
+			return
+		}
+	default:
+	}
+	for _, member := range g.Regions {
+		if member != region {
+			g.add(Action{Verb: Join, Region: member, Peer: region, Pause: pick(g, 0, time.Second)})
+		}
+	}
 }
 
 func pick[T any](g *generator, from ...T) T { return from[g.random.IntN(len(from))] }

@@ -24,6 +24,10 @@ func (r *runner) repair() {
 	clear(r.hidden)
 	r.step(Action{Verb: Wait})
 	r.fail(r.checkEffects())
+	if r.checkTakeovers() != nil { // the list of superseded changes can lag behind the records
+		r.step(Action{Verb: Wait, Pause: settleTime})
+		r.fail(r.checkTakeovers())
+	}
 	r.readSessions(true)
 	for i, p := range Placements() {
 		a, _ := r.resolve(Action{ID: 1000 + i, Verb: Write, Region: r.regions[0], Name: p.Prefix + "last"})

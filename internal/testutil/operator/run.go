@@ -59,7 +59,7 @@ func (r *runner) resolve(a Action) (Action, bool) {
 		return a, saved
 	case Rebuild: // two empty regions that join would form a new federation
 		return a, !r.anyRegion(func(region string, s *State) bool { return region != a.Region && len(s.Homes) == 0 })
-	case Backup:
+	case Backup, Join: // an empty region that invites would found a new federation
 		return a, len(r.states[a.Region].Homes) > 0
 	case Unfence:
 		return a, r.states[a.Region].Fenced
@@ -104,9 +104,10 @@ func (r *runner) do(a Action) {
 		r.fail(violated(Runs, "%v", err))
 		return
 	}
-	if result.Err == nil || result.Uncertain {
+	if result.Err == nil || result.Uncertain || a.Verb == Retire { // a retirement can fail after some of its steps
 		r.apply(a, result)
 	}
+	r.fail(r.checkWritable(result.Writable))
 	if result.Err != nil {
 		r.log("#   failed: %s", strings.Join(strings.Fields(result.Err.Error()), " "))
 		if a.Verb == Register {
