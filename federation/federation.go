@@ -61,6 +61,8 @@ type Config struct {
 	Readiness func(ctx context.Context, tenants []uint32) *pb.RegionReadiness
 	// CopyOutdated reports whether this region's copy of a secret from home serves a version that is older than the current one of m. It may be nil.
 	CopyOutdated func(home [16]byte, tenant uint32, m *pb.Secret) bool
+	// Secrets returns the part that changes the homes of secrets, or nil. It may be nil.
+	Secrets func() adoption.Secrets
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.
 	SendOnce bool
 	Tuning   Tuning

@@ -20,7 +20,7 @@ func (f *Federation) Adopter() *adoption.Adopter {
 
 func (f *Federation) newAdopter() *adoption.Adopter {
 	return adoption.New(adoption.Config{
-		Here: f.here, Peers: f.peers, Silence: f.Silence,
+		Here: f.here, Peers: f.peers, Silence: f.Silence, Secrets: f.cfg.Secrets,
 		Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) },
 		TenantOperator: func(region [16]byte, principal string, tenant uint32) bool {
 			return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal, Tenant: tenant})

@@ -71,6 +71,10 @@ func WritableSecret(m *pb.Secret) error {
 		return fault.New(fault.NotHome, "secret %q is a read-only copy from region %q", m.GetName(), home).
 			WithHint("send the write to a server of that region; if the region is lost, run `supercluster secret adopt` here")
 	}
+	if id := m.GetStatus().GetSuccessor(); id != "" {
+		return fault.New(fault.NotHome, "secret %q is read-only, because its home has changed to region %s", m.GetName(), id).
+			WithHint("send the write to a server of that region; if the region is lost, run `supercluster secret adopt` here")
+	}
 	return nil
 }
 
@@ -116,6 +120,9 @@ func putSecretSettings(v *View, m *pb.Secret, c Condition, w Write) (record.Op, 
 		return record.Op{}, err
 	}
 	m.Status.RestoreProblem = ""
+	if m.GetRotation() != nil {
+		m.Status.PausedRotation = nil
+	}
 	m.Status.TenantBound = w.TenantBound && m.GetRotation() != nil
 	key := ids.key(record.KindSecret, m.GetName())
 	op, err := SecretOp(key, revision, m, nil, w)

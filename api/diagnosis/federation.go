@@ -10,6 +10,7 @@ import (
 var problemResults = map[string]Result{
 	"home-disagreement": Warning, "quarantined-records": Warning, "retained-records": Warning, "shared-name": Warning,
 	"no-importers": Warning, "secret-detached": Warning, "secret-restored": Warning,
+	"secret-contested": Warning, "secret-rotation-paused": Warning, "secret-superseded": Warning,
 	"access-unsent": Warning, "certificate-unsynced": Warning,
 }
 

@@ -12901,6 +12901,16 @@ components:
                 requires_force:
                     type: boolean
                     description: Set in a dry run if the operation requires `force`.
+                secrets:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RecordCount'
+                    description: For a retirement, the secrets that are handed over.
+                paused_rotations:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RecordCount'
+                    description: The secrets whose rotation waits for a confirmation in the new home.
             description: MoveProgress is the state of a move, a takeover or a retirement, or of its dry run.
         MovedPlacement:
             type: object
@@ -13955,6 +13965,16 @@ components:
                     description: |-
                         With `merge`: the fields of `value` that keep the JSON type that they have in the current
                          version. The write is rejected if the new text is not of that type. A new field is a string.
+                take_over:
+                    type: boolean
+                    description: |-
+                        With `adopt`: keeps the other regions of the secret, adds its former home to them, and keeps its
+                         rotation as `status.paused_rotation`. It also requires the verb `reveal`.
+                follow:
+                    type: string
+                    description: |-
+                        The name or ID of a region that has taken over the secret. The secret becomes a copy from that
+                         region. It also requires the verb `delete`, and cannot be combined with another change.
         PutSecretResponse:
             type: object
             properties:
@@ -14214,6 +14234,11 @@ components:
                     type: string
                 count:
                     type: string
+                names:
+                    type: array
+                    items:
+                        type: string
+                    description: 'For secrets: the first 100 names, if the caller may list the secrets of the namespace.'
         RecoveredIncarnation:
             type: object
             properties:
@@ -15938,6 +15963,24 @@ components:
                 A secret is a named, versioned set of encrypted fields. This resource has its settings and
                  metadata, and never its values: write those with `supercluster secret put`. Deleting the resource
                  destroys all versions.
+        SecretHome:
+            type: object
+            properties:
+                region_id:
+                    type: string
+                    description: The ID of the region.
+                since:
+                    type: string
+                    description: The time at which the region created or adopted the secret.
+                    format: date-time
+                version:
+                    type: string
+                    description: The newest version that the region adopted.
+                version_created:
+                    type: string
+                    description: The time at which that version was written.
+                    format: date-time
+            description: SecretHome is a period in which one region writes a secret.
         SecretReplicaStatus:
             type: object
             properties:
@@ -16121,6 +16164,30 @@ components:
                     description: |-
                         How the secret differed from its copies after this region was restored, and what to do. The next
                          write of its value or settings clears it.
+                paused_rotation:
+                    allOf:
+                        - $ref: '#/components/schemas/SecretRotation'
+                    description: |-
+                        Rotation settings that are not in effect in this region: those of the home of a copy, or those of
+                         the former home of an adopted secret. Writing `rotation` clears them.
+                home_regions:
+                    type: array
+                    items:
+                        type: string
+                    description: 'For a read-only secret: the IDs of the regions that its home has named.'
+                homes:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SecretHome'
+                    description: |-
+                        The last regions that have written the secret, oldest first. It can be empty if the home has
+                         never changed.
+                successor:
+                    type: string
+                    description: The ID of the region that is accepted as the next home. While it is set, the secret is read-only.
+                superseded_from:
+                    type: string
+                    description: The name of the secret from which these versions were set aside, because its new home lacked them.
             description: SecretStatus is the part of a secret that the server maintains.
         SecretValue:
             type: object

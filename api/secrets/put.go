@@ -85,6 +85,10 @@ func checkPut(req *pb.PutSecretRequest) error {
 	switch {
 	case req.GetValue() == nil && (req.GetMerge() || req.GetTtl() != nil || req.GetExpires() != nil):
 		return fault.Field("value", "is required with merge, ttl and expires")
+	case req.GetFollow() != "" && (req.GetAdopt() || req.GetValue() != nil || len(req.GetUpdate()) > 0):
+		return fault.Field("follow", "cannot be combined with adopt, value or update")
+	case req.GetTakeOver() && !req.GetAdopt():
+		return fault.Field("take_over", "requires adopt")
 	case len(req.GetRemoveFields()) > 0 && !req.GetMerge():
 		return fault.Field("remove_fields", "requires merge")
 	case len(req.GetKeepTypes()) > 0 && !req.GetMerge():
@@ -136,6 +140,7 @@ func updateSettings(ctx context.Context, d *store.Draft, req *pb.PutSecretReques
 	}
 	if slices.Contains(req.GetUpdate(), "rotation") {
 		d.Secret.Status.TenantBound = w.TenantBound && d.Secret.GetRotation() != nil
+		d.Secret.Status.PausedRotation = nil
 	}
 	if err := secretspec.Check(d.Secret); err != nil {
 		return err

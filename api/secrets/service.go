@@ -71,7 +71,7 @@ func (s *Service) update(ctx context.Context, verb access.Verb, req writeRequest
 	}
 	w := s.Core.Writes.Of(ctx, core.CallFrom(ctx).Caller, req.GetOptions())
 	m, res, err := s.Store.Update(ctx, store.Change{Ref: ref, Write: w, Propose: s.Core.Writes.Propose, Edit: func(d *store.Draft) error {
-		if err := makeWritable(ctx, d, ref, req); err != nil {
+		if err := s.makeWritable(ctx, d, ref, req); err != nil {
 			return err
 		}
 		return edit(d, w)

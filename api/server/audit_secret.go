@@ -38,6 +38,9 @@ func secretChange(request, response any) string {
 	}
 	switch req := request.(type) {
 	case *pb.PutSecretRequest:
+		if req.GetFollow() != "" {
+			return fmt.Sprintf("accepted region %q as the home", req.GetFollow())
+		}
 		if req.GetAdopt() {
 			return fmt.Sprintf("adopted the copy, which is now at version %d", current)
 		}

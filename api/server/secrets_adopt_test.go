@@ -31,12 +31,20 @@ func TestSecrets_Adopt(t *testing.T) {
 	h := newCopyHarness(t)
 	for name, verbs := range map[string]string{"writer": `"put","reveal"`, "remover": `"delete"`, "creator": `"create","delete"`} {
 		ctx := h.holder(name, `{"verbs":[`+verbs+`],"kinds":["secret"]}`)
-		for _, request := range []string{`{"name":"db","adopt":true}`, `{"name":"db","adopt":true,"expect_version":0}`} {
+		for _, request := range []string{`{"name":"db","adopt":true}`, `{"name":"db","adopt":true,"expect_version":0}`, `{"name":"db","follow":"dc3"}`} {
 			_, err := h.putSecret(ctx, request)
 			_ = wantFault(t, err, fault.Denied, "")
 		}
 	}
 	owner := h.holder("owner", `{"verbs":["put","delete"],"kinds":["secret"],"names":["db"]}`)
+	for request, kind := range map[string]fault.Kind{
+		`{"name":"db","adopt":true,"take_over":true}`: fault.Denied, // it requires reveal
+		`{"name":"db","adopt":true,"follow":"dc3"}`:   fault.Invalid,
+		`{"name":"db","follow":"dc3"}`:                fault.Unsupported,
+	} {
+		_, err := h.putSecret(owner, request)
+		_ = wantFault(t, err, kind, "")
+	}
 	h.ok(h.putSecret(owner, `{"name":"db","adopt":true}`))
 
 	// The versions that keep the credential keep its rotation ID.

@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
 	"supercluster/federation"
+	"supercluster/federation/adoption"
 	"supercluster/federation/link"
 	"supercluster/federation/link/shaper"
 	"supercluster/health"
@@ -59,6 +60,12 @@ func (p *process) makeFederation() (err error) {
 		Problems: func() []*pb.FederationProblem { return append(p.secret.Replicas.Problems(), p.sharing.Problems()...) },
 		CopyOutdated: func(home [16]byte, tenant uint32, m *pb.Secret) bool {
 			return replica.Outdated(p.live.View(), home, tenant, m)
+		},
+		Secrets: func() adoption.Secrets {
+			if p.secret.Replicas == nil {
+				return nil
+			}
+			return p.secret.Replicas
 		},
 		Operator: p.mayAdopt, Log: log, Meter: t.Meter("federation"),
 	})

@@ -26,6 +26,7 @@ type secretSite struct {
 	secrets   pb.SecretServiceClient
 	resources pb.ResourceServiceClient
 	tenant    string
+	conn      *grpc.ClientConn
 }
 
 func startSecretSites(t *testing.T) (dc1, dc2, dc3 secretSite) {
@@ -40,7 +41,7 @@ func startSecretSites(t *testing.T) (dc1, dc2, dc3 secretSite) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		return secretSite{r, t, ctx, d, pb.NewSecretServiceClient(conn), pb.NewResourceServiceClient(conn), "default"}
+		return secretSite{r, t, ctx, d, pb.NewSecretServiceClient(conn), pb.NewResourceServiceClient(conn), "default", conn}
 	}
 	return site(d.all[0]), site(d.all[1]), site(d.all[2])
 }

@@ -43,6 +43,8 @@ type Config struct {
 	Silence func(region [16]byte) (time.Duration, bool)
 	Ask     func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error)
 	Rejects func(region [16]byte) bool
+	// Secrets may be nil, or return nil.
+	Secrets func() Secrets
 }
 
 // Adopter carries out adoptions.

@@ -34,26 +34,25 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 	if a.cfg.Peers.Find(o.Region) == nil {
 		return nil, fault.Field("to", "region %q is not a peer of this region", a.cfg.Peers.Name(o.Region))
 	}
-	remaining, err := a.countRecords(record.Kinds(), existsOnlyHere)
-	if err != nil {
-		return nil, err
-	}
-	var valuable []string
-	for _, n := range remaining {
-		if n.GetKind() == record.KindKV.Name() || n.GetKind() == record.KindSecret.Name() {
-			valuable = append(valuable, fmt.Sprintf("%s: %d in %s/%s", n.GetKind(), n.GetCount(), n.GetTenant(), n.GetNamespace()))
-		}
-	}
-	if len(valuable) > 0 && !o.Force && !o.DryRun {
-		return nil, fault.New(fault.Conflict, "keys or secrets exist only in region %s (%s)", a.self(), strings.Join(valuable[:min(len(valuable), 5)], ", ")).
-			WithHint("copy or back up those that you need, then use --force; --dry-run lists all of them")
-	}
+	var remaining []*pb.RecordCount
+	counted := -1
 	return a.repeat(ctx, func(progress *pb.MoveProgress) error {
-		progress.Remaining, progress.RequiresForce = remaining, len(valuable) > 0 && !o.Force
 		if err := a.askToLeave(ctx, leaveProbe, o.Principal); err != nil {
 			return err
 		}
+		secrets, err := a.planSecrets(ctx, o, progress)
+		if err == nil && counted != len(secrets.all) { // it reads all records, so it is not repeated in each step
+			remaining, err = a.countRecords(record.Kinds(), secrets.leavesBehind)
+			counted = len(secrets.all)
+		}
+		progress.Remaining = remaining
+		if err := cmp.Or(err, a.checkRemaining(o, progress)); err != nil {
+			return err
+		}
 		if err := a.moveAll(ctx, o, progress); err != nil || o.DryRun {
+			return err
+		}
+		if err := secrets.handOver(ctx); err != nil {
 			return err
 		}
 		if err := a.askToLeave(ctx, leaveCheck, o.Principal); err != nil {
@@ -61,6 +60,21 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 		}
 		return a.askToLeave(ctx, leaveRemove, o.Principal)
 	})
+}
+
+// checkRemaining fails if keys or secrets would be left behind without Force. A dry run reports it instead.
+func (a *Adopter) checkRemaining(o RegionOrder, progress *pb.MoveProgress) error {
+	var valuable []string
+	for _, n := range progress.GetRemaining() {
+		if n.GetKind() == record.KindKV.Name() || n.GetKind() == record.KindSecret.Name() {
+			valuable = append(valuable, fmt.Sprintf("%s: %d in %s/%s", n.GetKind(), n.GetCount(), n.GetTenant(), n.GetNamespace()))
+		}
+	}
+	if progress.RequiresForce = len(valuable) > 0 && !o.Force; !progress.GetRequiresForce() || o.DryRun {
+		return nil
+	}
+	return fault.New(fault.Conflict, "keys or secrets exist only in region %s (%s)", a.self(), strings.Join(valuable[:min(len(valuable), 5)], ", ")).
+		WithHint("add the new home to the regions of the secrets, or back up what you need and use --force; --dry-run lists all of them")
 }
 
 // moveAll checks the moves of all homes in a dry run. Otherwise it begins the next one.
@@ -166,13 +180,7 @@ var derived = []record.Kind{
 
 // existsOnlyHere reports whether the other regions lack a record, or stop showing it when this region leaves.
 func existsOnlyHere(rec *record.Record, federated bool) bool {
-	if rec.Key.Kind != record.KindSecret {
-		return !slices.Contains(derived, rec.Key.Kind) && (rec.Key.Scope != record.ScopePlaced || !federated)
-	}
-	status := secretStatus(rec)
-	return status.GetHomeId() == "" && !slices.ContainsFunc(status.GetReplicas(), func(r *pb.SecretReplicaStatus) bool {
-		return r.GetError() == "" && r.GetVersion() >= status.GetVersion()
-	})
+	return !slices.Contains(derived, rec.Key.Kind) && (rec.Key.Scope != record.ScopePlaced || !federated)
 }
 
 // countRecords counts the selected records of this region in each namespace, federated or not.
@@ -186,7 +194,9 @@ func (a *Adopter) countRecords(kinds []record.Kind, selected func(rec *record.Re
 					n := &pb.RecordCount{Tenant: tenant.Key.Name, Namespace: ns.Key.Name, Kind: kinds[i].Name()}
 					err = state.EachRecord(r, in.records(kinds[i], kinds[i].Row().Scope, ""), 0, func(rec *record.Record) bool {
 						if selected(rec, federated) {
-							n.Count++
+							if n.Count++; kinds[i] == record.KindSecret && n.GetCount() <= maxNames {
+								n.Names = append(n.Names, rec.Key.Name)
+							}
 						}
 						return true
 					})

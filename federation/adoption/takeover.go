@@ -63,7 +63,7 @@ func (t *takeover) step(ctx context.Context) error {
 		return err
 	}
 	if len(t.pending) == 0 {
-		return t.withoutPlacements()
+		return t.withoutPlacements(ctx)
 	}
 	err := runSurveys(ctx, t.pending)
 	for i := 0; err == nil && i < len(t.pending); i++ {
@@ -73,7 +73,7 @@ func (t *takeover) step(ctx context.Context) error {
 	case fault.Is(err, fault.Conflict) && !t.DryRun:
 		return cmp.Or(t.commit(ctx, t.withdraw), err)
 	case err != nil || t.DryRun:
-		return cmp.Or(err, t.listSecrets())
+		return cmp.Or(err, t.listSecrets(ctx))
 	}
 	if !t.Force {
 		if err := t.commit(ctx, t.stand); err != nil {
@@ -178,15 +178,15 @@ func (t *takeover) checkSilence(by string, quiet time.Duration) error {
 }
 
 // withoutPlacements is the takeover of a region that is the home of secrets at most.
-func (t *takeover) withoutPlacements() error {
+func (t *takeover) withoutPlacements(ctx context.Context) error {
 	lost := t.cfg.Peers.Name(t.Region)
 	if t.other != "" {
 		return fault.New(fault.Conflict, "region %s has already taken over region %s", t.other, lost).WithHint("use `supercluster namespace move` to change the homes again")
 	}
-	if err := t.listSecrets(); err != nil || len(t.progress.GetRemaining()) == 0 {
+	if err := t.listSecrets(ctx); err != nil || len(t.progress.GetRemaining()) == 0 {
 		return err
 	}
-	return t.needsForce("region %s is the home of no placement, so the regions cannot vote on its secrets", lost)
+	return t.needsForce("region %s is the home of no placement, so the regions cannot vote on its secrets, and follow only after `supercluster secret follow`", lost)
 }
 
 // check fails unless the reports allow the takeover of a placement.
@@ -281,17 +281,9 @@ func (t *takeover) finish(ctx context.Context) error {
 	if err != nil || t.silence(t.Region) < silence { // a region that has returned keeps its remaining secrets
 		return err
 	}
-	if err := t.listSecrets(); err != nil || len(t.progress.GetRemaining()) == 0 {
+	if err := t.listSecrets(ctx); err != nil || len(t.progress.GetRemaining()) == 0 {
 		return err
 	}
 	// The takeover may be long past, so the secrets need the evidence of the other regions again.
 	return cmp.Or(t.checkLost(ctx), t.checkWitnesses(t.taken[0]))
-}
-
-func (t *takeover) listSecrets() (err error) {
-	home := fmt.Sprintf("%x", t.Region)
-	t.progress.Remaining, err = t.countRecords([]record.Kind{record.KindSecret}, func(rec *record.Record, _ bool) bool {
-		return secretStatus(rec).GetHomeId() == home
-	})
-	return err
 }

@@ -34,6 +34,8 @@ const (
 
 	Introduce Method = 17 // introduce the members of shared tenants
 
+	SecretHandover Method = 18 // adopt the secrets of the caller, which retires
+
 	Readiness Method = 20 // report what the loss of the answering region would cost the linked tenants
 )
 

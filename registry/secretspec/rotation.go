@@ -60,6 +60,12 @@ func Method(m *pb.Secret) string {
 	return ""
 }
 
+// Paused reports whether a secret of this region has rotation settings that wait for a confirmation.
+func Paused(m *pb.Secret) bool {
+	status := m.GetStatus()
+	return status.GetPausedRotation() != nil && m.GetRotation() == nil && status.GetHomeId() == "" && status.GetSuccessor() == ""
+}
+
 // Unrevoked reports whether the rotation method of a secret has yet to revoke the credential of a
 // version, and therefore needs the version.
 func Unrevoked(m *pb.Secret, v *pb.SecretVersion) bool {

@@ -166,7 +166,11 @@ func Outdated(v *registry.View, home [16]byte, tenant uint32, m *pb.Secret) bool
 		return false
 	}
 	local, ok := v.Secret(registry.NamespaceOf(name, m.GetNamespace()), m.GetName())
-	if !ok || local.Message.GetStatus().GetHomeId() != hex.EncodeToString(home[:]) {
+	if ok && local.Message.GetStatus().GetHomeId() != hex.EncodeToString(home[:]) {
+		// A returning home must not revoke the credentials that its successor serves.
+		return homes(local.Message.GetStatus().GetHomes()).after(hex.EncodeToString(home[:])) != nil
+	}
+	if !ok {
 		return false
 	}
 	// A restored home uses version numbers again, so the times are compared too.

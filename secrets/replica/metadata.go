@@ -35,7 +35,10 @@ func shared(m *pb.Secret) *pb.Secret {
 	status := m.GetStatus()
 	return proto.CloneOf(&pb.Secret{
 		Description: m.GetDescription(), Labels: m.GetLabels(), MaxVersions: m.GetMaxVersions(), RequireVersion: m.GetRequireVersion(), Ttl: m.GetTtl(),
-		Status: &pb.SecretStatus{Version: status.GetVersion(), Fields: status.GetFields(), Versions: status.GetVersions(), Created: status.GetCreated()},
+		Status: &pb.SecretStatus{
+			Version: status.GetVersion(), Fields: status.GetFields(), Versions: status.GetVersions(), Created: status.GetCreated(),
+			PausedRotation: status.GetPausedRotation(),
+		},
 	})
 }
 
@@ -60,6 +63,9 @@ func accept(received *pb.Secret) (*pb.Secret, error) {
 	}
 	if last != status.GetVersion() {
 		return nil, fault.New(fault.Invalid, "the current version of the secret is not its last")
+	}
+	if secretspec.Check(&pb.Secret{Rotation: status.GetPausedRotation()}) != nil {
+		status.PausedRotation = nil // the method of a later release must not keep the values from the copy
 	}
 	names := &pb.SecretValue{}
 	for _, name := range status.GetFields() {

@@ -28,7 +28,7 @@ func newMetrics(meter metric.Meter, current func() *term) (*metrics, error) {
 	m.secrets, errs[1] = meter.Int64ObservableGauge("supercluster.secrets.replication.secrets",
 		metric.WithDescription("Secrets that name other regions (direction sent) and read-only copies (direction received). Reported by the leader."))
 	m.problems, errs[2] = meter.Int64ObservableGauge("supercluster.secrets.replication.problems",
-		metric.WithDescription("Secrets that are not replicated as configured, by reason: unsent, unstored, collision, detached or restored. Reported by the leader."))
+		metric.WithDescription("Secrets that are not replicated as configured, by reason: unsent, unstored, collision, detached, contested or restored. Reported by the leader."))
 	_, errs[3] = meter.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		if t := current(); t != nil {
 			m.observe(o, t)
@@ -59,9 +59,9 @@ func (m *metrics) observe(o metric.Observer, t *term) {
 	t.mu.Unlock()
 	o.ObserveInt64(m.secrets, sent, directionSent)
 	o.ObserveInt64(m.secrets, copied, directionReceived)
-	for _, reason := range []string{reasonUnsent, reasonUnstored, reasonCollision, reasonDetached, reasonRestored} {
-		if reason == reasonRestored && problems[reason] == 0 {
-			continue // most regions are never restored
+	for _, reason := range []string{reasonUnsent, reasonUnstored, reasonCollision, reasonDetached, reasonRestored, reasonContested} {
+		if (reason == reasonRestored || reason == reasonContested) && problems[reason] == 0 {
+			continue // most regions are never restored or taken over
 		}
 		o.ObserveInt64(m.problems, problems[reason], metric.WithAttributes(attribute.String("reason", reason)))
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"encoding/hex"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -12,6 +13,7 @@ type offer struct {
 	replicas
 	origin origin
 	alias  uint32
+	homes  homes
 	// named is set if the secret exists in the peer and names this region.
 	named bool
 	// settled is false while records of the peer may be missing only temporarily.
@@ -22,34 +24,66 @@ type offer struct {
 
 func (o *offer) homeID() string { return hex.EncodeToString(o.origin.home[:]) }
 
-// readOffers returns the offers of the peers that name this region, in the order in which they joined,
-// and that of the home with an ID. The latter is nil if that region is not a peer.
-func (r *Runner) readOffers(rows state.Reader, id secretID, namespace, homeID string) (named []*offer, home *offer, err error) {
+// maxRegions is the number of regions that a secret can name.
+const maxRegions = 32
+
+// regions returns the IDs of the regions that the offer names.
+func (o *offer) regions() (all []string) {
+	for _, entry := range o.metadata.GetRecipients() {
+		if len(entry.GetRegion()) == len(o.origin.home) && len(all) < maxRegions {
+			all = append(all, hex.EncodeToString(entry.GetRegion()))
+		}
+	}
+	return all
+}
+
+// offers are the records of all regions for a name. Peers are in the order in which they joined.
+type offers struct {
+	// named are the offers that name this region, and claims those of adopted secrets, except home.
+	named, claims []*offer
+	// home is nil unless the home of the copy is a peer.
+	home *offer
+	// own is the metadata record of this region, or nil.
+	own *pb.StoredSecretReplica
+	// followed is read only if there are claims.
+	followed takeovers
+}
+
+func (r *Runner) readOffers(rows state.Reader, id secretID, namespace, homeID string) (all offers, err error) {
 	regions, err := state.Regions(rows)
 	if err != nil {
-		return nil, nil, err
+		return all, err
 	}
 	for i, region := range regions {
 		o := &offer{alias: uint32(i + 1), origin: origin{home: region.ID, namespace: namespace, name: id.name}}
-		if o.alias == record.ScopeRegion || region.Removed {
+		if region.Removed {
 			continue
 		}
 		if o.replicas, err = readReplicas(rows, id, o.alias); err != nil {
-			return nil, nil, err
+			return all, err
+		}
+		if o.alias == record.ScopeRegion {
+			all.own = o.metadata
+			continue
 		}
 		if o.named = entryOf(o.metadata, r.cfg.Self) != nil; o.named {
-			named = append(named, o)
+			all.named = append(all.named, o)
 		}
-		if o.homeID() == homeID {
-			home = o
+		if o.homes = announced(o.metadata, o.homeID()); o.homeID() == homeID {
+			all.home = o
+		} else if len(o.homes) > 1 && !givenUp(o.metadata) {
+			all.claims = append(all.claims, o)
+		} else if !o.named {
+			continue
 		}
-		if o.named || o == home {
-			if err := o.readProgress(rows, id); err != nil {
-				return nil, nil, err
-			}
+		if err := o.readProgress(rows, id); err != nil {
+			return all, err
 		}
 	}
-	return named, home, nil
+	if len(all.claims) > 0 {
+		all.followed, err = readTakeovers(rows, id)
+	}
+	return all, err
 }
 
 func (o *offer) readProgress(rows state.Reader, id secretID) (err error) {

@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/registry/secretspec"
 )
 
 // The reasons for problems, as the metric has them.
@@ -16,9 +17,26 @@ const (
 	reasonDetached  = "detached"
 	reasonUnstored  = "unstored"
 	reasonRestored  = "restored"
+	reasonContested = "contested"
 	// reasonCertificate covers all problems of certificates.
 	reasonCertificate = "certificate"
 )
+
+// The reasons for notices.
+const (
+	noticePaused     = "rotation-paused"
+	noticeSuperseded = "superseded"
+)
+
+func noticeOf(m *pb.Secret) string {
+	switch {
+	case m.GetStatus().GetSupersededFrom() != "":
+		return noticeSuperseded
+	case secretspec.Paused(m):
+		return noticePaused
+	}
+	return ""
+}
 
 var (
 	errChanged = fault.New(fault.Conflict, "the secret was modified concurrently")
@@ -32,7 +50,7 @@ func problemf(reason, format string, args ...any) problem {
 	return problem{reason, fmt.Sprintf(format, args...)}
 }
 
-// Problems reports the secrets that need an operator after a restore or the removal of a peer. It
+// Problems reports the secrets that need an operator after a restore, a takeover or the removal of a peer. It
 // counts them, because its readers may not be allowed to list secrets. It works on a nil Runner, and
 // returns nothing unless this node leads.
 func (r *Runner) Problems() (all []*pb.FederationProblem) {
@@ -48,6 +66,9 @@ func (r *Runner) Problems() (all []*pb.FederationProblem) {
 	for _, p := range []struct{ reason, one, many string }{
 		{reasonRestored, "secret differs from its copies since this region was restored", "secrets differ from their copies since this region was restored"},
 		{reasonDetached, "copy of a secret no longer follows its home", "copies of secrets no longer follow their homes"},
+		{reasonContested, "secret is claimed by a region that is not its home here", "secrets are claimed by regions that are not their homes here"},
+		{noticePaused, "adopted secret is not rotated until you run `secret resume`", "adopted secrets are not rotated until you run `secret resume`"},
+		{noticeSuperseded, "secret has versions set aside that its new home lacks", "secrets have versions set aside that their new homes lack"},
 	} {
 		n, text := t.problems[p.reason], p.many
 		if n == 1 {
@@ -67,7 +88,7 @@ func (r *Runner) Problems() (all []*pb.FederationProblem) {
 func (t *term) listCommand(reason string) (command string) {
 	view := t.cfg.Views.View()
 	for id, o := range t.tracked {
-		if o.problem.reason != reason {
+		if o.problem.reason != reason && o.notice != reason {
 			continue
 		}
 		in, _ := view.NamespaceNamed(id.tenant, id.namespace)
@@ -95,6 +116,8 @@ func cause(err error) string {
 		return "the leader of this region is sealed"
 	case fault.Exhausted:
 		return "the tenant has reached its quota, or a disk is full"
+	case fault.Exists:
+		return "another secret has the name for its superseded versions, which the log of the leader shows"
 	case fault.Corrupt, fault.Invalid, fault.TooLarge:
 		return "its data is damaged or invalid"
 	default:

@@ -32,6 +32,9 @@ type receiving struct {
 	local *pb.Secret
 	// collision lists the offers that local hides.
 	collision problem
+	offers
+	// moving is set if this attempt makes local a copy from a new home.
+	moving bool
 }
 
 // receive creates, updates or removes the copy of a secret.
@@ -42,22 +45,28 @@ func (r *Runner) receive(ctx context.Context, id secretID) (outcome, error) {
 		c.local = m.Message
 	}
 	homeID := c.local.GetStatus().GetHomeId()
-	var named []*offer
-	var home *offer
 	if err := r.read(func(rows state.Reader) (err error) {
-		named, home, err = r.readOffers(rows, id, ref.Namespace, homeID)
+		c.offers, err = r.readOffers(rows, id, ref.Namespace, homeID)
 		return err
 	}); err != nil {
 		return outcome{}, err
 	}
+	heir, contested, err := c.findHeir(ctx)
+	named, home := slices.DeleteFunc(slices.Clone(c.named), c.outdated), cmp.Or(heir, c.home)
 	if c.local == nil && len(named) > 0 {
 		home = named[0]
 	}
 	c.noteCollisions(named, home)
+	c.collision, c.moving = cmp.Or(contested, c.collision), heir != nil
 
 	var found problem
-	var err error
 	switch {
+	case err != nil:
+		return outcome{}, err
+	case heir != nil:
+		found, err = c.followHeir(ctx, heir)
+	case c.local.GetStatus().GetSuccessor() != "" && (home == nil || givenUp(home.metadata)):
+		found = c.unfollowed()
 	case home != nil:
 		found, err = c.follow(ctx, home)
 		if c.local != nil && slices.Contains(*r.rejecting.Load(), home.origin.home) {
@@ -69,7 +78,10 @@ func (r *Runner) receive(ctx context.Context, id secretID) (outcome, error) {
 	if err != nil && !transient(err) {
 		found = problemf(reasonUnstored, "the secret from region %q cannot be stored: %s", c.nameOf(home), cause(err))
 	}
-	out := outcome{copied: c.local.GetStatus().GetHomeId() != "", offered: len(named) > 0, problem: cmp.Or(found, c.collision)}
+	out := outcome{copied: c.local.GetStatus().GetHomeId() != "", offered: len(c.named)+len(c.claims) > 0, problem: cmp.Or(found, c.collision)}
+	if out.notice = noticeOf(c.local); found.reason == reasonDetached && home == nil {
+		out.problem = cmp.Or(contested, found)
+	}
 	if !transient(err) {
 		err = cmp.Or(err, c.report(ctx, out.problem))
 	}
@@ -97,7 +109,7 @@ func (c *receiving) noteCollisions(named []*offer, home *offer) {
 // follow applies the offer of the home to the copy, which may not exist yet.
 func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	// After a restore, a secret that is missing or older may have been lost, and not withdrawn.
-	restored := c.local != nil && home.incarnation > c.local.GetStatus().GetHomeIncarnation()
+	restored := c.local != nil && !c.moving && home.incarnation > c.local.GetStatus().GetHomeIncarnation()
 	lost := problemf(reasonDetached, "region %q was restored from data that is older than this copy: %s", c.nameOf(home), keepHint)
 	switch {
 	case !home.settled:
@@ -115,13 +127,15 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	}
 	entry := entryOf(home.metadata, c.cfg.Self)
 	key, err := c.privateKey(ctx)
-	if fault.Is(err, fault.Sealed) && c.local != nil && !restored && len(entry.GetDataKey()) > 0 {
+	if fault.Is(err, fault.Sealed) && c.local != nil && !restored && !c.moving && len(entry.GetDataKey()) > 0 {
 		err = cmp.Or(c.dropWithdrawn(ctx, home), err)
 	}
 	switch {
 	case err != nil:
 		return problem{}, err
 	case bytes.Equal(entry.GetKeyId(), keyID(key.PublicKey().Bytes())):
+	case c.moving:
+		return problemf(reasonUnstored, "its new home, region %q, does not have the key of this region yet", c.nameOf(home)), nil
 	case c.local == nil:
 		return problem{}, nil // the home encrypts it when the key arrives
 	default:
@@ -134,6 +148,11 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	unreviewed := m.GetStatus().GetRestoreProblem() != ""
 	if m, err = accept(m); err != nil {
 		return problem{}, err
+	}
+	if c.moving {
+		if err := c.setAside(ctx, home, m); err != nil {
+			return problem{}, err
+		}
 	}
 	if restored && replacesLastCopy(m, c.local, unreviewed) {
 		return lost, c.dropDestroyed(ctx, m)
@@ -178,6 +197,10 @@ func (c *receiving) copyVersions(ctx context.Context, home *offer, m *pb.Secret,
 	m.Tenant, m.Namespace, m.Name = c.ref.Tenant, c.ref.Namespace, c.ref.Name
 	m.Status.Home, m.Status.HomeId, m.Status.HomeIncarnation = c.nameOf(home), home.homeID(), home.metadata.GetIncarnation()
 	m.Status.ReplicationProblem = c.local.GetStatus().GetReplicationProblem()
+	m.Status.Homes, m.Status.HomeRegions = home.homes, home.regions()
+	if samePeriod(c.homesOf(m).last(), c.homesOf(c.local).last()) {
+		m.Status.Successor = c.local.GetStatus().GetSuccessor()
+	}
 
 	values, size := map[uint64]*pb.SecretValue{}, 0
 	var failure error
@@ -223,7 +246,7 @@ func (c *receiving) value(ctx context.Context, home *offer, v *pb.SecretVersion,
 // because of a quota, it still applies the rest, which may withdraw versions.
 func (c *receiving) store(ctx context.Context, home *pb.Secret, values map[uint64]*pb.SecretValue) error {
 	next := merge(c.local, home, values, time.Now())
-	if next == nil {
+	if next == nil || c.moving && secretspec.Version(home, 0) != nil && sameVersion(next, secretspec.Version(home, 0)) == nil {
 		return nil
 	}
 	if secretspec.Fit(next); len(values) == 0 && proto.Equal(next, c.local) {
@@ -235,6 +258,9 @@ func (c *receiving) store(ctx context.Context, home *pb.Secret, values map[uint6
 			if now := secretspec.Version(next, v.GetVersion()); now.GetState() != secretspec.Active && !proto.Equal(now, v) {
 				d.SetValue(v.GetVersion(), nil)
 			}
+		}
+		if c.moving {
+			d.SetValue(store.Staged, nil)
 		}
 		added, d.Secret = 0, proto.CloneOf(next)
 		for number, value := range values {

@@ -85,7 +85,7 @@ func readReplicas(rows state.Reader, id secretID, alias uint32) (replicas, error
 // decode returns an empty message for a malformed record.
 func decode(value []byte) *pb.StoredSecretReplica {
 	rec := &pb.StoredSecretReplica{}
-	if proto.Unmarshal(value, rec) != nil {
+	if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(value, rec) != nil {
 		rec.Reset()
 	}
 	return rec

@@ -166,7 +166,7 @@ func (s *sending) names(region []byte) bool {
 // recipients for as long as the secret exists, so that they can tell a withdrawal from a loss after
 // a restore.
 func (s *sending) newMetadata() *pb.StoredSecretReplica {
-	rec := &pb.StoredSecretReplica{Incarnation: s.federation.Incarnation}
+	rec := &pb.StoredSecretReplica{Incarnation: s.federation.Incarnation, Homes: s.homes}
 	if s.federation.Incarnation <= 1 && s.cfg.Level() < record.LevelRecovery || s.origin.name == "" {
 		return rec
 	}

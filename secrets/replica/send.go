@@ -27,6 +27,7 @@ type sending struct {
 	federation   record.Federation
 	stored       replicas
 	origin       origin
+	homes        homes
 	destinations []destination
 	// recipients are the distinct regions of destinations, and readers those among them that have a key.
 	recipients, readers []recipient
@@ -48,7 +49,11 @@ func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 		return out, nil
 	case s.federation.Fence == record.FenceHealing:
 		return out, errWaiting
-	case s.lost:
+	}
+	if moved, err := s.sendSuccessor(ctx); moved {
+		return out, err
+	}
+	if s.lost {
 		out.problem = problemf(reasonRestored, "the secret was lost in a restore: read it in a region that it named, then write it here with `supercluster secret put`")
 		return out, s.holdSecret(ctx)
 	}
@@ -92,6 +97,9 @@ func (s *sending) load(rows state.Reader) (err error) {
 	if s.federation, _, err = state.ReadFederation(rows); err != nil {
 		return err
 	}
+	if err := s.loadHomes(rows); err != nil {
+		return err
+	}
 	if s.secret == nil || s.secret.Message.GetStatus().GetHomeId() != "" {
 		return s.loadLost(rows)
 	}
@@ -124,7 +132,7 @@ func (s *sending) unchanged() record.Compare {
 func (s *sending) withdraw(ctx context.Context) error {
 	guard := s.unchanged()
 	ops := []record.TxnOp{{Type: record.TxnDeleteRange, Range: s.id.replicaRange(record.ScopeRegion)}}
-	if rec := s.newMetadata(); len(rec.GetWithdrawn()) > 0 {
+	if rec := s.newMetadata(); len(rec.GetWithdrawn()) > 0 || len(s.homes) > 1 {
 		// Later versions of a secret that is no longer sent are not announced.
 		if len(s.stored.metadata.GetRecipients()) == 0 && len(s.stored.versions) == 0 && s.stored.metadata.GetIncarnation() == rec.GetIncarnation() {
 			return nil
@@ -231,6 +239,8 @@ func (s *sending) status(behind []recipient, failure error) (all []*pb.SecretRep
 	for i, before := range status.GetReplicas() {
 		d, now := s.destinations[i], proto.CloneOf(before)
 		switch {
+		case before.GetVersion() == 0 && s.stillLost(d): // it has no copy that rotation would have to wait for
+			now.Error = ""
 		case d.obstacle != "":
 			now.Error = d.obstacle
 		case slices.ContainsFunc(behind, func(r recipient) bool { return r.id == d.id }):
@@ -250,9 +260,11 @@ func (s *sending) status(behind []recipient, failure error) (all []*pb.SecretRep
 func (s *sending) sendMetadata(ctx context.Context, removals []record.TxnOp, status []*pb.SecretReplicaStatus) error {
 	ops, stored, revision := removals, s.stored.metadata, s.secret.ModifyRevision
 	current := (stored.GetRevision() == revision || s.stored.revision == revision) &&
-		stored.GetIncarnation() == s.federation.Incarnation && addressedTo(stored, s.recipients)
+		stored.GetIncarnation() == s.federation.Incarnation && addressedTo(stored, s.recipients) && samePeriod(s.homes.last(), homes(stored.GetHomes()).last())
 	if len(s.recipients) > 0 && (!current || s.statusDiffers(status)) {
 		rec, contents := s.newMetadata(), shared(s.secret.Message)
+		rec.Successor = s.secret.Message.GetStatus().GetSuccessor()
+		contents.Status.PausedRotation = cmp.Or(s.secret.Message.GetRotation(), contents.GetStatus().GetPausedRotation())
 		if rec.Revision = revision; s.secret.Message.GetStatus().GetRestoreProblem() != "" {
 			contents.Status.RestoreProblem = reasonRestored // the text can name other regions
 		}

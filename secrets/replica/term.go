@@ -42,6 +42,8 @@ type outcome struct {
 	// recorded is set if this region has records for the name, which can be just a tombstone.
 	recorded bool
 	problem  problem
+	// notice is a reason that needs an operator although replication works, or empty.
+	notice string
 }
 
 // attempt schedules the next attempt for a secret that has failed.
@@ -233,7 +235,8 @@ func (t *term) track(id secretID, forced bool) bool {
 
 func takesPart(m *pb.Secret) bool {
 	status := m.GetStatus()
-	return len(m.GetRegions()) > 0 || status.GetHomeId() != "" || status.GetReplicationProblem() != "" || status.GetRestoreProblem() != ""
+	return len(m.GetRegions()) > 0 || status.GetHomeId() != "" || status.GetReplicationProblem() != "" || status.GetRestoreProblem() != "" ||
+		status.GetSuccessor() != "" || noticeOf(m) != ""
 }
 
 // find returns the name of a secret, and the secret or nil. It returns false if there is no such
@@ -258,7 +261,7 @@ func (t *term) step(ctx context.Context, id secretID) {
 		out, outErr = t.send(limited, id)
 		in, inErr = t.receive(limited, id)
 	}
-	now := outcome{sent: out.sent, recorded: out.recorded, copied: in.copied, offered: in.offered, problem: cmp.Or(out.problem, in.problem)}
+	now := outcome{sent: out.sent, recorded: out.recorded, copied: in.copied, offered: in.offered, notice: in.notice, problem: cmp.Or(out.problem, in.problem)}
 	err := errors.Join(outErr, inErr)
 
 	t.mu.Lock()
@@ -276,6 +279,8 @@ func (t *term) step(ctx context.Context, id secretID) {
 	}
 	t.problems[before.problem.reason]--
 	t.problems[now.problem.reason]++
+	t.problems[before.notice]--
+	t.problems[now.notice]++
 	if t.tracked[id] = now; err == nil && now == (outcome{}) {
 		delete(t.tracked, id)
 		t.answers.forget(id)

@@ -150,6 +150,9 @@ func (j *job) runManual(req *Request) (*pb.RotateSecretResponse, error) {
 			resp.Warnings = append(resp.Warnings, notRevoked+j.began.GetStatus().GetRotation().GetError())
 		}
 		return resp, nil
+	case secretspec.Paused(j.began):
+		return nil, fault.New(fault.Conflict, "the rotation of secret %q is paused, because its home has changed", j.ref.Name).
+			WithHint("review the settings with `supercluster secret get %[1]s`, then run `supercluster secret resume %[1]s`", j.ref.Name)
 	case j.began.GetRotation() == nil:
 		return nil, fault.New(fault.Invalid, "secret %q has no rotation settings", j.ref.Name).WithHint(
 			"for a random password, run `supercluster secret rotate %s --password password`; for PostgreSQL or a webhook, "+
@@ -272,7 +275,7 @@ func writeBy(by record.Writer) registry.Write {
 // isSame reports whether m is the secret that the job began with, and not a later one of its name.
 func (j *job) isSame(m *pb.Secret) bool {
 	status := m.GetStatus()
-	return status.GetHome() == "" && proto.Equal(status.GetCreated(), j.began.GetStatus().GetCreated())
+	return status.GetHome() == "" && status.GetSuccessor() == "" && proto.Equal(status.GetCreated(), j.began.GetStatus().GetCreated())
 }
 
 // hasSameSettings ignores the schedule and the overlap period, which do not affect a connection.

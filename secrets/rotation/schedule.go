@@ -109,7 +109,7 @@ func nextTime(m *pb.Secret) *timestamppb.Timestamp {
 // wakeTime returns the time at which the leader must next look at a secret.
 func wakeTime(m *pb.Secret) time.Time {
 	switch status := m.GetStatus().GetRotation(); {
-	case m.GetStatus().GetHome() != "":
+	case m.GetStatus().GetHome() != "", m.GetStatus().GetSuccessor() != "":
 		return time.Time{}
 	case m.GetRotation() == nil && status.GetPending() != "", obsoleteFailure(m), !proto.Equal(status.GetNext(), nextTime(m)):
 		return atOnce // the status is outdated

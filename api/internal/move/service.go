@@ -5,6 +5,7 @@ package move
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -80,6 +81,7 @@ func (s *Service) AdoptRegion(ctx context.Context, req *pb.AdoptRegionRequest) (
 		return resp, err
 	}
 	resp.Progress, err = s.Adopter.TakeOver(ctx, o)
+	hideNames(c, resp.GetProgress())
 	return resp, err
 }
 
@@ -98,6 +100,7 @@ func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest)
 		return resp, err
 	}
 	resp.Progress, err = s.Adopter.Retire(ctx, retiring, o)
+	hideNames(c, resp.GetProgress())
 	return resp, err
 }
 
@@ -110,4 +113,13 @@ func (s *Service) authorizeRegion(ctx context.Context, name string) (id [16]byte
 		return id, err
 	}
 	return s.Region(ctx, "region", name)
+}
+
+// hideNames removes the names of the secrets that the caller may not list.
+func hideNames(c *core.Call, p *pb.MoveProgress) {
+	for _, n := range slices.Concat(p.GetRemaining(), p.GetSecrets(), p.GetPausedRotations()) {
+		if !c.Principal.Allows(core.On(access.VerbList, record.KindSecret, n.GetTenant(), n.GetNamespace(), "")) {
+			n.Names = nil
+		}
+	}
 }

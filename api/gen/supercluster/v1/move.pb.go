@@ -450,8 +450,12 @@ type MoveProgress struct {
 	Remaining []*RecordCount `protobuf:"bytes,5,rep,name=remaining,proto3" json:"remaining,omitempty"`
 	// Set in a dry run if the operation requires `force`.
 	RequiresForce bool `protobuf:"varint,6,opt,name=requires_force,json=requiresForce,proto3" json:"requires_force,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// For a retirement, the secrets that are handed over.
+	Secrets []*RecordCount `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	// The secrets whose rotation waits for a confirmation in the new home.
+	PausedRotations []*RecordCount `protobuf:"bytes,11,rep,name=paused_rotations,json=pausedRotations,proto3" json:"paused_rotations,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *MoveProgress) Reset() {
@@ -524,6 +528,20 @@ func (x *MoveProgress) GetRequiresForce() bool {
 		return x.RequiresForce
 	}
 	return false
+}
+
+func (x *MoveProgress) GetSecrets() []*RecordCount {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *MoveProgress) GetPausedRotations() []*RecordCount {
+	if x != nil {
+		return x.PausedRotations
+	}
+	return nil
 }
 
 type MovedPlacement struct {
@@ -624,10 +642,12 @@ func (x *MovedPlacement) GetId() int64 {
 type RecordCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Both are empty for records of the whole region.
-	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Namespace     string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Kind          string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
-	Count         uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	Tenant    string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Kind      string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	Count     uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	// For secrets: the first 100 names, if the caller may list the secrets of the namespace.
+	Names         []string `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -688,6 +708,13 @@ func (x *RecordCount) GetCount() uint64 {
 		return x.Count
 	}
 	return 0
+}
+
+func (x *RecordCount) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
 }
 
 // MoveCall is a call between regions about one placement. It never appears in the API.
@@ -1007,7 +1034,7 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"Q\n" +
 	"\x14RetireRegionResponse\x129\n" +
-	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\xfc\x01\n" +
+	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\xfd\x02\n" +
 	"\fMoveProgress\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x18\n" +
 	"\awaiting\x18\x02 \x01(\tR\awaiting\x12?\n" +
@@ -1016,7 +1043,10 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"placements\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12:\n" +
 	"\tremaining\x18\x05 \x03(\v2\x1c.supercluster.v1.RecordCountR\tremaining\x12%\n" +
-	"\x0erequires_force\x18\x06 \x01(\bR\rrequiresForce\"\xac\x01\n" +
+	"\x0erequires_force\x18\x06 \x01(\bR\rrequiresForce\x126\n" +
+	"\asecrets\x18\n" +
+	" \x03(\v2\x1c.supercluster.v1.RecordCountR\asecrets\x12G\n" +
+	"\x10paused_rotations\x18\v \x03(\v2\x1c.supercluster.v1.RecordCountR\x0fpausedRotations\"\xac\x01\n" +
 	"\x0eMovedPlacement\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
@@ -1024,12 +1054,13 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x04from\x18\x04 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x05 \x01(\tR\x02to\x12\x18\n" +
 	"\arecords\x18\x06 \x01(\x04R\arecords\x12\x0e\n" +
-	"\x02id\x18\a \x01(\x03R\x02id\"m\n" +
+	"\x02id\x18\a \x01(\x03R\x02id\"\x83\x01\n" +
 	"\vRecordCount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x04R\x05count\"\xc4\x02\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
+	"\x05names\x18\x05 \x03(\tR\x05names\"\xc4\x02\n" +
 	"\bMoveCall\x128\n" +
 	"\x06action\x18\x01 \x01(\x0e2 .supercluster.v1.MoveCall.ActionR\x06action\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\fR\x06tenant\x12\x1c\n" +
@@ -1121,26 +1152,28 @@ var file_supercluster_v1_move_proto_depIdxs = []int32{
 	7,  // 2: supercluster.v1.RetireRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
 	8,  // 3: supercluster.v1.MoveProgress.placements:type_name -> supercluster.v1.MovedPlacement
 	9,  // 4: supercluster.v1.MoveProgress.remaining:type_name -> supercluster.v1.RecordCount
-	0,  // 5: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
-	17, // 6: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
-	18, // 7: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
-	13, // 8: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
-	14, // 9: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
-	15, // 10: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
-	16, // 11: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
-	19, // 12: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	19, // 13: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	1,  // 14: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
-	3,  // 15: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
-	5,  // 16: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
-	2,  // 17: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
-	4,  // 18: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
-	6,  // 19: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
-	17, // [17:20] is the sub-list for method output_type
-	14, // [14:17] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	9,  // 5: supercluster.v1.MoveProgress.secrets:type_name -> supercluster.v1.RecordCount
+	9,  // 6: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
+	0,  // 7: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
+	17, // 8: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
+	18, // 9: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
+	13, // 10: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
+	14, // 11: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
+	15, // 12: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
+	16, // 13: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
+	19, // 14: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	19, // 15: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	1,  // 16: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
+	3,  // 17: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
+	5,  // 18: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
+	2,  // 19: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
+	4,  // 20: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
+	6,  // 21: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
+	19, // [19:22] is the sub-list for method output_type
+	16, // [16:19] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_move_proto_init() }

@@ -632,6 +632,18 @@ type SecretStatus struct {
 	// How the secret differed from its copies after this region was restored, and what to do. The next
 	// write of its value or settings clears it.
 	RestoreProblem string `protobuf:"bytes,14,opt,name=restore_problem,json=restoreProblem,proto3" json:"restore_problem,omitempty"`
+	// Rotation settings that are not in effect in this region: those of the home of a copy, or those of
+	// the former home of an adopted secret. Writing `rotation` clears them.
+	PausedRotation *SecretRotation `protobuf:"bytes,15,opt,name=paused_rotation,json=pausedRotation,proto3" json:"paused_rotation,omitempty"`
+	// For a read-only secret: the IDs of the regions that its home has named.
+	HomeRegions []string `protobuf:"bytes,16,rep,name=home_regions,json=homeRegions,proto3" json:"home_regions,omitempty"`
+	// The last regions that have written the secret, oldest first. It can be empty if the home has
+	// never changed.
+	Homes []*SecretHome `protobuf:"bytes,17,rep,name=homes,proto3" json:"homes,omitempty"`
+	// The ID of the region that is accepted as the next home. While it is set, the secret is read-only.
+	Successor string `protobuf:"bytes,18,opt,name=successor,proto3" json:"successor,omitempty"`
+	// The name of the secret from which these versions were set aside, because its new home lacked them.
+	SupersededFrom string `protobuf:"bytes,19,opt,name=superseded_from,json=supersededFrom,proto3" json:"superseded_from,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -750,6 +762,114 @@ func (x *SecretStatus) GetRestoreProblem() string {
 	return ""
 }
 
+func (x *SecretStatus) GetPausedRotation() *SecretRotation {
+	if x != nil {
+		return x.PausedRotation
+	}
+	return nil
+}
+
+func (x *SecretStatus) GetHomeRegions() []string {
+	if x != nil {
+		return x.HomeRegions
+	}
+	return nil
+}
+
+func (x *SecretStatus) GetHomes() []*SecretHome {
+	if x != nil {
+		return x.Homes
+	}
+	return nil
+}
+
+func (x *SecretStatus) GetSuccessor() string {
+	if x != nil {
+		return x.Successor
+	}
+	return ""
+}
+
+func (x *SecretStatus) GetSupersededFrom() string {
+	if x != nil {
+		return x.SupersededFrom
+	}
+	return ""
+}
+
+// SecretHome is a period in which one region writes a secret.
+type SecretHome struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the region.
+	RegionId string `protobuf:"bytes,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	// The time at which the region created or adopted the secret.
+	Since *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	// The newest version that the region adopted.
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// The time at which that version was written.
+	VersionCreated *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=version_created,json=versionCreated,proto3" json:"version_created,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *SecretHome) Reset() {
+	*x = SecretHome{}
+	mi := &file_supercluster_v1_secret_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretHome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretHome) ProtoMessage() {}
+
+func (x *SecretHome) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_secret_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretHome.ProtoReflect.Descriptor instead.
+func (*SecretHome) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_secret_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SecretHome) GetRegionId() string {
+	if x != nil {
+		return x.RegionId
+	}
+	return ""
+}
+
+func (x *SecretHome) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *SecretHome) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *SecretHome) GetVersionCreated() *timestamppb.Timestamp {
+	if x != nil {
+		return x.VersionCreated
+	}
+	return nil
+}
+
 // SecretVersion describes one version of a secret.
 type SecretVersion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -788,7 +908,7 @@ type SecretVersion struct {
 
 func (x *SecretVersion) Reset() {
 	*x = SecretVersion{}
-	mi := &file_supercluster_v1_secret_proto_msgTypes[7]
+	mi := &file_supercluster_v1_secret_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -800,7 +920,7 @@ func (x *SecretVersion) String() string {
 func (*SecretVersion) ProtoMessage() {}
 
 func (x *SecretVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_secret_proto_msgTypes[7]
+	mi := &file_supercluster_v1_secret_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -813,7 +933,7 @@ func (x *SecretVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretVersion.ProtoReflect.Descriptor instead.
 func (*SecretVersion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_secret_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_secret_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SecretVersion) GetVersion() uint64 {
@@ -940,7 +1060,7 @@ type SecretRotationStatus struct {
 
 func (x *SecretRotationStatus) Reset() {
 	*x = SecretRotationStatus{}
-	mi := &file_supercluster_v1_secret_proto_msgTypes[8]
+	mi := &file_supercluster_v1_secret_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1072,7 @@ func (x *SecretRotationStatus) String() string {
 func (*SecretRotationStatus) ProtoMessage() {}
 
 func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_secret_proto_msgTypes[8]
+	mi := &file_supercluster_v1_secret_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1085,7 @@ func (x *SecretRotationStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRotationStatus.ProtoReflect.Descriptor instead.
 func (*SecretRotationStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_secret_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_secret_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SecretRotationStatus) GetLast() *timestamppb.Timestamp {
@@ -1070,7 +1190,7 @@ type SecretReplicaStatus struct {
 
 func (x *SecretReplicaStatus) Reset() {
 	*x = SecretReplicaStatus{}
-	mi := &file_supercluster_v1_secret_proto_msgTypes[9]
+	mi := &file_supercluster_v1_secret_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1082,7 +1202,7 @@ func (x *SecretReplicaStatus) String() string {
 func (*SecretReplicaStatus) ProtoMessage() {}
 
 func (x *SecretReplicaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_secret_proto_msgTypes[9]
+	mi := &file_supercluster_v1_secret_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1095,7 +1215,7 @@ func (x *SecretReplicaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretReplicaStatus.ProtoReflect.Descriptor instead.
 func (*SecretReplicaStatus) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_secret_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_secret_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SecretReplicaStatus) GetRegion() string {
@@ -1177,7 +1297,7 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\x0esigning_secret\x18\x02 \x01(\tR\rsigningSecret\x12\x0e\n" +
 	"\x02ca\x18\x03 \x01(\tR\x02ca\x123\n" +
 	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12=\n" +
-	"\bpassword\x18\x05 \x01(\v2!.supercluster.v1.PasswordRotationR\bpassword\"\x8c\x04\n" +
+	"\bpassword\x18\x05 \x01(\v2!.supercluster.v1.PasswordRotationR\bpassword\"\xf3\x05\n" +
 	"\fSecretStatus\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06fields\x18\x02 \x03(\tR\x06fields\x12:\n" +
@@ -1190,7 +1310,18 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\ftenant_bound\x18\t \x01(\bR\vtenantBound\x12)\n" +
 	"\x10home_incarnation\x18\f \x01(\x04R\x0fhomeIncarnation\x12/\n" +
 	"\x13replication_problem\x18\r \x01(\tR\x12replicationProblem\x12'\n" +
-	"\x0frestore_problem\x18\x0e \x01(\tR\x0erestoreProblem\"\x88\x04\n" +
+	"\x0frestore_problem\x18\x0e \x01(\tR\x0erestoreProblem\x12H\n" +
+	"\x0fpaused_rotation\x18\x0f \x01(\v2\x1f.supercluster.v1.SecretRotationR\x0epausedRotation\x12!\n" +
+	"\fhome_regions\x18\x10 \x03(\tR\vhomeRegions\x121\n" +
+	"\x05homes\x18\x11 \x03(\v2\x1b.supercluster.v1.SecretHomeR\x05homes\x12\x1c\n" +
+	"\tsuccessor\x18\x12 \x01(\tR\tsuccessor\x12'\n" +
+	"\x0fsuperseded_from\x18\x13 \x01(\tR\x0esupersededFrom\"\xba\x01\n" +
+	"\n" +
+	"SecretHome\x12\x1b\n" +
+	"\tregion_id\x18\x01 \x01(\tR\bregionId\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12C\n" +
+	"\x0fversion_created\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0eversionCreated\"\x88\x04\n" +
 	"\rSecretVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x124\n" +
@@ -1244,7 +1375,7 @@ func file_supercluster_v1_secret_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_secret_proto_rawDescData
 }
 
-var file_supercluster_v1_secret_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_supercluster_v1_secret_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_supercluster_v1_secret_proto_goTypes = []any{
 	(*Secret)(nil),                // 0: supercluster.v1.Secret
 	(*SecretRotation)(nil),        // 1: supercluster.v1.SecretRotation
@@ -1253,48 +1384,53 @@ var file_supercluster_v1_secret_proto_goTypes = []any{
 	(*PostgresRotation)(nil),      // 4: supercluster.v1.PostgresRotation
 	(*WebhookRotation)(nil),       // 5: supercluster.v1.WebhookRotation
 	(*SecretStatus)(nil),          // 6: supercluster.v1.SecretStatus
-	(*SecretVersion)(nil),         // 7: supercluster.v1.SecretVersion
-	(*SecretRotationStatus)(nil),  // 8: supercluster.v1.SecretRotationStatus
-	(*SecretReplicaStatus)(nil),   // 9: supercluster.v1.SecretReplicaStatus
-	nil,                           // 10: supercluster.v1.Secret.LabelsEntry
-	(*durationpb.Duration)(nil),   // 11: google.protobuf.Duration
-	(*Meta)(nil),                  // 12: supercluster.v1.Meta
-	(*Source)(nil),                // 13: supercluster.v1.Source
-	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
+	(*SecretHome)(nil),            // 7: supercluster.v1.SecretHome
+	(*SecretVersion)(nil),         // 8: supercluster.v1.SecretVersion
+	(*SecretRotationStatus)(nil),  // 9: supercluster.v1.SecretRotationStatus
+	(*SecretReplicaStatus)(nil),   // 10: supercluster.v1.SecretReplicaStatus
+	nil,                           // 11: supercluster.v1.Secret.LabelsEntry
+	(*durationpb.Duration)(nil),   // 12: google.protobuf.Duration
+	(*Meta)(nil),                  // 13: supercluster.v1.Meta
+	(*Source)(nil),                // 14: supercluster.v1.Source
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
 }
 var file_supercluster_v1_secret_proto_depIdxs = []int32{
-	10, // 0: supercluster.v1.Secret.labels:type_name -> supercluster.v1.Secret.LabelsEntry
-	11, // 1: supercluster.v1.Secret.ttl:type_name -> google.protobuf.Duration
+	11, // 0: supercluster.v1.Secret.labels:type_name -> supercluster.v1.Secret.LabelsEntry
+	12, // 1: supercluster.v1.Secret.ttl:type_name -> google.protobuf.Duration
 	1,  // 2: supercluster.v1.Secret.rotation:type_name -> supercluster.v1.SecretRotation
 	6,  // 3: supercluster.v1.Secret.status:type_name -> supercluster.v1.SecretStatus
-	12, // 4: supercluster.v1.Secret.meta:type_name -> supercluster.v1.Meta
-	13, // 5: supercluster.v1.Secret.source:type_name -> supercluster.v1.Source
-	11, // 6: supercluster.v1.SecretRotation.every:type_name -> google.protobuf.Duration
-	11, // 7: supercluster.v1.SecretRotation.overlap:type_name -> google.protobuf.Duration
+	13, // 4: supercluster.v1.Secret.meta:type_name -> supercluster.v1.Meta
+	14, // 5: supercluster.v1.Secret.source:type_name -> supercluster.v1.Source
+	12, // 6: supercluster.v1.SecretRotation.every:type_name -> google.protobuf.Duration
+	12, // 7: supercluster.v1.SecretRotation.overlap:type_name -> google.protobuf.Duration
 	2,  // 8: supercluster.v1.SecretRotation.password:type_name -> supercluster.v1.PasswordRotation
 	3,  // 9: supercluster.v1.SecretRotation.key_pair:type_name -> supercluster.v1.KeyPairRotation
 	4,  // 10: supercluster.v1.SecretRotation.postgres:type_name -> supercluster.v1.PostgresRotation
 	5,  // 11: supercluster.v1.SecretRotation.webhook:type_name -> supercluster.v1.WebhookRotation
-	11, // 12: supercluster.v1.WebhookRotation.timeout:type_name -> google.protobuf.Duration
+	12, // 12: supercluster.v1.WebhookRotation.timeout:type_name -> google.protobuf.Duration
 	2,  // 13: supercluster.v1.WebhookRotation.password:type_name -> supercluster.v1.PasswordRotation
-	7,  // 14: supercluster.v1.SecretStatus.versions:type_name -> supercluster.v1.SecretVersion
-	14, // 15: supercluster.v1.SecretStatus.created:type_name -> google.protobuf.Timestamp
-	8,  // 16: supercluster.v1.SecretStatus.rotation:type_name -> supercluster.v1.SecretRotationStatus
-	9,  // 17: supercluster.v1.SecretStatus.replicas:type_name -> supercluster.v1.SecretReplicaStatus
-	14, // 18: supercluster.v1.SecretVersion.created:type_name -> google.protobuf.Timestamp
-	14, // 19: supercluster.v1.SecretVersion.expires:type_name -> google.protobuf.Timestamp
-	14, // 20: supercluster.v1.SecretVersion.deleted:type_name -> google.protobuf.Timestamp
-	14, // 21: supercluster.v1.SecretVersion.valid_until:type_name -> google.protobuf.Timestamp
-	14, // 22: supercluster.v1.SecretRotationStatus.last:type_name -> google.protobuf.Timestamp
-	14, // 23: supercluster.v1.SecretRotationStatus.next:type_name -> google.protobuf.Timestamp
-	14, // 24: supercluster.v1.SecretRotationStatus.attempted:type_name -> google.protobuf.Timestamp
-	14, // 25: supercluster.v1.SecretRotationStatus.cleanup:type_name -> google.protobuf.Timestamp
-	14, // 26: supercluster.v1.SecretRotationStatus.urgent:type_name -> google.protobuf.Timestamp
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	8,  // 14: supercluster.v1.SecretStatus.versions:type_name -> supercluster.v1.SecretVersion
+	15, // 15: supercluster.v1.SecretStatus.created:type_name -> google.protobuf.Timestamp
+	9,  // 16: supercluster.v1.SecretStatus.rotation:type_name -> supercluster.v1.SecretRotationStatus
+	10, // 17: supercluster.v1.SecretStatus.replicas:type_name -> supercluster.v1.SecretReplicaStatus
+	1,  // 18: supercluster.v1.SecretStatus.paused_rotation:type_name -> supercluster.v1.SecretRotation
+	7,  // 19: supercluster.v1.SecretStatus.homes:type_name -> supercluster.v1.SecretHome
+	15, // 20: supercluster.v1.SecretHome.since:type_name -> google.protobuf.Timestamp
+	15, // 21: supercluster.v1.SecretHome.version_created:type_name -> google.protobuf.Timestamp
+	15, // 22: supercluster.v1.SecretVersion.created:type_name -> google.protobuf.Timestamp
+	15, // 23: supercluster.v1.SecretVersion.expires:type_name -> google.protobuf.Timestamp
+	15, // 24: supercluster.v1.SecretVersion.deleted:type_name -> google.protobuf.Timestamp
+	15, // 25: supercluster.v1.SecretVersion.valid_until:type_name -> google.protobuf.Timestamp
+	15, // 26: supercluster.v1.SecretRotationStatus.last:type_name -> google.protobuf.Timestamp
+	15, // 27: supercluster.v1.SecretRotationStatus.next:type_name -> google.protobuf.Timestamp
+	15, // 28: supercluster.v1.SecretRotationStatus.attempted:type_name -> google.protobuf.Timestamp
+	15, // 29: supercluster.v1.SecretRotationStatus.cleanup:type_name -> google.protobuf.Timestamp
+	15, // 30: supercluster.v1.SecretRotationStatus.urgent:type_name -> google.protobuf.Timestamp
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_secret_proto_init() }
@@ -1303,14 +1439,14 @@ func file_supercluster_v1_secret_proto_init() {
 		return
 	}
 	file_supercluster_v1_resource_proto_init()
-	file_supercluster_v1_secret_proto_msgTypes[7].OneofWrappers = []any{}
+	file_supercluster_v1_secret_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_secret_proto_rawDesc), len(file_supercluster_v1_secret_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -134,7 +134,13 @@ type PutSecretRequest struct {
 	ExpiresFromTtl bool `protobuf:"varint,20,opt,name=expires_from_ttl,json=expiresFromTtl,proto3" json:"expires_from_ttl,omitempty"`
 	// With `merge`: the fields of `value` that keep the JSON type that they have in the current
 	// version. The write is rejected if the new text is not of that type. A new field is a string.
-	KeepTypes     []string `protobuf:"bytes,21,rep,name=keep_types,json=keepTypes,proto3" json:"keep_types,omitempty"`
+	KeepTypes []string `protobuf:"bytes,21,rep,name=keep_types,json=keepTypes,proto3" json:"keep_types,omitempty"`
+	// With `adopt`: keeps the other regions of the secret, adds its former home to them, and keeps its
+	// rotation as `status.paused_rotation`. It also requires the verb `reveal`.
+	TakeOver bool `protobuf:"varint,22,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
+	// The name or ID of a region that has taken over the secret. The secret becomes a copy from that
+	// region. It also requires the verb `delete`, and cannot be combined with another change.
+	Follow        string `protobuf:"bytes,23,opt,name=follow,proto3" json:"follow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -300,6 +306,20 @@ func (x *PutSecretRequest) GetKeepTypes() []string {
 		return x.KeepTypes
 	}
 	return nil
+}
+
+func (x *PutSecretRequest) GetTakeOver() bool {
+	if x != nil {
+		return x.TakeOver
+	}
+	return false
+}
+
+func (x *PutSecretRequest) GetFollow() string {
+	if x != nil {
+		return x.Follow
+	}
+	return ""
 }
 
 // SecretSettings has the fields of Secret that users write, with the same meaning.
@@ -1287,7 +1307,11 @@ type StoredSecretReplica struct {
 	Incarnation uint64 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// For the metadata: the IDs of regions that must remove their copies although the home was
 	// restored. Other regions that are not recipients assume that the home has lost the secret.
-	Withdrawn     [][]byte `protobuf:"bytes,6,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	Withdrawn [][]byte `protobuf:"bytes,6,rep,name=withdrawn,proto3" json:"withdrawn,omitempty"`
+	// For the metadata: the homes of the secret. The last is the region that wrote the record.
+	Homes []*SecretHome `protobuf:"bytes,7,rep,name=homes,proto3" json:"homes,omitempty"`
+	// For the metadata: the ID of the region to which the home has given up the secret.
+	Successor     string `protobuf:"bytes,8,opt,name=successor,proto3" json:"successor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1364,6 +1388,20 @@ func (x *StoredSecretReplica) GetWithdrawn() [][]byte {
 	return nil
 }
 
+func (x *StoredSecretReplica) GetHomes() []*SecretHome {
+	if x != nil {
+		return x.Homes
+	}
+	return nil
+}
+
+func (x *StoredSecretReplica) GetSuccessor() string {
+	if x != nil {
+		return x.Successor
+	}
+	return ""
+}
+
 // StoredSecretRecipient is a data key that is encrypted for one region.
 type StoredSecretRecipient struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1428,6 +1466,151 @@ func (x *StoredSecretRecipient) GetDataKey() []byte {
 	return nil
 }
 
+// SecretHandover is the call with which a retiring region hands over secrets of one namespace. It
+// never appears in the API.
+type SecretHandover struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The UID of the caller's tenant.
+	Tenant    []byte `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The current version of each secret, by name.
+	Versions map[string]uint64 `protobuf:"bytes,3,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The ID of the new home.
+	To        []byte `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
+	Principal string `protobuf:"bytes,5,opt,name=principal,proto3" json:"principal,omitempty"`
+	// Only reports the missing secrets.
+	DryRun        bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretHandover) Reset() {
+	*x = SecretHandover{}
+	mi := &file_supercluster_v1_secret_service_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretHandover) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretHandover) ProtoMessage() {}
+
+func (x *SecretHandover) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_secret_service_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretHandover.ProtoReflect.Descriptor instead.
+func (*SecretHandover) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_secret_service_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SecretHandover) GetTenant() []byte {
+	if x != nil {
+		return x.Tenant
+	}
+	return nil
+}
+
+func (x *SecretHandover) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *SecretHandover) GetVersions() map[string]uint64 {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *SecretHandover) GetTo() []byte {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *SecretHandover) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *SecretHandover) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// SecretHandoverResult lists the secrets of a SecretHandover that are not done.
+type SecretHandoverResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The new home has no copy of these.
+	Missing []string `protobuf:"bytes,1,rep,name=missing,proto3" json:"missing,omitempty"`
+	// The copies of these lack the last change of the caller.
+	Waiting       []string `protobuf:"bytes,2,rep,name=waiting,proto3" json:"waiting,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretHandoverResult) Reset() {
+	*x = SecretHandoverResult{}
+	mi := &file_supercluster_v1_secret_service_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretHandoverResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretHandoverResult) ProtoMessage() {}
+
+func (x *SecretHandoverResult) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_secret_service_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretHandoverResult.ProtoReflect.Descriptor instead.
+func (*SecretHandoverResult) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_secret_service_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *SecretHandoverResult) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *SecretHandoverResult) GetWaiting() []string {
+	if x != nil {
+		return x.Waiting
+	}
+	return nil
+}
+
 var File_supercluster_v1_secret_service_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_secret_service_proto_rawDesc = "" +
@@ -1443,7 +1626,7 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a?\n" +
 	"\x11BinaryFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x95\x06\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xd3\x06\n" +
 	"\x10PutSecretRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12\x1e\n" +
@@ -1468,7 +1651,9 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"updateOnly\x12(\n" +
 	"\x10expires_from_ttl\x18\x14 \x01(\bR\x0eexpiresFromTtl\x12(\n" +
 	"\n" +
-	"keep_types\x18\x15 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\tkeepTypesB\x11\n" +
+	"keep_types\x18\x15 \x03(\tB\t\xbaH\x06\x92\x01\x03\x10\x80\bR\tkeepTypes\x12\x1b\n" +
+	"\ttake_over\x18\x16 \x01(\bR\btakeOver\x12\x1f\n" +
+	"\x06follow\x18\x17 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06followB\x11\n" +
 	"\x0f_expect_version\"\x82\x03\n" +
 	"\x0eSecretSettings\x12 \n" +
 	"\vdescription\x18\x01 \x01(\tR\vdescription\x12C\n" +
@@ -1555,7 +1740,7 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\vkey_version\x18\x01 \x01(\x04R\n" +
 	"keyVersion\x12\x19\n" +
 	"\bdata_key\x18\x02 \x01(\fR\adataKey\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04data\"\x83\x02\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\xd4\x02\n" +
 	"\x13StoredSecretReplica\x12F\n" +
 	"\n" +
 	"recipients\x18\x01 \x03(\v2&.supercluster.v1.StoredSecretRecipientR\n" +
@@ -1564,11 +1749,26 @@ const file_supercluster_v1_secret_service_proto_rawDesc = "" +
 	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12\x1c\n" +
-	"\twithdrawn\x18\x06 \x03(\fR\twithdrawn\"a\n" +
+	"\twithdrawn\x18\x06 \x03(\fR\twithdrawn\x121\n" +
+	"\x05homes\x18\a \x03(\v2\x1b.supercluster.v1.SecretHomeR\x05homes\x12\x1c\n" +
+	"\tsuccessor\x18\b \x01(\tR\tsuccessor\"a\n" +
 	"\x15StoredSecretRecipient\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\fR\x06region\x12\x15\n" +
 	"\x06key_id\x18\x02 \x01(\fR\x05keyId\x12\x19\n" +
-	"\bdata_key\x18\x03 \x01(\fR\adataKey2\xf1\x06\n" +
+	"\bdata_key\x18\x03 \x01(\fR\adataKey\"\x95\x02\n" +
+	"\x0eSecretHandover\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12I\n" +
+	"\bversions\x18\x03 \x03(\v2-.supercluster.v1.SecretHandover.VersionsEntryR\bversions\x12\x0e\n" +
+	"\x02to\x18\x04 \x01(\fR\x02to\x12\x1c\n" +
+	"\tprincipal\x18\x05 \x01(\tR\tprincipal\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x1a;\n" +
+	"\rVersionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"J\n" +
+	"\x14SecretHandoverResult\x12\x18\n" +
+	"\amissing\x18\x01 \x03(\tR\amissing\x12\x18\n" +
+	"\awaiting\x18\x02 \x03(\tR\awaiting2\xf1\x06\n" +
 	"\rSecretService\x12x\n" +
 	"\tPutSecret\x12!.supercluster.v1.PutSecretRequest\x1a\".supercluster.v1.PutSecretResponse\"$\x82\xd3\xe4\x93\x02\x1e:\x01*\x1a\x19/api/v1/secrets/{name=**}\x12~\n" +
 	"\fRevealSecret\x12$.supercluster.v1.RevealSecretRequest\x1a%.supercluster.v1.RevealSecretResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/secrets/{name=**}\x12\x9f\x01\n" +
@@ -1590,7 +1790,7 @@ func file_supercluster_v1_secret_service_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_secret_service_proto_rawDescData
 }
 
-var file_supercluster_v1_secret_service_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_supercluster_v1_secret_service_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_supercluster_v1_secret_service_proto_goTypes = []any{
 	(*SecretValue)(nil),                    // 0: supercluster.v1.SecretValue
 	(*PutSecretRequest)(nil),               // 1: supercluster.v1.PutSecretRequest
@@ -1609,70 +1809,76 @@ var file_supercluster_v1_secret_service_proto_goTypes = []any{
 	(*StoredSecretValue)(nil),              // 14: supercluster.v1.StoredSecretValue
 	(*StoredSecretReplica)(nil),            // 15: supercluster.v1.StoredSecretReplica
 	(*StoredSecretRecipient)(nil),          // 16: supercluster.v1.StoredSecretRecipient
-	nil,                                    // 17: supercluster.v1.SecretValue.FieldsEntry
-	nil,                                    // 18: supercluster.v1.SecretValue.BinaryFieldsEntry
-	nil,                                    // 19: supercluster.v1.SecretSettings.LabelsEntry
-	nil,                                    // 20: supercluster.v1.RevealSecretResponse.LabelsEntry
-	(*durationpb.Duration)(nil),            // 21: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),          // 22: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                   // 23: supercluster.v1.WriteOptions
-	(*SecretRotation)(nil),                 // 24: supercluster.v1.SecretRotation
-	(*WriteHeader)(nil),                    // 25: supercluster.v1.WriteHeader
-	(*Secret)(nil),                         // 26: supercluster.v1.Secret
-	(*ReadOptions)(nil),                    // 27: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                     // 28: supercluster.v1.ReadHeader
-	(*SecretVersion)(nil),                  // 29: supercluster.v1.SecretVersion
+	(*SecretHandover)(nil),                 // 17: supercluster.v1.SecretHandover
+	(*SecretHandoverResult)(nil),           // 18: supercluster.v1.SecretHandoverResult
+	nil,                                    // 19: supercluster.v1.SecretValue.FieldsEntry
+	nil,                                    // 20: supercluster.v1.SecretValue.BinaryFieldsEntry
+	nil,                                    // 21: supercluster.v1.SecretSettings.LabelsEntry
+	nil,                                    // 22: supercluster.v1.RevealSecretResponse.LabelsEntry
+	nil,                                    // 23: supercluster.v1.SecretHandover.VersionsEntry
+	(*durationpb.Duration)(nil),            // 24: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),          // 25: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                   // 26: supercluster.v1.WriteOptions
+	(*SecretRotation)(nil),                 // 27: supercluster.v1.SecretRotation
+	(*WriteHeader)(nil),                    // 28: supercluster.v1.WriteHeader
+	(*Secret)(nil),                         // 29: supercluster.v1.Secret
+	(*ReadOptions)(nil),                    // 30: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                     // 31: supercluster.v1.ReadHeader
+	(*SecretVersion)(nil),                  // 32: supercluster.v1.SecretVersion
+	(*SecretHome)(nil),                     // 33: supercluster.v1.SecretHome
 }
 var file_supercluster_v1_secret_service_proto_depIdxs = []int32{
-	17, // 0: supercluster.v1.SecretValue.fields:type_name -> supercluster.v1.SecretValue.FieldsEntry
-	18, // 1: supercluster.v1.SecretValue.binary_fields:type_name -> supercluster.v1.SecretValue.BinaryFieldsEntry
+	19, // 0: supercluster.v1.SecretValue.fields:type_name -> supercluster.v1.SecretValue.FieldsEntry
+	20, // 1: supercluster.v1.SecretValue.binary_fields:type_name -> supercluster.v1.SecretValue.BinaryFieldsEntry
 	0,  // 2: supercluster.v1.PutSecretRequest.value:type_name -> supercluster.v1.SecretValue
-	21, // 3: supercluster.v1.PutSecretRequest.ttl:type_name -> google.protobuf.Duration
-	22, // 4: supercluster.v1.PutSecretRequest.expires:type_name -> google.protobuf.Timestamp
+	24, // 3: supercluster.v1.PutSecretRequest.ttl:type_name -> google.protobuf.Duration
+	25, // 4: supercluster.v1.PutSecretRequest.expires:type_name -> google.protobuf.Timestamp
 	2,  // 5: supercluster.v1.PutSecretRequest.settings:type_name -> supercluster.v1.SecretSettings
-	23, // 6: supercluster.v1.PutSecretRequest.options:type_name -> supercluster.v1.WriteOptions
-	19, // 7: supercluster.v1.SecretSettings.labels:type_name -> supercluster.v1.SecretSettings.LabelsEntry
-	21, // 8: supercluster.v1.SecretSettings.ttl:type_name -> google.protobuf.Duration
-	24, // 9: supercluster.v1.SecretSettings.rotation:type_name -> supercluster.v1.SecretRotation
-	25, // 10: supercluster.v1.PutSecretResponse.header:type_name -> supercluster.v1.WriteHeader
-	26, // 11: supercluster.v1.PutSecretResponse.secret:type_name -> supercluster.v1.Secret
-	27, // 12: supercluster.v1.RevealSecretRequest.read:type_name -> supercluster.v1.ReadOptions
-	28, // 13: supercluster.v1.RevealSecretResponse.header:type_name -> supercluster.v1.ReadHeader
+	26, // 6: supercluster.v1.PutSecretRequest.options:type_name -> supercluster.v1.WriteOptions
+	21, // 7: supercluster.v1.SecretSettings.labels:type_name -> supercluster.v1.SecretSettings.LabelsEntry
+	24, // 8: supercluster.v1.SecretSettings.ttl:type_name -> google.protobuf.Duration
+	27, // 9: supercluster.v1.SecretSettings.rotation:type_name -> supercluster.v1.SecretRotation
+	28, // 10: supercluster.v1.PutSecretResponse.header:type_name -> supercluster.v1.WriteHeader
+	29, // 11: supercluster.v1.PutSecretResponse.secret:type_name -> supercluster.v1.Secret
+	30, // 12: supercluster.v1.RevealSecretRequest.read:type_name -> supercluster.v1.ReadOptions
+	31, // 13: supercluster.v1.RevealSecretResponse.header:type_name -> supercluster.v1.ReadHeader
 	0,  // 14: supercluster.v1.RevealSecretResponse.value:type_name -> supercluster.v1.SecretValue
-	29, // 15: supercluster.v1.RevealSecretResponse.version:type_name -> supercluster.v1.SecretVersion
-	20, // 16: supercluster.v1.RevealSecretResponse.labels:type_name -> supercluster.v1.RevealSecretResponse.LabelsEntry
-	23, // 17: supercluster.v1.DeleteSecretVersionsRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 18: supercluster.v1.DeleteSecretVersionsResponse.header:type_name -> supercluster.v1.WriteHeader
-	26, // 19: supercluster.v1.DeleteSecretVersionsResponse.secret:type_name -> supercluster.v1.Secret
-	23, // 20: supercluster.v1.UndeleteSecretVersionsRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 21: supercluster.v1.UndeleteSecretVersionsResponse.header:type_name -> supercluster.v1.WriteHeader
-	26, // 22: supercluster.v1.UndeleteSecretVersionsResponse.secret:type_name -> supercluster.v1.Secret
-	23, // 23: supercluster.v1.RollbackSecretRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 24: supercluster.v1.RollbackSecretResponse.header:type_name -> supercluster.v1.WriteHeader
-	26, // 25: supercluster.v1.RollbackSecretResponse.secret:type_name -> supercluster.v1.Secret
-	21, // 26: supercluster.v1.RotateSecretRequest.overlap:type_name -> google.protobuf.Duration
-	23, // 27: supercluster.v1.RotateSecretRequest.options:type_name -> supercluster.v1.WriteOptions
-	25, // 28: supercluster.v1.RotateSecretResponse.header:type_name -> supercluster.v1.WriteHeader
-	26, // 29: supercluster.v1.RotateSecretResponse.secret:type_name -> supercluster.v1.Secret
+	32, // 15: supercluster.v1.RevealSecretResponse.version:type_name -> supercluster.v1.SecretVersion
+	22, // 16: supercluster.v1.RevealSecretResponse.labels:type_name -> supercluster.v1.RevealSecretResponse.LabelsEntry
+	26, // 17: supercluster.v1.DeleteSecretVersionsRequest.options:type_name -> supercluster.v1.WriteOptions
+	28, // 18: supercluster.v1.DeleteSecretVersionsResponse.header:type_name -> supercluster.v1.WriteHeader
+	29, // 19: supercluster.v1.DeleteSecretVersionsResponse.secret:type_name -> supercluster.v1.Secret
+	26, // 20: supercluster.v1.UndeleteSecretVersionsRequest.options:type_name -> supercluster.v1.WriteOptions
+	28, // 21: supercluster.v1.UndeleteSecretVersionsResponse.header:type_name -> supercluster.v1.WriteHeader
+	29, // 22: supercluster.v1.UndeleteSecretVersionsResponse.secret:type_name -> supercluster.v1.Secret
+	26, // 23: supercluster.v1.RollbackSecretRequest.options:type_name -> supercluster.v1.WriteOptions
+	28, // 24: supercluster.v1.RollbackSecretResponse.header:type_name -> supercluster.v1.WriteHeader
+	29, // 25: supercluster.v1.RollbackSecretResponse.secret:type_name -> supercluster.v1.Secret
+	24, // 26: supercluster.v1.RotateSecretRequest.overlap:type_name -> google.protobuf.Duration
+	26, // 27: supercluster.v1.RotateSecretRequest.options:type_name -> supercluster.v1.WriteOptions
+	28, // 28: supercluster.v1.RotateSecretResponse.header:type_name -> supercluster.v1.WriteHeader
+	29, // 29: supercluster.v1.RotateSecretResponse.secret:type_name -> supercluster.v1.Secret
 	16, // 30: supercluster.v1.StoredSecretReplica.recipients:type_name -> supercluster.v1.StoredSecretRecipient
-	22, // 31: supercluster.v1.StoredSecretReplica.created:type_name -> google.protobuf.Timestamp
-	1,  // 32: supercluster.v1.SecretService.PutSecret:input_type -> supercluster.v1.PutSecretRequest
-	4,  // 33: supercluster.v1.SecretService.RevealSecret:input_type -> supercluster.v1.RevealSecretRequest
-	6,  // 34: supercluster.v1.SecretService.DeleteSecretVersions:input_type -> supercluster.v1.DeleteSecretVersionsRequest
-	8,  // 35: supercluster.v1.SecretService.UndeleteSecretVersions:input_type -> supercluster.v1.UndeleteSecretVersionsRequest
-	10, // 36: supercluster.v1.SecretService.RollbackSecret:input_type -> supercluster.v1.RollbackSecretRequest
-	12, // 37: supercluster.v1.SecretService.RotateSecret:input_type -> supercluster.v1.RotateSecretRequest
-	3,  // 38: supercluster.v1.SecretService.PutSecret:output_type -> supercluster.v1.PutSecretResponse
-	5,  // 39: supercluster.v1.SecretService.RevealSecret:output_type -> supercluster.v1.RevealSecretResponse
-	7,  // 40: supercluster.v1.SecretService.DeleteSecretVersions:output_type -> supercluster.v1.DeleteSecretVersionsResponse
-	9,  // 41: supercluster.v1.SecretService.UndeleteSecretVersions:output_type -> supercluster.v1.UndeleteSecretVersionsResponse
-	11, // 42: supercluster.v1.SecretService.RollbackSecret:output_type -> supercluster.v1.RollbackSecretResponse
-	13, // 43: supercluster.v1.SecretService.RotateSecret:output_type -> supercluster.v1.RotateSecretResponse
-	38, // [38:44] is the sub-list for method output_type
-	32, // [32:38] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	25, // 31: supercluster.v1.StoredSecretReplica.created:type_name -> google.protobuf.Timestamp
+	33, // 32: supercluster.v1.StoredSecretReplica.homes:type_name -> supercluster.v1.SecretHome
+	23, // 33: supercluster.v1.SecretHandover.versions:type_name -> supercluster.v1.SecretHandover.VersionsEntry
+	1,  // 34: supercluster.v1.SecretService.PutSecret:input_type -> supercluster.v1.PutSecretRequest
+	4,  // 35: supercluster.v1.SecretService.RevealSecret:input_type -> supercluster.v1.RevealSecretRequest
+	6,  // 36: supercluster.v1.SecretService.DeleteSecretVersions:input_type -> supercluster.v1.DeleteSecretVersionsRequest
+	8,  // 37: supercluster.v1.SecretService.UndeleteSecretVersions:input_type -> supercluster.v1.UndeleteSecretVersionsRequest
+	10, // 38: supercluster.v1.SecretService.RollbackSecret:input_type -> supercluster.v1.RollbackSecretRequest
+	12, // 39: supercluster.v1.SecretService.RotateSecret:input_type -> supercluster.v1.RotateSecretRequest
+	3,  // 40: supercluster.v1.SecretService.PutSecret:output_type -> supercluster.v1.PutSecretResponse
+	5,  // 41: supercluster.v1.SecretService.RevealSecret:output_type -> supercluster.v1.RevealSecretResponse
+	7,  // 42: supercluster.v1.SecretService.DeleteSecretVersions:output_type -> supercluster.v1.DeleteSecretVersionsResponse
+	9,  // 43: supercluster.v1.SecretService.UndeleteSecretVersions:output_type -> supercluster.v1.UndeleteSecretVersionsResponse
+	11, // 44: supercluster.v1.SecretService.RollbackSecret:output_type -> supercluster.v1.RollbackSecretResponse
+	13, // 45: supercluster.v1.SecretService.RotateSecret:output_type -> supercluster.v1.RotateSecretResponse
+	40, // [40:46] is the sub-list for method output_type
+	34, // [34:40] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_secret_service_proto_init() }
@@ -1691,7 +1897,7 @@ func file_supercluster_v1_secret_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_secret_service_proto_rawDesc), len(file_supercluster_v1_secret_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +16,7 @@ func regionAdoptCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "adopt REGION", Short: "Take over all homes of a lost region",
 		Long: `Make this region the home of everything whose home was a lost region, from the newest copy in any region. It also
-adopts the secrets of which it has a copy.
+adopts the secrets of which it has a copy. They keep their regions, and their rotation waits for ` + "`secret resume`" + `.
 
 The command fails while any region hears the lost one. It requires the votes of a majority of the regions or --force,
 so with two regions it always requires --force. If the lost region returns, it follows, and the changes that only it
@@ -31,8 +32,9 @@ had appear in ` + "`federation superseded`.",
 		o.finish = func(c *cli.Client, _, result *pb.MoveProgress) error { return o.adoptSecrets(c, args[0], result) }
 		o.notes = func(t *cli.Table, p *pb.MoveProgress, done bool) {
 			for _, n := range p.GetRemaining() {
-				t.Note("%s/%s: %s, without rotation settings and regions", n.GetTenant(), n.GetNamespace(), cli.CountText(n.GetCount(), "secret"))
+				t.Note("%s/%s: %s%s", n.GetTenant(), n.GetNamespace(), cli.CountText(n.GetCount(), "secret"), namesText(n))
 			}
+			notePaused(t, p, "this region")
 			if len(p.GetPlacements())+len(p.GetRemaining()) == 0 {
 				t.Note("region %s is the home of nothing that this region can take over", args[0])
 			} else if done {
@@ -48,7 +50,7 @@ func (o *operation) adoptSecrets(c *cli.Client, lost string, result *pb.MoveProg
 	for _, n := range result.GetRemaining() {
 		c.Tenant, c.Namespace = n.GetTenant(), n.GetNamespace()
 		ctx, cancel := context.WithTimeout(o.cmd.Context(), max(o.a.Flags.Timeout, *o.stall))
-		_, err := secrets.AdoptFrom(ctx, c, lost, "take over region "+lost)
+		_, err := secrets.AdoptFrom(ctx, c, lost, "take over region "+lost, true)
 		if cancel(); err != nil {
 			return fault.Wrap(fault.KindOf(err), err, "the placements were taken over, but not all secrets of %s/%s: %v", c.Tenant, c.Namespace, err).
 				WithHint("repeat the command to continue")
@@ -61,7 +63,8 @@ func regionRetireCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "retire REGION --to REGION", Short: "Move all homes of this region to another, and leave the federation",
 		Long: `Move all homes of this region to another one, wait until the peers have followed, and have each of them remove this
-region. Run the command in the region that retires. All of its peers must be reachable.
+region. Run the command in the region that retires. All of its peers must be reachable. The secrets that name the new home
+are handed over to it, and their rotation waits for ` + "`secret resume`" + ` there.
 
 The command lists what exists only in this region, and requires --force if that includes keys or secrets. It deletes
 nothing here, but the other regions stop sending traffic to the instances of this region.`,
@@ -82,15 +85,38 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 			return r.GetProgress(), err
 		}
 		o.notes = func(t *cli.Table, p *pb.MoveProgress, done bool) {
+			for _, n := range p.GetSecrets() {
+				t.Note("to %s: %s in %s/%s%s", *to, cli.CountText(n.GetCount(), "secret"), n.GetTenant(), n.GetNamespace(), namesText(n))
+			}
+			notePaused(t, p, *to)
 			t.Note("only in %s: its audit log, tokens, roles and bindings; shared ones stop working in the other regions", args[0])
 			for _, n := range p.GetRemaining() {
-				t.Note("only in %s: %s in %s/%s", args[0], cli.CountText(n.GetCount(), n.GetKind()+" record"), n.GetTenant(), n.GetNamespace())
+				t.Note("only in %s: %s in %s/%s%s", args[0], cli.CountText(n.GetCount(), n.GetKind()+" record"), n.GetTenant(), n.GetNamespace(), namesText(n))
 			}
 			if done {
-				t.Note("all peers have removed region %s; copies of its secrets are read-only until you run `supercluster secret adopt --from %[1]s`", args[0])
+				t.Note("all peers have removed region %s; copies of its certificates keep working, and must now be renewed in each region", args[0])
 			}
 		}
 		return o.run()
 	}
 	return cmd
+}
+
+// namesText returns the names of some records as the end of a line.
+func namesText(n *pb.RecordCount) string {
+	if len(n.GetNames()) == 0 {
+		return ""
+	}
+	text := ": " + strings.Join(n.GetNames(), ", ")
+	if uint64(len(n.GetNames())) < n.GetCount() {
+		text += ", ..."
+	}
+	return text
+}
+
+func notePaused(t *cli.Table, p *pb.MoveProgress, home string) {
+	for _, n := range p.GetPausedRotations() {
+		t.Note("the rotation of %s waits for `supercluster secret resume --all --tenant %s -n %s` in %s%s",
+			cli.CountText(n.GetCount(), "secret"), n.GetTenant(), n.GetNamespace(), home, namesText(n))
+	}
 }

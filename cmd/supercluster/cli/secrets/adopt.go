@@ -15,7 +15,8 @@ func adoptCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "adopt [NAME]", Short: "Turn a read-only copy from another region into a secret of this region",
 		Long: `Turn a read-only copy from another region into a secret of this region, for example because its home is lost.
-The secret keeps its readable versions, and no longer follows its home. It has no rotation settings and no regions.`,
+The secret keeps its readable versions, and no longer follows its home. It has no rotation settings and no regions.
+To keep those and have the other regions follow, use ` + "`supercluster region adopt`.",
 		Example: "  supercluster secret adopt db/main\n  supercluster secret adopt --from dc1", Args: cli.Args(0, 1), ValidArgsFunction: completeName(a),
 	}
 	from := cmd.Flags().String("from", "", "adopt every copy in the namespace whose home has this name or ID")
@@ -27,9 +28,9 @@ The secret keeps its readable versions, and no longer follows its home. It has n
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) (err error) {
 			var all []*pb.Secret
 			if *from != "" {
-				all, err = AdoptFrom(ctx, c, *from, *message)
+				all, err = AdoptFrom(ctx, c, *from, *message, false)
 			} else {
-				all, err = adopt(ctx, c, args, *message)
+				all, err = adopt(ctx, c, args, *message, false)
 			}
 			if err != nil {
 				return err
@@ -44,22 +45,19 @@ The secret keeps its readable versions, and no longer follows its home. It has n
 	return cmd
 }
 
-// AdoptFrom adopts every copy from a region in the namespace of the client.
-func AdoptFrom(ctx context.Context, c *cli.Client, home, message string) ([]*pb.Secret, error) {
+// AdoptFrom adopts every copy from a region in the namespace of the client. With takeOver, the secrets keep
+// their regions and their paused rotation.
+func AdoptFrom(ctx context.Context, c *cli.Client, home, message string, takeOver bool) ([]*pb.Secret, error) {
 	names, err := copiesFrom(ctx, c, home)
 	if err != nil {
 		return nil, err
 	}
-	return adopt(ctx, c, names, message)
+	return adopt(ctx, c, names, message, takeOver)
 }
 
-func adopt(ctx context.Context, c *cli.Client, names []string, message string) (all []*pb.Secret, err error) {
+func adopt(ctx context.Context, c *cli.Client, names []string, message string, takeOver bool) (all []*pb.Secret, err error) {
 	for _, name := range names {
-		req := &pb.PutSecretRequest{Tenant: c.Tenant, Namespace: c.Namespace, Name: name, Adopt: true}
-		if req.Options, err = c.PartOptions(ctx, message, req); err != nil {
-			return nil, err
-		}
-		r, err := pb.NewSecretServiceClient(c.Writes).PutSecret(ctx, req)
+		r, err := putPart(ctx, c, &pb.PutSecretRequest{Name: name, Adopt: true, TakeOver: takeOver}, message)
 		if err != nil {
 			return nil, err
 		}

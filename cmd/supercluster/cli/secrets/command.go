@@ -19,10 +19,10 @@ func Command(a *cli.App) *cobra.Command {
 
 	// Values and versions.
 	cmd.AddCommand(putCommand(a), getCommand(a), listCommand(a), historyCommand(a))
-	cmd.AddCommand(rollbackCommand(a), deleteCommand(a), undeleteCommand(a), destroyCommand(a), adoptCommand(a))
+	cmd.AddCommand(rollbackCommand(a), deleteCommand(a), undeleteCommand(a), destroyCommand(a), adoptCommand(a), followCommand(a))
 
 	// Rotation.
-	cmd.AddCommand(rotateCommand(a))
+	cmd.AddCommand(rotateCommand(a), resumeCommand(a))
 
 	// Encryption keys.
 	cmd.AddCommand(keysCommand(a), rekeyCommand(a))

@@ -172,6 +172,11 @@ func describe(t *cli.Table, m *pb.Secret, v *pb.SecretVersion) {
 	for _, r := range status.GetReplicas() {
 		row("error for "+r.GetRegion(), r.GetError())
 	}
+	if secretspec.Paused(m) {
+		row("rotation", "paused until you run `supercluster secret resume "+m.GetName()+"`")
+		row("paused settings", rotationText(status.GetPausedRotation()))
+	}
+	row("set aside from", status.GetSupersededFrom())
 	row("rotates every", cli.AgeText(m.GetRotation().GetEvery()))
 	row("last rotation", cli.TimeText(status.GetRotation().GetLast()))
 	row("next rotation", cli.TimeText(status.GetRotation().GetNext()))

@@ -39,6 +39,9 @@ func listCommand(a *cli.App) *cobra.Command {
 				m := withExpiry(r.GetSecret())
 				if state := secretspec.Version(m, 0).GetState(); *deleted || state != secretspec.Deleted && state != secretspec.Destroyed {
 					all = append(all, m)
+					if from := m.GetStatus().GetSupersededFrom(); from != "" {
+						a.Remark("warning: secret %q has versions that the new home of %q lacks: write those that you need there, then destroy it", m.GetName(), from)
+					}
 					if problem := cmp.Or(m.GetStatus().GetRestoreProblem(), m.GetStatus().GetReplicationProblem()); problem != "" {
 						a.Remark("warning: secret %q: %s", m.GetName(), problem)
 					}
@@ -61,6 +64,9 @@ func listTable(t *cli.Table, all []*pb.Secret) {
 			fields = append(fields[:most-1:most-1], fmt.Sprintf("+%d", len(fields)-most+1))
 		}
 		rotation := cli.OrDash(secretspec.Method(m))
+		if secretspec.Paused(m) {
+			rotation = "paused"
+		}
 		if m.GetStatus().GetRotation().GetError() != "" {
 			rotation += ", failing"
 		}

@@ -138,7 +138,7 @@ func (f *rotateFlags) withMethod(ctx context.Context, c *cli.Client, name string
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, err
 	}
-	old := m.GetRotation()
+	old := cmp.Or(m.GetRotation(), m.GetStatus().GetPausedRotation())
 	if old.GetPostgres() != nil || old.GetWebhook() != nil {
 		return nil, fault.New(fault.Conflict, "secret %q is rotated with the method %s, which --password and --key-pair do not replace", name, secretspec.Method(m)).
 			WithHint("omit the flag, or change the settings with `supercluster apply`")

@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"encoding/hex"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/secretspec"
+)
+
+func testID(letter string) string { return hex.EncodeToString([]byte(letter)) }
+
+// testHomes parses periods such as "a1 b5": a region and the time since which it is the home.
+func testHomes(text string) (h homes) {
+	for p := range strings.FieldsSeq(text) {
+		h = append(h, &pb.SecretHome{RegionId: testID(p[:1]), Since: &timestamppb.Timestamp{Nanos: int32(p[1])}})
+	}
+	return h
+}
+
+func TestAccepts(t *testing.T) {
+	for name, c := range map[string]struct {
+		held, successor, claimed, followed string
+		want                               bool
+	}{
+		"a bare claim":                  {"a1", "", "a1 b5", "", false},
+		"a followed takeover":           {"a1", "", "a1 b5", "ab4", true},
+		"a takeover by another region":  {"a1", "", "a1 b5", "ac4", false},
+		"a takeover of another region":  {"a1", "", "a1 b5", "cb4", false},
+		"a takeover before the secret":  {"a5", "", "a5 b6", "ab4", false},
+		"a region that was not named":   {"a1", "", "a1 d5", "ad4", false},
+		"another secret of the name":    {"a1", "b", "a2 b5", "ab4", false},
+		"a handover":                    {"a1", "b", "a1 b5", "", true},
+		"a handover to another region":  {"a1", "c", "a1 b5", "", false},
+		"two takeovers":                 {"a1", "", "a1 b5 c7", "ab4 bc6", true},
+		"an invented second step":       {"a1", "b", "a1 b5 c7", "ab4", false},
+		"a backdated second step":       {"a4", "b", "a4 b1 c7", "bc2", false},
+		"a former home":                 {"a1 b5 c7", "", "a1 b5", "ab4 bc6", false},
+		"competing takeovers":           {"a1 c5", "", "a1 b5", "ab4 ac4", false},
+		"a takeover that has given way": {"a1 c5", "", "a1 b5", "ab4", true},
+	} {
+		var followed takeovers
+		for step := range strings.FieldsSeq(c.followed) {
+			followed = append(followed, &pb.AdoptionStep{From: []byte(step[:1]), Home: []byte(step[1:2]), Time: int64(step[2])})
+		}
+		held := holding{testHomes(c.held), []string{testID("b"), testID("c")}, testID(c.successor)}
+		if got := held.accepts(testHomes(c.claimed), followed); got != c.want {
+			t.Errorf("%s: accepted is %t", name, got)
+		}
+	}
+}
+
+func TestSupersededName(t *testing.T) {
+	long, p := strings.Repeat("é", 255), testHomes("a1")[0]
+	a, b := supersededName("x"+long+"a", p), supersededName("x"+long+"b", p)
+	if err := secretspec.Name("name", a); err != nil || a == b {
+		t.Errorf("got %q and %q: %v", a, b, err)
+	}
+}
