@@ -108,13 +108,13 @@ func readTakeovers(rows state.Reader, id secretID) (all takeovers, err error) {
 	return all, err
 }
 
-// explain reports whether each change in a history was a takeover. A takeover does not cover the secrets
-// that its former home has created or adopted since.
-func (t takeovers) explain(h homes) bool {
+// explain reports whether each change in a history was a takeover, except the one to agreed. A takeover
+// does not cover the secrets that its former home has created or adopted since.
+func (t takeovers) explain(h homes, agreed *pb.SecretHome) bool {
 	var since int64
 	for i := 1; i < len(h); i++ {
 		since = max(since, h[i-1].GetSince().AsTime().UnixNano())
-		if !slices.ContainsFunc(t, func(step *pb.AdoptionStep) bool {
+		if h[i] != agreed && !slices.ContainsFunc(t, func(step *pb.AdoptionStep) bool {
 			return hex.EncodeToString(step.GetFrom()) == h[i-1].GetRegionId() && hex.EncodeToString(step.GetHome()) == h[i].GetRegionId() &&
 				step.GetTime() > since
 		}) {
@@ -141,11 +141,11 @@ func (h holding) accepts(claimed homes, followed takeovers) bool {
 	case h.successor == theirs.last().GetRegionId():
 		return true
 	case h.successor == theirs[1].GetRegionId():
-		return followed.explain(theirs[1:])
-	case len(ours) > 1 && followed.explain(ours[:2]): // competing takeovers
+		return followed.explain(theirs, theirs[1])
+	case len(ours) > 1 && followed.explain(ours[:2], nil): // competing takeovers
 		return false
 	}
-	return slices.Contains(h.regions, theirs[1].GetRegionId()) && followed.explain(theirs)
+	return slices.Contains(h.regions, theirs[1].GetRegionId()) && followed.explain(theirs, nil)
 }
 
 // namedRegions returns the IDs of the regions that the home of a secret or copy has named.
