@@ -43,7 +43,11 @@ func TestSecrets_Adopt(t *testing.T) {
 		`{"name":"db","follow":"dc3"}`:                fault.Unsupported,
 	} {
 		_, err := h.putSecret(owner, request)
-		_ = wantFault(t, err, kind, "")
+		field := ""
+		if kind == fault.Invalid {
+			field = "follow"
+		}
+		_ = wantFault(t, err, kind, field)
 	}
 	h.ok(h.putSecret(owner, `{"name":"db","adopt":true}`))
 
