@@ -89,7 +89,7 @@ func TestSecretHomes_Takeover(t *testing.T) {
 		return fmt.Sprintf("done:%t %v", r.GetProgress().GetDone(), err)
 	})
 	for range 2 {
-		dc2.run("region adopt dc1", "the rotation of 1 secret waits for `supercluster secret resume")
+		dc2.run("region adopt dc1 --timeout 1m", "the rotation of 1 secret waits for `supercluster secret resume")
 	}
 	dc2.run("secret get db/main", "dc1, dc3", "paused until")
 	dc2.prints("federation status", "1 adopted secret is not rotated")
@@ -221,7 +221,7 @@ func TestSecretHomes_Retire(t *testing.T) {
 		}
 	}()
 	for range 2 {
-		dc1.run("region retire dc1 --to dc2 --force", "to dc2: 3 secrets", "the rotation of 1 secret waits", "all peers have removed")
+		dc1.run("region retire dc1 --to dc2 --force --timeout 1m", "to dc2: 3 secrets", "the rotation of 1 secret waits", "all peers have removed")
 	}
 	last := <-acknowledged
 	dc2.reads("db/main", last, fmt.Sprint(replicaCanary, last))
