@@ -11,6 +11,7 @@ var problemResults = map[string]Result{
 	"home-disagreement": Warning, "quarantined-records": Warning, "retained-records": Warning, "shared-name": Warning,
 	"no-importers": Warning, "secret-detached": Warning, "secret-restored": Warning,
 	"access-unsent": Warning, "certificate-unsynced": Warning, "namespace-unshared": Warning, "retired": Warning,
+	"secret-contested": Warning, "secret-rotation-paused": Warning, "secret-superseded": Warning,
 }
 
 // federationProblems reports each state that needs an operator once. advice is for those that have

@@ -5,6 +5,7 @@ package move
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -81,6 +82,7 @@ func (s *Service) AdoptRegion(ctx context.Context, req *pb.AdoptRegionRequest) (
 		return resp, err
 	}
 	resp.Progress, err = s.Adopter.TakeOver(ctx, o)
+	hideNames(c, resp.GetProgress())
 	return resp, err
 }
 
@@ -101,6 +103,7 @@ func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest)
 	if resp.Progress, err = s.Adopter.Retire(ctx, retiring, o); err == nil {
 		resp.Progress.Warnings = append(resp.Progress.Warnings, lostAccess(s.Views.View().Policy(), &c.Principal, req.GetTo())...)
 	}
+	hideNames(c, resp.GetProgress())
 	return resp, err
 }
 
@@ -113,4 +116,13 @@ func (s *Service) authorizeRegion(ctx context.Context, name string) (id [16]byte
 		return id, err
 	}
 	return s.Region(ctx, "region", name)
+}
+
+// hideNames removes the names of the secrets that the caller may not list.
+func hideNames(c *core.Call, p *pb.MoveProgress) {
+	for _, n := range slices.Concat(p.GetRemaining(), p.GetSecrets(), p.GetPausedRotations()) {
+		if !c.Principal.Allows(core.On(access.VerbList, record.KindSecret, n.GetTenant(), n.GetNamespace(), "")) {
+			n.Names = nil
+		}
+	}
 }
