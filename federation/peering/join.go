@@ -320,7 +320,7 @@ func (a *Admission) mayAccept(region [16]byte, inv *pb.Invitation, newKeys bool)
 		}
 		return otherKeys(p)
 	}
-	return a.peers.checkName(inv.GetRegionId(), inv.GetRegion(), len(inv.GetShare()) == 0)
+	return a.peers.checkName(inv.GetRegionId(), inv.GetRegion(), inv.GetShare() == nil)
 }
 
 // knock sends the invitation to the first of its addresses that answers, and returns the response of the inviting region.
