@@ -1,6 +1,9 @@
 package federation
 
 import (
+	"errors"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -118,5 +121,53 @@ func TestMembers_CopyYieldsToAConcurrentChange(t *testing.T) {
 			b.place(prefix, b)
 			a.keepsHome("default", prefix+"x", a)
 		}
+		a.refusing(nil)
+		a.delete(config("record/x"))
+		a.keepsHome("default", "record/x", b)
+	})
+}
+
+func TestMembers_CopyKeepsAConcurrentNamespaceLocal(t *testing.T) {
+	withJoined(t, func(_ *world, a, b, _ *site) {
+		// The attempt to copy "slow" is between the check of "private" and its copy.
+		failing := func(before func(), names ...string) {
+			a.refusing(func(op *record.Op) error {
+				if op.Tenancy == nil || !slices.Contains(names, op.Tenancy.Namespace) {
+					return nil
+				}
+				before()
+				return errors.New("not now")
+			})
+		}
+		failing(func() {}, "slow", "private")
+		for _, name := range []string{"slow", "private"} {
+			b.placeIn(b.changesNamespace(record.OpCreateNamespace, name), name, "", b)
+		}
+		a.keepsHome("private", "", nil)
+		failing(sync.OnceFunc(func() { a.changesNamespace(record.OpCreateNamespace, "private") }), "slow")
+		a.keepsHome("private", "", nil)
+	})
+}
+
+func TestMembers_CopyAfterMissedMoves(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		b.joinsWith(a.invitesMember("default"))
+		c.joinsWith(a.invitesMember("default"))
+		w.converge(time.Minute)
+		w.isolate(c, true)
+		for _, prefix := range []string{"moved/", "stays/"} {
+			b.place(prefix, b)
+			a.awaitHome(prefix, b)
+			b.put(config(prefix+"x"), "1")
+			w.allShow(config(prefix+"x"), "1", a)
+		}
+		b.moves("moved/", a, "")
+		a.moves("", b, "")
+		w.isolate(c, false)
+		c.awaitHome("x", b)
+		c.keepsHome("default", "moved/x", a)
+		w.allShow(config("moved/x"), "1", c)
+		w.allShow(config("stays/x"), "1", c)
+		w.wantWritable("moved/x", a.name)
 	})
 }

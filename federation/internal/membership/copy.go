@@ -21,6 +21,7 @@ const (
 	keptRemovals = 1024
 
 	copyActor, copyMessage = "federation", "copied from a member"
+	undoMessage            = "undid a copy that conflicts with a concurrent change"
 )
 
 func isCopy(w *record.Writer) bool { return w.Actor == copyActor && w.Message == copyMessage }
@@ -87,11 +88,9 @@ func (m *Members) act(ctx context.Context, o *offer, all []*offer) error {
 	if o.removed {
 		return m.noteRemoval(ctx, o, all)
 	}
-	numbers, err := m.namespaces(o.tenant)
-	if err == nil {
-		err = m.createNamespace(ctx, o.tenant, o.namespace, numbers, w)
-	}
-	if err != nil {
+	// The store rejects the copy if an operator has created or deleted the namespace since it was judged.
+	numbers := map[string]uint32{o.namespace: o.number}
+	if err := m.createNamespace(ctx, o.tenant, o.namespace, numbers, w); err != nil {
 		return err
 	}
 	p := &pb.Placement{Tenant: o.tenant.name, Namespace: o.namespace, Prefix: o.prefix, Home: o.home}
@@ -105,7 +104,7 @@ func (m *Members) act(ctx context.Context, o *offer, all []*offer) error {
 		return err
 	}
 	if p.GetHome() != o.home {
-		w.Message = "undid a copy that conflicts with a concurrent change"
+		w.Message = undoMessage
 		return m.place(ctx, o.tenant, numbers[o.namespace], p, w)
 	}
 	m.Here.Log.Info("copied a placement from a member", "tenant", o.tenant.name, "namespace", o.namespace, "prefix", o.prefix, "home", m.name(o.home))
@@ -120,7 +119,7 @@ func (o *offer) homeToKeep(r state.Reader) (string, error) {
 	if err := errors.Join(changeErr, err); err != nil || !isCopy(&change.Writer) {
 		return o.home, err
 	}
-	if len(versions) == 2 {
+	if len(versions) == 2 && versions[1].ModifyRevision != o.undone {
 		before := &pb.Placement{}
 		err := proto.Unmarshal(versions[1].Value, before)
 		return before.GetHome(), err

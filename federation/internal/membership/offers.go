@@ -3,6 +3,7 @@ package membership
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -27,6 +28,10 @@ type offer struct {
 	homes map[string]string
 	// moved is set if the placement has taken part in a move or an adoption.
 	moved bool
+	// number is that of the namespace in this region, and undone the revision that undid an earlier
+	// copy. Each is 0 if there is none.
+	number uint32
+	undone uint64
 
 	// At most one of the following is set: the home with which to copy it, why it cannot be copied
 	// now, or that an operator has removed it here.
@@ -107,11 +112,29 @@ func readOffers(r state.Reader, t *tenant, member string, found map[string]*offe
 	})
 }
 
-func (m *Members) judge(r state.Reader, s *setup, o *offer) error {
+// readRemoval finds out whether an operator has removed the placement. Undoing a copy is no removal.
+func (o *offer) readRemoval(r state.Reader) error {
 	deleted, err := state.ChangedSince(r, o.key(), 0) // it does not exist, so any version is a deletion
-	if o.removed = deleted || o.noted(); err != nil || o.removed {
+	if o.removed = deleted || o.noted(); err != nil || !deleted || o.noted() {
 		return err
 	}
+	change, changeErr := state.LastChange(r, o.key())
+	versions, err := state.History(r, o.key(), 1)
+	if len(versions) == 1 && change.Writer.Actor == copyActor && change.Writer.Message == undoMessage {
+		o.removed, o.undone = false, versions[0].ModifyRevision
+	}
+	return errors.Join(changeErr, err)
+}
+
+func (m *Members) judge(r state.Reader, s *setup, o *offer) error {
+	if err := o.readRemoval(r); err != nil || o.removed {
+		return err
+	}
+	ns, _, err := o.namespaceRecord(r)
+	if err != nil {
+		return err
+	}
+	o.number = uint32(ns.Attributes.Flags)
 	home, have := o.agreedHome(), o.tenant.federated[o.namespace]
 	if now := have.of(o.prefix); have != nil && now != m.self {
 		home = o.homes[now] // only the present home knows that it has no records to lose
@@ -174,13 +197,12 @@ func (o *offer) hides(r state.Reader, home string) (hides bool, err error) {
 	}
 	nested := maps.Clone(have)
 	nested[o.prefix] = ""
-	ns, _, err := o.namespaceRecord(r)
 	for _, kind := range record.PlacedKinds() {
 		if err != nil || hides {
 			break
 		}
 		err = state.EachRecord(r, record.Range{
-			Shard: record.ShardData, Tenant: o.tenant.number, Namespace: uint32(ns.Attributes.Flags), Kind: kind, Scope: record.ScopePlaced,
+			Shard: record.ShardData, Tenant: o.tenant.number, Namespace: o.number, Kind: kind, Scope: record.ScopePlaced,
 			From: o.prefix, To: record.PrefixEnd(o.prefix),
 		}, 0, func(rec *record.Record) bool {
 			hides = nested.of(rec.Key.Name) == "" && rec.Origin.Home != idOf(home)
