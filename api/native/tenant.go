@@ -5,6 +5,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -55,8 +56,16 @@ func (t tenantService) DeleteTenant(ctx context.Context, req *pb.DeleteTenantReq
 
 func (t tenantService) CreateNamespace(ctx context.Context, req *pb.CreateNamespaceRequest) (*pb.CreateNamespaceResponse, error) {
 	in := req.GetNamespace()
-	header, answer, err := resourceService{api: t.api}.put(ctx, registry.RefTo(record.KindNamespace, in.GetTenant(), "", in.GetName()),
-		&pb.Resource{Value: &pb.Resource_Namespace{Namespace: in}}, registry.Condition{CreateOnly: true}, req.GetOptions(), false)
+	ref, resource := registry.RefTo(record.KindNamespace, in.GetTenant(), "", in.GetName()), &pb.Resource{Value: &pb.Resource_Namespace{Namespace: in}}
+	header, answer, err := resourceService{api: t.api}.put(ctx, ref, resource, registry.Condition{CreateOnly: true}, req.GetOptions(), false)
+	// Dev regions are members without having opted in, so a script that creates a namespace in each must
+	// work although they copy it. Elsewhere, the error tells the caller that the namespace is not a local one.
+	if t.api.cfg.Dev && fault.Is(err, fault.Exists) {
+		if rec, _, failed := t.api.core.Records.Get(ctx, ref, 0, record.LevelLocal); failed == nil && rec.Attributes.Writer.Actor == "federation" {
+			options := &pb.WriteOptions{Message: req.GetOptions().GetMessage()} // the creation has used the request ID
+			header, answer, err = resourceService{api: t.api}.put(ctx, ref, resource, registry.Condition{ExpectRevision: rec.ModifyRevision}, options, false)
+		}
+	}
 	return &pb.CreateNamespaceResponse{Header: header, Namespace: answer.GetNamespace()}, err
 }
 

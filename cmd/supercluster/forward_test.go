@@ -179,6 +179,10 @@ func TestRegions_Forward(t *testing.T) {
 	}
 
 	// dc3 takes dc2 for the home of odd/: dc2 says that it is not, and asks nobody.
+	// The record keeps the other regions from copying that placement.
+	if _, err := dc3.put(ctx, "odd/kept", "1", ""); err != nil {
+		t.Fatal(err)
+	}
 	p := d.all[2].running()
 	tenant, namespace, err := defaultIDs(ctx, p)
 	if err != nil {

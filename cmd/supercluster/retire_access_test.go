@@ -17,6 +17,13 @@ func TestSharedAccess_Retirement(t *testing.T) {
 	for _, s := range []sharingSite{dc2, dc3} {
 		s.prints("config ls -n late", "limit")
 	}
+	// A script that sets up each dev region still works.
+	dc2.run("namespace create late --description mine")
+	dc2.run("namespace federate late --home dc1")
+	dc2.run("namespace ls", "mine")
+	dc2.run("!namespace create late", "already exists")
+	dc2.run("!namespace create default", "already exists")
+
 	const lost = " that stop working in all other regions: default/"
 	for _, flag := range []string{"--dry-run", ""} {
 		dc1.run("region retire dc1 --to dc2 "+flag, "tokens"+lost+"ci\n", "roles"+lost+"deploy\n", "bindings"+lost+"deployers\n", "replace them first: in region dc2")
