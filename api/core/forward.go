@@ -305,7 +305,7 @@ func (f *Forwards) exactlyOnce(options **pb.WriteOptions, home federation.Home) 
 	if o.RequestId == "" {
 		o.RequestId, o.SeenRevision = rand.Text(), math.MaxUint64 // no earlier try exists
 	}
-	o.SeenRevision = f.cfg.Homes.Seen(home.Region, seenBy(o))
+	o.SeenRevision = seenInHome(f.cfg.Homes, home.Region, seenBy(o))
 }
 
 // linearizable has a forwarded read answered by its home as of now.

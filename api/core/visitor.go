@@ -1,6 +1,8 @@
 package core
 
 import (
+	"math"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 )
@@ -28,4 +30,16 @@ func FederatedScope(request any) (all []registry.NamespaceKey) {
 		all = append(all, registry.NamespaceOf(x.Tenant, x.Namespace))
 	}
 	return append(all, registry.NamespaceOf(*p.tenant, *p.namespace))
+}
+
+// SeenLongAgo is the seen revision of a request ID that can have any age. A region accepts it only if it
+// knows the ID, or has forgotten none. In contrast, 0 means that the ID is new.
+const SeenLongAgo = 1
+
+// seenInHome translates a seen revision of this region into one of a home.
+func seenInHome(homes Homes, home [16]byte, seen uint64) uint64 {
+	if seen != SeenLongAgo && homes.Seen(home, math.MaxUint64) == 0 {
+		return 0 // a node that has just started can translate nothing, and must not reject every new write
+	}
+	return max(homes.Seen(home, seen), SeenLongAgo)
 }
