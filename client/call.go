@@ -62,7 +62,7 @@ func (c *Client) invoke(ctx context.Context, u *unary) (int, error) {
 		if at = c.after(at, u.federated); failures%len(c.conns) != 0 {
 			continue // pause only after all servers have failed
 		}
-		if !retry.Sleep(ctx, retry.Jitter(backoff.Next())) {
+		if u.patient = true; !retry.Sleep(ctx, retry.Jitter(backoff.Next())) {
 			return -1, failed.final(err)
 		}
 		if failed.rejected != nil && report != nil && time.Since(start) > retry.ReportAfter {

@@ -110,6 +110,8 @@ type Client struct {
 	// not mean that the server requires a client certificate.
 	accepted atomic.Bool
 	regions  regions
+	// federatedStream tells Next whether the stream that was opened last may fail over.
+	federatedStream atomic.Bool
 
 	hub           *hub
 	lookups       lookups
@@ -194,7 +196,13 @@ func (c *Client) Close() error {
 func (c *Client) Server() string { return c.config.Servers[c.first(true)] }
 
 // Next makes the next server current. Call it before reopening a stream that failed.
-func (c *Client) Next() { c.after(int(c.current.Load()), true) }
+func (c *Client) Next() {
+	if c.federatedStream.Load() {
+		c.after(int(c.current.Load()), true)
+	} else {
+		c.advance(c.index())
+	}
+}
 
 // index and advance are first and after for a call that does not fail over.
 func (c *Client) index() int { return c.first(false) }

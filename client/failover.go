@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -88,14 +90,15 @@ func (c *Client) health(ctx context.Context, at int) (grpc_health_v1.HealthCheck
 	return r.GetStatus(), err
 }
 
-// unlessHung returns a context that ends with errHung if a server ignores a health check. A server
-// that is only slow keeps the call.
+// unlessHung returns a context that ends with errHung if a server ignores a health check, and the
+// list has another region. A server that is only slow keeps the call.
 func (c *Client) unlessHung(ctx context.Context, at int) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(probeInterval, func() {
 		for ; ctx.Err() == nil; sleep(ctx, probeInterval, nil) {
 			start := time.Now()
-			if _, err := c.health(ctx, at); status.Code(err) == codes.DeadlineExceeded && time.Since(start) >= leaderCheckTimeout {
+			_, err := c.health(ctx, at)
+			if status.Code(err) == codes.DeadlineExceeded && time.Since(start) >= leaderCheckTimeout && c.findOtherRegion(ctx, at) {
 				cancel(errHung)
 			}
 		}
@@ -106,18 +109,54 @@ func (c *Client) unlessHung(ctx context.Context, at int) (_ context.Context, sto
 	}
 }
 
+// findOtherRegion reports whether a server is in another region. If none is known to be, it asks those
+// that have not told yet, except for the one that hangs.
+func (c *Client) findOtherRegion(ctx context.Context, hung int) bool {
+	if c.regions.several() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderCheckTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	var found atomic.Bool
+	for at, conn := range c.conns {
+		asking.Go(func() {
+			if ctx, ask := c.regions.introduce(ctx, at); ask && at != hung {
+				var trailer metadata.MD
+				request := &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}}
+				_, _ = pb.NewTenantServiceClient(conn).ListTenants(ctx, request, grpc.Trailer(&trailer)) // an error has the verdict too
+				c.regions.note(at, trailer)
+			}
+			if c.regions.of(at) != "" {
+				found.Store(true)
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	return found.Load()
+}
+
 // unary is a call that Invoke sends to one server after another.
 type unary struct {
 	method         string
 	request, reply any
 	opts           []grpc.CallOption
 	federated      bool
+	// patient is set once every server has been tried. The call then waits for a server that seems to hang.
+	patient bool
 }
 
 // attempt sends a call to one server.
 func (c *Client) attempt(ctx context.Context, at int, u *unary) error {
 	opts := u.opts
 	w, write := u.request.(interface{ GetOptions() *pb.WriteOptions })
+	// A write without a request ID could be applied by both servers.
+	if u.federated && !u.patient && (!write || w.GetOptions().GetRequestId() != "") && c.regions.maySpan() {
+		var stop func()
+		ctx, stop = c.unlessHung(ctx, at)
+		defer stop()
+	}
 	ctx, introduced := c.regions.introduce(ctx, at)
 	if introduced {
 		var trailer metadata.MD
@@ -126,11 +165,6 @@ func (c *Client) attempt(ctx context.Context, at int, u *unary) error {
 		if write && c.regions.recent(w.GetOptions().GetSeenRevision()) {
 			ctx = withRevisions(ctx)
 		}
-	}
-	if u.federated && len(c.conns) > 1 {
-		var stop func()
-		ctx, stop = c.unlessHung(ctx, at)
-		defer stop()
 	}
 	switch err := c.conns[at].Invoke(ctx, u.method, u.request, u.reply, opts...); {
 	case err == nil:

@@ -132,6 +132,16 @@ func (r *regions) several() bool {
 	return slices.ContainsFunc(r.servers, func(s serverRegion) bool { return s.verdict == failover.Other })
 }
 
+// maySpan reports whether the list can have servers of several regions.
+func (r *regions) maySpan() bool {
+	if len(r.servers) == 1 {
+		return false
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.ContainsFunc(r.servers, func(s serverRegion) bool { return s.name == "" || s.name != r.own })
+}
+
 // of returns the name of a server's region, or the empty string for the client's own.
 func (r *regions) of(at int) string {
 	r.mu.Lock()

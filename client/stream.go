@@ -52,6 +52,7 @@ func (c *Client) open(ctx context.Context, desc *grpc.StreamDesc, method string,
 	if err != nil {
 		return nil, err
 	}
+	c.federatedStream.Store(federated)
 	for at, failures := c.first(federated), 1; ; failures++ {
 		attempt, introduced := c.regions.introduce(ctx, at)
 		s, err := c.conns[at].NewStream(attempt, desc, method, opts...)

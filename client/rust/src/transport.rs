@@ -210,7 +210,7 @@ impl Transport {
         let left = || limits.total.saturating_sub(start.elapsed());
         // A server that hangs must leave time for the others.
         let window = limits.probe.unwrap_or(limits.total);
-        let sharing = if limits.probe.is_some() || federated { count } else { count.min(3) };
+        let sharing = if limits.probe.is_some() || federated && self.regions.several() { count } else { count.min(3) };
         let stall = window.min(limits.total) / sharing as u32;
         let (mut server, mut attempts, mut last) = (self.regions.first(federated), 0, None::<Error>);
         let (mut recovering, mut refusal) = (false, String::new());

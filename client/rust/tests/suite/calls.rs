@@ -122,3 +122,13 @@ fn an_override_is_marked_or_ignored() {
     let stored = client.get_stored_entry("overridden").unwrap();
     assert_eq!((&*stored.text, stored.is_override, stored.revision), ("1", false, revision));
 }
+
+#[test]
+fn a_long_list_of_one_region_leaves_time_for_a_slow_server() {
+    let mut servers = vec![serve(|e| e.respond(200, json!({"header": {"revision": "1"}}))); 60];
+    servers[0] = serve(|e| {
+        std::thread::sleep(Duration::from_millis(1500));
+        e.respond(200, json!({"header": {"revision": "9"}}));
+    });
+    assert_eq!(Client::builder(servers).timeout(Duration::from_secs(60)).build().unwrap().delete("a"), Ok(9));
+}

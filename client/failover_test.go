@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/failover"
+)
+
+// delayedServer answers every call after a delay, with a verdict.
+func delayedServer(t *testing.T, verdict string, delay time.Duration) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
+		if sleep(s.Context(), delay, nil); s.Context().Err() != nil {
+			return s.Context().Err()
+		}
+		s.SetTrailer(metadata.Pairs(failover.Header, verdict))
+		return s.SendMsg(&pb.GetConfigResponse{})
+	}))
+	go func() { _ = s.Serve(l) }()
+	t.Cleanup(s.Stop)
+	return l.Addr().String()
+}
+
+func clientOfServers(t *testing.T, servers ...string) *Client {
+	t.Helper()
+	c, err := New(Config{Servers: servers})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func TestFailover_SlowServerIsLeftOnlyForAnotherRegion(t *testing.T) {
+	for want, second := range []string{"own dc1", "other dc2"} {
+		t.Run(second, func(t *testing.T) {
+			t.Parallel()
+			delay := []time.Duration{3500 * time.Millisecond, time.Hour}[want]
+			c := clientOfServers(t, delayedServer(t, "own dc1", delay), delayedServer(t, second, 0))
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if _, err := pb.NewConfigServiceClient(c).GetConfig(ctx, &pb.GetConfigRequest{}); err != nil || c.first(true) != want {
+				t.Errorf("server %d answered: %v", c.first(true), err)
+			}
+		})
+	}
+}
+
+func TestFailover_NextReachesEveryOwnServer(t *testing.T) {
+	server := delayedServer(t, "", 0)
+	c := clientOfServers(t, "dc1="+server, server, "dc2="+server)
+	c.regions.answered(1, false)
+	if c.Next(); c.index() != 1 {
+		t.Errorf("a regional stream reopens on server %d", c.index())
+	}
+}
