@@ -51,8 +51,8 @@ func (g *Guard) Begin(header string, revisions bool, p *access.Principal) (*Visi
 			v.Verdict, v.Visitor = failover.Other, &core.Visitor{Region: strings.ToLower(words[1])}
 		}
 	case len(words) == 3 && words[0] == failover.Servers:
-		// Both addresses must match, because the same private name can exist in each region.
-		if own := (g.member(words[1]) || g.removed(words[1], words[2])) && g.member(words[2]) || g.localToken(p) || g.alone(); !own {
+		// An anonymous caller must not be able to test addresses.
+		if p.Authenticated() && g.maySpan(words[1], words[2], p) {
 			v.Verdict, v.Visitor = failover.Unknown, &core.Visitor{}
 		}
 	default:
@@ -83,10 +83,39 @@ func (g *Guard) removed(list, this string) bool {
 	})
 }
 
-// localToken reports whether the caller has a token that works in no other region.
-func (g *Guard) localToken(p *access.Principal) bool {
-	t, ok := g.View().Policy().Token(p.Credential.Accessor)
-	return ok && len(t.GetRegions()) == 0
+// maySpan reports whether there is evidence that a client's first server is in another region. Without
+// any, its list counts as one of this region.
+func (g *Guard) maySpan(first, this string, p *access.Principal) bool {
+	view := g.View()
+	if t, ok := view.Policy().Token(p.Credential.Accessor); ok {
+		// Both addresses must match, because the same private name can exist in each region.
+		listed := func() bool { return (g.member(first) || g.removed(first, this)) && g.member(this) }
+		return len(t.GetRegions()) > 0 && !listed() && !g.alone()
+	}
+	var peers []string
+	for r := range view.Regions() {
+		if !r.IsLocal() {
+			peers = append(peers, r.Region.GetAddresses()...)
+		}
+	}
+	return g.atPeer(first, this, peers)
+}
+
+// atPeer reports whether the first server has the host of one of the peers' addresses, and is no member.
+func (g *Guard) atPeer(first, this string, peers []string) bool {
+	if !slices.ContainsFunc(peers, func(peer string) bool { return hasHost(first, peer) }) || g.member(first) || g.removed(first, this) {
+		return false
+	}
+	// If a member shares that host, only the port tells them apart. That requires the member's ports to be
+	// known, and a client that uses advertised ports.
+	direct := g.member(this)
+	return !slices.ContainsFunc(g.Nodes(), func(n region.NodeStatus) bool { return hasHost(first, n.Raft) && (n.GRPC == "" || !direct) })
+}
+
+// hasHost reports whether one of the addresses in list has the host of address.
+func hasHost(list, address string) bool {
+	host, _, err := net.SplitHostPort(address)
+	return err == nil && strings.Contains(","+list, ","+net.JoinHostPort(host, ""))
 }
 
 // alone reports whether this region is known never to have had a peer.

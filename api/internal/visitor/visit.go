@@ -53,7 +53,7 @@ func (v *Visit) CheckRequest(request any) error {
 	}
 	if r, ok := request.(interface{ GetOptions() *pb.WriteOptions }); ok && r.GetOptions().GetSeenRevision() != 0 {
 		// The revision is one of the client's region. Unless the request ID is new, it can have any age.
-		if r.GetOptions().SeenRevision = 1; v.revisions {
+		if r.GetOptions().SeenRevision = core.SeenLongAgo; v.revisions {
 			r.GetOptions().SeenRevision = 0
 		}
 	}

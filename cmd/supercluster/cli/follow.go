@@ -14,14 +14,19 @@ import (
 	"supercluster/internal/fault"
 )
 
-// follow calls fn with every message of a watch until ctx ends or events are lost. When the stream
+// follow calls show with every message of a watch until ctx ends or events are lost. When the stream
 // breaks it resumes where it stood, on whichever server answers. started is called once, when the
 // watch is first accepted.
-func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, started func(), fn func(*pb.WatchResponse) error) error {
+func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, started func(), show func(*pb.WatchResponse) error) error {
 	o, began, running := a.NewOutage(c), time.Now(), false
 	var history, region string
 	// A revision that the user has specified is one of the own region.
 	pinned, moved := request.GetFromRevision() != 0, false
+	state := &watchState{app: a, client: c, request: request}
+	fn := func(w *pb.WatchResponse) error {
+		state.apply(w.GetEvents())
+		return show(w)
+	}
 	opened := func(header metadata.MD) error {
 		o.Reset()
 		if err := SameHistory(&history, header); err != nil {
@@ -31,12 +36,20 @@ func (a *App) follow(ctx context.Context, c *Client, request *pb.WatchRequest, s
 		if !resumed {
 			defer started()
 		}
-		if running = true; request.GetFromRevision() == 0 {
-			if c.startOf(ctx, header, request); !moved {
-				return nil
-			}
-			moved = false
-			return a.printResync(max(request.GetFromRevision(), 1) - 1)
+		fresh := request.GetFromRevision() == 0
+		if running = true; fresh {
+			c.startOf(ctx, header, request)
+		}
+		if !resumed && !pinned {
+			state.begin(ctx, region)
+		}
+		if moved {
+			err := state.resync(ctx, region, fn)
+			moved = err != nil
+			return err
+		}
+		if fresh {
+			return nil
 		}
 		if region != "" { // checkPosition would ask the own region
 			return nil
