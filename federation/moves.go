@@ -22,14 +22,16 @@ func (f *Federation) newAdopter() *adoption.Adopter {
 	return adoption.New(adoption.Config{
 		Here: f.here, Peers: f.peers, Silence: f.Silence, Secrets: f.cfg.Secrets,
 		Age: func(region [16]byte) (time.Duration, bool) { return f.Ages()(region) },
-		TenantOperator: func(region [16]byte, principal string, tenant uint32) bool {
-			return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal, Tenant: tenant})
-		},
 		Ask: func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
 			return f.uplinks.Ask(ctx, region, method, payload)
 		},
-		Rejects: f.rejects,
+		Rejects: f.rejects, TenantOperator: f.TenantOperator,
 	})
+}
+
+// TenantOperator reports whether a principal of a peer may change the homes of a tenant.
+func (f *Federation) TenantOperator(region [16]byte, principal string, tenant uint32) bool {
+	return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal, Tenant: tenant})
 }
 
 // rejects reports whether the link to a peer is refused, as it is after the peer has removed this region.

@@ -123,7 +123,9 @@ func putSecretSettings(v *View, m *pb.Secret, c Condition, w Write) (record.Op, 
 	if m.GetRotation() != nil {
 		m.Status.PausedRotation = nil
 	}
-	m.Status.TenantBound = w.TenantBound && m.GetRotation() != nil
+	if m.GetStatus().GetPausedRotation() == nil {
+		m.Status.TenantBound = w.TenantBound && m.GetRotation() != nil
+	}
 	key := ids.key(record.KindSecret, m.GetName())
 	op, err := SecretOp(key, revision, m, nil, w)
 	if err == nil && c.ExpectRevision != 0 && c.ExpectRevision != revision {

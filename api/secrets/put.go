@@ -139,8 +139,10 @@ func updateSettings(ctx context.Context, d *store.Draft, req *pb.PutSecretReques
 		return err
 	}
 	if slices.Contains(req.GetUpdate(), "rotation") {
-		d.Secret.Status.TenantBound = w.TenantBound && d.Secret.GetRotation() != nil
-		d.Secret.Status.PausedRotation = nil
+		// A confirmation does not give paused settings more access than their author had.
+		status, rotation := d.Secret.GetStatus(), d.Secret.GetRotation()
+		inherited := status.GetTenantBound() && proto.Equal(rotation, status.GetPausedRotation())
+		status.TenantBound, status.PausedRotation = (w.TenantBound || inherited) && rotation != nil, nil
 	}
 	if err := secretspec.Check(d.Secret); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package secrets
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"time"
@@ -52,15 +53,16 @@ func (s *Service) RevealSecret(ctx context.Context, req *pb.RevealSecretRequest)
 var linearizable = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE}
 
 // checkCopy rejects the read of a copy from another region if the copy cannot meet the read options.
-// A reveal is never forwarded.
+// A secret that this region has given up is a copy of unknown age. A reveal is never forwarded.
 func checkCopy(v *core.Reading, ref registry.Ref, o *pb.ReadOptions) error {
 	m, ok := v.Secret(ref.NamespaceKey, ref.Name)
-	if !ok || m.Message.GetStatus().GetHome() == "" {
+	if !ok || m.Message.GetStatus().GetHome() == "" && m.Message.GetStatus().GetSuccessor() == "" {
 		return nil
 	}
 	status := m.Message.GetStatus()
 	if o.GetConsistency() == pb.Consistency_CONSISTENCY_HOME || o.GetSession() != "" {
-		return fault.New(fault.NotHome, "%s is a copy from region %q, so it cannot be read at the consistency levels home and session", ref, status.GetHome()).
+		return fault.New(fault.NotHome, "%s is a copy from region %q, so it cannot be read at the consistency levels home and session",
+			ref, cmp.Or(status.GetHome(), status.GetSuccessor())).
 			WithHint("read it from a server of that region, or use another level")
 	}
 	var home record.Origin

@@ -19,7 +19,7 @@ func (p *process) makeSecretReplicas() (err error) {
 	p.secret.Replicas, err = replica.New(replica.Config{
 		Self: p.identity.RegionID, Region: p.region, Views: p.live, Store: p.secret.Store, CertificateKey: p.secrets,
 		RegionKey: p.secret.Ring.RegionKey, Publish: p.federation.PublishSecretsKey, Rejecting: p.federation.RejectingPeers,
-		Age: p.federation.Silence, AskOutdated: p.federation.AskCopyOutdated,
+		Age: p.federation.Silence, AskOutdated: p.federation.AskCopyOutdated, Operator: p.federation.TenantOperator,
 		Level: func() uint32 { return p.region.Status().FeatureLevel },
 		Log:   p.telemetry.Log().With("part", "secret replication"), Meter: p.telemetry.Meter("replica"),
 	})

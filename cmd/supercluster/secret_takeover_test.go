@@ -1,13 +1,17 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/secrets/store"
 )
 
 const rotatedSecret = "{kind: secret, name: db/main, regions: [dc2, dc3], rotation: {password: {length: 20}, every: 720h}}"
@@ -17,6 +21,11 @@ func startWithSecrets(t *testing.T, names ...string) (dc1, dc2, dc3 sharingSite)
 	dc1, dc2, dc3 = startSharingSites(t)
 	dc1.put("db/main", replicaCanary+"1")
 	dc1.run(dc1.applying(rotatedSecret))
+	_, _, err := dc1.running().secret.Store.Update(dc1.ctx, store.Change{Ref: registry.RefTo(record.KindSecret, "", "", "db/main"), Edit: func(d *store.Draft) error {
+		d.Secret.Status.TenantBound = true
+		return nil
+	}})
+	dc1.must(err)
 	for _, name := range names {
 		dc1.put(name, replicaCanary+"1", "dc2", "dc3")
 	}
@@ -38,6 +47,21 @@ func (s sharingSite) hasHome(name, home string) {
 	s.until("home="+home+";", func() string {
 		status := s.secret(name).GetStatus()
 		return "home=" + status.GetHome() + ";" + status.GetReplicationProblem()
+	})
+}
+
+func (s sharingSite) isTenantBound(name string) {
+	s.t.Helper()
+	s.until("bound=true", func() string { return fmt.Sprint("bound=", s.secret(name).GetStatus().GetTenantBound()) })
+}
+
+// keepsOldCredentials waits until a region's outdated secret keeps rotation from revoking credentials.
+func (s sharingSite) keepsOldCredentials(name, region string) {
+	s.t.Helper()
+	s.until(fmt.Sprintf("%q has a copy, but has not stored", region), func() string {
+		ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+		defer cancel()
+		return fmt.Sprint(s.running().secret.Replicas.AwaitDelivery(ctx, registry.RefTo(record.KindSecret, "", "", name), s.secret(name)))
 	})
 }
 
@@ -76,6 +100,7 @@ func TestSecretHomes_Takeover(t *testing.T) {
 	t.Parallel()
 	dc1, dc2, dc3 := startWithSecrets(t, "destroyed", "quiet", "withdrawn")
 	checkCertificate := dc1.shareCertificate(dc2, dc3)
+	dc2.isTenantBound("db/main")
 	backup := t.TempDir()
 	dc1.run("backup create --out " + backup)
 	dc1.cutFrom(true, "dc2", "dc3")
@@ -95,10 +120,13 @@ func TestSecretHomes_Takeover(t *testing.T) {
 	dc2.prints("federation status", "1 adopted secret is not rotated")
 	dc2.prints("doctor", "1 adopted secret is not rotated")
 	dc2.run("!secret rotate db/main", "is paused")
+	dc2.run("!secret rotate db/main --password password", "is paused")
+	dc2.run(dc2.applying("{kind: secret, name: db/main, description: adopted, regions: [dc1, dc3]}"))
 	dc3.run("!secret resume db/main", "no rotation that waits")
 	dc2.put("db/main", replicaCanary+"2")
 	dc3.reads("db/main", 2, replicaCanary+"2")
 	dc2.run("secret resume --all", "db/main: rotation resumed: password")
+	dc2.isTenantBound("db/main")
 	dc2.run("secret rotate db/main", "rotated to version 3")
 	password, err := dc2.try("secret get db/main --field password")
 	dc2.must(err)
@@ -138,6 +166,10 @@ func secretsOfAReturningHome(dc1, dc2, dc3 sharingSite) {
 		dc1.reports(name, "does not send it")
 		dc1.run("!secret put "+name+" a=b", "read-only")
 		dc1.reads(name, 0, replicaCanary+"1")
+		_, err := dc1.secrets.RevealSecret(dc1.ctx, &pb.RevealSecretRequest{Name: name, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}})
+		if !strings.Contains(fmt.Sprint(err), "cannot be read at") {
+			dc1.t.Errorf("a read of %s at the level home: %v", name, err)
+		}
 	}
 	dc1.run("secret destroy destroyed")
 	dc1.run("secret adopt withdrawn")
@@ -156,6 +188,7 @@ func secretsOfAReturningHome(dc1, dc2, dc3 sharingSite) {
 	dc2.put("later", "claimed")
 	dc1.reports("later", `"dc2" claims to be its home`)
 	dc3.prints("federation status", "1 secret is claimed")
+	dc2.keepsOldCredentials("later", "dc1")
 	dc1.put("later", "second")
 	dc3.reads("later", 0, "second")
 	dc1.run("secret follow --all --home dc2", "later follows region dc2")

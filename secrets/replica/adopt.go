@@ -29,7 +29,8 @@ func Adopt(d *store.Draft) error {
 	if status.GetHomeId() == "" {
 		return nil
 	}
-	status.Home, status.HomeId, status.HomeIncarnation, status.PausedRotation = "", "", 0, nil
+	status.Home, status.HomeId, status.HomeIncarnation = "", "", 0
+	status.PausedRotation, status.TenantBound = nil, false
 	for _, v := range status.GetVersions() {
 		if v.GetState() != secretspec.Active {
 			d.Destroy(v)
@@ -67,11 +68,11 @@ func (r *Runner) succeed(d *store.Draft, regions []string) error {
 	if status.GetHomeId() == "" {
 		return notACopy(d)
 	}
-	former, rotation := r.homesOf(m), status.GetPausedRotation()
+	former, rotation, bound := r.homesOf(m), status.GetPausedRotation(), status.GetTenantBound()
 	if err := Adopt(d); err != nil {
 		return err
 	}
-	status.PausedRotation = rotation
+	status.PausedRotation, status.TenantBound = rotation, bound
 	status.Homes = slices.Concat(former[max(0, len(former)+1-maxHomes):], homes{{
 		RegionId: r.selfID(), Since: timestamppb.New(d.Now), Version: status.GetVersion(), VersionCreated: secretspec.Version(m, 0).GetCreated(),
 	}})

@@ -106,10 +106,12 @@ func (s *sending) checkDelivered(ctx context.Context, v *pb.SecretVersion, now t
 	status := s.secret.Message.GetStatus()
 	for i, d := range s.destinations {
 		sent, last := status.GetReplicas()[i], s.answers.get(s.id, d.id)
-		if sent.GetVersion() == 0 || last.confirmed != nil && proto.Equal(last.confirmed, v.GetCreated()) {
+		// The return of a former home does not update its status.
+		returned := sent.GetVersion() == 0 && sent.GetError() == "" && s.homes.after(sent.GetRegionId()) != nil && !s.stillLost(d)
+		if sent.GetVersion() == 0 && !returned || last.confirmed != nil && proto.Equal(last.confirmed, v.GetCreated()) {
 			continue
 		}
-		delivered := s.heardSince(d.id, v.GetCreated().AsTime().Add(deliveryTime), now) && (sent.GetVersion() >= v.GetVersion() || d.obstacle != "")
+		delivered := s.heardSince(d.id, v.GetCreated().AsTime().Add(deliveryTime), now) && (sent.GetVersion() >= v.GetVersion() || d.obstacle != "" || returned)
 		if delivered {
 			switch outdated, err := s.askOutdated(ctx, d, v); {
 			case err == nil && outdated:
@@ -148,30 +150,39 @@ func (s *sending) askOutdated(ctx context.Context, d destination, v *pb.SecretVe
 	if s.cfg.AskOutdated == nil {
 		return false, nil
 	}
+	history := s.homes
 	if d.obstacle != "" { // the region may not learn of versions, and any copy that it has left is outdated
-		v = &pb.SecretVersion{Version: math.MaxUint64}
+		v, history = &pb.SecretVersion{Version: math.MaxUint64}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	return s.cfg.AskOutdated(ctx, d.id, s.id.tenant, &pb.Secret{Namespace: s.ref.Namespace, Name: s.ref.Name, Status: &pb.SecretStatus{
-		Version: v.GetVersion(), Versions: []*pb.SecretVersion{{Version: v.GetVersion(), Created: v.GetCreated()}},
+		Version: v.GetVersion(), Versions: []*pb.SecretVersion{{Version: v.GetVersion(), Created: v.GetCreated()}}, Homes: history,
 	}})
 }
 
 // Outdated reports whether a tenant has a copy of a secret from home, and that copy serves a version that
-// is older than the current one of m. The result reveals nothing about secrets of other regions.
+// is older than the current one of m. That includes a secret that home has taken over, and that does not
+// follow it yet. The result reveals nothing about other secrets.
 func Outdated(v *registry.View, home [16]byte, tenant uint32, m *pb.Secret) bool {
 	name, ok := v.TenantName(tenant)
 	if !ok {
 		return false
 	}
 	local, ok := v.Secret(registry.NamespaceOf(name, m.GetNamespace()), m.GetName())
-	if ok && local.Message.GetStatus().GetHomeId() != hex.EncodeToString(home[:]) {
-		// A returning home must not revoke the credentials that its successor serves.
-		return homes(local.Message.GetStatus().GetHomes()).after(hex.EncodeToString(home[:])) != nil
-	}
 	if !ok {
 		return false
+	}
+	if id := hex.EncodeToString(home[:]); local.Message.GetStatus().GetHomeId() != id {
+		var held homes
+		if self, ok := v.RegionAt(state.AliasSelf); ok {
+			held = homesIn(self.ID, local.Message)
+		}
+		if _, theirs := held.diverge(m.GetStatus().GetHomes()); len(theirs) > 1 {
+			return sameVersion(m, secretspec.Version(local.Message, 0)) == nil
+		}
+		// A returning home must not revoke the credentials that its successor serves.
+		return held.after(id) != nil
 	}
 	// A restored home uses version numbers again, so the times are compared too.
 	return local.Message.GetStatus().GetVersion() < m.GetStatus().GetVersion() || olderThan(local.Message, m)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"regexp"
@@ -25,11 +26,13 @@ type homes []*pb.SecretHome
 func (r *Runner) selfID() string { return hex.EncodeToString(r.cfg.Self[:]) }
 
 // homesOf returns the homes of a secret or copy in this region, or nothing for nil.
-func (r *Runner) homesOf(m *pb.Secret) homes {
+func (r *Runner) homesOf(m *pb.Secret) homes { return homesIn(r.cfg.Self, m) }
+
+func homesIn(self [16]byte, m *pb.Secret) homes {
 	status := m.GetStatus()
 	home := status.GetHomeId()
 	if home == "" {
-		home = r.selfID()
+		home = hex.EncodeToString(self[:])
 	}
 	if h := homes(status.GetHomes()); m == nil || h.last().GetRegionId() == home {
 		return h
@@ -108,6 +111,16 @@ func readTakeovers(rows state.Reader, id secretID) (all takeovers, err error) {
 	return all, err
 }
 
+// permitted leaves out the takeovers of claimants that may not take over a tenant. The history of a placement
+// comes from its new home, which can invent steps, and needs no permission if the former home agrees.
+func (r *Runner) permitted(all takeovers, claims []*offer, tenant uint32) takeovers {
+	return slices.DeleteFunc(all, func(step *pb.AdoptionStep) bool {
+		return slices.ContainsFunc(claims, func(o *offer) bool {
+			return bytes.Equal(step.GetHome(), o.origin.home[:]) && (r.cfg.Operator == nil || !r.cfg.Operator(o.origin.home, step.GetPrincipal(), tenant))
+		})
+	})
+}
+
 // explain reports whether each change in a history was a takeover, except the one to agreed. A takeover
 // does not cover the secrets that its former home has created or adopted since.
 func (t takeovers) explain(h homes, agreed *pb.SecretHome) bool {
@@ -149,8 +162,11 @@ func (h holding) accepts(claimed homes, followed takeovers) bool {
 }
 
 // namedRegions returns the IDs of the regions that the home of a secret or copy has named.
-func namedRegions(m *pb.Secret) []string {
-	all := slices.Clone(m.GetStatus().GetHomeRegions())
+func namedRegions(m *pb.Secret) (all []string) {
+	// A node of release 0.3.0 keeps home_regions when it adopts a copy.
+	if status := m.GetStatus(); status.GetHomeId() != "" || status.GetSuccessor() != "" {
+		all = slices.Clone(status.GetHomeRegions())
+	}
 	for _, r := range m.GetStatus().GetReplicas() {
 		all = append(all, r.GetRegionId())
 	}

@@ -60,3 +60,34 @@ func TestSupersededName(t *testing.T) {
 		t.Errorf("got %q and %q: %v", a, b, err)
 	}
 }
+
+func TestPermitted(t *testing.T) {
+	peer, between := [16]byte{1}, [16]byte{2}
+	r := &Runner{cfg: Config{Operator: func(region [16]byte, principal string, tenant uint32) bool {
+		return region == peer && principal == "ops" && tenant == 7
+	}}}
+	steps := takeovers{{Home: peer[:], Principal: "guest"}, {Home: between[:], Principal: "lost"}, {Home: peer[:], Principal: "ops"}}
+	got := r.permitted(steps, []*offer{{origin: origin{home: peer}}}, 7)
+	if len(got) != 2 || got[0].GetPrincipal() != "lost" || got[1].GetPrincipal() != "ops" {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestNamedRegions_AdoptedByAnEarlierRelease(t *testing.T) {
+	if got := namedRegions(&pb.Secret{Status: &pb.SecretStatus{HomeRegions: []string{testID("b")}}}); len(got) > 0 {
+		t.Errorf("an independent secret names %v", got)
+	}
+}
+
+func TestUnadopted_IncompleteCopy(t *testing.T) {
+	versions := []*pb.SecretVersion{testVersion(1, 1), testVersion(2, 2), testVersion(3, 3)}
+	c := &receiving{Runner: &Runner{}, local: &pb.Secret{Status: &pb.SecretStatus{HomeId: testID("a"), Homes: testHomes("a1"), Version: 3, Versions: versions}}}
+	heir := &offer{homes: testHomes("a1 b5")}
+	heir.homes[1].Version, heir.homes[1].VersionCreated = 3, versions[2].GetCreated()
+	for limit, want := range map[uint32]int{0: 1, 3: 1, 2: 0} {
+		adopted := &pb.Secret{MaxVersions: limit, Status: &pb.SecretStatus{Version: 3, Versions: versions[1:]}}
+		if got := c.unadopted(heir, adopted); len(got) != want {
+			t.Errorf("max_versions %d: %v is set aside", limit, got)
+		}
+	}
+}

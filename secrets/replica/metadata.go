@@ -37,7 +37,7 @@ func shared(m *pb.Secret) *pb.Secret {
 		Description: m.GetDescription(), Labels: m.GetLabels(), MaxVersions: m.GetMaxVersions(), RequireVersion: m.GetRequireVersion(), Ttl: m.GetTtl(),
 		Status: &pb.SecretStatus{
 			Version: status.GetVersion(), Fields: status.GetFields(), Versions: status.GetVersions(), Created: status.GetCreated(),
-			PausedRotation: status.GetPausedRotation(),
+			PausedRotation: status.GetPausedRotation(), TenantBound: status.GetTenantBound(),
 		},
 	})
 }

@@ -82,6 +82,7 @@ func (r *Runner) readOffers(rows state.Reader, id secretID, namespace, homeID st
 	}
 	if len(all.claims) > 0 {
 		all.followed, err = readTakeovers(rows, id)
+		all.followed = r.permitted(all.followed, all.claims, id.tenant)
 	}
 	return all, err
 }

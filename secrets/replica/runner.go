@@ -30,7 +30,7 @@ type Region interface {
 	Leads() (leads bool, changed <-chan struct{})
 }
 
-// Config configures a Runner. All fields except Rejecting, Age and AskOutdated are required.
+// Config configures a Runner. All fields except Rejecting, Age, AskOutdated and Operator are required.
 type Config struct {
 	// Self is the ID of this region.
 	Self   [16]byte
@@ -51,6 +51,8 @@ type Config struct {
 	Age func(region [16]byte) (_ time.Duration, known bool)
 	// AskOutdated returns the result of Outdated in a peer.
 	AskOutdated func(ctx context.Context, region [16]byte, tenant uint32, m *pb.Secret) (bool, error)
+	// Operator reports whether a principal of a peer may change the homes of a tenant. If it is nil, none may.
+	Operator func(region [16]byte, principal string, tenant uint32) bool
 
 	Log   *slog.Logger
 	Meter metric.Meter

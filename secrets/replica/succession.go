@@ -115,7 +115,7 @@ func (c *receiving) unadopted(heir *offer, m *pb.Secret) (all []*pb.SecretVersio
 		active, there := v.GetState() == secretspec.Active, sameVersion(m, v)
 		switch {
 		case v.GetState() == secretspec.Destroyed, !active && c.local.GetStatus().GetHomeId() != "": // there is no value
-		case !active, slices.ContainsFunc(adoptions, func(p *pb.SecretHome) bool {
+		case !active, there == nil && wouldRetain(m, c.local, v), slices.ContainsFunc(adoptions, func(p *pb.SecretHome) bool {
 			if there != nil { // an adoption destroys the versions that the copy has no value for
 				return proto.Equal(there.GetDeleted(), p.GetSince())
 			}
@@ -125,6 +125,18 @@ func (c *receiving) unadopted(heir *offer, m *pb.Secret) (all []*pb.SecretVersio
 		}
 	}
 	return all
+}
+
+// wouldRetain reports whether max_versions lets the new home keep a local version. If it lacks such a version,
+// it has adopted an incomplete copy.
+func wouldRetain(m, local *pb.Secret, v *pb.SecretVersion) bool {
+	room := int(cmp.Or(m.GetMaxVersions(), secretspec.DefaultMaxVersions))
+	for _, other := range m.GetStatus().GetVersions() {
+		if other.GetVersion() > v.GetVersion() {
+			room--
+		}
+	}
+	return m != nil && room > 0 && proto.Equal(m.GetStatus().GetCreated(), local.GetStatus().GetCreated())
 }
 
 // supersededName returns the name for the versions that are set aside from a period. It extends the name

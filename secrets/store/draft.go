@@ -63,9 +63,10 @@ func (d *Draft) Add(value *pb.SecretValue) (*pb.SecretVersion, error) {
 func (d *Draft) prune() {
 	status := d.Secret.GetStatus()
 	newer, keep := len(status.GetVersions()), int(cmp.Or(d.Secret.GetMaxVersions(), secretspec.DefaultMaxVersions))
+	rotated := &pb.Secret{Rotation: cmp.Or(d.Secret.GetRotation(), status.GetPausedRotation())}
 	status.Versions = slices.DeleteFunc(status.GetVersions(), func(v *pb.SecretVersion) bool {
 		newer--
-		if newer < keep || newer < secretspec.MaxVersions && (secretspec.InOverlap(v, d.Now) || secretspec.Unrevoked(d.Secret, v)) {
+		if newer < keep || newer < secretspec.MaxVersions && (secretspec.InOverlap(v, d.Now) || secretspec.Unrevoked(rotated, v)) {
 			return false
 		}
 		d.SetValue(v.GetVersion(), nil)

@@ -288,3 +288,17 @@ func TestDeletion_WorksWhenNothingCanBeWritten(t *testing.T) {
 		wantKind(t, n.try("second", adding(text("x"))), fault.Exhausted)
 	})
 }
+
+func TestAdd_KeepsWhatAPausedRotationMustRevoke(t *testing.T) {
+	n := newNode(t, newRegion(t))
+	n.edit("db", adding(text("installed")))
+	n.edit("db", func(d *Draft) error {
+		d.Secret.MaxVersions, d.Secret.Status.PausedRotation = 1, &pb.SecretRotation{Webhook: &pb.WebhookRotation{}}
+		d.Secret.Status.Versions[0].RevokedBy = secretspec.MethodWebhook
+		return nil
+	})
+	n.edit("db", adding(text("written")))
+	if _, err := n.read("db", 1); err != nil {
+		t.Error(err)
+	}
+}

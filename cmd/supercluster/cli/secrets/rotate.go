@@ -138,7 +138,11 @@ func (f *rotateFlags) withMethod(ctx context.Context, c *cli.Client, name string
 	if err != nil && !fault.Is(err, fault.NotFound) {
 		return nil, err
 	}
-	old := cmp.Or(m.GetRotation(), m.GetStatus().GetPausedRotation())
+	if secretspec.Paused(m) {
+		return nil, fault.New(fault.Conflict, "the rotation of secret %q is paused, because its home has changed", name).
+			WithHint("review the settings with `supercluster secret get %[1]s`, then run `supercluster secret resume %[1]s`, with --discard to remove them", name)
+	}
+	old := m.GetRotation()
 	if old.GetPostgres() != nil || old.GetWebhook() != nil {
 		return nil, fault.New(fault.Conflict, "secret %q is rotated with the method %s, which --password and --key-pair do not replace", name, secretspec.Method(m)).
 			WithHint("omit the flag, or change the settings with `supercluster apply`")
