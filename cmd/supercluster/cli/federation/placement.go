@@ -51,7 +51,7 @@ func putPlacement(a *cli.App, g *guard, p *pb.Placement, force, adopt bool) erro
 		return a.Print(r, func(t *cli.Table) {
 			t.Note("%s", homeText(r.GetPlacement()))
 			t.Note("Run the same command in the other regions: each region uses its own placements, and `supercluster federation status` shows where they differ.")
-			t.Note("Regions that share the tenant through `federation join` copy a new namespace or prefix by themselves.")
+			t.Note("For a new namespace or prefix, skip the regions that share the tenant through `federation join`: they copy it by themselves.")
 		})
 	})
 }
