@@ -16,7 +16,7 @@ import (
 func (s *Service) makeWritable(ctx context.Context, d *store.Draft, ref registry.Ref, req writeRequest) error {
 	put, _ := req.(*pb.PutSecretRequest)
 	if !put.GetAdopt() && put.GetFollow() == "" {
-		return registry.WritableSecret(d.Secret)
+		return store.Writable(d.Secret)
 	}
 	needs := []access.Request{core.About(access.VerbPut, ref), core.About(access.VerbDelete, ref)}
 	if put.GetTakeOver() { // it sets the regions

@@ -36,7 +36,10 @@ func (s *Service) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.
 		if err := mayChangeSettings(ctx, d, req); err != nil {
 			return err
 		}
-		d.Secret.Status.RestoreProblem = ""
+		// Resuming a rotation does not confirm that versions may be replaced.
+		if !secretspec.Paused(d.Secret) || req.GetValue() != nil || !slices.Equal(req.GetUpdate(), []string{"rotation"}) {
+			d.Secret.Status.RestoreProblem = ""
+		}
 		removed := req.GetRemoveFields() // without the nulls of a patch, which may name missing fields
 		req, err := resolvePatch(ctx, d, req)
 		if err != nil {
@@ -66,6 +69,9 @@ func (s *Service) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.
 	resp := &pb.PutSecretResponse{Header: header, Secret: m}
 	if slices.Contains(req.GetUpdate(), "rotation") {
 		resp.Warnings = registry.SecretWarnings(s.Core.Reads.Begin().View, m)
+	}
+	if problem := m.GetStatus().GetRestoreProblem(); problem != "" {
+		resp.Warnings = append(resp.Warnings, problem)
 	}
 	resp.Warnings = append(resp.Warnings, s.Replicas.Warnings(s.Core.Reads.Begin().View, m)...)
 	return resp, nil

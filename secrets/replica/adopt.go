@@ -121,6 +121,10 @@ func (r *Runner) Follow(d *store.Draft, ref registry.Ref, region string) error {
 		if err != nil {
 			return err
 		}
+		if slices.ContainsFunc(r.substitutes(d.Secret, all), func(o *offer) bool { return o.homeID() == home }) {
+			release(d.Secret, home)
+			return nil
+		}
 		held := holding{homes: r.homesOf(d.Secret), successor: home}
 		i := slices.IndexFunc(all.claims, func(o *offer) bool { return held.accepts(o.homes, nil) })
 		if i < 0 {

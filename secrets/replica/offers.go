@@ -45,7 +45,7 @@ type offers struct {
 	home *offer
 	// own is the metadata record of this region, or nil.
 	own *pb.StoredSecretReplica
-	// followed is read only if there are claims.
+	// followed is read only if there are claims or competing offers.
 	followed takeovers
 }
 
@@ -80,7 +80,7 @@ func (r *Runner) readOffers(rows state.Reader, id secretID, namespace, homeID st
 			return all, err
 		}
 	}
-	if len(all.claims) > 0 {
+	if len(all.claims) > 0 || len(all.named) > 1 {
 		all.followed, err = readTakeovers(rows, id)
 		all.followed = r.permitted(all.followed, all.claims, id.tenant)
 	}

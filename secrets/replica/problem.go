@@ -68,7 +68,7 @@ func (r *Runner) Problems() (all []*pb.FederationProblem) {
 		{reasonDetached, "copy of a secret no longer follows its home", "copies of secrets no longer follow their homes"},
 		{reasonContested, "secret is claimed by a region that is not its home here", "secrets are claimed by regions that are not their homes here"},
 		{noticePaused, "adopted secret is not rotated until you run `secret resume`", "adopted secrets are not rotated until you run `secret resume`"},
-		{noticeSuperseded, "secret has versions set aside that its new home lacks", "secrets have versions set aside that their new homes lack"},
+		{noticeSuperseded, "secret has versions set aside that its home lacks", "secrets have versions set aside that their homes lack"},
 	} {
 		n, text := t.problems[p.reason], p.many
 		if n == 1 {

@@ -14,6 +14,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"
@@ -79,7 +80,7 @@ func (r *Runner) receive(ctx context.Context, id secretID) (outcome, error) {
 		found = problemf(reasonUnstored, "the secret from region %q cannot be stored: %s", c.nameOf(home), cause(err))
 	}
 	out := outcome{copied: c.local.GetStatus().GetHomeId() != "", offered: len(c.named)+len(c.claims) > 0, problem: cmp.Or(found, c.collision)}
-	if out.notice = noticeOf(c.local); found.reason == reasonDetached && home == nil {
+	if out.notice = noticeOf(c.local); found.reason == reasonDetached && (home == nil || c.orphaned(c.local, c.offers)) {
 		out.problem = cmp.Or(contested, found)
 	}
 	if !transient(err) {
@@ -149,13 +150,16 @@ func (c *receiving) follow(ctx context.Context, home *offer) (problem, error) {
 	if m, err = accept(m); err != nil {
 		return problem{}, err
 	}
-	if c.moving {
-		if err := c.setAside(ctx, home, m); err != nil {
-			return problem{}, err
-		}
+	switch {
+	case c.moving:
+		err = c.setAside(ctx, home, c.unadopted(home, m))
+	case restored && replacesLastCopy(m, c.local, unreviewed):
+		return lost, c.dropDestroyed(ctx, home, m)
+	case restored && c.cfg.Level() >= record.LevelRecovery:
+		err = c.setAside(ctx, home, c.lostBy(home, m))
 	}
-	if restored && replacesLastCopy(m, c.local, unreviewed) {
-		return lost, c.dropDestroyed(ctx, m)
+	if err != nil {
+		return problem{}, err
 	}
 	found, err := c.copyVersions(ctx, home, m, key)
 	if home.held() {

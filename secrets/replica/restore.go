@@ -69,8 +69,10 @@ func (s *sending) reconcileRestore(ctx context.Context) error {
 	if notes = append(notes, s.reconcileRegions(m, metadata)...); len(notes) == 0 {
 		return nil
 	}
-	m.Status.RestoreProblem = fmt.Sprintf("this region was restored: %s; then confirm the regions with `supercluster secret put %s --regions '%s'`",
-		strings.Join(notes, "; "), s.id.name, strings.Join(m.GetRegions(), ","))
+	if reclaimed(m) {
+		notes = slices.Insert(notes, 0, reclaimedNote)
+	}
+	m.Status.RestoreProblem = restoreProblem(m, notes)
 	value, err := proto.Marshal(metadata)
 	if err != nil {
 		return err
@@ -83,6 +85,11 @@ func (s *sending) reconcileRestore(ctx context.Context) error {
 		err = errChanged
 	}
 	return err
+}
+
+func restoreProblem(m *pb.Secret, notes []string) string {
+	return fmt.Sprintf("this region was restored: %s; then confirm the regions with `supercluster secret put %s --regions '%s'`",
+		strings.Join(notes, "; "), m.GetName(), strings.Join(m.GetRegions(), ","))
 }
 
 // reconcileRegions leaves only the regions that both the secret and its metadata record name, and
@@ -126,7 +133,7 @@ func (s *sending) reconcileVersions(ctx context.Context, m *pb.Secret, metadata 
 	for _, r := range m.GetStatus().GetReplicas() {
 		sent = max(sent, r.GetVersion())
 	}
-	if s.fromBackup && len(s.stored.versions) > 0 {
+	if s.fromBackup && len(s.stored.versions) > 0 || reclaimed(m) {
 		sent = m.GetStatus().GetVersion()
 	}
 	var deleted, lost []uint64
@@ -211,9 +218,10 @@ func replacesLastCopy(home, local *pb.Secret, unreviewed bool) bool {
 }
 
 // dropDestroyed destroys the versions of a detached copy that its home has destroyed.
-func (c *receiving) dropDestroyed(ctx context.Context, home *pb.Secret) error {
+func (c *receiving) dropDestroyed(ctx context.Context, home *offer, m *pb.Secret) error {
 	outdated := func(v *pb.SecretVersion) bool {
-		return v.GetState() == secretspec.Active && sameVersion(home, v).GetState() == secretspec.Destroyed
+		there := sameVersion(m, v)
+		return v.GetState() == secretspec.Active && there.GetState() == secretspec.Destroyed && !home.neverHad(there)
 	}
 	if !slices.ContainsFunc(c.local.GetStatus().GetVersions(), outdated) {
 		return nil

@@ -53,6 +53,12 @@ func (r *Runner) send(ctx context.Context, id secretID) (outcome, error) {
 	if moved, err := s.sendSuccessor(ctx); moved {
 		return out, err
 	}
+	if err := s.reclaim(ctx); err != nil {
+		if !transient(err) {
+			out.problem = problemf(reasonRestored, "this region cannot become the home of the secret again after a restore: %s", cause(err))
+		}
+		return out, err
+	}
 	if s.lost {
 		out.problem = problemf(reasonRestored, "the secret was lost in a restore: read it in a region that it named, then write it here with `supercluster secret put`")
 		return out, s.holdSecret(ctx)

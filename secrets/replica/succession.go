@@ -62,6 +62,13 @@ func (c *receiving) findHeir(ctx context.Context) (heir *offer, contested proble
 			heir = claim
 		}
 	}
+	for _, o := range c.substitutes(c.local, c.offers) {
+		if heir == nil && o.homeID() == held.successor {
+			heir = o
+		}
+		contested = cmp.Or(contested, problemf(reasonContested, "its home, region %q, is gone or was replaced, and it hides the secret of the same name from region %q: "+
+			"to accept that one, run `supercluster secret follow %s --home %[2]s`", status.GetHome(), c.nameOf(o), c.id.name))
+	}
 	if heir != nil {
 		held.successor, contested = heir.homeID(), problem{}
 	}
@@ -85,6 +92,10 @@ func release(m *pb.Secret, successor string) {
 
 // unfollowed describes a secret whose successor does not send it.
 func (c *receiving) unfollowed() problem {
+	if c.local.GetStatus().GetSuccessor() == c.selfID() {
+		return problemf(reasonDetached, "this region is its new home, but a restore has undone that or the handover is unfinished: if this remains while the "+
+			"region is not fenced, read any newer versions in the other regions, then run `supercluster secret adopt %s`", c.id.name)
+	}
 	return problemf(reasonDetached, "its new home, region %q, does not send it to this region: add this region to its regions there",
 		regionName(c.view, c.local.GetStatus().GetSuccessor()))
 }
@@ -99,7 +110,7 @@ func (c *receiving) followHeir(ctx context.Context, heir *offer) (problem, error
 	case heir.named:
 		return c.follow(ctx, heir)
 	case copied && (destroyed || listsWithdrawn(heir.metadata, c.cfg.Self[:])):
-		if err := c.setAside(ctx, heir, nil); err != nil {
+		if err := c.setAside(ctx, heir, c.unadopted(heir, nil)); err != nil {
 			return problem{}, err
 		}
 		return c.follow(ctx, heir)
@@ -110,6 +121,9 @@ func (c *receiving) followHeir(ctx context.Context, heir *offer) (problem, error
 // unadopted returns the local versions whose values the new home has never had. m is its metadata, or nil.
 func (c *receiving) unadopted(heir *offer, m *pb.Secret) (all []*pb.SecretVersion) {
 	ours, theirs := c.homesOf(c.local).diverge(heir.homes)
+	if len(ours) == 0 {
+		return c.lostBy(heir, m)
+	}
 	adoptions := slices.Concat(ours[1:], theirs[1:])
 	for _, v := range c.local.GetStatus().GetVersions() {
 		active, there := v.GetState() == secretspec.Active, sameVersion(m, v)
@@ -147,11 +161,11 @@ func supersededName(name string, p *pb.SecretHome) string {
 	return strings.ToValidUTF8(name[:min(len(name), valid.MaxConfigName-len(suffix))], "") + suffix
 }
 
-// setAside copies the versions that the new home lacks to another secret, one in each transaction.
-func (c *receiving) setAside(ctx context.Context, heir *offer, m *pb.Secret) error {
+// setAside copies versions that the home lacks to another secret, one in each transaction.
+func (c *receiving) setAside(ctx context.Context, heir *offer, versions []*pb.SecretVersion) error {
 	ref := c.ref
 	ref.Name = supersededName(c.id.name, c.homesOf(c.local).last())
-	for _, v := range c.unadopted(heir, m) {
+	for _, v := range versions {
 		var value *pb.SecretValue
 		if _, _, err := c.cfg.Store.Update(ctx, store.Change{Ref: c.ref, Edit: func(d *store.Draft) (err error) {
 			if sameVersion(d.Secret, v) == nil {

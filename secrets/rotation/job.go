@@ -81,7 +81,7 @@ func (j *job) load() error {
 		return fault.New(fault.Unsupported, "rotation with PostgreSQL or a webhook is suspended, because the leader has webhooks.paused").
 			WithHint("unless this region is a copy for a drill, unset it on every node")
 	}
-	return registry.WritableSecret(s.Message)
+	return store.Writable(s.Message)
 }
 
 func (j *job) close() {
