@@ -59,6 +59,9 @@ func newPath(originName, homeName string) *path {
 			},
 			Responds: func([16]byte) bool { return true },
 			Send: func(ctx context.Context, _ [16]byte, packet []byte) ([]byte, error) {
+				if id == homeID { // the packet names another home
+					return nil, ErrNoPath
+				}
 				n := 2 * len(p.packets)
 				p.packets = append(p.packets, bytes.Clone(packet))
 				response, err := p.home.Answer(context.WithoutCancel(ctx), relayID, p.carry(n, packet))
@@ -136,7 +139,7 @@ func TestCall_DamagedMessages(t *testing.T) {
 			t.Fatalf("executed %.20q", p.executed)
 		case err == nil && (how < 2 || a.Err != nil || !bytes.Equal(a.Body, request)):
 			t.Fatalf("accepted %.20q, %v", a.Body, a.Err)
-		case err != nil && !fault.Is(err, fault.OutcomeUnknown) && len(p.packets) > 1:
+		case err != nil && !fault.Is(err, fault.OutcomeUnknown) && p.packets[len(p.packets)-1][headerSize-1] == 1:
 			t.Fatalf("the request was sent, but the error is %v", err)
 		}
 	})
