@@ -22,7 +22,7 @@ func (a *Adopter) StandsIn(in Space, tenant string, peer [16]byte) (can bool, er
 		if err != nil || s == nil {
 			return err
 		}
-		for alias := uint32(state.AliasSelf + 1); int(alias) <= len(s.regions); alias++ {
+		for alias := state.AliasSelf + 1; int(alias) <= len(s.regions); alias++ {
 			if g := s.regions[alias-1]; g.Removed || peer != [16]byte{} && peer != g.ID {
 				continue
 			}
