@@ -59,8 +59,8 @@ func TestSecretHomes_Restore(t *testing.T) {
 
 	// This secret shares no history with the copy in the backup.
 	dc2.run("secret destroy independent")
-	dc2.put("independent", "anew", "dc3")
-	dc3.reads("independent", 0, "anew")
+	dc2.put("independent", "again", "dc3")
+	dc3.reads("independent", 0, "again")
 	dc1.run("region retire dc1 --to dc3 --force --timeout 1m", "all peers have removed")
 	dc1.cutFrom(true, "dc2", "dc3")
 	dc3.restoreFrom(backup3)
@@ -69,6 +69,6 @@ func TestSecretHomes_Restore(t *testing.T) {
 	dc3.reports("independent", "secret follow independent --home dc2")
 	dc3.reads("independent", 0, replicaCanary+"1")
 	dc3.run("secret follow independent --home dc2")
-	dc3.reads("independent", 0, "anew")
+	dc3.reads("independent", 0, "again")
 	dc3.reads(dc3.setAside("independent"), 1, replicaCanary+"1")
 }

@@ -85,7 +85,7 @@ func (r *Runner) orphaned(m *pb.Secret, all offers) bool {
 }
 
 // substitutes returns the offers that an orphaned copy can follow although they do not share its history, which
-// `secret adopt` starts anew.
+// `secret adopt` starts again.
 func (r *Runner) substitutes(m *pb.Secret, all offers) []*offer {
 	if !r.orphaned(m, all) {
 		return nil
