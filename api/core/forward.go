@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"go.opentelemetry.io/otel/propagation"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -265,11 +264,7 @@ func (f *Forwards) hand(ctx context.Context, c *Call, p *placed, home federation
 	}
 	call := p.claim(&c.Principal, msg)
 	call.RequestID, call.Method, call.Request, call.Tenant = c.ID(), method, body, tenant
-	if f.cfg.Traced {
-		carrier := propagation.MapCarrier{}
-		propagation.TraceContext{}.Inject(ctx, carrier)
-		call.TraceParent = carrier.Get("traceparent")
-	}
+	call.TraceParent = f.traceParent(ctx)
 	began := time.Now()
 	answer, err := f.cfg.Homes.Forward(ctx, home.Region, call)
 	if p.write == nil && fault.Is(err, fault.OutcomeUnknown) {
