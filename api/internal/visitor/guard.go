@@ -87,15 +87,17 @@ func (g *Guard) removed(list, this string) bool {
 // any, its list counts as one of this region.
 func (g *Guard) maySpan(first, this string, p *access.Principal) bool {
 	view := g.View()
+	// Both addresses must match, because the same private name can exist in each region.
+	listed := func() bool { return (g.member(first) || g.removed(first, this)) && g.member(this) }
 	if t, ok := view.Policy().Token(p.Credential.Accessor); ok {
-		// Both addresses must match, because the same private name can exist in each region.
-		listed := func() bool { return (g.member(first) || g.removed(first, this)) && g.member(this) }
 		return len(t.GetRegions()) > 0 && !listed() && !g.alone()
 	}
 	var peers []string
 	for r := range view.Regions() {
 		if !r.IsLocal() {
 			peers = append(peers, r.Region.GetAddresses()...)
+		} else if len(r.Region.GetSharedTenants()) > 0 { // other members may accept the same certificate
+			return !listed() && !g.alone()
 		}
 	}
 	return g.atPeer(first, this, peers)
