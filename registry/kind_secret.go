@@ -69,7 +69,7 @@ func SecretOp(key record.Key, revision uint64, m *pb.Secret, values []record.Txn
 func WritableSecret(m *pb.Secret) error {
 	if home := m.GetStatus().GetHome(); home != "" {
 		return fault.New(fault.NotHome, "secret %q is a read-only copy from region %q", m.GetName(), home).
-			WithHint("send the write to a server of that region; if the region is lost, run `supercluster secret adopt` here")
+			WithHint("send the write to a server of that region; if the region is lost, run `supercluster region adopt` here")
 	}
 	if id := m.GetStatus().GetSuccessor(); id != "" {
 		return fault.New(fault.NotHome, "secret %q is read-only, because its home has changed to region %s", m.GetName(), id).

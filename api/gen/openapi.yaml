@@ -16017,6 +16017,9 @@ components:
                     type: string
                     description: The time at which that version was written.
                     format: date-time
+                adopted_by:
+                    type: string
+                    description: The principal that ran `region adopt`, if that takeover covered no placement of the tenant.
             description: SecretHome is a period in which one region writes a secret.
         SecretReplicaStatus:
             type: object

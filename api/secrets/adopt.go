@@ -32,7 +32,7 @@ func (s *Service) makeWritable(ctx context.Context, d *store.Draft, ref registry
 	case put.GetFollow() != "":
 		return s.Replicas.Follow(d, ref, put.GetFollow())
 	case put.GetTakeOver():
-		return s.Replicas.TakeOver(d)
+		return s.Replicas.TakeOver(d, ref)
 	}
 	return replica.Adopt(d)
 }

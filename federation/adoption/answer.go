@@ -74,12 +74,19 @@ func (a *Adopter) answer(ctx context.Context, caller [16]byte, in Space, call *p
 			return fault.New(fault.Denied, "region %s does not allow %s to move the homes of this tenant", a.self(), w.Actor).
 				WithHint("share the tenant with `supercluster federation invite`, or list the caller under `operators` in that region")
 		}
+		if call.GetAction() == pb.MoveCall_ACTION_VOTE_ON_SECRETS {
+			return nil
+		}
 		if err := a.check(s, call, report); err != nil {
 			return err
 		}
 		ops, err = s.act(call, report, w)
 		return err
 	})
+	if err == nil && call.GetAction() == pb.MoveCall_ACTION_VOTE_ON_SECRETS {
+		call.To = caller[:]
+		return report, a.storeSecretVote(ctx, in, call, pb.AdoptionStep_KIND_UNSPECIFIED)
+	}
 	for i := 0; err == nil && i < len(ops); i++ {
 		if _, err = a.cfg.Here.Propose(ctx, ops[i]); local.TooLate(err) {
 			err = busy("the placement has just changed in region %s", a.self())
@@ -121,6 +128,9 @@ func (a *Adopter) report(s *space, caller uint32, call *pb.MoveCall) (*pb.MoveRe
 				out.Imports[id], _, err = s.imported(alias, prefix)
 			}
 		}
+	}
+	if err == nil {
+		out.SecretVote, _, err = s.secretVote(regionID(call.GetFrom()))
 	}
 	if err == nil {
 		out.Settled, err = s.quiet(p)

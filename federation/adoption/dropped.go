@@ -169,8 +169,8 @@ func (a *Adopter) lost(r state.Reader, d *record.Dropped, home [16]byte) (*Super
 	return one, nil
 }
 
-// prune deletes the dropped copies that are not the last ones, and adds those that arrived late. It runs at
-// most once per second, and for a twentieth of the time.
+// prune deletes the dropped copies that are not the last ones and the votes that have ended, and adds the
+// copies that arrived late. It runs at most once per second, and for a twentieth of the time.
 func (a *Adopter) prune(ctx context.Context) error {
 	began := time.Now()
 	if began.Before(a.nextPrune) {
@@ -178,7 +178,11 @@ func (a *Adopter) prune(ctx context.Context) error {
 	}
 	var deletes []record.TxnOp
 	var late []record.Op
-	err := a.cfg.Here.Read(func(r state.Reader) error {
+	var votes []record.TxnOp
+	err := a.cfg.Here.Read(func(r state.Reader) (err error) {
+		if votes, err = a.endedSecretVotes(r); err != nil {
+			return err
+		}
 		return state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
 			some, err := a.lateChanges(r, Space{tenant, namespace}, ns)
 			if late = append(late, some...); err != nil {
@@ -193,6 +197,10 @@ func (a *Adopter) prune(ctx context.Context) error {
 	})
 	if a.nextPrune = began.Add(max(time.Second, 20*time.Since(began))); err != nil {
 		return err
+	}
+	w := record.Writer{Time: a.cfg.Here.Now().UnixNano(), Actor: "federation", Message: "the lost region has returned"}
+	for _, vote := range votes {
+		late = append(late, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: w, Then: []record.TxnOp{vote}}})
 	}
 	for _, op := range late {
 		if _, err := a.cfg.Here.Propose(ctx, op); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -35,6 +36,8 @@ type takeover struct {
 	pending, taken []*survey
 	// other is a region that has taken over some placements of the lost one.
 	other string
+	// covered has, by tenant, the time of the last takeover of a placement from the lost region.
+	covered map[uint32]int64
 }
 
 // TakeOver works for a short time on making this region the home of all placements of a lost one, and
@@ -45,7 +48,7 @@ func (a *Adopter) TakeOver(ctx context.Context, o RegionOrder) (*pb.MoveProgress
 	}
 	began := time.Now()
 	return a.repeat(ctx, func(progress *pb.MoveProgress) error {
-		return (&takeover{Adopter: a, RegionOrder: o, began: began, progress: progress}).step(ctx)
+		return (&takeover{Adopter: a, RegionOrder: o, began: began, progress: progress, covered: map[uint32]int64{}}).step(ctx)
 	})
 }
 
@@ -63,11 +66,14 @@ func (t *takeover) step(ctx context.Context) error {
 		return err
 	}
 	if len(t.pending) == 0 {
-		return t.withoutPlacements(ctx)
+		return t.finishSecrets(ctx)
 	}
 	err := runSurveys(ctx, t.pending)
 	for i := 0; err == nil && i < len(t.pending); i++ {
 		err = t.check(t.pending[i])
+	}
+	if err == nil {
+		err = t.checkSecrets(ctx)
 	}
 	switch {
 	case fault.Is(err, fault.Conflict) && !t.DryRun:
@@ -114,10 +120,14 @@ func (t *takeover) collect(s *space) error {
 	for _, p := range s.Placements {
 		last, list := lastStep(s.current(p.Prefix)), &t.pending
 		taken := isTakeover(last) && regionID(last.GetFrom()) == t.Region
+		if taken {
+			t.covered[s.Space.Tenant] = max(t.covered[s.Space.Tenant], last.GetTime())
+		}
 		switch {
 		case lost == 0:
 			continue
 		case s.lostWith(p, lost, state.AliasSelf):
+			t.covered[s.Space.Tenant] = math.MaxInt64
 		case s.lostWith(p, lost, p.Home):
 			t.warn("%s was moving to the lost region; to resume its writes, run the same command in region %s", s.describe(p.Prefix), t.name(s, p.Home))
 			continue
@@ -175,18 +185,6 @@ func (t *takeover) checkSilence(by string, quiet time.Duration) error {
 	default:
 		return busy("region %s heard region %s less than %s ago", by, lost, silence)
 	}
-}
-
-// withoutPlacements is the takeover of a region that is the home of secrets at most.
-func (t *takeover) withoutPlacements(ctx context.Context) error {
-	lost := t.cfg.Peers.Name(t.Region)
-	if t.other != "" {
-		return fault.New(fault.Conflict, "region %s has already taken over region %s", t.other, lost).WithHint("use `supercluster namespace move` to change the homes again")
-	}
-	if err := t.listSecrets(ctx); err != nil || len(t.progress.GetRemaining()) == 0 {
-		return err
-	}
-	return t.needsForce("region %s is the home of no placement, so the regions cannot vote on its secrets, and follow only after `supercluster secret follow`", lost)
 }
 
 // check fails unless the reports allow the takeover of a placement.
@@ -281,9 +279,5 @@ func (t *takeover) finish(ctx context.Context) error {
 	if err != nil || t.silence(t.Region) < silence { // a region that has returned keeps its remaining secrets
 		return err
 	}
-	if err := t.listSecrets(ctx); err != nil || len(t.progress.GetRemaining()) == 0 {
-		return err
-	}
-	// The takeover may be long past, so the secrets need the evidence of the other regions again.
-	return cmp.Or(t.checkLost(ctx), t.checkWitnesses(t.taken[0]))
+	return t.finishSecrets(ctx)
 }

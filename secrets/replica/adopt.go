@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -54,9 +55,20 @@ func (r *Runner) canChangeHomes() error {
 
 // TakeOver makes this region the home of a copy, for its other regions and its former home. The rotation
 // stays paused. It works on a nil Runner.
-func (r *Runner) TakeOver(d *store.Draft) error {
+func (r *Runner) TakeOver(d *store.Draft, ref registry.Ref) error {
 	status := d.Secret.GetStatus()
-	return r.succeed(d, append([]string{status.GetHomeId()}, status.GetHomeRegions()...))
+	lost := status.GetHomeId()
+	if err := r.succeed(d, append([]string{lost}, status.GetHomeRegions()...)); err != nil {
+		return err
+	}
+	tenant, namespace, _ := d.View.NamespaceIDs(ref.Tenant, ref.Namespace)
+	return r.read(func(rows state.Reader) error {
+		rec, _, err := state.Get(rows, secretspec.VoteKey(lost, tenant, namespace), 0)
+		if vote := (&pb.AdoptionStep{}); proto.Unmarshal(rec.Value, vote) == nil && vote.GetKind() != pb.AdoptionStep_KIND_UNSPECIFIED {
+			homes(status.GetHomes()).last().AdoptedBy = vote.GetPrincipal()
+		}
+		return err
+	})
 }
 
 // succeed makes this region the next home of a copy, and names those of some regions that are its peers.

@@ -18,8 +18,8 @@
 //	I5 a secret that is in step causes no write
 //	I6 a restored home does not send again what its peers know was withdrawn
 //	I7 a restored home keeps the records of a lost version until an operator writes the secret
-//	I8 the home of a secret changes only if that home has named its successor, this region has followed
-//	   the takeover, or an operator accepts it; that is the only exception to I4
+//	I8 the home of a secret changes only if that home has named its successor, an operator of the tenant
+//	   has run the takeover, or one of this region accepts it; that is the only exception to I4
 //	I9 a change of the home destroys no value that the new home has not had
 //
 // A Runner is safe for concurrent use.

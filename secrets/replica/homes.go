@@ -12,10 +12,14 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/region/state"
+	"supercluster/registry/valid"
 )
 
 // maxHomes limits the history of the homes of a secret.
 const maxHomes = 16
+
+// maxPrincipal limits the length of a principal in that history.
+const maxPrincipal = 1024
 
 var regionIDText = regexp.MustCompile(`^[0-9a-f]{32}$`)
 
@@ -45,7 +49,8 @@ func homesIn(self [16]byte, m *pb.Secret) homes {
 func announced(metadata *pb.StoredSecretReplica, sender string) homes {
 	h := homes(metadata.GetHomes())
 	if len(h) > maxHomes || h.last().GetRegionId() != sender || slices.ContainsFunc(h, func(p *pb.SecretHome) bool {
-		return !regionIDText.MatchString(p.GetRegionId()) || !validTimes(p.GetSince(), p.GetVersionCreated())
+		return !regionIDText.MatchString(p.GetRegionId()) || !validTimes(p.GetSince(), p.GetVersionCreated()) ||
+			valid.Line("adopted_by", p.GetAdoptedBy(), maxPrincipal) != nil
 	}) {
 		return nil
 	}
@@ -121,6 +126,25 @@ func (r *Runner) permitted(all takeovers, claims []*offer, tenant uint32) takeov
 	})
 }
 
+// voted returns the takeovers that are recorded in the claims themselves, if an operator of the tenant ran the last one.
+func (r *Runner) voted(claims []*offer, tenant uint32) (all takeovers) {
+	for _, o := range claims {
+		if by := o.homes.last().GetAdoptedBy(); by == "" || r.cfg.Operator == nil || !r.cfg.Operator(o.origin.home, by, tenant) {
+			continue
+		}
+		var since int64
+		for i, p := range o.homes[1:] {
+			from, _ := hex.DecodeString(o.homes[i].GetRegionId()) // announced has checked both IDs
+			home, _ := hex.DecodeString(p.GetRegionId())
+			// The step covers exactly this history, whatever the clocks of the regions show.
+			if since = max(since, o.homes[i].GetSince().AsTime().UnixNano()); p.GetAdoptedBy() != "" {
+				all = append(all, &pb.AdoptionStep{From: from, Home: home, Time: since + 1})
+			}
+		}
+	}
+	return all
+}
+
 // explain reports whether each change in a history was a takeover, except the one to agreed. A takeover
 // does not cover the secrets that its former home has created or adopted since.
 func (t takeovers) explain(h homes, agreed *pb.SecretHome) bool {
@@ -155,7 +179,7 @@ func (h holding) accepts(claimed homes, followed takeovers) bool {
 		return true
 	case h.successor == theirs[1].GetRegionId():
 		return followed.explain(theirs, theirs[1])
-	case len(ours) > 1 && followed.explain(ours[:2], nil): // competing takeovers
+	case len(ours) > 1 && (ours[1].GetAdoptedBy() != "" || followed.explain(ours[:2], nil)): // competing takeovers
 		return false
 	}
 	return slices.Contains(h.regions, theirs[1].GetRegionId()) && followed.explain(theirs, nil)

@@ -73,6 +73,18 @@ func TestPermitted(t *testing.T) {
 	}
 }
 
+func TestVoted(t *testing.T) {
+	r := &Runner{cfg: Config{Operator: func(_ [16]byte, principal string, _ uint32) bool { return principal == "ops" }}}
+	for by, want := range map[string]bool{"ops": true, "guest": false, "": false} {
+		claimed := testHomes("a5 b1") // the clock of the new home is behind
+		claimed[1].AdoptedBy = by
+		held := holding{homes: claimed[:1], regions: []string{testID("b")}}
+		if got := held.accepts(claimed, r.voted([]*offer{{homes: claimed}}, 7)); got != want {
+			t.Errorf("a takeover by %q: accepted is %v", by, got)
+		}
+	}
+}
+
 func TestNamedRegions_AdoptedByAnEarlierRelease(t *testing.T) {
 	if got := namedRegions(&pb.Secret{Status: &pb.SecretStatus{HomeRegions: []string{testID("b")}}}); len(got) > 0 {
 		t.Errorf("an independent secret names %v", got)

@@ -37,6 +37,8 @@ const (
 	MoveCall_ACTION_PREPARE MoveCall_Action = 2
 	// The home stops accepting writes.
 	MoveCall_ACTION_RELEASE MoveCall_Action = 3
+	// The region votes for the caller as the new home of the lost region's secrets in the namespace.
+	MoveCall_ACTION_VOTE_ON_SECRETS MoveCall_Action = 4
 )
 
 // Enum value maps for MoveCall_Action.
@@ -46,12 +48,14 @@ var (
 		1: "ACTION_CHECK",
 		2: "ACTION_PREPARE",
 		3: "ACTION_RELEASE",
+		4: "ACTION_VOTE_ON_SECRETS",
 	}
 	MoveCall_Action_value = map[string]int32{
-		"ACTION_UNSPECIFIED": 0,
-		"ACTION_CHECK":       1,
-		"ACTION_PREPARE":     2,
-		"ACTION_RELEASE":     3,
+		"ACTION_UNSPECIFIED":     0,
+		"ACTION_CHECK":           1,
+		"ACTION_PREPARE":         2,
+		"ACTION_RELEASE":         3,
+		"ACTION_VOTE_ON_SECRETS": 4,
 	}
 )
 
@@ -729,7 +733,7 @@ type MoveCall struct {
 	From      []byte `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
 	To        []byte `protobuf:"bytes,6,opt,name=to,proto3" json:"to,omitempty"`
 	Principal string `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
-	// The time of the last step of the placement in its home. The last two actions fail if it has changed.
+	// The time of the last step of the placement in its home. ACTION_PREPARE and ACTION_RELEASE fail if it has changed.
 	Head          int64 `protobuf:"varint,8,opt,name=head,proto3" json:"head,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -840,8 +844,10 @@ type MoveReport struct {
 	Nested []string `protobuf:"bytes,8,rep,name=nested,proto3" json:"nested,omitempty"`
 	// How much of the placement the region would export to each peer as its home, and show from each peer,
 	// by region ID: 0 for nothing, 1 for a part and 2 for everything.
-	Exports       map[string]uint32 `protobuf:"bytes,9,rep,name=exports,proto3" json:"exports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	Imports       map[string]uint32 `protobuf:"bytes,10,rep,name=imports,proto3" json:"imports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Exports map[string]uint32 `protobuf:"bytes,9,rep,name=exports,proto3" json:"exports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Imports map[string]uint32 `protobuf:"bytes,10,rep,name=imports,proto3" json:"imports,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The region's vote on the secrets of the former home. It has a kind if the region itself has won.
+	SecretVote    *AdoptionStep `protobuf:"bytes,11,opt,name=secret_vote,json=secretVote,proto3" json:"secret_vote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -942,6 +948,13 @@ func (x *MoveReport) GetExports() map[string]uint32 {
 func (x *MoveReport) GetImports() map[string]uint32 {
 	if x != nil {
 		return x.Imports
+	}
+	return nil
+}
+
+func (x *MoveReport) GetSecretVote() *AdoptionStep {
+	if x != nil {
+		return x.SecretVote
 	}
 	return nil
 }
@@ -1060,7 +1073,7 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05names\x18\x05 \x03(\tR\x05names\"\xc4\x02\n" +
+	"\x05names\x18\x05 \x03(\tR\x05names\"\xe0\x02\n" +
 	"\bMoveCall\x128\n" +
 	"\x06action\x18\x01 \x01(\x0e2 .supercluster.v1.MoveCall.ActionR\x06action\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\fR\x06tenant\x12\x1c\n" +
@@ -1069,12 +1082,13 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x04from\x18\x05 \x01(\fR\x04from\x12\x0e\n" +
 	"\x02to\x18\x06 \x01(\fR\x02to\x12\x1c\n" +
 	"\tprincipal\x18\a \x01(\tR\tprincipal\x12\x12\n" +
-	"\x04head\x18\b \x01(\x03R\x04head\"Z\n" +
+	"\x04head\x18\b \x01(\x03R\x04head\"v\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fACTION_CHECK\x10\x01\x12\x12\n" +
 	"\x0eACTION_PREPARE\x10\x02\x12\x12\n" +
-	"\x0eACTION_RELEASE\x10\x03\"\x93\x05\n" +
+	"\x0eACTION_RELEASE\x10\x03\x12\x1a\n" +
+	"\x16ACTION_VOTE_ON_SECRETS\x10\x04\"\xd3\x05\n" +
 	"\n" +
 	"MoveReport\x12\x12\n" +
 	"\x04home\x18\x01 \x01(\fR\x04home\x12\x14\n" +
@@ -1087,7 +1101,9 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x06nested\x18\b \x03(\tR\x06nested\x12B\n" +
 	"\aexports\x18\t \x03(\v2(.supercluster.v1.MoveReport.ExportsEntryR\aexports\x12B\n" +
 	"\aimports\x18\n" +
-	" \x03(\v2(.supercluster.v1.MoveReport.ImportsEntryR\aimports\x1a^\n" +
+	" \x03(\v2(.supercluster.v1.MoveReport.ImportsEntryR\aimports\x12>\n" +
+	"\vsecret_vote\x18\v \x01(\v2\x1d.supercluster.v1.AdoptionStepR\n" +
+	"secretVote\x1a^\n" +
 	"\x0ePositionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x126\n" +
 	"\x05value\x18\x02 \x01(\v2 .supercluster.v1.AdoptedPositionR\x05value:\x028\x01\x1a:\n" +
@@ -1144,7 +1160,8 @@ var file_supercluster_v1_move_proto_goTypes = []any{
 	nil,                          // 16: supercluster.v1.MoveConsent.RecalledEntry
 	(*MoveState)(nil),            // 17: supercluster.v1.MoveState
 	(*durationpb.Duration)(nil),  // 18: google.protobuf.Duration
-	(*AdoptedPosition)(nil),      // 19: supercluster.v1.AdoptedPosition
+	(*AdoptionStep)(nil),         // 19: supercluster.v1.AdoptionStep
+	(*AdoptedPosition)(nil),      // 20: supercluster.v1.AdoptedPosition
 }
 var file_supercluster_v1_move_proto_depIdxs = []int32{
 	7,  // 0: supercluster.v1.MoveHomeResponse.progress:type_name -> supercluster.v1.MoveProgress
@@ -1160,20 +1177,21 @@ var file_supercluster_v1_move_proto_depIdxs = []int32{
 	13, // 10: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
 	14, // 11: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
 	15, // 12: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
-	16, // 13: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
-	19, // 14: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	19, // 15: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	1,  // 16: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
-	3,  // 17: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
-	5,  // 18: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
-	2,  // 19: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
-	4,  // 20: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
-	6,  // 21: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
-	19, // [19:22] is the sub-list for method output_type
-	16, // [16:19] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	19, // 13: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
+	16, // 14: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
+	20, // 15: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	20, // 16: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	1,  // 17: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
+	3,  // 18: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
+	5,  // 19: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
+	2,  // 20: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
+	4,  // 21: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
+	6,  // 22: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_move_proto_init() }

@@ -808,8 +808,10 @@ type SecretHome struct {
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// The time at which that version was written.
 	VersionCreated *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=version_created,json=versionCreated,proto3" json:"version_created,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The principal that ran `region adopt`, if that takeover covered no placement of the tenant.
+	AdoptedBy     string `protobuf:"bytes,5,opt,name=adopted_by,json=adoptedBy,proto3" json:"adopted_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretHome) Reset() {
@@ -868,6 +870,13 @@ func (x *SecretHome) GetVersionCreated() *timestamppb.Timestamp {
 		return x.VersionCreated
 	}
 	return nil
+}
+
+func (x *SecretHome) GetAdoptedBy() string {
+	if x != nil {
+		return x.AdoptedBy
+	}
+	return ""
 }
 
 // SecretVersion describes one version of a secret.
@@ -1315,13 +1324,15 @@ const file_supercluster_v1_secret_proto_rawDesc = "" +
 	"\fhome_regions\x18\x10 \x03(\tR\vhomeRegions\x121\n" +
 	"\x05homes\x18\x11 \x03(\v2\x1b.supercluster.v1.SecretHomeR\x05homes\x12\x1c\n" +
 	"\tsuccessor\x18\x12 \x01(\tR\tsuccessor\x12'\n" +
-	"\x0fsuperseded_from\x18\x13 \x01(\tR\x0esupersededFrom\"\xba\x01\n" +
+	"\x0fsuperseded_from\x18\x13 \x01(\tR\x0esupersededFrom\"\xd9\x01\n" +
 	"\n" +
 	"SecretHome\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\tR\bregionId\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12C\n" +
-	"\x0fversion_created\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0eversionCreated\"\x88\x04\n" +
+	"\x0fversion_created\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0eversionCreated\x12\x1d\n" +
+	"\n" +
+	"adopted_by\x18\x05 \x01(\tR\tadoptedBy\"\x88\x04\n" +
 	"\rSecretVersion\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x124\n" +

@@ -1,0 +1,207 @@
+package adoption
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/local"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/region/state"
+	"supercluster/registry/secretspec"
+)
+
+// Secrets follow the takeover of a placement of their tenant. If there is none, the regions that share their
+// namespace vote on them separately. A region gives its vote to one candidate until it hears the lost region
+// again. The winner marks its own vote as decided, and package secrets/replica copies that into each secret.
+
+// voteOnSecrets checks the takeover of the secrets that no placement covers, and with commit, decides it.
+func (t *takeover) voteOnSecrets(ctx context.Context, all []*survey, commit bool) error {
+	err := runSurveys(ctx, all)
+	for i := 0; err == nil && i < len(all); i++ {
+		err = t.checkSecretVotes(all[i])
+	}
+	for i := 0; err == nil && commit && i < len(all); i++ {
+		err = t.decideSecrets(ctx, all[i])
+	}
+	return err
+}
+
+// checkSecrets finds the obstacles to a vote on secrets before any placement is taken over.
+func (t *takeover) checkSecrets(ctx context.Context) error {
+	uncovered, err := t.uncoveredSecrets()
+	if err != nil {
+		return err
+	}
+	return t.voteOnSecrets(ctx, uncovered, false)
+}
+
+// uncoveredSecrets returns a survey for each namespace with a secret that the lost region has created or adopted
+// after the last takeover of one of the tenant's placements.
+func (t *takeover) uncoveredSecrets() (all []*survey, err error) {
+	lost := hex.EncodeToString(t.Region[:])
+	err = t.eachSpace(func(s *space) error {
+		if t.covered[s.Space.Tenant] == math.MaxInt64 {
+			return nil
+		}
+		found := false
+		err := state.EachRecord(s.rows, s.records(record.KindSecret, record.KindSecret.Row().Scope, ""), 0, func(rec *record.Record) bool {
+			status := secretStatus(rec)
+			since := status.GetCreated().AsTime().UnixNano()
+			for _, period := range status.GetHomes() {
+				since = max(since, period.GetSince().AsTime().UnixNano())
+			}
+			found = status.GetHomeId() == lost && since >= t.covered[s.Space.Tenant]
+			return !found
+		})
+		if err != nil || !found {
+			return err
+		}
+		v, err := t.newSurvey(s, "", t.Region, s.id(state.AliasSelf), t.Principal)
+		all = append(all, v)
+		return err
+	})
+	return all, err
+}
+
+func (t *takeover) checkSecretVotes(v *survey) error {
+	here := &v.regions[0]
+	for _, g := range v.regions {
+		vote := g.GetSecretVote()
+		switch other := vote != nil && regionID(vote.GetHome()) != here.id; {
+		case g.id == t.Region:
+		case g.err != nil:
+			t.warn("region %s could not be asked; its newer changes, if any, will be listed as superseded", g.name)
+		case other && isTakeover(vote):
+			return t.errTaken(g.name).WithHint("repeat the command in that region; `supercluster secret adopt` makes a remaining copy independent")
+		case here.behind(g.MoveReport) && t.cfg.Peers.Find(t.Region) != nil && !t.DryRun:
+			return busy("region %s is importing the newer copy of region %s", here.name, g.name)
+		}
+	}
+	for _, g := range v.regions {
+		if vote := g.GetSecretVote(); vote != nil && regionID(vote.GetHome()) != here.id {
+			if err := t.needsForce("a takeover by region %s is in progress", t.cfg.Peers.Name(regionID(vote.GetHome()))); err != nil {
+				return err
+			}
+		}
+	}
+	return t.checkWitnesses(v)
+}
+
+// decideSecrets collects the votes that checkWitnesses has counted. All candidates ask in the same order, so
+// that the first voter stops all but one of them.
+func (t *takeover) decideSecrets(ctx context.Context, v *survey) error {
+	kind := pb.AdoptionStep_KIND_MAJORITY
+	for _, g := range slices.SortedFunc(slices.Values(v.regions), func(a, b surveyed) int { return bytes.Compare(a.id[:], b.id[:]) }) {
+		if t.Force {
+			kind = pb.AdoptionStep_KIND_FORCED
+		} else if g.id != t.Region && g.GetAllowed() {
+			if _, err := v.ask(ctx, g.id, pb.MoveCall_ACTION_VOTE_ON_SECRETS); err != nil {
+				return err
+			}
+		}
+	}
+	return t.storeSecretVote(ctx, v.in, v.call, kind)
+}
+
+// storeSecretVote commits this region's vote for a candidate, or with a kind, its own decision.
+func (a *Adopter) storeSecretVote(ctx context.Context, in Space, call *pb.MoveCall, kind pb.AdoptionStep_Kind) error {
+	lost := regionID(call.GetFrom())
+	w := record.Writer{Time: a.cfg.Here.Now().UnixNano(), Actor: "federation", Message: "take over the secrets of region " + a.cfg.Peers.Name(lost)}
+	value, err := local.Encode(&pb.AdoptionStep{From: lost[:], Home: call.GetTo(), Time: w.Time, Principal: call.GetPrincipal(), Kind: kind})
+	if err != nil {
+		return err
+	}
+	var txn *record.Txn
+	if err := a.read(in, func(_ state.Reader, s *space) error {
+		vote, revision, err := s.secretVote(lost)
+		switch {
+		case err != nil:
+			return err
+		case s.aliasOf(lost[:]) <= state.AliasSelf || a.silence(lost) < silence:
+			return fault.New(fault.Conflict, "region %s is not lost: region %s still hears it", a.cfg.Peers.Name(lost), a.self())
+		case vote != nil && !bytes.Equal(vote.GetHome(), call.GetTo()) && kind != pb.AdoptionStep_KIND_FORCED:
+			return fault.New(fault.Conflict, "a takeover by region %s is in progress", a.cfg.Peers.Name(regionID(vote.GetHome()))).
+				WithHint("wait for it; use --force if that region is lost too")
+		case vote == nil || kind != pb.AdoptionStep_KIND_UNSPECIFIED:
+			key := in.secretVoteKey(lost)
+			txn = &record.Txn{
+				Writer: w, Then: []record.TxnOp{{Type: record.TxnPut, Key: key, Value: value}},
+				Compare: []record.Compare{{Key: key, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: revision}},
+			}
+		}
+		if kind == pb.AdoptionStep_KIND_UNSPECIFIED {
+			return nil
+		}
+		return a.checkObstacle(s, true)
+	}); err != nil || txn == nil {
+		return err
+	}
+	result, err := a.cfg.Here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: txn})
+	if local.TooLate(err) || err == nil && !result.Txn.Succeeded {
+		return busy("the vote of region %s has just changed", a.self())
+	}
+	return err
+}
+
+func (in Space) secretVoteKey(lost [16]byte) record.Key {
+	return secretspec.VoteKey(hex.EncodeToString(lost[:]), in.Tenant, in.Namespace)
+}
+
+// secretVote returns nil if this region has not voted on the secrets of a lost region.
+func (s *space) secretVote(lost [16]byte) (_ *pb.AdoptionStep, revision uint64, err error) {
+	rec, found, err := state.Get(s.rows, s.secretVoteKey(lost), 0)
+	if err != nil || !found {
+		return nil, 0, err
+	}
+	vote := &pb.AdoptionStep{}
+	return vote, rec.ModifyRevision, proto.Unmarshal(rec.Value, vote)
+}
+
+// endedSecretVotes returns the deletions of the votes about regions that have returned.
+func (a *Adopter) endedSecretVotes(r state.Reader) (deletes []record.TxnOp, err error) {
+	votes, err := state.ReadRange(r, secretspec.Votes(), 0)
+	for i := range votes.Records {
+		vote := &pb.AdoptionStep{}
+		err = errors.Join(err, proto.Unmarshal(votes.Records[i].Value, vote))
+		if quiet, heard := a.cfg.Silence(regionID(vote.GetFrom())); heard && quiet < silence {
+			deletes = append(deletes, record.TxnOp{Type: record.TxnDelete, Key: votes.Records[i].Key})
+		}
+	}
+	return deletes, err
+}
+
+// finishSecrets lists the secrets that the caller is to adopt, and makes sure that the other regions follow.
+func (t *takeover) finishSecrets(ctx context.Context) error {
+	if err := t.listSecrets(ctx); err != nil {
+		return err
+	}
+	uncovered, err := t.uncoveredSecrets()
+	switch {
+	case err != nil:
+		return err
+	case len(t.taken) == 0 && len(uncovered) == 0 && t.other != "":
+		return t.errTaken(t.other).WithHint("use `supercluster namespace move` to change the homes again")
+	case len(t.taken) > 0 && len(t.progress.GetRemaining()) > 0:
+		// The takeover may be long past, so the secrets need the evidence of the other regions again.
+		if err := cmp.Or(t.checkLost(ctx), t.checkWitnesses(t.taken[0])); err != nil {
+			return err
+		}
+	}
+	if err := t.voteOnSecrets(ctx, uncovered, !t.DryRun); err != nil || len(uncovered) == 0 {
+		return err
+	}
+	return t.listSecrets(ctx) // a newer copy may have arrived during the vote
+}
+
+func (t *takeover) errTaken(by string) *fault.Error {
+	return fault.New(fault.Conflict, "region %s has already taken over region %s", by, t.cfg.Peers.Name(t.Region))
+}

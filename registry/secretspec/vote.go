@@ -1,0 +1,20 @@
+package secretspec
+
+import (
+	"fmt"
+
+	"supercluster/region/record"
+)
+
+const votePrefix = "secret-vote/"
+
+// VoteKey returns the key of a region's vote on who takes over the secrets of a lost region in a namespace.
+// The value is an AdoptionStep, which has a kind only in the region that has won.
+func VoteKey(lostID string, tenant, namespace uint32) record.Key {
+	return record.Key{Kind: record.KindSetting, Scope: record.ScopeRegion, Name: fmt.Sprintf("%s%s/%d/%d", votePrefix, lostID, tenant, namespace)}
+}
+
+// Votes returns the range of all keys of VoteKey.
+func Votes() record.Range {
+	return record.Range{Kind: record.KindSetting, Scope: record.ScopeRegion, From: votePrefix, To: record.PrefixEnd(votePrefix)}
+}
