@@ -44,6 +44,7 @@ type patroni struct {
 	*session
 	patroniStore
 	name, address string
+	config        object
 	process       *procs.Process
 }
 
@@ -75,6 +76,9 @@ func testPatroniFailover(s *session, store patroniStore) {
 	}
 
 	// A primary that crashes keeps it until its lease expires.
+	if store.section == "etcd3" { // the only node that Patroni knew at first may be down
+		store.settings["hosts"] = s.region.etcd
+	}
 	a.launch()
 	b.replicate(a, 101)
 	b.awaitPublished(a)
@@ -148,7 +152,7 @@ func (p *patroni) checkNeverDemoted() {
 func newPatroni(s *session, store patroniStore, name string, failsafe bool) *patroni {
 	addresses := freeAddresses(s.T, 2)
 	p := &patroni{session: s, patroniStore: store, name: name, address: addresses[0]}
-	text, err := json.Marshal(object{
+	p.config = object{
 		"scope": "shop", "name": name, "restapi": object{"listen": addresses[1], "connect_address": addresses[1]},
 		store.section: store.settings,
 		"bootstrap": object{
@@ -163,14 +167,15 @@ func newPatroni(s *session, store patroniStore, name string, failsafe bool) *pat
 			"basebackup":     []any{"no-sync", object{"checkpoint": "fast"}},
 		},
 		"watchdog": object{"mode": "off"},
-	})
-	s.check(err)
-	s.check(os.WriteFile(s.path(name+".yaml"), text, 0o600))
+	}
 	return p
 }
 
 // launch starts Patroni, as nobody if the test runs as root.
 func (p *patroni) launch() {
+	text, err := json.Marshal(p.config)
+	p.check(err)
+	p.check(os.WriteFile(p.path(p.name+".yaml"), text, 0o600))
 	args := []string{"env", "LC_ALL=C", "HOME=" + p.group.Dir}
 	if os.Geteuid() == 0 {
 		id := fmt.Sprint(testpg.Nobody)
