@@ -8,6 +8,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -21,7 +22,22 @@ import (
 
 // Secrets follow the takeover of a placement of their tenant. If there is none, the regions that share their
 // namespace vote on them separately. A region gives its vote to one candidate until it hears the lost region
-// again. The winner marks its own vote as decided, and package secrets/replica copies that into each secret.
+// again. The winner stores the decision, which package secrets/replica copies into each secret.
+
+// cover is the last takeover of a tenant's placement from the lost region. own is set if this region made it.
+type cover struct {
+	time int64
+	own  bool
+}
+
+// includes reports whether the lost region had a secret by then.
+func (c cover) includes(status *pb.SecretStatus) bool {
+	since := status.GetCreated().AsTime().UnixNano()
+	for _, period := range status.GetHomes() {
+		since = max(since, period.GetSince().AsTime().UnixNano())
+	}
+	return since < c.time
+}
 
 // voteOnSecrets checks the takeover of the secrets that no placement covers, and with commit, decides it.
 func (t *takeover) voteOnSecrets(ctx context.Context, all []*survey, commit bool) error {
@@ -49,17 +65,13 @@ func (t *takeover) checkSecrets(ctx context.Context) error {
 func (t *takeover) uncoveredSecrets() (all []*survey, err error) {
 	lost := hex.EncodeToString(t.Region[:])
 	err = t.eachSpace(func(s *space) error {
-		if t.covered[s.Space.Tenant] == math.MaxInt64 {
+		if t.covered[s.Space.Tenant].time == math.MaxInt64 {
 			return nil
 		}
 		found := false
 		err := state.EachRecord(s.rows, s.records(record.KindSecret, record.KindSecret.Row().Scope, ""), 0, func(rec *record.Record) bool {
 			status := secretStatus(rec)
-			since := status.GetCreated().AsTime().UnixNano()
-			for _, period := range status.GetHomes() {
-				since = max(since, period.GetSince().AsTime().UnixNano())
-			}
-			found = status.GetHomeId() == lost && since >= t.covered[s.Space.Tenant]
+			found = status.GetHomeId() == lost && !t.covered[s.Space.Tenant].includes(status)
 			return !found
 		})
 		if err != nil || !found {
@@ -88,9 +100,11 @@ func (t *takeover) checkSecretVotes(v *survey) error {
 	}
 	for _, g := range v.regions {
 		if vote := g.GetSecretVote(); vote != nil && regionID(vote.GetHome()) != here.id {
-			if err := t.needsForce("a takeover by region %s is in progress", t.cfg.Peers.Name(regionID(vote.GetHome()))); err != nil {
-				return err
+			candidate := regionID(vote.GetHome())
+			if t.silence(candidate) < silence && t.cfg.Here.Now().Sub(time.Unix(0, vote.GetTime())) < voteWithin {
+				return t.errInProgress(candidate)
 			}
+			g.Allowed = false // its vote is taken
 		}
 	}
 	return t.checkWitnesses(v)
@@ -129,8 +143,7 @@ func (a *Adopter) storeSecretVote(ctx context.Context, in Space, call *pb.MoveCa
 		case s.aliasOf(lost[:]) <= state.AliasSelf || a.silence(lost) < silence:
 			return fault.New(fault.Conflict, "region %s is not lost: region %s still hears it", a.cfg.Peers.Name(lost), a.self())
 		case vote != nil && !bytes.Equal(vote.GetHome(), call.GetTo()) && kind != pb.AdoptionStep_KIND_FORCED:
-			return fault.New(fault.Conflict, "a takeover by region %s is in progress", a.cfg.Peers.Name(regionID(vote.GetHome()))).
-				WithHint("wait for it; use --force if that region is lost too")
+			return a.errInProgress(regionID(vote.GetHome()))
 		case vote == nil || kind != pb.AdoptionStep_KIND_UNSPECIFIED:
 			key := in.secretVoteKey(lost)
 			txn = &record.Txn{
@@ -138,10 +151,11 @@ func (a *Adopter) storeSecretVote(ctx context.Context, in Space, call *pb.MoveCa
 				Compare: []record.Compare{{Key: key, Target: record.CompareModifyRevision, Operator: record.CompareEqual, Number: revision}},
 			}
 		}
-		if kind == pb.AdoptionStep_KIND_UNSPECIFIED {
-			return nil
+		decided := kind != pb.AdoptionStep_KIND_UNSPECIFIED
+		if decided {
+			txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: secretspec.TakeoverKey(hex.EncodeToString(lost[:]), in.Tenant, in.Namespace), Value: value})
 		}
-		return a.checkObstacle(s, true)
+		return a.checkObstacle(s, decided)
 	}); err != nil || txn == nil {
 		return err
 	}
@@ -204,4 +218,8 @@ func (t *takeover) finishSecrets(ctx context.Context) error {
 
 func (t *takeover) errTaken(by string) *fault.Error {
 	return fault.New(fault.Conflict, "region %s has already taken over region %s", by, t.cfg.Peers.Name(t.Region))
+}
+
+func (a *Adopter) errInProgress(candidate [16]byte) error {
+	return fault.New(fault.Conflict, "a takeover by region %s is in progress", a.cfg.Peers.Name(candidate)).WithHint("wait for it; use --force if that region is lost too")
 }

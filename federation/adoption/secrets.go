@@ -69,7 +69,14 @@ func (t *takeover) listSecrets(ctx context.Context) (err error) {
 		}
 	}
 	lost := hex.EncodeToString(t.Region[:])
-	if t.progress.Remaining, err = t.countSecrets(func(_ record.Key, m *pb.Secret) bool { return m.GetStatus().GetHomeId() == lost }); err != nil {
+	if t.progress.Remaining, err = t.countSecrets(func(k record.Key, m *pb.Secret) bool {
+		c := t.covered[k.Tenant]
+		if m.GetStatus().GetHomeId() == lost && !c.own && c.includes(m.GetStatus()) {
+			t.warn("region %s has taken over the tenant of some secrets, which stay copies here; `supercluster secret adopt` makes one independent", t.other)
+			return false
+		}
+		return m.GetStatus().GetHomeId() == lost
+	}); err != nil {
 		return err
 	}
 	t.progress.PausedRotations, err = t.countSecrets(func(_ record.Key, m *pb.Secret) bool {

@@ -35,9 +35,8 @@ type takeover struct {
 	// pending are the placements to take over, and taken those that this region has taken.
 	pending, taken []*survey
 	// other is a region that has taken over some placements of the lost one.
-	other string
-	// covered has, by tenant, the time of the last takeover of a placement from the lost region.
-	covered map[uint32]int64
+	other   string
+	covered map[uint32]cover // by tenant
 }
 
 // TakeOver works for a short time on making this region the home of all placements of a lost one, and
@@ -48,7 +47,7 @@ func (a *Adopter) TakeOver(ctx context.Context, o RegionOrder) (*pb.MoveProgress
 	}
 	began := time.Now()
 	return a.repeat(ctx, func(progress *pb.MoveProgress) error {
-		return (&takeover{Adopter: a, RegionOrder: o, began: began, progress: progress, covered: map[uint32]int64{}}).step(ctx)
+		return (&takeover{Adopter: a, RegionOrder: o, began: began, progress: progress, covered: map[uint32]cover{}}).step(ctx)
 	})
 }
 
@@ -120,14 +119,14 @@ func (t *takeover) collect(s *space) error {
 	for _, p := range s.Placements {
 		last, list := lastStep(s.current(p.Prefix)), &t.pending
 		taken := isTakeover(last) && regionID(last.GetFrom()) == t.Region
-		if taken {
-			t.covered[s.Space.Tenant] = max(t.covered[s.Space.Tenant], last.GetTime())
+		if taken && last.GetTime() > t.covered[s.Space.Tenant].time {
+			t.covered[s.Space.Tenant] = cover{last.GetTime(), p.Home == state.AliasSelf}
 		}
 		switch {
 		case lost == 0:
 			continue
 		case s.lostWith(p, lost, state.AliasSelf):
-			t.covered[s.Space.Tenant] = math.MaxInt64
+			t.covered[s.Space.Tenant] = cover{math.MaxInt64, true}
 		case s.lostWith(p, lost, p.Home):
 			t.warn("%s was moving to the lost region; to resume its writes, run the same command in region %s", s.describe(p.Prefix), t.name(s, p.Home))
 			continue
@@ -200,7 +199,7 @@ func (t *takeover) check(v *survey) error {
 			t.warn("region %s could not be asked; its newer changes, if any, will be listed as superseded", g.name)
 			continue
 		case candidate != [16]byte{} && candidate != here.id && (!t.Force || t.silence(candidate) < silence):
-			return fault.New(fault.Conflict, "a takeover by region %s is in progress", t.cfg.Peers.Name(candidate)).WithHint("wait for it; use --force if that region is lost too")
+			return t.errInProgress(candidate)
 		case g.head() > here.head() && regionID(g.GetHome()) != regionID(here.GetHome()) && regionID(g.GetHome()) != t.Region:
 			return fault.New(fault.Conflict, "region %s has already become the home of %s", t.cfg.Peers.Name(regionID(g.GetHome())), v.what).
 				WithHint("see `supercluster federation status`")

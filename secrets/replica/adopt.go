@@ -63,9 +63,10 @@ func (r *Runner) TakeOver(d *store.Draft, ref registry.Ref) error {
 	}
 	tenant, namespace, _ := d.View.NamespaceIDs(ref.Tenant, ref.Namespace)
 	return r.read(func(rows state.Reader) error {
-		rec, _, err := state.Get(rows, secretspec.VoteKey(lost, tenant, namespace), 0)
-		if vote := (&pb.AdoptionStep{}); proto.Unmarshal(rec.Value, vote) == nil && vote.GetKind() != pb.AdoptionStep_KIND_UNSPECIFIED {
-			homes(status.GetHomes()).last().AdoptedBy = vote.GetPrincipal()
+		rec, _, err := state.Get(rows, secretspec.TakeoverKey(lost, tenant, namespace), 0)
+		won, h := &pb.AdoptionStep{}, homes(status.GetHomes())
+		if proto.Unmarshal(rec.Value, won) == nil && (takeovers{won}).explain(h[len(h)-2:], nil) {
+			h.last().AdoptedBy = won.GetPrincipal()
 		}
 		return err
 	})

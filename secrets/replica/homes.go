@@ -126,10 +126,12 @@ func (r *Runner) permitted(all takeovers, claims []*offer, tenant uint32) takeov
 	})
 }
 
-// voted returns the takeovers that are recorded in the claims themselves, if an operator of the tenant ran the last one.
-func (r *Runner) voted(claims []*offer, tenant uint32) (all takeovers) {
+// withVoted adds the takeovers that are recorded in the claims themselves, if an operator of the tenant ran the last one.
+func (r *Runner) withVoted(followed takeovers, claims []*offer, tenant uint32) takeovers {
+	all := slices.Clip(followed)
 	for _, o := range claims {
-		if by := o.homes.last().GetAdoptedBy(); by == "" || r.cfg.Operator == nil || !r.cfg.Operator(o.origin.home, by, tenant) {
+		by := o.homes.last().GetAdoptedBy()
+		if voted := by != "" && r.cfg.Operator != nil && r.cfg.Operator(o.origin.home, by, tenant); !voted && !followed.explain(o.homes[len(o.homes)-2:], nil) {
 			continue
 		}
 		var since int64

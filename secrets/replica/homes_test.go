@@ -79,9 +79,15 @@ func TestVoted(t *testing.T) {
 		claimed := testHomes("a5 b1") // the clock of the new home is behind
 		claimed[1].AdoptedBy = by
 		held := holding{homes: claimed[:1], regions: []string{testID("b")}}
-		if got := held.accepts(claimed, r.voted([]*offer{{homes: claimed}}, 7)); got != want {
+		if got := held.accepts(claimed, r.withVoted(nil, []*offer{{homes: claimed}}, 7)); got != want {
 			t.Errorf("a takeover by %q: accepted is %v", by, got)
 		}
+	}
+	claimed := testHomes("a1 b2 c5")
+	claimed[1].AdoptedBy = "ops"
+	followed := r.withVoted(takeovers{{From: []byte("b"), Home: []byte("c"), Time: '4'}}, []*offer{{homes: claimed}}, 7)
+	if !(holding{homes: claimed[:1], regions: []string{testID("b")}}).accepts(claimed, followed) {
+		t.Error("the takeover of a placement hides an earlier vote")
 	}
 }
 

@@ -82,7 +82,7 @@ func (r *Runner) readOffers(rows state.Reader, id secretID, namespace, homeID st
 	}
 	if len(all.claims) > 0 || len(all.named) > 1 {
 		all.followed, err = readTakeovers(rows, id)
-		all.followed = append(r.permitted(all.followed, all.claims, id.tenant), r.voted(all.claims, id.tenant)...)
+		all.followed = r.withVoted(r.permitted(all.followed, all.claims, id.tenant), all.claims, id.tenant)
 	}
 	return all, err
 }
