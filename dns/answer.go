@@ -197,7 +197,7 @@ func (r *responder) resolveNative(s *scratch, v *registry.View, z zone) rcode {
 func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*rrset, subject) {
 	key := r.keyOf(s, q)
 	if set, ok := r.cache.get(v, s.reach, key); ok && s.client.sees(set.key) {
-		return set, subject{}
+		return set.choose(s.order.random), subject{}
 	}
 	sub := r.tenants.parse(v, q, q.depth-z.depth)
 	if sub.kind != subjectService {
@@ -211,7 +211,7 @@ func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*
 	if !set.missing {
 		r.cache.put(key, set)
 	}
-	return set, sub
+	return set.choose(s.order.random), sub
 }
 
 // resolveOther answers queries for names that do not belong to a service.

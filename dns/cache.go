@@ -52,7 +52,7 @@ func (c *cache) get(v *registry.View, reach *plan.Reach, key []byte) (*rrset, bo
 	s.mu.RLock()
 	set, ok := s.sets[string(key)]
 	s.mu.RUnlock()
-	if !ok || set.reach != reach {
+	if !ok || !reach.SameFor(set.reach, set.key) {
 		return nil, false
 	}
 	if set.region != nil {
@@ -64,7 +64,7 @@ func (c *cache) get(v *registry.View, reach *plan.Reach, key []byte) (*rrset, bo
 		return set, set.current(v)
 	}
 	now, ok := v.Service(set.key)
-	return set, ok && now == set.service
+	return set, ok && now == set.service && set.failover == registry.FailoverVersionOf(v)
 }
 
 func (c *cache) put(key []byte, set *rrset) {

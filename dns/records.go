@@ -2,6 +2,7 @@ package dns
 
 import (
 	"encoding/binary"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -44,6 +45,11 @@ type rrset struct {
 	key     registry.ServiceKey
 	service *registry.ServiceView
 	reach   *plan.Reach
+	// failover is that of the view. Consul's names check it in current.
+	failover registry.FailoverVersion
+	// regions has a set for each region if a response must choose one. weight is their sum, or the part of one.
+	regions []*rrset
+	weight  uint64
 	// label is the region in the name, and region the one that it named. region is nil if the name has no region or
 	// `global`.
 	label  string
@@ -99,7 +105,7 @@ type builder struct {
 
 // build makes the record set for a name of a service. zone is the domain in the query; SRV targets are below it.
 func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.ServiceView, s subject, kind uint16, zone string) *rrset {
-	set := &rrset{key: sv.Key, service: sv, reach: reach}
+	set := &rrset{key: sv.Key, service: sv, reach: reach, failover: registry.FailoverVersionOf(v)}
 	s, found := s.withTag(sv)
 	q := plan.Query{Service: sv.Key, Port: s.port, Tag: s.tag, TagInAnyCase: true, AllRegions: s.region == wordGlobal}
 	q.Portless = kind != typeSRV
@@ -130,7 +136,11 @@ func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.Service
 	}
 	switch kind {
 	case typeA, typeAAAA, typeCNAME:
-		b.addAddresses(set, p.Tiers[:used], kind)
+		if used > 0 && p.Tiers[0].Split() {
+			b.addRegions(v, set, p, kind)
+		} else {
+			b.addAddresses(set, p.Tiers[:used], kind)
+		}
 	case typeSRV:
 		b.addServices(set, p, zone)
 	case typeTXT:
@@ -140,13 +150,39 @@ func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.Service
 	return set
 }
 
+// addRegions adds a set for each region of the first tier that has an address of the type.
+func (b builder) addRegions(v *registry.View, set *rrset, p plan.Plan, kind uint16) {
+	var whole rrset
+	b.addAddresses(&whole, p.Tiers[:1], kind)
+	for _, tier := range p.Tiers[0].ByRegion() {
+		one := &rrset{key: set.key, weight: tier.Weight()}
+		p.Tiers = []plan.Tier{tier}
+		if b.addAddresses(one, p.Tiers, kind); len(one.records) > 0 && one.aliases == whole.aliases {
+			one.remotes = remoteRegions(v, set, p, 1)
+			set.regions, set.weight = append(set.regions, one), set.weight+one.weight
+		}
+	}
+}
+
+// choose returns the set for one response. Address records have no weights, so it has those of one region.
+func (s *rrset) choose(random *rand.Rand) *rrset {
+	if len(s.regions) == 0 {
+		return s
+	}
+	point, n := random.Uint64N(s.weight), 0
+	for ; point >= s.regions[n].weight; n++ {
+		point -= s.regions[n].weight
+	}
+	return s.regions[n]
+}
+
 // shortTTL is the maximum TTL, in seconds, of a response that may change soon.
 const shortTTL = 1
 
-// changesSoon reports whether the first used tiers of a plan may change soon: their endpoints are unhealthy, or in a region
+// changesSoon reports whether the first used tiers of a plan may change soon: their endpoints are unhealthy, in several regions, or in a region
 // that is not up.
 func changesSoon(p plan.Plan, used int) bool {
-	if p.LastKnown() {
+	if p.LastKnown() || used > 0 && p.Tiers[0].Split() {
 		return true
 	}
 	for _, tier := range p.Tiers[:used] {
@@ -187,7 +223,9 @@ func remoteRegions(v *registry.View, set *rrset, p plan.Plan, used int) [][16]by
 		}
 	}
 	for _, tier := range p.Tiers[:used] {
-		add(v.RegionAt(tier.Localities[0].Endpoints[0].Scope))
+		for _, l := range tier.Localities {
+			add(v.RegionAt(l.Endpoints[0].Scope))
+		}
 	}
 	return out
 }

@@ -96,6 +96,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.reach.Answer()
 	case rpc.Readiness:
 		return f.answerReadiness(ctx, peer)
+	case rpc.Load:
+		return f.answerLoad(peer)
 	case rpc.Tenants:
 		return f.tenants(peer, string(payload))
 	case rpc.Kept:

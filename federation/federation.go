@@ -18,6 +18,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/heal"
 	"supercluster/federation/imports"
+	"supercluster/federation/internal/load"
 	"supercluster/federation/internal/membership"
 	"supercluster/federation/link"
 	"supercluster/federation/local"
@@ -46,6 +47,8 @@ type Config struct {
 	Probe          func(ctx context.Context, address string) (roundTrip time.Duration, err error)
 	// View returns the registry view, for summaries. If it is nil none are written.
 	View func() *registry.View
+	// Rates returns the requests per second that this node's clients send to each service. It requires View, and may be nil.
+	Rates func() map[registry.ServiceKey]float64
 	// Now is the wall clock for invitations and reports; nil is time.Now. Ages and reachability use the monotonic clock.
 	Now    func() time.Time
 	Link   link.Config // without Self, Accept, Log and Meter
@@ -100,6 +103,7 @@ type Federation struct {
 	members    *membership.Members
 	progress   *progress.Tracker
 	reach      *reach.Monitor
+	load       *load.Exchange
 	exports    *exports.Server
 	uplinks    *imports.Uplinks
 	fence      *heal.Fence
@@ -179,6 +183,7 @@ func (f *Federation) makeParts() (err error) {
 	f.reach, err = reach.New(reach.Config{
 		Here: here, Peers: f.peers, Ages: f.progress.Ages, Probe: f.cfg.Probe, Ask: f.uplinks.Ask, Redial: f.uplinks.Redial,
 	})
+	f.load = load.New(load.Config{Here: here, View: f.cfg.View, Rates: f.cfg.Rates, Reach: f.reach.Reach, Publish: f.reach.SetLoads, Ask: f.uplinks.Ask})
 	return err
 }
 
@@ -201,7 +206,7 @@ func (f *Federation) Run(ctx context.Context) error {
 	defer f.relays.Close()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
-		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.exports.Run, f.contact.run,
+		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.load.Run, f.exports.Run, f.contact.run,
 	} {
 		g.Go(func() error { return part(ctx) })
 	}

@@ -133,7 +133,7 @@ func tcpField(m *pb.Service) string {
 	return ""
 }
 
-// meshTargets are the targets of mesh policies, from general to specific.
+// meshTargets are the targets of mesh and failover policies, from general to specific.
 var meshTargets = []pb.TargetKind{pb.TargetKind_TARGET_KIND_TENANT, pb.TargetKind_TARGET_KIND_NAMESPACE, pb.TargetKind_TARGET_KIND_SERVICE}
 
 func meshKind() Kind {

@@ -111,11 +111,11 @@ func (v *View) TrafficPoliciesFor(kind record.Kind, target TargetKey) iter.Seq[*
 	}
 }
 
-// PoliciesInForce lists those of them that count: all limits and mesh policies, and of other kinds the first.
+// PoliciesInForce lists those of them that count: all limits, mesh and failover policies, and of other kinds the first.
 func (v *View) PoliciesInForce(kind record.Kind, target TargetKey) iter.Seq[*PolicyView] {
 	return func(yield func(*PolicyView) bool) {
 		for p := range v.TrafficPoliciesFor(kind, target) {
-			if !yield(p) || !Repeats(kind) && kind != record.KindMesh {
+			if !yield(p) || !Repeats(kind) && kind != record.KindMesh && kind != record.KindFailover {
 				return
 			}
 		}
@@ -159,8 +159,9 @@ var allTargets = []pb.TargetKind{
 	pb.TargetKind_TARGET_KIND_SERVICE, pb.TargetKind_TARGET_KIND_ROUTE,
 }
 
-// trafficKind is the row of a kind of traffic policies. normal checks a message and fills in defaults.
-func trafficKind[M TrafficPolicy](kind record.Kind, event pb.Kind, words Words, targets []pb.TargetKind, normal func(M) error) Kind {
+// trafficKind is the row of a kind of traffic policies. normal checks a message and fills in defaults, and fits
+// check it against the view.
+func trafficKind[M TrafficPolicy](kind record.Kind, event pb.Kind, words Words, targets []pb.TargetKind, normal func(M) error, fits ...func(*View, M) error) Kind {
 	return placedKind[M]{
 		kind: kind, event: event, words: words,
 		normal: func(m M) error { return cmp.Or(policy.CheckCommon(kind.Name(), m, targets), normal(m)) },
@@ -170,6 +171,11 @@ func trafficKind[M TrafficPolicy](kind record.Kind, event pb.Kind, words Words, 
 		fits: func(v *View, in NamespaceKey, m M) error {
 			if m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT && in.Namespace != DefaultNamespace {
 				return fault.Field(kind.Name()+".target", "a policy for the whole tenant must be in namespace %q, not in %q", DefaultNamespace, in.Namespace)
+			}
+			for _, check := range fits {
+				if err := check(v, m); err != nil {
+					return err
+				}
 			}
 			return onlyOne(v, kind, in, m)
 		},
@@ -239,3 +245,35 @@ func roomForLimit(v *View, in NamespaceKey, m TrafficPolicy) error {
 	}
 	return nil
 }
+
+func failoverKind() Kind {
+	words := Words{"failover policy", "failover policy", "failover policies", nil}
+	return trafficKind(record.KindFailover, pb.Kind_KIND_FAILOVER, words, meshTargets, policy.NormalizeFailover, fitsRegions)
+}
+
+// fitsRegions rejects unknown regions, because a mistyped name would leave the callers of a region without a rule.
+func fitsRegions(v *View, m *pb.FailoverPolicy) error {
+	return policy.CheckFailoverRules(m, func(field, name string) (string, error) {
+		if r, ok := v.RegionNamed(name); ok {
+			return r.Name, nil
+		}
+		return "", cmp.Or[error](v.CheckRegionName(name), fault.Field(field, "region %q is not known", name).WithHint("`supercluster region peer ls` lists the other regions"))
+	})
+}
+
+// FailoverVersion is equal for two views if their failover policies have the same meaning. Caches of plans compare it.
+type FailoverVersion struct {
+	policies *byte
+	regions  *regions
+}
+
+// FailoverVersionOf returns the version of a view.
+func FailoverVersionOf(v *View) FailoverVersion {
+	if v.failovers == nil {
+		return FailoverVersion{}
+	}
+	return FailoverVersion{v.failovers, v.regions}
+}
+
+// Any reports whether the view may have a failover policy.
+func (f FailoverVersion) Any() bool { return f.policies != nil }

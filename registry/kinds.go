@@ -218,6 +218,7 @@ var kinds = [...]Kind{
 	record.KindConsumer:    consumerKind(),
 	record.KindIntention:   intentionKind(),
 	record.KindMesh:        meshKind(),
+	record.KindFailover:    failoverKind(),
 	record.KindFault:       trafficKind(record.KindFault, pb.Kind_KIND_FAULT, Words{"fault", "fault", "faults", nil}, serviceTargets, policy.NormalizeFault),
 	record.KindResilience: trafficKind(record.KindResilience, pb.Kind_KIND_RESILIENCE,
 		Words{"resilience", "resilience policy", "resilience policies", nil}, serviceTargets, policy.NormalizeResilience),

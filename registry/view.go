@@ -33,6 +33,8 @@ type View struct {
 	openRollouts *tree.Map[string, record.Key]
 	// overrides are those of all namespaces, by the packed key of the record that each replaces.
 	overrides *tree.Map[string, *Override]
+	// failovers is replaced with each change of a failover policy, and is nil before the first.
+	failovers *byte
 	// tried are the rollouts whose candidates this view shows; see WithCandidates.
 	tried []*RolloutView
 	// undecodable names the live records that the view leaves out.

@@ -101,6 +101,9 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 		addKey(&s.changes.Consumers, ConsumerKey{p.key, k.Name})
 		reindexConsumer(p, old, now)
 	}
+	if k.Kind == record.KindFailover {
+		s.next.failovers = new(byte)
+	}
 	if k.Kind == record.KindDiscovery {
 		s.changes.Discoveries = true
 	}

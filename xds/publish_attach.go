@@ -100,6 +100,7 @@ func (p *publisher) tenantOf(name string) *tenantState {
 	if t == nil {
 		t = &tenantState{mesh: ir.New(name, p.region, p.domains...)}
 		t.mesh.SetTrust(p.trust)
+		t.mesh.SetOrigin(p.dialect.Origin)
 		t.mesh.SetSockets(p.dialect.Paths)
 		t.mesh.SetJoinDelay(p.joinDelay)
 		t.mesh.Advance(p.view, time.Now())

@@ -19,6 +19,7 @@ import (
 	"supercluster/xds/admission"
 	"supercluster/xds/callgraph"
 	"supercluster/xds/figures"
+	"supercluster/xds/internal/lrs"
 	"supercluster/xds/pushtrace"
 )
 
@@ -34,6 +35,7 @@ type Server struct {
 	variants  *variants
 	stats     *stats
 	figures   *figures.Server
+	reports   *lrs.Server
 	calls     *callgraph.Store
 	admission *admission.Queue
 	started   time.Time
@@ -65,6 +67,9 @@ func New(cfg Config) *Server {
 	s.admission = admission.New(runtime.GOMAXPROCS(0), s.limits.NewStreams, s.limits.NewStreamsWait)
 	s.stats = newStats(cfg.Meter, s)
 	s.figures, s.calls = s.newFigures(), s.newCalls()
+	s.reports = lrs.New(lrs.Config{
+		Identify: s.loadReporter, View: func() *registry.View { return cfg.Views.View() }, Streams: max(s.limits.Streams, DefaultStreams), Log: cfg.Log,
+	})
 	s.publisher = newPublisher(s.cache, cfg.Region, cfg.Log, s.stats)
 	s.publisher.joinDelay = cfg.Limits.Join
 	s.publisher.secrets = cfg.Secrets
@@ -104,6 +109,7 @@ func (s *Server) Run(ctx context.Context) error {
 		began := time.Now()
 		s.variants.apply(v, c)
 		s.wakeGateways(c)
+		s.reports.Step(v, c)
 		pause(ctx, time.Since(began))
 		return nil
 	})
@@ -129,10 +135,11 @@ func (s *Server) catchUp(ctx context.Context) bool {
 	return s.publisher.await(ctx, s.cfg.Recent(ctx))
 }
 
-// Register adds the discovery service, and that for figures, to a gRPC server, which must have ServerOptions.
+// Register adds the discovery service, and those for figures and load, to a gRPC server, which must have ServerOptions.
 func (s *Server) Register(r grpc.ServiceRegistrar) {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(r, s)
 	s.figures.Register(r)
+	s.reports.Register(r)
 }
 
 // StreamAggregatedResources serves the state-of-the-world protocol.
@@ -194,6 +201,7 @@ func (s *Server) snapshot() []*stream {
 }
 
 func (s *Server) endAll(err error) {
+	s.reports.End()
 	s.figures.End()
 	s.mu.Lock()
 	defer s.mu.Unlock()

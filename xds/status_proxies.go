@@ -33,7 +33,7 @@ func (s *Server) ProxiesWhere(wanted func(id string) bool) []*pb.Proxy {
 	needs := newNeeds(s.variants.published(), now)
 	for _, st := range streams {
 		p := st.proxy(now)
-		p.Warnings = needs.warnings(st.session.Load())
+		p.Warnings = append(needs.warnings(st.session.Load()), s.loadWarnings(st.session.Load().client)...)
 		s.describeIdentity(st.session.Load(), p)
 		proxies = append(proxies, p)
 	}

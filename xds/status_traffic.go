@@ -35,21 +35,31 @@ func (s *Server) TrafficHistory(req *pb.GetTrafficHistoryRequest) *pb.GetTraffic
 
 // reporter says whose figures a stream brings. An Envoy sends them beside its discovery stream, and may say as much about itself.
 func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, error) {
-	p := s.cfg.Authorize(ctx)
-	c, err := identify(n, p, &s.limits)
+	c, p, err := s.authorizeReports(ctx, n)
 	if err != nil {
 		return figures.Proxy{}, err
 	}
 	in := c.namespace
-	if d := access.Require(ctx, p, c.discover(in.Namespace)); !d.Allow {
-		return figures.Proxy{}, fault.New(fault.Denied, "%q is not allowed to report metrics for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
-	}
 	proxy := figures.Proxy{
 		ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Key: c.key, Sidecar: c.role == ir.RoleSidecar, Stats: c.dialect.Stats,
 		Serves: func(tenant string) bool { return s.serves(c, tenant) },
 	}
 	s.followCalls(ctx, p, c, &proxy)
 	return proxy, nil
+}
+
+// authorizeReports identifies the sender of metrics or load reports.
+func (s *Server) authorizeReports(ctx context.Context, n *corev3.Node) (*client, access.Principal, error) {
+	p := s.cfg.Authorize(ctx)
+	c, err := identify(n, p, &s.limits)
+	if err != nil {
+		return nil, p, err
+	}
+	in := c.namespace
+	if d := access.Require(ctx, p, c.discover(in.Namespace)); !d.Allow {
+		return nil, p, fault.New(fault.Denied, "%q is not allowed to report metrics for tenant %q, namespace %q: %s", p.Name, in.Tenant, in.Namespace, d.Reason)
+	}
+	return c, p, nil
 }
 
 // serves reports whether a client is a gateway that has hosts of another tenant.

@@ -2,6 +2,7 @@ package xds
 
 import (
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/plan"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -39,6 +41,8 @@ type client struct {
 	asService bool
 	// separateHosts is set for an Envoy that can subscribe to virtual hosts.
 	separateHosts bool
+	// reportsLoad is set if its bootstrap says that it sends load reports.
+	reportsLoad bool
 	// returning is set if its first request lists resources of an earlier stream.
 	returning bool
 	// filter is nil if the client may subscribe to every resource in its tables.
@@ -108,6 +112,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		zone:  n.GetLocality().GetZone(),
 		agent: truncate(agent, limits.NodeIDBytes),
 	}
+	c.reportsLoad = metadata(n, resources.MetadataLoad) == "true"
 	c.key = registry.ProxyKey(c.namespace, c.id)
 	if p.Role != access.RoleDev {
 		c.principal = p.Name
@@ -152,6 +157,21 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		return nil, fault.Field("node.metadata "+resources.MetadataRole, "%q is not a valid role: use edge, sidecar, mesh-gateway or grpc",
 			truncate(string(c.role), limits.NodeIDBytes)).WithHint("generate a bootstrap with `supercluster proxy bootstrap`")
 	}
+}
+
+// originOf returns the ID of the region in a client's locality if that is a peer, and otherwise "".
+func originOf(v *registry.View, n *corev3.Node) string {
+	if v == nil {
+		return ""
+	}
+	name := strings.ToLower(n.GetLocality().GetRegion())
+	if r, ok := v.RegionNamed(name); ok && !r.IsLocal() {
+		return hex.EncodeToString(r.ID[:])
+	}
+	if v.CheckRegionName(name) != nil {
+		return plan.UnknownOrigin
+	}
+	return ""
 }
 
 // readStats reads what an edge counts.

@@ -29,7 +29,7 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	if err := st.chargeTenant(c.namespace.Tenant); err != nil {
 		return nil, err
 	}
-	c.returning = returning
+	c.returning, c.dialect.Origin = returning, originOf(srv.cfg.Views.View(), n)
 	st.limitScope(&c.scope)
 	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
 	if st.principal.Identity != nil && c.gateway == "" { // the tables of a gateway have only what it serves

@@ -83,13 +83,26 @@ func (t *Table) BeginProxyCall(ctx context.Context, discovery bool) (Call, error
 	}
 	call := Call{c, discovery}
 	call.count(1)
-	if c.proxy.Load() || t.addProxy(c) {
+	if c.proxy.Load() || t.addProxy(c, true) {
 		return call, nil
 	}
 	call.End()
 	t.rejected.Add(1)
+	return Call{}, t.reject(c)
+}
+
+// AdmitSpareCall is BeginProxyCall for a stream that a proxy can move to one of its other connections. It closes no
+// other connection, and does not keep its own from being closed.
+func (t *Table) AdmitSpareCall(ctx context.Context) error {
+	if c := t.of(ctx); c != nil && !c.proxy.Load() && !t.addProxy(c, false) {
+		return t.reject(c)
+	}
+	return nil
+}
+
+func (t *Table) reject(c *conn) error {
 	c.dismiss()
-	return Call{}, fault.New(fault.Busy, "this server has reached its limit of %d connections from proxies", ForProxies(t.most)).
+	return fault.New(fault.Busy, "this server has reached its limit of %d connections from proxies", ForProxies(t.most)).
 		WithHint("connect to another server")
 }
 
@@ -110,10 +123,14 @@ func (c Call) count(n int32) {
 	}
 }
 
-func (t *Table) addProxy(c *conn) bool {
+func (t *Table) addProxy(c *conn, evict bool) bool {
 	t.mu.Lock()
 	var idle *conn
 	if _, has := t.proxies[c]; !has && len(t.proxies) >= ForProxies(t.most) {
+		if !evict {
+			t.mu.Unlock()
+			return false
+		}
 		if idle = t.takeIdle(); idle == nil {
 			warn := time.Since(t.warned) > time.Minute
 			if warn {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/failover"
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -46,8 +47,12 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 	if err := regionsAsked(v.View, q); err != nil {
 		return nil, err
 	}
+	origin, err := CallFrom(ctx).Visitor.Origin(v.View, sv.Key)
+	if err != nil {
+		return nil, err
+	}
 	p, ok := plan.For(v.View, r.Reach(), plan.Client{Region: r.cfg.RegionName, Zone: q.GetZone()}, plan.Query{
-		Service: sv.Key, Port: q.GetPort(), Tag: q.GetTag(), Region: q.GetRegion(), AllRegions: q.GetAllRegions(),
+		Service: sv.Key, Port: q.GetPort(), Tag: q.GetTag(), Region: q.GetRegion(), AllRegions: q.GetAllRegions(), Origin: origin,
 	})
 	if !ok {
 		e := fault.New(fault.NotFound, "service %q has no port %q", q.GetService(), q.GetPort()).
@@ -57,6 +62,21 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 	}
 	bounded := func() error { return v.Bounded(q.GetRead(), func(t Touched) { t.Service(sv) }) }
 	return &Planned{Reading: v, Header: header, Service: sv, Plan: p, Bounded: bounded}, nil
+}
+
+// Origin returns the plan.Query.Origin of a client. c is nil for a client of this region. It fails if the
+// endpoints of a service depend on a region that the client does not know, so that it keeps those that it has.
+func (c *Visitor) Origin(v *registry.View, k registry.ServiceKey) (string, error) {
+	if c == nil {
+		return "", nil
+	}
+	if r, ok := v.RegionNamed(c.Region); ok {
+		return r.Name, nil
+	}
+	if plan.FailoverOf(v, k, plan.UnknownOrigin).HasRules() {
+		return "", failover.Refuse(c.Region, "the failover policy of service %q depends on the caller's region", k.Name)
+	}
+	return plan.UnknownOrigin, nil
 }
 
 // regionsAsked checks which regions a lookup is for.

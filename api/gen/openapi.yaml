@@ -8948,6 +8948,8 @@ components:
                     $ref: '#/components/schemas/MeshPolicy'
                 discovery:
                     $ref: '#/components/schemas/Discovery'
+                failover:
+                    $ref: '#/components/schemas/FailoverPolicy'
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
@@ -9163,6 +9165,13 @@ components:
                     description: |-
                         The age of the local copy of the region's records or, for this region, the age of the response.
                          Absent if unknown.
+                share:
+                    type: number
+                    description: The fraction of the client's requests that the region receives.
+                    format: double
+                share_reason:
+                    type: string
+                    description: A human-readable reason for that share. Empty if no failover policy affects it.
             description: ExplainedRegion describes the position of a region in the failover order.
         ExplainedRoute:
             type: object
@@ -9216,7 +9225,9 @@ components:
             properties:
                 priority:
                     type: integer
-                    description: Tier 0 is used first; a later tier is used when the earlier ones have no healthy endpoint.
+                    description: |-
+                        Tier 0 is used first; a later tier is used when the earlier ones have no healthy endpoint.
+                         If a failover policy splits tier 0 between regions, each of them has an entry.
                     format: uint32
                 region:
                     type: string
@@ -9346,6 +9357,112 @@ components:
                          level 7.
                          Default: `false`.
             description: A service that allows or denies each request based on its headers.
+        FailoverPolicy:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                namespace:
+                    type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                name:
+                    type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
+                target:
+                    allOf:
+                        - $ref: '#/components/schemas/Target'
+                    description: |-
+                        The services that the policy applies to: a tenant, a namespace or a service.
+                         Required.
+                spill_below:
+                    type: integer
+                    description: |-
+                        The percentage of a region's instance weight that must be healthy for it to keep all of its
+                         traffic. Below that, it keeps a proportional part. With 0, one healthy instance is enough.
+                         Default: 0.
+                         Limit: at most 100.
+                    format: uint32
+                capacity:
+                    type: number
+                    description: |-
+                        The requests per second that an instance of weight 100 can serve. A region fills 80% of its
+                         capacity, and sends the rest to the nearest region with room.
+                         Limit: from 0.001 to 1,000,000,000.
+                    format: double
+                rules:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FailoverRule'
+                    description: |-
+                        The regions that callers may use. At most one rule may apply to the callers of a region.
+                         Limit: at most 64 entries.
+                locked:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The top-level fields of this policy that policies with a more specific target cannot override.
+                         `rules` locks the weights. Such policies can always narrow the regions.
+                         Limit: at most 16 entries.
+                meta:
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+                source:
+                    allOf:
+                        - $ref: '#/components/schemas/Source'
+                    description: |-
+                        The region in which the resource was written, and the age of the local copy.
+                         Output only.
+                rollout:
+                    allOf:
+                        - $ref: '#/components/schemas/Rollout'
+                    description: Not valid in a failover policy, which all clients receive at once.
+            description: |-
+                A failover policy decides which regions receive the requests for a service, and in which
+                 proportion. For `spill_below` and `capacity`, the policy with the most specific target that sets the
+                 field applies. The `rules` of all policies apply together.
+        FailoverRule:
+            type: object
+            properties:
+                from:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The names or IDs of the callers' regions.
+                         Default: all regions that no other rule of the policy names.
+                         Limit: at most 64 entries.
+                to:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The only regions that those callers use. If none of them has an endpoint, the call fails.
+                         Default: the regions in `weights`.
+                         Limit: at most 64 entries.
+                weights:
+                    type: object
+                    additionalProperties:
+                        type: integer
+                        format: uint32
+                    description: |-
+                        A fixed split between regions, which ignores `capacity`. A region in `to` without a weight
+                         receives only what the others cannot keep.
+                         Limit: at most 64 entries; values up to 10,000.
+            description: FailoverRule limits the callers in some regions to the instances in some regions.
         Fault:
             type: object
             properties:
@@ -14952,6 +15069,8 @@ components:
                     $ref: '#/components/schemas/MeshPolicy'
                 discovery:
                     $ref: '#/components/schemas/Discovery'
+                failover:
+                    $ref: '#/components/schemas/FailoverPolicy'
                 author:
                     type: string
                     description: |-
@@ -18761,7 +18880,7 @@ tags:
         ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
          of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
          `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `secret`,
-         `intention`, `mesh`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
+         `intention`, `mesh`, `failover`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
          and `binding`.
 
          In every request, an empty tenant or namespace means `default`. Tenants and backup schedules

@@ -46,6 +46,9 @@ type question struct {
 	service                 registry.ServiceKey
 	port, tag, zone, region string
 	allRegions              bool
+	// visitor is set for a client that has failed over, from origin if it knows that.
+	visitor bool
+	origin  string
 	// checkOutput is set if the caller may read the output of checks.
 	checkOutput bool
 }
@@ -56,6 +59,7 @@ type inputs struct {
 	service     weak.Pointer[registry.ServiceView]
 	reach       *plan.Reach
 	region      *registry.RegionView
+	failover    registry.FailoverVersion
 	strict      bool
 	incarnation uint64
 }
@@ -77,6 +81,9 @@ func (c *Cache) Lookup(ctx context.Context, req *pb.LookupRequest) (*Response, e
 		port:    req.GetPort(), tag: req.GetTag(), zone: req.GetZone(), region: req.GetRegion(), allRegions: req.GetAllRegions(),
 		checkOutput: caller.Principal.Allows(core.InstancesOf(req.GetTenant(), req.GetNamespace(), req.GetService())),
 	}
+	if caller.Visitor != nil {
+		q.visitor, q.origin = true, caller.Visitor.Region
+	}
 	c.mu.RLock()
 	e := c.entries[q]
 	c.mu.RUnlock()
@@ -88,14 +95,15 @@ func (c *Cache) Lookup(ctx context.Context, req *pb.LookupRequest) (*Response, e
 		return nil, err
 	}
 	service, ok := v.View.Service(q.service)
-	if !ok || !e.current(v.View, service, q.region) || e.reach != c.reads.Reach() || e.incarnation != header.GetIncarnation() {
+	if !ok || !e.current(v.View, service, q.region) || !e.reach.SameFor(c.reads.Reach(), q.service) || e.incarnation != header.GetIncarnation() {
 		return c.encode(ctx, req, q)
 	}
 	return e.response(v, header), v.Bounded(req.GetRead(), func(t core.Touched) { t.Service(service) })
 }
 
 func (in *inputs) current(v *registry.View, service *registry.ServiceView, region string) bool {
-	return in.service.Value() == service && in.region == regionNamed(v, region) && in.strict == v.Strict(service)
+	return in.service.Value() == service && in.region == regionNamed(v, region) && in.strict == v.Strict(service) &&
+		in.failover == registry.FailoverVersionOf(v)
 }
 
 func regionNamed(v *registry.View, name string) *registry.RegionView {
@@ -120,9 +128,9 @@ func (c *Cache) encode(ctx context.Context, req *pb.LookupRequest, q question) (
 	c.put(q, &entry{
 		inputs: inputs{
 			service: weak.Make(p.Service), reach: reach, region: regionNamed(p.View, q.region),
-			strict: p.Strict(p.Service), incarnation: p.Header.GetIncarnation(),
+			failover: registry.FailoverVersionOf(p.View), strict: p.Strict(p.Service), incarnation: p.Header.GetIncarnation(),
 		},
-		template: t, bytes: entryBytes + len(q.tag) + t.size(),
+		template: t, bytes: entryBytes + len(q.tag) + len(q.origin) + t.size(),
 	})
 	return t.response(p.Reading, p.Header), nil
 }

@@ -100,7 +100,7 @@ func definitionSays(s *registry.ServiceView) string {
 func (e *explainer) region(r *plan.Region) *pb.ExplainedRegion {
 	out := &pb.ExplainedRegion{
 		Region: r.Reach.Region, State: pb.RegionState_REGION_STATE_UP, Why: "the local region comes first",
-		Instances: uint32(r.Instances), Serving: uint32(r.Serving),
+		Instances: uint32(r.Instances), Serving: uint32(r.Serving), Share: r.Share, ShareReason: r.Why,
 	}
 	out.Age = e.Reading.Source(r.Alias, r.Reach.Region, 0, 0).GetAge()
 	if r.Alias == record.ScopeRegion {
@@ -138,12 +138,13 @@ var stateOf = map[plan.State]pb.RegionState{
 // tiers writes the tiers and their endpoints.
 func (e *explainer) tiers() {
 	for _, tier := range e.Plan.Tiers {
-		total := uint64(0)
+		total := tier.Weight()
+		var out *pb.ExplainedTier
 		for _, l := range tier.Localities {
-			total += uint64(l.Weight)
-		}
-		out := &pb.ExplainedTier{Priority: tier.Priority, Region: tier.Localities[0].Region}
-		for _, l := range tier.Localities {
+			if out == nil || out.GetRegion() != l.Region {
+				out = &pb.ExplainedTier{Priority: tier.Priority, Region: l.Region}
+				e.resp.Tiers = append(e.resp.Tiers, out)
+			}
 			out.Localities = append(out.Localities, &pb.ExplainedLocality{
 				Zone: l.Zone, Weight: uint64(l.Weight), Endpoints: uint32(len(l.Endpoints)), Share: float64(l.Weight) / float64(total),
 			})
@@ -151,7 +152,6 @@ func (e *explainer) tiers() {
 				e.endpoint(&l.Endpoints[n], tier.Priority, float64(l.Endpoints[n].Weight)/float64(total), "")
 			}
 		}
-		e.resp.Tiers = append(e.resp.Tiers, out)
 	}
 }
 

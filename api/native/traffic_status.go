@@ -33,7 +33,7 @@ func (p proxyService) ListTrafficStatus(ctx context.Context, req *pb.ListTraffic
 	if req.GetKind() == "" { // roles that were written before these kinds existed keep working
 		in := registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
 		kinds = slices.DeleteFunc(kinds, func(k record.Kind) bool {
-			return isInbound(k) && !visibleTo(ctx, access.VerbList, k).all(in.Tenant, in.Namespace)
+			return (isInbound(k) || k == record.KindFailover) && !visibleTo(ctx, access.VerbList, k).all(in.Tenant, in.Namespace)
 		})
 	}
 	if err := mayListStatus(ctx, kinds, req.GetTenant(), req.GetNamespace(), req.GetName()); err != nil {

@@ -14,6 +14,7 @@ import (
 	"supercluster/registry/compat"
 	"supercluster/registry/flagspec"
 	"supercluster/registry/intention"
+	"supercluster/registry/plan"
 	"supercluster/registry/rbac"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -27,7 +28,7 @@ func (api *API) warningsOf(ctx context.Context, v *registry.View, answer *pb.Res
 	}
 	return slices.Concat(ownWarnings(ctx, v, answer), intention.InboundWarnings(v, answer), ir.CredentialWarnings(v, answer.GetAccess()),
 		ir.GapWarnings(v, registry.ResourceRecord(answer)), ir.BackendWarnings(v, registry.ResourceRecord(answer)), api.regionWarnings(v, answer),
-		api.olderPeerWarnings(v, answer))
+		api.olderPeerWarnings(v, answer), ir.Bounded(plan.FailoverWarnings(v, answer.GetFailover())))
 }
 
 // routeWarnings is warningsOf for a route whose overlaps are known.
@@ -110,6 +111,8 @@ func bindingWarnings(v *registry.View, b *pb.Binding) (all []string) {
 // belowLevel7 says what a region on release 0.3.0 does with a record, or "" if it honours all of it.
 func belowLevel7(r *pb.Resource) string {
 	switch m, _ := registry.ResourceRecord(r).(proto.Message); {
+	case r.GetFailover() != nil:
+		return "ignores failover policies, so it enforces no residency and reports no load"
 	case r.GetService().GetPrivateConnections():
 		return "ignores private_connections, so a client can get a connection on which another has logged in"
 	case !compat.HasLevel7Forwarding(m):

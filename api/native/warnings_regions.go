@@ -80,7 +80,7 @@ func (api *API) regionWarnings(v *registry.View, answer *pb.Resource) []string {
 			return x.said(x.withoutTenants(guards, ref.Namespace))
 		}
 	case registry.TrafficPolicy:
-		if p, ok := ir.ViewOf(v.WithCandidates(v.RunningRollouts()...), m); ok && ir.IsGuard(p.Kind) {
+		if p, ok := ir.ViewOf(v.WithCandidates(v.RunningRollouts()...), m); ok && restricts(p.Kind) {
 			x, guards := api.exportsOf(v, ref.Tenant), []*registry.PolicyView{p}
 			if p.Target.Kind != pb.TargetKind_TARGET_KIND_TENANT {
 				return x.said(x.notSent(guards))
@@ -104,6 +104,9 @@ func (x *exported) peersFederating(namespace string) []string {
 	}
 	return regions
 }
+
+// restricts reports whether a region that lacks a policy of a kind lets more requests through.
+func restricts(kind record.Kind) bool { return ir.IsGuard(kind) || kind == record.KindFailover }
 
 func isInbound(kind record.Kind) bool { return registry.KindOf(kind).Inbound != nil }
 
@@ -135,6 +138,7 @@ func (x *exported) withoutTenants(guards []*registry.PolicyView, namespaces ...s
 // ofPlacement returns the warnings for a namespace that has been federated.
 func (x *exported) ofPlacement(namespace string) []string {
 	guards, served := ir.Guards(x.view, registry.ForTenant(x.tenant)), []string{namespace}
+	guards = slices.AppendSeq(guards, x.view.TrafficPoliciesFor(record.KindFailover, registry.ForTenant(x.tenant)))
 	if namespace == registry.DefaultNamespace {
 		served = x.federated
 	}
@@ -149,7 +153,7 @@ func (x *exported) ofPlacement(namespace string) []string {
 
 func (x *exported) guardsIn(namespaces ...string) (all []*registry.PolicyView) {
 	for _, ns := range namespaces {
-		for _, kind := range slices.DeleteFunc(registry.TrafficKinds(), func(k record.Kind) bool { return !ir.IsGuard(k) }) {
+		for _, kind := range slices.DeleteFunc(registry.TrafficKinds(), func(k record.Kind) bool { return !restricts(k) }) {
 			all = slices.AppendSeq(all, x.view.TrafficPolicies(kind, x.tenant, ns))
 		}
 		all = append(all, x.inbound(ns, "")...)
@@ -332,7 +336,7 @@ func importWarnings(region string, selector []*pb.Term) []string {
 		}
 		for _, kind := range registry.TrafficKinds() {
 			whole := takesAll(selector, kind, ns) && takesAll(selector, kind, registry.DefaultNamespace)
-			if ir.IsGuard(kind) && !whole && !slices.Contains(hidden, kind.Name()) {
+			if restricts(kind) && !whole && !slices.Contains(hidden, kind.Name()) {
 				hidden = append(hidden, kind.Name())
 			}
 		}

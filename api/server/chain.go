@@ -27,7 +27,11 @@ import (
 // authorize, quota, and then handle. It is one function and not a stack of interceptors, because each of those would
 // allocate closures for every call. If the call fails, describe can set its target for the audit log.
 func (s *Server) chain(ctx context.Context, c *call, describe func(admitted bool), handle func(context.Context) error) (err error) {
-	if c.row.proxy {
+	if c.row.spare {
+		if err := s.connections.AdmitSpareCall(ctx); err != nil {
+			return c.row.toGRPC(err, "")
+		}
+	} else if c.row.proxy {
 		counted, err := s.connections.BeginProxyCall(ctx, c.row.discovery)
 		if err != nil {
 			return c.row.toGRPC(err, "")

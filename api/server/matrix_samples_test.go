@@ -240,6 +240,7 @@ var samples = []sample{
 	{"AggregatedDiscoveryService/DeltaAggregatedResources as web", `{` + sidecarNode + `,` + clusters + `}`, "assume workload web"},
 	{"AggregatedDiscoveryService/StreamAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
 	{"AggregatedDiscoveryService/DeltaAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
+	{"LoadReportingService/StreamLoadStats", `{"node":{"user_agent_name":"envoy",` + envoyNode[len(`"node":{`):] + `}`, "discover xds edge"},
 	{"MetricsService/StreamMetrics", `{"identifier":{` + envoyNode + `}}`, "discover xds edge"},
 	// The rival may count requests for the shop because its gateway serves the shop.
 	{"RateLimitService/ShouldRateLimit", `{"descriptors":[{"entries":[{"key":"rule","value":"$T;default;api;1000;1000;1000;;"}]}]}`, ""},

@@ -16,8 +16,8 @@ type row struct {
 	// etcd is set for the methods of the etcd listener.
 	etcd   bool
 	stream bool
-	// proxy is set for the methods that proxies call, and discovery for xDS streams.
-	proxy, discovery bool
+	// proxy is set for the methods that proxies call, discovery for xDS streams, and spare for load reports.
+	proxy, discovery, spare bool
 }
 
 // externalServices has the rows of the services that other packages register with RegisterService.
@@ -32,6 +32,9 @@ var externalServices = []struct {
 	}},
 	{"envoy.service.metrics.v3.MetricsService", []rpc.Method{
 		rpc.Row("StreamMetrics", access.VerbDiscover, access.KindXDS, core.ClassOpen, rpc.Batch, slog.LevelDebug),
+	}},
+	{"envoy.service.load_stats.v3.LoadReportingService", []rpc.Method{
+		rpc.Row("StreamLoadStats", access.VerbDiscover, access.KindXDS, core.ClassOpen, rpc.Batch, slog.LevelDebug),
 	}},
 	{"envoy.service.ratelimit.v3.RateLimitService", []rpc.Method{
 		rpc.Row("ShouldRateLimit", access.VerbDiscover, access.KindXDS, core.ClassRead, rpc.Batch, slog.LevelDebug),

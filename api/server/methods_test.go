@@ -16,6 +16,7 @@ import (
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/service/ext_proc/v3"
+	lrsv3 "github.com/envoyproxy/go-control-plane/envoy/service/load_stats/v3"
 	metricsv3 "github.com/envoyproxy/go-control-plane/envoy/service/metrics/v3"
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/grpc"
@@ -44,6 +45,7 @@ func withADS(t testing.TB) *Server {
 	}
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s, discoveryv3.UnimplementedAggregatedDiscoveryServiceServer{})
 	metricsv3.RegisterMetricsServiceServer(s, metricsv3.UnimplementedMetricsServiceServer{})
+	lrsv3.RegisterLoadReportingServiceServer(s, lrsv3.UnimplementedLoadReportingServiceServer{})
 	rlsv3.RegisterRateLimitServiceServer(s, rlsv3.UnimplementedRateLimitServiceServer{})
 	extprocv3.RegisterExternalProcessorServer(s, extprocv3.UnimplementedExternalProcessorServer{})
 	return s
@@ -190,6 +192,7 @@ func newMatrixHarness(t *testing.T, role access.Role) *matrixHarness {
 	}
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s, discoveryv3.UnimplementedAggregatedDiscoveryServiceServer{})
 	metricsv3.RegisterMetricsServiceServer(s, metricsv3.UnimplementedMetricsServiceServer{})
+	lrsv3.RegisterLoadReportingServiceServer(s, lrsv3.UnimplementedLoadReportingServiceServer{})
 	rlsv3.RegisterRateLimitServiceServer(s, rlsv3.UnimplementedRateLimitServiceServer{})
 	extprocv3.RegisterExternalProcessorServer(s, extprocv3.UnimplementedExternalProcessorServer{})
 	h.Server = s

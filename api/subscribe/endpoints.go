@@ -48,7 +48,7 @@ func serviceEntry(name string, p *plan.Plan, labels func(*plan.Endpoint) *pb.Ins
 				instance := labels(e)
 				value.Endpoints = append(value.Endpoints, endpoint{
 					Instance: e.Instance, Address: e.Address(), Port: e.Addr.Port(),
-					Weight: e.Weight, Share: float64(e.Weight) / total, Priority: priority,
+					Weight: e.InstanceWeight(), Share: float64(e.Weight) / total, Priority: priority,
 					Health: strings.ToLower(strings.TrimPrefix(e.Health.String(), "HEALTH_")), Region: e.Region, Zone: e.Zone,
 					Tags: instance.GetTags(), Metadata: instance.GetMetadata(),
 				})

@@ -14,10 +14,12 @@ type variant struct {
 	port, tag, zone string
 	// labeled adds the tags and the metadata of each instance.
 	labeled bool
+	// origin is as in plan.Query.
+	origin string
 }
 
 func (t *target) variant() variant {
-	return variant{t.GetPort(), t.GetTag(), t.GetZone(), t.GetKind() == kindInstances}
+	return variant{t.GetPort(), t.GetTag(), t.GetZone(), t.GetKind() == kindInstances, t.origin}
 }
 
 // absent stands for every port or tag that a service does not have. It is not valid as either.
@@ -41,6 +43,7 @@ type planned struct {
 	planning    sync.Mutex
 	service     *registry.ServiceView
 	reach       *plan.Reach
+	failover    registry.FailoverVersion
 	tags, zones []string
 	// results is indexed by canonical variant.
 	results map[variant]*result
@@ -104,7 +107,7 @@ func (x *planned) entryFor(v *registry.View, o variant) *pb.TargetEntry {
 		return x.listEntry(v)
 	}
 	// A service or a port that does not exist has an empty plan.
-	computed, _ := plan.For(v, x.reach, plan.Client{Region: x.region, Zone: o.zone}, plan.Query{Service: x.key, Port: o.port, Tag: o.tag})
+	computed, _ := plan.For(v, x.reach, plan.Client{Region: x.region, Zone: o.zone}, plan.Query{Service: x.key, Port: o.port, Tag: o.tag, Origin: o.origin})
 	return serviceEntry(x.key.Name, &computed, func(e *plan.Endpoint) *pb.Instance {
 		if o.labeled {
 			if i, ok := v.Instance(x.key.InstanceIn(e.Scope, e.Instance)); ok {

@@ -74,8 +74,10 @@ func (p *plans) leave(s *subscription) {
 }
 
 func (p *plans) followView(ctx context.Context) {
-	_ = p.cfg.Views.Follow(ctx, func(_ *registry.View, c registry.Changes) error { // fails only if this function does
-		if c.All || c.Regions || c.Tenancy {
+	var failover registry.FailoverVersion
+	_ = p.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error { // fails only if this function does
+		if now := registry.FailoverVersionOf(v); c.All || c.Regions || c.Tenancy || now != failover {
+			failover = now
 			p.refreshAll(c.All || c.Regions)
 			return nil
 		}
@@ -130,9 +132,12 @@ func (p *plans) update(x *planned, force bool) *registry.View {
 	service, _ := v.Service(x.key)
 	// The state of other regions matters only to a service that has instances there.
 	remote := service != nil && len(service.Instances) > len(service.Local())
-	if x.results != nil && !force && !x.isList() && service == x.service && (reach == x.reach || !remote) {
+	sameReach := !remote || reach.SameFor(x.reach, x.key)
+	failover := registry.FailoverVersionOf(v)
+	if x.results != nil && !force && !x.isList() && service == x.service && sameReach && failover == x.failover {
 		return v
 	}
+	x.failover = failover
 	previous := x.reset(service, reach)
 	p.mu.Lock()
 	members := slices.Collect(maps.Values(x.members))

@@ -36,7 +36,9 @@ const regionPlaceholder = "{region}"
 // target is a target that the caller may read.
 type target struct {
 	*pb.SubscribeTarget
-	index uint32
+	// origin is as in plan.Query.
+	origin string
+	index  uint32
 	// kind is 0 for the targets that are derived from services.
 	kind record.Kind
 	// names is empty for a prefix.
@@ -70,6 +72,9 @@ func (s *subscription) admit(call *core.Call, requested []*pb.SubscribeTarget) e
 				return err
 			}
 			denial = cmp.Or(err, denial)
+		}
+		if err == nil && (t.GetKind() == "service" || t.GetKind() == kindInstances) {
+			t.origin, err = call.Visitor.Origin(s.cfg.Views.View(), s.namespace.Service(t.names[0].stored))
 		}
 		if err == nil {
 			err = overlaps.add(t)

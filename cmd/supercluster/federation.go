@@ -19,6 +19,7 @@ import (
 	"supercluster/health"
 	"supercluster/internal/fault"
 	"supercluster/internal/readiness"
+	"supercluster/region/noderpc"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/replica"
 )
@@ -53,7 +54,7 @@ func (p *process) makeFederation() (err error) {
 			Client: func(region [16]byte) (*tls.Config, error) { return p.trust.ClientTLS(p.issuer, region), nil },
 		},
 		ProbeAddresses: p.probeAddresses, Probe: p.askProbe(),
-		View: p.live.View, Forward: p.answerForward, SendOnce: !c.Federation.Copies,
+		View: p.live.View, Rates: p.xds.Rates, Forward: p.answerForward, SendOnce: !c.Federation.Copies,
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
 			return readiness.Reporter{Views: p.live, Nodes: p.region, Schedules: p.schedules, Federation: p.federation.Admin()}.ForPeer(ctx, tenants)
 		},
@@ -74,6 +75,7 @@ func (p *process) makeFederation() (err error) {
 	}
 	p.region.Handle(federation.MethodAges, p.federation.HandleAges)
 	p.region.Handle(federation.MethodReach, p.federation.HandleReach)
+	p.region.Handle(noderpc.Load, p.federation.HandleLoad)
 	p.region.Handle(federation.MethodForward, p.federation.HandleForward)
 	return nil
 }

@@ -24,7 +24,7 @@ type twoMeshes struct {
 	callDB   func() string
 }
 
-func startTwoMeshes(t *testing.T, webFlags string) *twoMeshes {
+func needEnvoy(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
@@ -32,6 +32,11 @@ func startTwoMeshes(t *testing.T, webFlags string) *twoMeshes {
 	if envoyBinary() == "" && os.Getenv("SUPERCLUSTER_REQUIRE_CLIENTS") == "" {
 		t.Skip("SKIP: there is no Envoy: run `tools/install.sh --all`, or set ENVOY_BIN")
 	}
+}
+
+func startTwoMeshes(t *testing.T, webFlags string) *twoMeshes {
+	t.Helper()
+	needEnvoy(t)
 	d, _ := startRegions(t, 2, nil)
 	m := &twoMeshes{t: t, all: d, dc1: meshRegion{d.all[0], t}, dc2: meshRegion{d.all[1], t}}
 	m.outbound, m.db = m.dc1.port(), m.dc2.serve("db", "db-2", "")

@@ -10,6 +10,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	extprocv3 "github.com/envoyproxy/go-control-plane/envoy/service/ext_proc/v3"
+	lrsv3 "github.com/envoyproxy/go-control-plane/envoy/service/load_stats/v3"
 	metricsv3 "github.com/envoyproxy/go-control-plane/envoy/service/metrics/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -88,7 +89,9 @@ func (s streamTest) openAll(ctx context.Context) map[string]grpc.ClientStream {
 			s.Fatalf("%s: %v", method, streamEnd(all[method]))
 		}
 	}
-	// This stream has no response.
+	// These streams have no response.
+	const load = lrsv3.LoadReportingService_StreamLoadStats_FullMethodName
+	all[load] = s.open(ctx, load, &lrsv3.LoadStatsRequest{Node: node})
 	const metrics = metricsv3.MetricsService_StreamMetrics_FullMethodName
 	all[metrics] = s.open(ctx, metrics, &metricsv3.StreamMetricsMessage{Identifier: &metricsv3.StreamMetricsMessage_Identifier{Node: node}})
 	return all

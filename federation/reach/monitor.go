@@ -46,6 +46,7 @@ type Monitor struct {
 
 	mu       sync.Mutex
 	machine  *liveness.Machine
+	judged   *plan.Reach         // now without its loads
 	failures map[[16]byte]string // error of the last probe of a region; empty if it succeeded
 	clocks   clocks
 	moved    chan struct{} // closed and replaced when Reach changes
@@ -54,7 +55,8 @@ type Monitor struct {
 // New returns a Monitor without regions.
 func New(cfg Config) (*Monitor, error) {
 	r := &Monitor{cfg: cfg, here: cfg.Here, machine: liveness.New(), failures: map[[16]byte]string{}, clocks: newClocks(), moved: make(chan struct{})}
-	r.now.Store(r.machine.Reach())
+	r.judged = r.machine.Reach()
+	r.now.Store(r.judged)
 	var err error
 	r.metrics, err = newMetrics(cfg.Here.Meter, r)
 	return r, err
@@ -154,16 +156,30 @@ func (r *Monitor) judge(ctx context.Context) {
 
 // publish replaces Reach if it has changed, and logs the change if this node leads. The caller holds the lock.
 func (r *Monitor) publish(next *plan.Reach, leads bool) {
-	last := r.now.Load()
+	last := r.judged
 	if next == last {
 		return
 	}
-	r.now.Store(next)
-	close(r.moved)
-	r.moved = make(chan struct{})
+	r.judged = next
+	r.show(r.now.Load().Loads)
 	if leads {
 		r.tell(last, next)
 	}
+}
+
+// SetLoads replaces the loads in Reach.
+func (r *Monitor) SetLoads(loads plan.Loads) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.show(loads)
+}
+
+func (r *Monitor) show(loads plan.Loads) {
+	next := *r.judged
+	next.Loads = loads
+	r.now.Store(&next)
+	close(r.moved)
+	r.moved = make(chan struct{})
 }
 
 // tell logs and counts the changes between two states.

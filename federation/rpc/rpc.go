@@ -38,6 +38,7 @@ const (
 	SecretHandover Method = 18 // adopt the secrets of the caller, which retires
 
 	Readiness Method = 20 // report what the loss of the answering region would cost the linked tenants
+	Load      Method = 21 // report the demand for the services of the linked tenants
 )
 
 // Message types on a stream of calls.

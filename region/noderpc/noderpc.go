@@ -45,4 +45,5 @@ const (
 	Leases         uint8 = 39 // lease: have the leader renew leases, or report their remaining time
 	Discovery      uint8 = 40 // discovery: get the status of providers from the leader, or have it confirm removals
 	StreamShare    uint8 = 41 // xds: get the number of streams that the node has and can take
+	Load           uint8 = 42 // federation: deliver the shares that depend on load, and get the rates of the node's clients
 )

@@ -96,6 +96,8 @@ const (
 	KindReplicaDigest Kind = 52
 	// KindCertificateReplica carries a certificate to other regions, encrypted for them.
 	KindCertificateReplica Kind = 53
+
+	KindFailover Kind = 54 // name = the policy's name
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -191,6 +193,7 @@ var kinds = [...]KindRow{
 
 	KindIntention: {"intention", "intentions", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
 	KindMesh:      {"mesh", "meshes", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
+	KindFailover:  {"failover", "failovers", ScopePlaced, ClassConfig, LevelHistory, LevelRecovery, Protects},
 
 	KindKV: {"kv", "kv", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 

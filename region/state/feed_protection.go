@@ -25,7 +25,7 @@ const (
 
 // IsPolicy reports whether the records of a kind are always retained.
 func IsPolicy(k record.Kind) bool {
-	return slices.Contains(routePolicies, k) || slices.Contains(meshPolicies, k)
+	return slices.Contains(routePolicies, k) || slices.Contains(meshPolicies, k) || k == record.KindFailover
 }
 
 // Retainable reports whether records of a kind can be retained. Consumers cannot: without one, its

@@ -15,16 +15,20 @@
 // For proxies, a region that has registered mesh gateways is represented by them: they are the endpoints of its tier, and its
 // instances are behind that tier. I5 then applies to the addresses of the gateways, not to those of the instances.
 //
+// A failover policy can exclude regions, and can join several in tier 0. The weights of their endpoints are then
+// scaled to the shares of the regions, so that every client that follows weights follows the plan.
+//
 // Invariants:
 //
 //	I1 every instance of the service occurs exactly once: in a tier, among the draining, or excluded with a reason
 //	I2 every weight is at least 1, and no address occurs twice in the tiers
 //	I3 the same view, reach, client and query give the same plan, in the same order
-//	I4 priorities are contiguous from 0, and a tier holds endpoints of one region
+//	I4 priorities are contiguous from 0, and a tier holds endpoints of one region, unless a failover policy splits tier 0
 //	I5 an address belongs to the nearest region that has an instance with it, healthy or not
 //	I6 the tiers are of healthy endpoints, or all of them are of endpoints that were last known
 //	I7 what is known of the regions changes the order of tiers, and which of two regions has an address that both claim;
 //	   it takes no other endpoint away and adds none
+//	I8 an instance in a region that the client may not use is excluded, and has no port
 //
 // All functions may be called from any goroutine.
 package plan

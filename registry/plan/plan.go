@@ -15,7 +15,7 @@ import (
 // For makes the plan of a service for a client; false: there is no such service, or it has no such port, or the view
 // knows no such region. A nil Reach knows nothing: all regions are up, and they stand by name.
 //
-// It visits every instance of the service. A plan depends on the ServiceView, its arguments, with Query.Via on the
+// It visits every instance of the service. A plan depends on the ServiceView, the FailoverVersion, its arguments, with Query.Via on the
 // service's mesh policies, intentions and mesh gateways, and with Query.Region on
 // what View.RegionNamed gives: while these pointers are the same, the plan is the same too. Which regions a view knows by
 // which id never changes.
@@ -40,6 +40,9 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 	}
 	if b.shares = regions(v, s, reach); q.MeshOnly {
 		b.shares = b.shares[:1]
+	} else { // the callers of a mesh gateway have applied their own rules
+		b.Failover, b.load = FailoverOf(v, q.Service, q.Origin), reach.LoadOf(q.Service)
+		b.applyResidency()
 	}
 	b.findPaths(v)
 	for n := range b.shares {
@@ -51,8 +54,10 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 	}
 	b.Regions = make([]Region, len(b.shares))
 	for n, r := range b.shares {
-		b.Regions[n] = Region{Reach: r.reach, Alias: r.scope, Instances: len(r.instances), Serving: r.serving}
+		b.Regions[n] = Region{Reach: r.reach, Alias: r.scope, Instances: len(r.instances), Serving: r.serving, Why: r.forbidden}
 	}
+	b.hideForbidden()
+	b.divide()
 	return b.Plan, true
 }
 
@@ -63,6 +68,7 @@ type builder struct {
 	client  Client
 	only    *registry.RegionView // the one region asked for; nil: all
 	shares  []share
+	load    *Load
 	strict  bool // the service requires mutual TLS
 	guarded bool // intentions deny some or all calls without a certificate
 	// owners are the instances that have an address: the nearest region that knows one has it.
@@ -83,6 +89,7 @@ type share struct {
 	serving   int
 	gateways  MeshGateways
 	untrusted bool
+	forbidden string // the reason, if the client may not use the region
 }
 
 // regions divides the instances of a service: those of this region, also when there are none, then the nearer first.
@@ -252,6 +259,8 @@ func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 	switch {
 	case b.only != nil && b.only.Alias != r.scope:
 		x.Reason = fmt.Sprintf("the instance is in region %q, not in %q", r.region, b.only.Name)
+	case r.forbidden != "":
+		x.Reason = r.forbidden
 	case q.Tag != "" && !q.matchesTag(i):
 		x.Reason = fmt.Sprintf("the instance does not have the tag %q", q.Tag)
 	case !hasPort && q.Port == "":
@@ -262,6 +271,7 @@ func (b *builder) endpoint(i *registry.InstanceView, r *share) Excluded {
 		x.Reason, x.Endpoint.Addr = unreachable, netip.AddrPortFrom(i.Addr, 0)
 	case i.Health != pb.Health_HEALTH_PASSING && i.Health != pb.Health_HEALTH_WARNING:
 		x.Reason, x.Output = critical(i)
+		x.unhealthy = !x.Endpoint.Draining
 		x.failing = !x.Endpoint.Draining && !i.InMaintenance() && !slices.Contains(i.Status, nil) && (i.Node == nil || !slices.Contains(i.Node.Status, nil))
 	}
 	return x

@@ -43,6 +43,10 @@ func health(h pb.Health) *pb.Health { return &h }
 
 // view builds a view with the service web. Weight 0 and others go in as they are: the planner must stand them.
 func view(t interface{ Fatal(...any) }, definition *pb.Service, all ...instance) *registry.View {
+	return viewWith(t, definition, nil, all...)
+}
+
+func viewWith(t interface{ Fatal(...any) }, definition *pb.Service, policies []*pb.FailoverPolicy, all ...instance) *registry.View {
 	var records []record.Record
 	add := func(k record.Key, m proto.Message, flags uint64) {
 		value, err := proto.Marshal(m)
@@ -67,6 +71,9 @@ func view(t interface{ Fatal(...any) }, definition *pb.Service, all ...instance)
 	for n, name := range []string{"dc9", "dc2", "dc3"} {
 		alias := byte(n + 2)
 		add(registry.RegionRecordKey([16]byte{alias}), &pb.Region{Name: name, Aliases: []string{"old-" + name}}, uint64(alias))
+	}
+	for n, p := range policies {
+		add(data(record.KindFailover, record.ScopePlaced, fmt.Sprint("p", n)), p, 0)
 	}
 	if definition != nil {
 		add(data(record.KindService, record.ScopePlaced, "web"), definition, 0)

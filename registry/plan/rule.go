@@ -61,6 +61,9 @@ func none(r share) string {
 	if len(r.instances) == 0 {
 		return fmt.Sprintf("the service has no instance in region %q", r.region)
 	}
+	if r.forbidden != "" {
+		return r.forbidden
+	}
 	if len(r.instances) == 1 {
 		return fmt.Sprintf("the only instance in region %q is unhealthy or draining", r.region)
 	}
@@ -82,7 +85,9 @@ func listed(all []share) string {
 			b.WriteString(", ")
 		}
 		fmt.Fprintf(&b, "%q %d of %d", r.region, r.serving, len(r.instances))
-		if r.reach.State != StateUp {
+		if r.forbidden != "" {
+			b.WriteString(" (not allowed)")
+		} else if r.reach.State != StateUp {
 			fmt.Fprintf(&b, " (%s)", r.reach.State)
 		}
 	}

@@ -40,6 +40,9 @@ type Query struct {
 	CheckPort string
 	// Sockets are the paths at which the client may use Unix sockets. If it is nil, it may use none.
 	Sockets Paths
+	// Origin is the region of a client that has failed over from another one, or UnknownOrigin. It selects the
+	// rules of failover policies.
+	Origin string
 }
 
 func (q *Query) matchesTag(i *registry.InstanceView) bool {
@@ -78,6 +81,8 @@ type Endpoint struct {
 	CheckPort uint16
 	// Rank is above 0 for a backup; see Rank.
 	Rank uint8
+	// unscaled is set if Weight is scaled; see InstanceWeight.
+	unscaled uint32
 }
 
 // Address returns the IP address, the host name or unix:PATH.
@@ -128,6 +133,12 @@ type Region struct {
 	Alias uint32
 	// Instances are how many the service has there, Serving how many of them are in the tiers.
 	Instances, Serving int
+	// Share is the fraction of the requests that it receives. Why is the reason, if a failover policy has one.
+	Share float64
+	Why   string
+	// Usable is set if a failover policy can give it a share. Capacity is in requests per second, or 0.
+	Usable   bool
+	Capacity float64
 }
 
 // Excluded is an instance that gets no traffic.
@@ -138,6 +149,8 @@ type Excluded struct {
 	Output string
 	// failing: its checks are all that speaks against it, and each of them has said something.
 	failing bool
+	// unhealthy is set if it counts against spill_below.
+	unhealthy bool
 }
 
 // Failing reports whether the instance is excluded only because its checks fail.
@@ -170,6 +183,8 @@ type Plan struct {
 	Backups bool
 	// RefusedSockets is set if an instance is excluded because of Query.Sockets.
 	RefusedSockets bool
+	// Failover is what the failover policies say about the client.
+	Failover Failover
 	// Rule says what decided, for people.
 	Rule string
 	// Revision is that of the service's last change.

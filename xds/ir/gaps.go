@@ -81,7 +81,7 @@ func ViewOf(v *registry.View, m registry.TrafficPolicy) (*registry.PolicyView, b
 
 // policyGaps returns the gaps on the paths to the target of a policy, also those of other policies.
 func policyGaps(v *registry.View, p *registry.PolicyView) (all []gap) {
-	if p.Kind == record.KindMesh { // the destination enforces it, on every path
+	if p.Kind == record.KindMesh || p.Kind == record.KindFailover { // they hold on every path
 		return nil
 	}
 	in, name := p.Target.NamespaceKey, p.Target.Name

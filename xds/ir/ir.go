@@ -44,6 +44,8 @@ type Cluster struct {
 	FailOpen bool
 	// LacksSockets is set if instances at Unix sockets are left out.
 	LacksSockets bool
+	// Splits is set if a failover policy can give several regions a share, and HasCapacity if load decides on it.
+	Splits, HasCapacity bool
 }
 
 // Same reports whether two clusters are equal.

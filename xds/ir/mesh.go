@@ -26,6 +26,10 @@ type Mesh struct {
 	sockets plan.Paths          // see SetSockets
 	proxied map[string]struct{} // the clusters that send a PROXY header
 
+	origin string // see SetOrigin
+	// splitting are the services whose shares depend on the state and the load of the regions.
+	splitting map[registry.ServiceKey]struct{}
+
 	ports      map[registry.ServiceKey][]string // cluster names of each service
 	clusters   map[string]Cluster
 	endpoints  map[string]*Endpoints
@@ -110,6 +114,7 @@ func New(tenant, region string, domains ...string) *Mesh {
 		regionsOf:  map[registry.ServiceKey][]uint32{},
 		queued:     map[registry.ServiceKey]struct{}{},
 
+		splitting:    map[registry.ServiceKey]struct{}{},
 		meshGateways: map[string][]*registry.InstanceView{},
 	}
 }
@@ -132,6 +137,7 @@ func (m *Mesh) Step(v *registry.View, reach *plan.Reach, c registry.Changes) Dif
 	touched := inOrder(m.touchedServices(v, c))
 	m.joins.step(v, touched, m.now)
 	m.Queue(m.reordered(v, reach))
+	m.Queue(m.reshared(reach))
 	m.reach = reach
 	if several := knowsOthers(v); several != m.several {
 		m.several = several
@@ -180,6 +186,7 @@ func (m *Mesh) plan(v *registry.View, touched []registry.ServiceKey, c registry.
 	touched = m.withGatewayUsers(v, touched)
 	for _, k := range touched {
 		delete(m.queued, k)
+		delete(m.splitting, k)
 		s.service(k)
 	}
 	s.rules(c)
@@ -201,6 +208,7 @@ func (m *Mesh) touchedServices(v *registry.View, c registry.Changes) []registry.
 		}
 		if c.Regions { // one that routes name may be known since
 			keys = slices.AppendSeq(keys, maps.Keys(m.pins))
+			keys = append(keys, m.withResidency(v)...)
 		}
 		return keys
 	}

@@ -154,3 +154,33 @@ func differs(sv *registry.ServiceView, before, after map[uint32]int) bool {
 	slices.SortFunc(aliases, func(a, b uint32) int { return before[a] - before[b] })
 	return !slices.IsSortedFunc(aliases, func(a, b uint32) int { return after[a] - after[b] })
 }
+
+// SetOrigin sets the region from which the clients have failed over. It must be called before the first step.
+func (m *Mesh) SetOrigin(region string) { m.origin = region }
+
+// reshared returns the services whose shares may differ with a new Reach.
+func (m *Mesh) reshared(reach *plan.Reach) (keys []registry.ServiceKey) {
+	if reach == m.reach {
+		return nil
+	}
+	same := reach.SameRegions(m.reach)
+	for k := range m.splitting {
+		if !same || reach.LoadOf(k) != m.reach.LoadOf(k) {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// withResidency returns the services whose failover policies name regions.
+func (m *Mesh) withResidency(v *registry.View) (keys []registry.ServiceKey) {
+	if !registry.FailoverVersionOf(v).Any() {
+		return nil
+	}
+	for k := range m.ports {
+		if plan.FailoverOf(v, k, plan.UnknownOrigin).HasRules() {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}

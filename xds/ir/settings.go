@@ -49,9 +49,9 @@ type Setting struct {
 }
 
 // RouteKinds lists the kinds of traffic policies that the caller's proxy applies to requests, and that can
-// have a rollout. Mesh policies are not among them.
+// have a rollout. Mesh and failover policies are not among them.
 func RouteKinds() []record.Kind {
-	return slices.DeleteFunc(registry.TrafficKinds(), func(k record.Kind) bool { return k == record.KindMesh })
+	return slices.DeleteFunc(registry.TrafficKinds(), func(k record.Kind) bool { return k == record.KindMesh || k == record.KindFailover })
 }
 
 // Settings returns the settings that the policies for some targets make together, the most general target first.

@@ -89,6 +89,10 @@ func (s *step) cluster(c Cluster, p plan.Plan) {
 		c.judgeLocally(sv.Definition, &p)
 		c.Sidecars = sv.Mesh.Sidecars > 0
 	}
+	c.Splits, c.HasCapacity = p.Failover.Splits() && c.Region == "", p.Failover.Capacity > 0 && c.Region == ""
+	if c.Splits {
+		m.splitting[c.Service] = struct{}{}
+	}
 	c.Peer = m.peer(c.Service, c.Port)
 	zones := c.Policies.Resilience.GetBalance().GetZoneAware()
 	c.Tiered = zones || c.Backups || c.Region == "" && (m.several || len(p.Regions) > 1)

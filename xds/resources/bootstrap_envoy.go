@@ -123,11 +123,30 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if err := o.workingSet(role, bootstrap, metadata); err != nil {
 		return nil, err
 	}
-	if o.CapBackoff {
-		bootstrap["cluster_manager"] = object{"upstream_bind_config": object{"socket_options": []any{cappedBackoff()}}}
+	if manager := o.clusterManager(role, metadata); len(manager) > 0 {
+		bootstrap["cluster_manager"] = manager
 	}
 	sendFigures(bootstrap, stats)
 	return bootstrapYAML(bootstrap)
+}
+
+// MetadataLoad is "true" in the node.metadata of an Envoy that sends load reports.
+const MetadataLoad = "sc.load"
+
+// clusterManager returns the settings for all clusters.
+func (o *EnvoyBootstrapOptions) clusterManager(role ir.Role, metadata map[string]any) object {
+	manager := object{}
+	if o.CapBackoff {
+		manager["upstream_bind_config"] = object{"socket_options": []any{cappedBackoff()}}
+	}
+	if role != ir.RoleMeshGateway { // its callers report their requests
+		metadata[MetadataLoad] = "true"
+		manager["load_stats_config"] = object{
+			"api_type": "GRPC", "transport_api_version": "V3",
+			"grpc_services": []any{object{"envoy_grpc": object{"cluster_name": envoyconf.ServerClusterName}}},
+		}
+	}
+	return manager
 }
 
 // BackoffSysctl exists if the kernel has the socket option TCP_RTO_MAX_MS, which Linux 6.15 added.

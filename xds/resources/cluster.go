@@ -6,8 +6,11 @@ import (
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	leastrequestv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/least_request/v3"
+	wrrv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/load_balancing_policies/wrr_locality/v3"
 	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -75,6 +78,13 @@ func envoyCluster(c ir.Cluster, m *clusterv3.Cluster) (*Resource, error) {
 	}}}
 	endure(m, c.Policies.Resilience)
 	failOver(m, c)
+	if c.Splits && (c.Resolved != nil || m.GetLbPolicy() == clusterv3.Cluster_RANDOM || m.GetLbPolicy() == clusterv3.Cluster_LEAST_REQUEST) {
+		// These policies do not keep to the weights of endpoints, and each address of a host name gets its whole
+		// weight. So Envoy must choose the locality first.
+		m.CommonLbConfig.LocalityConfigSpecifier = &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig_{
+			LocalityWeightedLbConfig: &clusterv3.Cluster_CommonLbConfig_LocalityWeightedLbConfig{},
+		}
+	}
 	if c.Protocol != pb.Protocol_PROTOCOL_TCP {
 		m.ConnectionPoolPerDownstreamConnection = c.Private
 		if !c.Sidecars || c.Protocol == pb.Protocol_PROTOCOL_GRPC || c.Protocol == pb.Protocol_PROTOCOL_HTTP2 {
@@ -118,10 +128,34 @@ func GRPCCluster(c ir.Cluster, leastRequest bool) (*Resource, error) {
 		MaxRequests: wrapperspb.UInt32(maxRequests),
 	}}}
 	endureGRPC(m, c.Policies.Resilience)
+	if c.HasCapacity {
+		m.LrsServer = &corev3.ConfigSource{ConfigSourceSpecifier: &corev3.ConfigSource_Self{Self: &corev3.SelfConfigSource{}}}
+	}
 	if leastRequest && c.Policies.Resilience.GetBalance().GetPolicy() == pb.BalancePolicy_BALANCE_POLICY_LEAST_REQUEST {
 		m.LbPolicy = clusterv3.Cluster_LEAST_REQUEST
+		if c.Splits {
+			var err error
+			if m.LoadBalancingPolicy, err = leastRequestByLocality(); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return encode(Cluster, c.Name, m)
+}
+
+// leastRequestByLocality makes gRPC choose the locality first. Otherwise it would ignore the shares of regions.
+func leastRequestByLocality() (*clusterv3.LoadBalancingPolicy, error) {
+	policy := func(name string, m proto.Message) (*clusterv3.LoadBalancingPolicy, error) {
+		config, err := envoyconf.Pack(m)
+		return &clusterv3.LoadBalancingPolicy{Policies: []*clusterv3.LoadBalancingPolicy_Policy{{
+			TypedExtensionConfig: &corev3.TypedExtensionConfig{Name: "envoy.load_balancing_policies." + name, TypedConfig: config},
+		}}}, err
+	}
+	endpoints, err := policy("least_request", &leastrequestv3.LeastRequest{})
+	if err != nil {
+		return nil, err
+	}
+	return policy("wrr_locality", &wrrv3.WrrLocality{EndpointPickingPolicy: endpoints})
 }
 
 // edsCluster returns the common part of all clusters. Each cluster's assignment has the cluster's name: with a shared

@@ -47,6 +47,8 @@ type Dialect struct {
 	Paths envoyconf.AllowedPaths
 	// Stats is what the Envoys count.
 	Stats StatsLevel
+	// Origin is the ID of the clients' region, if that is a peer of this one.
+	Origin string
 }
 
 // DialectOf returns the dialect of a version of Envoy, such as 1.39.3. An unknown version counts as

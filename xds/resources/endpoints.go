@@ -94,15 +94,18 @@ const plainWeight = 100
 // byWeight adds one locality for each weight of the endpoints, the heaviest first.
 func (a *assignment) byWeight(l plan.Locality, priority uint32) {
 	endpoints := slices.Clone(l.Endpoints)
-	slices.SortStableFunc(endpoints, func(a, b plan.Endpoint) int { return cmp.Compare(b.Weight, a.Weight) })
+	slices.SortStableFunc(endpoints, func(a, b plan.Endpoint) int { return cmp.Compare(b.InstanceWeight(), a.InstanceWeight()) })
 	for len(endpoints) > 0 {
-		weight, n := max(endpoints[0].Weight, 1), 1
-		for n < len(endpoints) && max(endpoints[n].Weight, 1) == weight {
+		weight, n := endpoints[0].InstanceWeight(), 1
+		for n < len(endpoints) && endpoints[n].InstanceWeight() == weight {
 			n++
 		}
 		part, before := l, len(a.localities)
 		part.Endpoints = endpoints[:n]
 		a.locality(part, priority)
+		for i := 0; len(a.localities) > before && i < len(a.localities[before].LbEndpoints); i++ {
+			a.localities[before].LbEndpoints[i].LoadBalancingWeight.Value = weight // the locality has the share of its region
+		}
 		if len(a.localities) > before && weight != plainWeight {
 			a.localities[before].Locality.SubZone += "weight-" + strconv.FormatUint(uint64(weight), 10)
 		}
@@ -281,7 +284,7 @@ func ByZone(build func(*ir.Endpoints) (*Resource, error), e *ir.Endpoints) (*Res
 		return all, err
 	}
 	at := slices.IndexFunc(e.Tiers, func(t plan.Tier) bool { return len(t.Localities) > 1 && t.Localities[0].Region == e.Near })
-	if at < 0 {
+	if at < 0 || e.Tiers[0].Split() { // the own zone would take the shares of the other regions
 		return all, nil
 	}
 	all.Zones = map[string]*Resource{}

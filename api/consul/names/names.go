@@ -39,6 +39,9 @@ func (n *Names) Lookup(v *registry.View, l *dns.Lookup) dns.Result {
 	if l.Client.Principal != nil {
 		reader = reader.For(l.Client.Principal)
 	}
+	if (l.Kind == dns.LookupService || l.Kind == dns.LookupConnect) && !query.Allowed(v, l.Namespace, l.Name, l.Region) {
+		return res
+	}
 	switch l.Kind {
 	case dns.LookupService:
 		entries := reader.Service(l.Name)
@@ -125,6 +128,7 @@ func sameService(v *registry.View, name string, namespaces ...registry.Namespace
 	if native == serverService {
 		return sameView(v)
 	}
+	failover := registry.FailoverVersionOf(v)
 	system, services := v.At().System, make([]*registry.ServiceView, len(namespaces))
 	for i, ns := range namespaces {
 		services[i], _ = v.Service(ns.Service(native))
@@ -135,7 +139,7 @@ func sameService(v *registry.View, name string, namespaces ...registry.Namespace
 				return false
 			}
 		}
-		return now.At().System == system
+		return now.At().System == system && registry.FailoverVersionOf(now) == failover
 	}
 }
 

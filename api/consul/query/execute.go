@@ -9,6 +9,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/registry/consulname"
 	"supercluster/registry/plan"
 )
 
@@ -66,7 +67,10 @@ func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result 
 		return len(res.Entries) > 0
 	}
 	if !found(first) {
-		for _, next := range d.Service.Failover.places(v, x.Reach, first) {
+		allowed := func(r *registry.RegionView) bool {
+			return Allowed(v, registry.NamespaceOf(x.Namespace.Tenant, first.namespace), d.Service.Service, r)
+		}
+		for _, next := range d.Service.Failover.places(v, x.Reach, first, allowed) {
 			res.Failovers++
 			if found(next) {
 				break
@@ -94,7 +98,7 @@ func (p place) isAway(reach *plan.Reach) bool {
 }
 
 // places returns where to look after first. Like Consul, it skips regions that are not known.
-func (f *Failover) places(v *registry.View, reach *plan.Reach, first place) []place {
+func (f *Failover) places(v *registry.View, reach *plan.Reach, first place, allowed func(*registry.RegionView) bool) []place {
 	all := []place{first}
 	add := func(region *registry.RegionView, namespace string) {
 		if p := (place{region, cmp.Or(namespace, first.namespace)}); region != nil && !slices.Contains(all, p) {
@@ -106,7 +110,7 @@ func (f *Failover) places(v *registry.View, reach *plan.Reach, first place) []pl
 		return region
 	}
 	if f.NearestN > 0 {
-		others := slices.DeleteFunc(slices.Collect(v.Regions()), func(r *registry.RegionView) bool { return r.Alias == first.region.Alias })
+		others := slices.DeleteFunc(slices.Collect(v.Regions()), func(r *registry.RegionView) bool { return r.Alias == first.region.Alias || !allowed(r) })
 		slices.SortFunc(others, func(a, b *registry.RegionView) int {
 			return reach.Compare(plan.PeerAt(v, a.Alias, a.Name), plan.PeerAt(v, b.Alias, b.Name))
 		})
@@ -123,10 +127,20 @@ func (f *Failover) places(v *registry.View, reach *plan.Reach, first place) []pl
 	return all[1:]
 }
 
+// Allowed reports whether failover policies let the callers of this region use a service in a region. The servers' own
+// service is exempt.
+func Allowed(v *registry.View, in registry.NamespaceKey, service string, region *registry.RegionView) bool {
+	name := consulname.Service(service)
+	return name == "consul" || plan.FailoverOf(v, in.Service(name), "").Allows(region.Alias)
+}
+
 // try puts the selected instances of one place into the result.
 func (q *Queries) try(v *registry.View, s *Selector, x *Execution, at place, res *Result) {
 	res.Namespace, res.Region, res.Entries = registry.NamespaceOf(x.Namespace.Tenant, at.namespace), at.region, []wire.ServiceEntry{}
 	res.Tried = append(res.Tried, res.Namespace)
+	if !Allowed(v, res.Namespace, s.Service, at.region) {
+		return
+	}
 	reader := q.cfg.Catalog.ReadRegion(v, res.Namespace, at.region)
 	if x.Principal != nil {
 		reader = reader.For(x.Principal)

@@ -15,6 +15,7 @@ var guides = map[string][]string{
 	"gateway":         {"[Serve HTTPS](../../guides/https-gateway.md)", "[Gateways](../../traffic/gateways.md)", "[TLS](../../traffic/tls.md)"},
 	"instance":        {"[Service discovery](../../guides/service-discovery.md)"},
 	"intention":       {"[Intentions](../../traffic/intentions.md)", "[Service mesh quick start](../../getting-started/service-mesh.md)"},
+	"failover":        {"[Global load balancing](../../traffic/global-load-balancing.md)"},
 	"mesh":            {"[Sidecars](../../traffic/sidecars.md)", "[Intentions](../../traffic/intentions.md)"},
 	"limit":           {"[Limit request rates](../../guides/rate-limiting.md)", "[Rate limits](../../traffic/rate-limits.md)", precedence},
 	"placement":       {"[Federation](../../guides/federation.md)"},

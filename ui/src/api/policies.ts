@@ -8,6 +8,7 @@ export type PolicyKind = {
 // The type check fails if the API has a kind with a target that is missing here.
 const all: Record<PolicyKind, true> = {
   access: true,
+  failover: true,
   fault: true,
   limit: true,
   mesh: true,

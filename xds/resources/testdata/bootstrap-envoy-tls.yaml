@@ -7,6 +7,13 @@ bootstrap_extensions:
 - name: envoy.bootstrap.internal_listener
   typed_config:
     '@type': type.googleapis.com/envoy.extensions.bootstrap.internal_listener.v3.InternalListener
+cluster_manager:
+  load_stats_config:
+    api_type: GRPC
+    grpc_services:
+    - envoy_grpc:
+        cluster_name: supercluster
+    transport_api_version: V3
 dynamic_resources:
   ads_config:
     api_type: DELTA_GRPC
@@ -42,6 +49,7 @@ node:
     zone: a
   metadata:
     sc.listen: 127.0.0.1:10000
+    sc.load: "true"
     sc.namespace: prod
     sc.role: sidecar
     sc.services: auto

@@ -3,6 +3,13 @@ admin:
     socket_address:
       address: 127.0.0.1
       port_value: 9901
+cluster_manager:
+  load_stats_config:
+    api_type: GRPC
+    grpc_services:
+    - envoy_grpc:
+        cluster_name: supercluster
+    transport_api_version: V3
 dynamic_resources:
   ads_config:
     api_type: DELTA_GRPC
@@ -38,6 +45,7 @@ node:
     zone: a
   metadata:
     sc.listen: 127.0.0.1:10000
+    sc.load: "true"
     sc.namespace: default
     sc.role: edge
     sc.tenant: default

@@ -39,7 +39,7 @@ const (
 // ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
 // of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
 // `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `secret`,
-// `intention`, `mesh`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
+// `intention`, `mesh`, `failover`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
 // and `binding`.
 //
 // In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
@@ -188,7 +188,7 @@ type ResourceService_WatchResourcesClient = grpc.ServerStreamingClient[WatchReso
 // ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
 // of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
 // `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `secret`,
-// `intention`, `mesh`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
+// `intention`, `mesh`, `failover`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
 // and `binding`.
 //
 // In every request, an empty tenant or namespace means `default`. Tenants and backup schedules

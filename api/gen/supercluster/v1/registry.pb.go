@@ -4060,7 +4060,11 @@ type ExplainedRegion struct {
 	Serving uint32 `protobuf:"varint,6,opt,name=serving,proto3" json:"serving,omitempty"`
 	// The age of the local copy of the region's records or, for this region, the age of the response.
 	// Absent if unknown.
-	Age           *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
+	Age *durationpb.Duration `protobuf:"bytes,7,opt,name=age,proto3" json:"age,omitempty"`
+	// The fraction of the client's requests that the region receives.
+	Share float64 `protobuf:"fixed64,8,opt,name=share,proto3" json:"share,omitempty"`
+	// A human-readable reason for that share. Empty if no failover policy affects it.
+	ShareReason   string `protobuf:"bytes,9,opt,name=share_reason,json=shareReason,proto3" json:"share_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4144,10 +4148,25 @@ func (x *ExplainedRegion) GetAge() *durationpb.Duration {
 	return nil
 }
 
+func (x *ExplainedRegion) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *ExplainedRegion) GetShareReason() string {
+	if x != nil {
+		return x.ShareReason
+	}
+	return ""
+}
+
 // ExplainedTier is a group of endpoints that share traffic at the same priority.
 type ExplainedTier struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Tier 0 is used first; a later tier is used when the earlier ones have no healthy endpoint.
+	// If a failover policy splits tier 0 between regions, each of them has an entry.
 	Priority      uint32               `protobuf:"varint,1,opt,name=priority,proto3" json:"priority,omitempty"`
 	Region        string               `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	Localities    []*ExplainedLocality `protobuf:"bytes,3,rep,name=localities,proto3" json:"localities,omitempty"`
@@ -4853,7 +4872,7 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x16\n" +
 	"\x06target\x18\x03 \x01(\tR\x06target\x128\n" +
-	"\x06policy\x18\x04 \x01(\v2 .supercluster.v1.ExplainedRecordR\x06policy\"\x83\x02\n" +
+	"\x06policy\x18\x04 \x01(\v2 .supercluster.v1.ExplainedRecordR\x06policy\"\xbc\x02\n" +
 	"\x0fExplainedRegion\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x122\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1c.supercluster.v1.RegionStateR\x05state\x12-\n" +
@@ -4861,7 +4880,9 @@ const file_supercluster_v1_registry_proto_rawDesc = "" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12\x1c\n" +
 	"\tinstances\x18\x05 \x01(\rR\tinstances\x12\x18\n" +
 	"\aserving\x18\x06 \x01(\rR\aserving\x12+\n" +
-	"\x03age\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03age\"\x87\x01\n" +
+	"\x03age\x18\a \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x14\n" +
+	"\x05share\x18\b \x01(\x01R\x05share\x12!\n" +
+	"\fshare_reason\x18\t \x01(\tR\vshareReason\"\x87\x01\n" +
 	"\rExplainedTier\x12\x1a\n" +
 	"\bpriority\x18\x01 \x01(\rR\bpriority\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12B\n" +

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -47,7 +48,7 @@ func explainRouteCommand(a *cli.App) *cobra.Command {
 			for _, route := range r.GetRoutes() {
 				a.WarnRoute(route.GetName(), route.GetWarnings())
 			}
-			return []cli.Table{explainedRoutes(r), explainedRegions(r), explainedTiers(r)}
+			return []cli.Table{explainedRoutes(r), explainedRegions(r), explainedShares(r), explainedTiers(r)}
 		})
 	}
 	return cmd
@@ -65,7 +66,7 @@ func explainEndpointCommand(a *cli.App) *cobra.Command {
 			q.Instance = args[1]
 		}
 		return runExplain(a, cmd, &q, args[0], func(r *pb.ExplainResponse) []cli.Table {
-			return []cli.Table{explainedRegions(r), explainedEndpoints(r)}
+			return []cli.Table{explainedRegions(r), explainedShares(r), explainedEndpoints(r)}
 		})
 	}
 	return cmd
@@ -147,6 +148,17 @@ func explainedRegions(r *pb.ExplainResponse) cli.Table {
 	for _, x := range r.GetRegions() {
 		t.Add(x.GetRegion(), regionStateText(x.GetState()), cli.AgeText(x.GetCost()), cli.AgeText(x.GetAge()),
 			fmt.Sprintf("%d of %d", x.GetServing(), x.GetInstances()), x.GetWhy())
+	}
+	return t
+}
+
+// explainedShares has no rows unless a failover policy applies.
+func explainedShares(r *pb.ExplainResponse) cli.Table {
+	t := cli.Table{Header: []string{"REGION", "SHARE", "REASON"}}
+	if slices.ContainsFunc(r.GetRegions(), func(x *pb.ExplainedRegion) bool { return x.GetShareReason() != "" }) {
+		for _, x := range r.GetRegions() {
+			t.Add(x.GetRegion(), shareText(x.GetShare()), cli.OrDash(x.GetShareReason()))
+		}
 	}
 	return t
 }

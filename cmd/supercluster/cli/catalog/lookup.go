@@ -32,7 +32,7 @@ func LookupCommand(a *cli.App) *cobra.Command {
 			return runExplain(a, cmd, &pb.ExplainRequest{
 				Port: q.Port, Tag: q.Tag, Zone: q.Zone, Region: q.Region, AllRegions: q.AllRegions,
 			}, args[0], func(r *pb.ExplainResponse) []cli.Table {
-				return []cli.Table{explainedRegions(r), explainedTiers(r), explainedEndpoints(r)}
+				return []cli.Table{explainedRegions(r), explainedShares(r), explainedTiers(r), explainedEndpoints(r)}
 			})
 		}
 		return a.Show(cmd, *watch, pb.Kind_KIND_UNSPECIFIED, args[0], func(ctx context.Context, c *cli.Client) (*pb.ReadHeader, error) {

@@ -21,6 +21,8 @@
 
   const tierName = (priority: number): string => (priority ? `Failover ${priority}` : "Primary");
   const tierOf = ({ region }: ExplainedRegion) => plan.tiers.find((tier) => tier.region === region);
+  const orderReason = (row: ExplainedRegion): string =>
+    tierOf(row) || row.serving ? row.why : `${row.why}, but none of its instances is serving`;
 </script>
 
 {#if plan.last_known}
@@ -36,7 +38,7 @@
   {:else}
     <Table
       label="Order of regions"
-      columns={["Region", "Role", "State", ">Serving", ">Cost", ">Age of data", "Reason"]}
+      columns={["Region", "Role", "State", ">Share", ">Serving", ">Cost", ">Age of data", "Reason"]}
       rows={plan.regions}
       key={(row) => row.region}
     >
@@ -48,10 +50,11 @@
           <Badge tone={tier?.priority === 0 ? "info" : "neutral"}>{tier ? tierName(tier.priority) : "Not used"}</Badge>
         </td>
         <td><Badge {tone}>{state}</Badge></td>
+        <td class="number">{number(row.share * 100)}%</td>
         <td class="number">{number(row.serving)} of {number(row.instances)}</td>
         <td class="number">{duration(row.cost)}</td>
         <td class="number">{duration(row.age)}</td>
-        <td class="reason">{sentence(row.why)}{tier || row.serving ? "" : ", but none of its instances is serving"}</td>
+        <td class="reason">{sentence(row.share_reason || orderReason(row))}</td>
       {/snippet}
     </Table>
   {/if}

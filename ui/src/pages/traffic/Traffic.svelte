@@ -14,7 +14,7 @@
     { id: "rollouts", title: "Rollouts", component: Rollouts },
     { id: "firewall", title: "Firewall", component: Firewall },
   ];
-  const explained = ["route", "gateway", ...policyKinds.filter((kind) => kind !== "mesh")];
+  const explained = ["route", "gateway", ...policyKinds.filter((kind) => kind !== "mesh" && kind !== "failover")];
   const tab = $derived(tabs.find(({ id }) => id === selectedTab(tabs)) ?? tabs[0]);
 </script>
 

@@ -1,0 +1,7 @@
+kind: failover
+name: web
+target: {kind: service, name: web}
+spill_below: 80
+capacity: 200
+rules:
+  - {from: [dc1], to: [dc1]}

@@ -1,0 +1,266 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+)
+
+// applyResidency marks the regions that the client may not use.
+func (b *builder) applyResidency() {
+	for n := range b.shares {
+		r := &b.shares[n]
+		if by := b.Failover.forbidding(r.scope); by != nil {
+			r.forbidden = fmt.Sprintf("failover policy %q does not allow this caller to use region %q", by.Policy.GetName(), r.region)
+		}
+	}
+}
+
+// hideForbidden removes the ports of the endpoints in those regions, so that no proxy learns of them. They
+// have claimed their addresses by now.
+func (b *builder) hideForbidden() {
+	for n := 0; len(b.Failover.limits) > 0 && n < len(b.Excluded); n++ {
+		if e := &b.Excluded[n].Endpoint; !b.Failover.Allows(e.Scope) {
+			e.Addr = netip.AddrPortFrom(e.Addr.Addr(), 0)
+		}
+	}
+}
+
+// candidate is a region that can get a share.
+type candidate struct {
+	*Region
+	tier int // its first
+	// healthy and total are instance weights, and keep is the part of its traffic that the region keeps.
+	healthy, total, keep float64
+}
+
+// divide gives each region its share, and joins the regions that have one in the first tier.
+func (b *builder) divide() {
+	var all []candidate
+	if b.Failover.Splits() && !b.LastKnown() && b.only == nil && !b.Query.AllRegions {
+		all = b.candidates()
+	}
+	if len(all) == 0 {
+		for n := range b.Regions {
+			if len(b.Tiers) > 0 && b.Regions[n].Alias == b.Tiers[0].scope() {
+				b.Regions[n].Share = 1
+			}
+		}
+		return
+	}
+	b.byHealth(all)
+	if b.load != nil && b.Query.Origin == "" && b.Failover.Capacity > 0 && b.Failover.Weights == nil {
+		b.byLoad(all)
+	}
+	all = slices.DeleteFunc(all, func(c candidate) bool { return c.Share == 0 })
+	if len(all) > 1 || all[0].tier > 0 {
+		b.join(all)
+	}
+}
+
+func (t *Tier) scope() uint32 { return t.Localities[0].Endpoints[0].Scope }
+
+// Split reports whether the tier has endpoints of several regions.
+func (t *Tier) Split() bool {
+	return len(t.Localities) > 1 && t.Localities[0].Region != t.Localities[len(t.Localities)-1].Region
+}
+
+// ByRegion returns the part of the tier in each of its regions.
+func (t *Tier) ByRegion() (all []Tier) {
+	for rest := t.Localities; len(rest) > 0; {
+		part, n := *t, 1
+		for n < len(rest) && rest[n].Region == rest[0].Region {
+			n++
+		}
+		part.Localities, rest = rest[:n], rest[n:]
+		all = append(all, part)
+	}
+	return all
+}
+
+// Weight returns the sum of the weights of the endpoints.
+func (t *Tier) Weight() (sum uint64) {
+	for _, l := range t.Localities {
+		sum += uint64(l.Weight)
+	}
+	return sum
+}
+
+// candidates returns the regions that serve and are known to be up, nearest first.
+func (b *builder) candidates() (all []candidate) {
+	type rankIn struct {
+		scope uint32
+		rank  uint8
+	}
+	unhealthy := map[rankIn]float64{}
+	for n := range b.Excluded {
+		if e := &b.Excluded[n].Endpoint; b.Excluded[n].unhealthy {
+			unhealthy[rankIn{e.Scope, e.Rank}] += float64(e.Weight)
+		}
+	}
+	for n := range b.Regions {
+		r := &b.Regions[n]
+		r.Capacity = b.capacityOf(&b.shares[n])
+		c := candidate{Region: r, keep: 1, tier: slices.IndexFunc(b.Tiers, func(t Tier) bool { return t.scope() == r.Alias })}
+		if c.tier < 0 {
+			continue
+		}
+		if r.Alias != record.ScopeRegion && (b.Island || r.Reach.State != StateUp) {
+			r.Why = "it is not known to be up, so it is only a fallback"
+			continue
+		}
+		rank, healthy := b.Tiers[c.tier].instanceWeight()
+		c.healthy, c.total = healthy, healthy+unhealthy[rankIn{r.Alias, rank}]
+		if needed := c.total * float64(b.Failover.SpillBelow); 100*healthy < needed {
+			c.keep = 100 * healthy / needed
+		}
+		r.Usable, all = true, append(all, c)
+	}
+	return all
+}
+
+// instanceWeight returns the rank and the weight of the instances that receive the requests of a region's tier.
+func (t *Tier) instanceWeight() (rank uint8, weight float64) {
+	if len(t.Behind) == 0 {
+		return t.Localities[0].Endpoints[0].Rank, float64(t.Weight())
+	}
+	rank = slices.MinFunc(t.Behind, func(a, b Endpoint) int { return cmp.Compare(a.Rank, b.Rank) }).Rank
+	for _, e := range t.Behind {
+		if e.Rank == rank {
+			weight += float64(e.Weight)
+		}
+	}
+	return rank, weight
+}
+
+// capacityOf returns the requests per second that a region can serve, to any caller.
+func (b *builder) capacityOf(r *share) float64 {
+	lowest, weight := uint8(math.MaxUint8), 0.0
+	for _, i := range r.instances {
+		rank := Rank(i.Instance)
+		if i.Health != pb.Health_HEALTH_PASSING && i.Health != pb.Health_HEALTH_WARNING || i.Instance.GetDraining() || rank > lowest {
+			continue
+		}
+		if rank < lowest {
+			lowest, weight = rank, 0
+		}
+		weight += float64(max(i.Instance.GetWeight(), 1))
+	}
+	return weight * b.Failover.Capacity / 100
+}
+
+// byHealth sets the shares by the weights of the policy and by spill_below. What a region does not keep goes
+// to the healthy regions with a weight, then to the others by distance, and last to all in proportion.
+func (b *builder) byHealth(all []candidate) {
+	var weights, intact, healthy, rest float64
+	weightOf := func(c candidate) float64 { return float64(b.Failover.Weights[c.Alias]) }
+	for _, c := range all {
+		if weights, healthy = weights+weightOf(c), healthy+c.healthy; c.keep == 1 {
+			intact += weightOf(c)
+		}
+		rest += weightOf(c) * (1 - c.keep)
+	}
+	if rest /= max(weights, 1); weights == 0 {
+		rest = 1
+	}
+	for _, c := range all {
+		switch w := weightOf(c); {
+		case w > 0 && c.keep == 1:
+			c.Share = w/weights + rest*w/intact
+		case w > 0:
+			c.Share = w / weights * c.keep
+		case intact == 0:
+			c.Share, rest = rest*c.keep, rest*(1-c.keep)
+		}
+	}
+	for n, c := range all {
+		if intact == 0 {
+			c.Share += rest * c.healthy / healthy
+		}
+		switch {
+		case c.keep < 1:
+			c.Why = fmt.Sprintf("%.0f%% of its instance weight is healthy, and spill_below is %d", math.Floor(100*c.healthy/c.total), b.Failover.SpillBelow)
+		case weightOf(c) > 0:
+			c.Why = fmt.Sprintf("the policy gives it the weight %.0f", weightOf(c))
+		case c.Share > 0 && (n > 0 || weights > 0):
+			c.Why = "it takes what other regions do not keep"
+		case c.Share > 0:
+			c.Why = "it is the nearest region that can serve"
+		default:
+			c.Why = "it is not needed"
+		}
+	}
+}
+
+// byLoad replaces the shares with those that were planned from load reports.
+func (b *builder) byLoad(all []candidate) {
+	total := 0.0
+	share := func(c candidate) float64 {
+		planned := b.load.Shares[c.Alias]
+		if fits := b.load.Utilization[c.Alias] * c.Capacity; planned*b.load.Rate > fits { // it has lost instances since
+			return fits / b.load.Rate
+		}
+		return planned
+	}
+	for _, c := range all {
+		total += share(c)
+	}
+	for n := 0; total > 0 && n < len(all); n++ {
+		c := all[n]
+		c.Share, c.Why = share(c)/total, "it does not report its load"
+		if used, ok := b.load.Utilization[c.Alias]; ok {
+			c.Why = fmt.Sprintf("with %.0f requests per second from here, all callers use %.0f%% of its capacity of %.6g", c.Share*b.load.Rate, 100*used, c.Capacity)
+		}
+	}
+}
+
+// maxScaledWeight fits into an SRV record.
+const maxScaledWeight = 60_000
+
+// join makes one tier of the first tiers of some regions, with weights that give each region its share.
+func (b *builder) join(all []candidate) {
+	var joined Tier
+	var parts []string
+	factors, heaviest := make([]float64, len(all)), 0.0
+	for n, c := range all {
+		factors[n] = c.Share / float64(b.Tiers[c.tier].Weight())
+		for _, l := range b.Tiers[c.tier].Localities {
+			for _, e := range l.Endpoints {
+				heaviest = max(heaviest, factors[n]*float64(e.Weight))
+			}
+		}
+		parts = append(parts, fmt.Sprintf("%.0f%% to %q", 100*c.Share, c.Reach.Region))
+	}
+	total := min(maxScaledWeight/heaviest, math.MaxInt32)
+	for n, c := range all {
+		tier := &b.Tiers[c.tier]
+		for i := 0; len(all) > 1 && i < len(tier.Localities); i++ {
+			tier.Localities[i].scale(total * factors[n])
+		}
+		joined.Localities, joined.Behind = append(joined.Localities, tier.Localities...), append(joined.Behind, tier.Behind...)
+		tier.Localities = nil
+	}
+	b.Tiers = slices.Insert(slices.DeleteFunc(b.Tiers, func(t Tier) bool { return t.Localities == nil }), 0, joined)
+	for n := range b.Tiers {
+		b.Tiers[n].Priority = uint32(n)
+	}
+	b.Rule = "failover policy: " + strings.Join(parts, ", ") + "; serving: " + listed(b.shares)
+}
+
+func (l *Locality) scale(factor float64) {
+	l.Weight = 0
+	for n := range l.Endpoints {
+		e := &l.Endpoints[n]
+		e.unscaled, e.Weight = e.Weight, max(1, uint32(math.Round(factor*float64(e.Weight))))
+		l.Weight += e.Weight
+	}
+}
+
+// InstanceWeight returns the weight of the instance. Weight differs from it in a tier of several regions.
+func (e *Endpoint) InstanceWeight() uint32 { return cmp.Or(e.unscaled, e.Weight, 1) }
