@@ -10,7 +10,7 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -36,8 +36,8 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
-TIERS := $(addprefix tier-,long race race-servers race-commands seeds)
-TESTS := lean-build released demo test test-all test-ui test-clients test-programs test-etcd test-etcd-differential test-consul cover fuzz $(TIERS)
+TIERS := $(addprefix tier-,long race race-servers race-federation race-commands seeds)
+TESTS := lean-build released demo test test-all test-ui test-clients test-programs test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -133,9 +133,11 @@ chaos: build tools released ## run 20 fault plans in one process, then leader fa
 	go run -pgo="$(PGO)" ./chaos catch-up --binary bin/supercluster --records 100000
 	go run -pgo="$(PGO)" ./chaos rates --binary bin/supercluster --rate 500 --window 8s
 
-chaos-full: build ## run 12 fault plans on real processes, and check that seeded bugs are found (25 minutes): SEEDS=n FROM=m make chaos-full
+chaos-full: build ## run 12 fault plans on real processes, on an idle machine: SEEDS=n FROM=m make chaos-full
 	go run -pgo="$(PGO)" ./chaos full --binary bin/supercluster --seeds $(SEEDS) --from $(FROM)
-	go run -pgo="$(PGO)" ./chaos bugs
+
+chaos-bugs: ## check that the tests and the fault plans find each seeded bug
+	go run ./chaos bugs
 
 chaos-scenes: build tools ## run scenarios on real processes: power loss, corrupted files, lost regions, crashes, a long partition
 	go run -pgo="$(PGO)" ./chaos power --binary bin/supercluster --alone 10 --three 5 --flips 10 --seed $(FROM)

@@ -9,7 +9,8 @@ parts='
 tests          | every package, the slow tests and upgrades      | make test-all
 long           | the tests in tools/long-tests.txt               | make tier-long
 race           | most packages under the race detector           | make tier-race
-race-servers   | api/server, federation and xds, likewise        | make tier-race-servers
+race-servers   | api/server and xds, likewise                    | make tier-race-servers
+race-federation | federation, likewise                           | make tier-race-federation
 race-commands  | cmd/supercluster, likewise                      | make tier-race-commands
 seeds          | all seeds, and the full counts of large tests   | make tier-seeds
 fuzz           | each fuzz target for 30 seconds                 | make fuzz FUZZTIME=30s
@@ -21,7 +22,8 @@ deploy         | packages, the image and the chart               | make test-dep
 bench          | the benchmark gate                              | make bench BENCH=gate
 demo           | the tour                                        | make demo
 chaos          | fault plans, killed leaders and upgrades        | make chaos
-chaos-full     | fault plans on real processes, and seeded bugs  | make chaos-full
+chaos-full     | fault plans on real processes                   | make chaos-full
+chaos-bugs     | seeded bugs, which tests and faults must find   | make chaos-bugs
 chaos-scenes   | lost regions and long partitions                | make chaos-scenes
 chaos-power    | power loss and corrupted files                  | make chaos-power
 chaos-operator | restores, adoptions and removals of regions     | make chaos-operator

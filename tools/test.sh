@@ -7,7 +7,7 @@
 #   tools/test.sh prepare  also compiles what `all` runs under the race detector
 #   tools/test.sh cover    the default and the slow tests, with a report of their coverage
 #
-# long, race, race-servers, race-commands and seeds are parts of `make test-full`; see tools/full.sh.
+# long, race, race-servers, race-federation, race-commands and seeds are parts of `make test-full`; see tools/full.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -144,12 +144,13 @@ race)
 	race -run '^TestKillLeader$' ./chaos/leaders
 	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
 	;;
-race-servers) race_tier ./api/server ./federation ./xds ;;
+race-servers) race_tier ./api/server ./xds ;;
+race-federation) race_tier ./federation ;;
 race-commands)
 	build_releases
 	build_next_release
 	race_tier ./cmd/supercluster
 	;;
 seeds) seeds_tier ;;
-*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-commands|seeds]" >&2 && exit 2 ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|seeds]" >&2 && exit 2 ;;
 esac

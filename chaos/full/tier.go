@@ -70,6 +70,7 @@ func (p *programs) around(ctx context.Context, runs func() error) (err error) {
 		return err
 	}
 	defer os.RemoveAll(dir)
+	fmt.Println("Building a server with a wrong clock. The first build compiles all dependencies, which takes a few minutes.")
 	p.wrong = filepath.Join(dir, "supercluster")
 	if err := clock.Build(ctx, ".", "./cmd/supercluster", p.wrong); err != nil {
 		return err
