@@ -105,14 +105,24 @@ func heldIf(held bool, err error) error {
 
 // FollowKeys watches all keys through the etcd API.
 func (s server) FollowKeys(ctx context.Context, from record.Positions, tell drive.Tell) {
+	// A restored region cancels a watch from a revision that it may have issued twice, and raises its
+	// revision by at least this. The watcher's revision is of the current life, so it skips what it has.
+	const restoreGap = 1_000_000_000
+	if compacted := s.followKeys(ctx, from.Data, tell); from.Data < restoreGap && compacted >= restoreGap {
+		s.followKeys(ctx, 0, func(m history.Watch, at record.Positions) bool { return m.Revision <= from.Data || tell(m, at) })
+	}
+}
+
+// followKeys returns the compacted revision if the server cancels the watch, and otherwise 0.
+func (s server) followKeys(ctx context.Context, from uint64, tell drive.Tell) (compacted int64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stream, err := etcdserverpb.NewWatchClient(s.etcd).Watch(ctx)
 	if err != nil {
-		return
+		return 0
 	}
 	go func() {
-		create := &etcdserverpb.WatchCreateRequest{Key: allKeys, RangeEnd: allKeys, StartRevision: int64(from.Data + 1)}
+		create := &etcdserverpb.WatchCreateRequest{Key: allKeys, RangeEnd: allKeys, StartRevision: int64(from + 1)}
 		request := &etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_CreateRequest{CreateRequest: create}}
 		for stream.Send(request) == nil && drive.Pause(ctx, progressEvery) {
 			request = &etcdserverpb.WatchRequest{RequestUnion: &etcdserverpb.WatchRequest_ProgressRequest{ProgressRequest: &etcdserverpb.WatchProgressRequest{}}}
@@ -121,11 +131,11 @@ func (s server) FollowKeys(ctx context.Context, from record.Positions, tell driv
 	for {
 		response, err := stream.Recv()
 		if err != nil || response.GetCanceled() {
-			return
+			return response.GetCompactRevision()
 		}
-		for _, m := range keyMessages(response, from.Data) {
+		for _, m := range keyMessages(response, from) {
 			if !tell(m, record.Positions{Data: m.Revision}) {
-				return
+				return 0
 			}
 		}
 	}
