@@ -76,8 +76,8 @@ func TestFor_Shares(t *testing.T) {
 		"a weight before distance":   {policies{fixed}, [3]int{0, 10, 10}, nil, "dc3=100"},
 		"no weighted region":         {policies{fixed}, [3]int{0, 10, 0}, nil, "dc2=100"},
 		"load":                       {policies{spill}, [3]int{10, 10, 10}, loaded, "dc1=60 dc2=20 dc3=20"},
-		"load from before a failure": {policies{spill}, [3]int{1, 10, 10}, loaded, "dc1=17 dc2=42 dc3=42"},
-		"load from before a rule":    {policies{spill, notTwo}, [3]int{10, 10, 10}, loaded, "dc1=75 dc3=25"},
+		"load from before a failure": {policies{spill}, [3]int{1, 10, 10}, loaded, "dc1=8 dc2=20 dc3=72"},
+		"load from before a rule":    {policies{spill, notTwo}, [3]int{10, 10, 10}, loaded, "dc1=60 dc3=40"},
 	} {
 		p, _ := For(viewWith(t, nil, c.policies, tenEach(c.healthy)...), c.reach, Client{}, Query{Service: web})
 		if got := split(p); got != c.want {
@@ -128,9 +128,10 @@ func TestFor_ResidencyProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		policies, forbidden := drawPolicies(t)
 		v := viewWith(t, nil, policies, drawSpreadInstances(t)...)
+		fractions := rapid.MapOf(rapid.Uint32Range(1, 4), rapid.Float64Range(0.01, 1))
 		reach := &Reach{
 			Regions: []RegionReach{{ID: [16]byte{3}, State: State(rapid.Uint8Max(2).Draw(t, "state"))}},
-			Loads:   Loads{web: {Shares: rapid.MapOf(rapid.Uint32Range(1, 4), rapid.Float64Range(0.01, 1)).Draw(t, "load")}},
+			Loads:   Loads{web: {Rate: 1, Shares: fractions.Draw(t, "shares"), Utilization: fractions.Draw(t, "utilization")}},
 		}
 		for _, origin := range append([]string{UnknownOrigin, ""}, regionNames[2:]...) {
 			for _, q := range []Query{{}, {Via: Mutual}, {Via: Plaintext, Datagrams: true}, {AllRegions: true}, {Region: "dc2"}, {Region: "dc1"}} {

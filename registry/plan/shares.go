@@ -198,23 +198,33 @@ func (b *builder) byHealth(all []candidate) {
 	}
 }
 
-// byLoad replaces the shares with those that were planned from load reports.
+// TargetUtilization is the fraction of its capacity that a region fills before it spills.
+const TargetUtilization = 0.8
+
+// byLoad replaces the shares with those that were planned from load reports. If instances or regions have failed
+// since, their part goes to the regions that had room.
 func (b *builder) byLoad(all []candidate) {
-	total := 0.0
-	share := func(c candidate) float64 {
-		planned := b.load.Shares[c.Alias]
-		if fits := b.load.Utilization[c.Alias] * c.Capacity; planned*b.load.Rate > fits { // it has lost instances since
-			return fits / b.load.Rate
-		}
-		return planned
+	shares, total := make([]float64, len(all)), 0.0
+	for n, c := range all {
+		shares[n] = min(b.load.Shares[c.Alias], b.load.Utilization[c.Alias]*c.Capacity/b.load.Rate)
+		total += shares[n]
 	}
-	for _, c := range all {
-		total += share(c)
+	outdated := total < 0.999
+	for n, c := range all {
+		if used, reports := b.load.Utilization[c.Alias]; outdated && reports && used < TargetUtilization {
+			more := max(0, min(1-total, (TargetUtilization-used)*c.Capacity/b.load.Rate))
+			shares[n], total = shares[n]+more, total+more
+		}
 	}
 	for n := 0; total > 0 && n < len(all); n++ {
 		c := all[n]
-		c.Share, c.Why = share(c)/total, "it does not report its load"
-		if used, ok := b.load.Utilization[c.Alias]; ok {
+		c.Share = shares[n] / total
+		switch used, reports := b.load.Utilization[c.Alias]; {
+		case !reports:
+			c.Why = "it does not report its load"
+		case outdated:
+			c.Why = "some capacity was lost since the shares were planned from load, so this is an estimate"
+		default:
 			c.Why = fmt.Sprintf("with %.0f requests per second from here, all callers use %.0f%% of its capacity of %.6g", c.Share*b.load.Rate, 100*used, c.Capacity)
 		}
 	}

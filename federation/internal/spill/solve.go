@@ -1,9 +1,13 @@
 package spill
 
-import "slices"
+import (
+	"slices"
+
+	"supercluster/registry/plan"
+)
 
 // Target is the fraction of its capacity that a region fills before it spills.
-const Target = 0.8
+const Target = plan.TargetUtilization
 
 // MaxRate bounds the demand of a region, in requests per second.
 const MaxRate = 1e10
