@@ -20,10 +20,12 @@ func startWithOnlySecrets(t *testing.T) (dc1, dc2, dc3 sharingSite) {
 func TestSecretHomes_VoteWithoutPlacements(t *testing.T) {
 	t.Parallel()
 	dc1, dc2, dc3 := startWithOnlySecrets(t)
+	dc1.put("third", "first", "dc3")
+	dc3.reads("third", 0, "first")
 	dc2.run("!region adopt dc1 --force", "is not lost")
 	dc1.cutFrom(true, "dc2", "dc3")
 	dc1.put("db/main", "unreplicated")
-	dc3.prints("region adopt dc1 --dry-run", "1 secret: db/main")
+	dc3.prints("region adopt dc1 --dry-run", "2 secrets: db/main, third")
 
 	// The command is interrupted after the vote.
 	dc2.until("done:true", func() string {
@@ -34,7 +36,10 @@ func TestSecretHomes_VoteWithoutPlacements(t *testing.T) {
 	dc2.run("region adopt dc1 --timeout 1m", "took over region dc1")
 	dc2.put("db/main", "from dc2")
 	dc3.reads("db/main", 0, "from dc2")
+	dc3.run("!region adopt dc1", "has no copy of some")
+	dc3.run("region adopt dc1 --force --timeout 1m", "1 secret: third")
 	dc1.cutFrom(false, "dc2", "dc3")
+	dc1.hasHome("third", "dc3")
 	dc1.reads("db/main", 0, "from dc2")
 	dc1.run("!secret put db/main a=b", "read-only")
 	dc1.reads(dc1.setAside("db/main"), 2, "unreplicated")

@@ -24,19 +24,20 @@ import (
 // namespace vote on them separately. A region gives its vote to one candidate until it hears the lost region
 // again. The winner stores the decision, which package secrets/replica copies into each secret.
 
-// cover is the last takeover of a tenant's placement from the lost region. own is set if this region made it.
+// cover is the last takeover of a tenant's placement from the lost region.
 type cover struct {
 	time int64
-	own  bool
+	// rival is the region that made it, or zero for this one.
+	rival [16]byte
 }
 
-// includes reports whether the lost region had a secret by then.
+// includes reports whether the lost region had a secret by then, and the new home has a copy.
 func (c cover) includes(status *pb.SecretStatus) bool {
 	since := status.GetCreated().AsTime().UnixNano()
 	for _, period := range status.GetHomes() {
 		since = max(since, period.GetSince().AsTime().UnixNano())
 	}
-	return since < c.time
+	return since < c.time && (c.rival == [16]byte{} || namesRegion(&pb.Secret{Status: status}, c.rival))
 }
 
 // voteOnSecrets checks the takeover of the secrets that no placement covers, and with commit, decides it.
@@ -60,20 +61,13 @@ func (t *takeover) checkSecrets(ctx context.Context) error {
 	return t.voteOnSecrets(ctx, uncovered, false)
 }
 
-// uncoveredSecrets returns a survey for each namespace with a secret that the lost region has created or adopted
-// after the last takeover of one of the tenant's placements.
+// uncoveredSecrets returns a survey for each namespace with a secret that no takeover of a placement includes.
 func (t *takeover) uncoveredSecrets() (all []*survey, err error) {
-	lost := hex.EncodeToString(t.Region[:])
 	err = t.eachSpace(func(s *space) error {
 		if t.covered[s.Space.Tenant].time == math.MaxInt64 {
 			return nil
 		}
-		found := false
-		err := state.EachRecord(s.rows, s.records(record.KindSecret, record.KindSecret.Row().Scope, ""), 0, func(rec *record.Record) bool {
-			status := secretStatus(rec)
-			found = status.GetHomeId() == lost && !t.covered[s.Space.Tenant].includes(status)
-			return !found
-		})
+		found, err := t.hasCopy(s, func(status *pb.SecretStatus) bool { return !t.covered[s.Space.Tenant].includes(status) })
 		if err != nil || !found {
 			return err
 		}
@@ -84,8 +78,29 @@ func (t *takeover) uncoveredSecrets() (all []*survey, err error) {
 	return all, err
 }
 
+// hasCopy reports whether a namespace has a selected copy from the lost region.
+func (t *takeover) hasCopy(s *space, selected func(*pb.SecretStatus) bool) (found bool, err error) {
+	lost := hex.EncodeToString(t.Region[:])
+	err = state.EachRecord(s.rows, s.records(record.KindSecret, record.KindSecret.Row().Scope, ""), 0, func(rec *record.Record) bool {
+		status := secretStatus(rec)
+		found = status.GetHomeId() == lost && selected(status)
+		return !found
+	})
+	return found, err
+}
+
+// checkFinished fails while the winner of a vote has not adopted all secrets that name it.
+func (t *takeover) checkFinished(in Space, winner [16]byte) error {
+	return t.read(in, func(_ state.Reader, s *space) error {
+		if left, err := t.hasCopy(s, cover{math.MaxInt64, winner}.includes); err != nil || !left {
+			return err
+		}
+		return t.errTaken(t.cfg.Peers.Name(winner)).WithHint("repeat the command in that region, which has not adopted all of its secrets")
+	})
+}
+
 func (t *takeover) checkSecretVotes(v *survey) error {
-	here := &v.regions[0]
+	here, finished := &v.regions[0], map[[16]byte]bool{}
 	for _, g := range v.regions {
 		vote := g.GetSecretVote()
 		switch other := vote != nil && regionID(vote.GetHome()) != here.id; {
@@ -93,7 +108,13 @@ func (t *takeover) checkSecretVotes(v *survey) error {
 		case g.err != nil:
 			t.warn("region %s could not be asked; its newer changes, if any, will be listed as superseded", g.name)
 		case other && isTakeover(vote):
-			return t.errTaken(g.name).WithHint("repeat the command in that region; `supercluster secret adopt` makes a remaining copy independent")
+			if err := t.checkFinished(v.in, g.id); err != nil {
+				return err
+			}
+			if err := t.needsForce("region %s has won the vote on the secrets of %s, but has no copy of some", g.name, v.what); err != nil {
+				return err
+			}
+			finished[g.id] = true
 		case here.behind(g.MoveReport) && t.cfg.Peers.Find(t.Region) != nil && !t.DryRun:
 			return busy("region %s is importing the newer copy of region %s", here.name, g.name)
 		}
@@ -101,7 +122,7 @@ func (t *takeover) checkSecretVotes(v *survey) error {
 	for _, g := range v.regions {
 		if vote := g.GetSecretVote(); vote != nil && regionID(vote.GetHome()) != here.id {
 			candidate := regionID(vote.GetHome())
-			if t.silence(candidate) < silence && t.cfg.Here.Now().Sub(time.Unix(0, vote.GetTime())) < voteWithin {
+			if !finished[candidate] && t.silence(candidate) < silence && t.cfg.Here.Now().Sub(time.Unix(0, vote.GetTime())) < voteWithin {
 				return t.errInProgress(candidate)
 			}
 			g.Allowed = false // its vote is taken

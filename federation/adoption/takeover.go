@@ -120,13 +120,17 @@ func (t *takeover) collect(s *space) error {
 		last, list := lastStep(s.current(p.Prefix)), &t.pending
 		taken := isTakeover(last) && regionID(last.GetFrom()) == t.Region
 		if taken && last.GetTime() > t.covered[s.Space.Tenant].time {
-			t.covered[s.Space.Tenant] = cover{last.GetTime(), p.Home == state.AliasSelf}
+			c := cover{time: last.GetTime()}
+			if p.Home != state.AliasSelf {
+				c.rival = s.id(p.Home)
+			}
+			t.covered[s.Space.Tenant] = c
 		}
 		switch {
 		case lost == 0:
 			continue
 		case s.lostWith(p, lost, state.AliasSelf):
-			t.covered[s.Space.Tenant] = cover{math.MaxInt64, true}
+			t.covered[s.Space.Tenant] = cover{time: math.MaxInt64}
 		case s.lostWith(p, lost, p.Home):
 			t.warn("%s was moving to the lost region; to resume its writes, run the same command in region %s", s.describe(p.Prefix), t.name(s, p.Home))
 			continue
