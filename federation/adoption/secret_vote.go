@@ -40,6 +40,8 @@ func (c cover) includes(status *pb.SecretStatus) bool {
 	return since < c.time && (c.rival == [16]byte{} || namesRegion(&pb.Secret{Status: status}, c.rival))
 }
 
+func (c cover) omits(status *pb.SecretStatus) bool { return !c.includes(status) }
+
 // voteOnSecrets checks the takeover of the secrets that no placement covers, and with commit, decides it.
 func (t *takeover) voteOnSecrets(ctx context.Context, all []*survey, commit bool) error {
 	err := runSurveys(ctx, all)
@@ -67,7 +69,7 @@ func (t *takeover) uncoveredSecrets() (all []*survey, err error) {
 		if t.covered[s.Space.Tenant].time == math.MaxInt64 {
 			return nil
 		}
-		found, err := t.hasCopy(s, func(status *pb.SecretStatus) bool { return !t.covered[s.Space.Tenant].includes(status) })
+		found, err := t.hasCopy(s, t.covered[s.Space.Tenant].omits)
 		if err != nil || !found {
 			return err
 		}
@@ -89,17 +91,33 @@ func (t *takeover) hasCopy(s *space, selected func(*pb.SecretStatus) bool) (foun
 	return found, err
 }
 
-// checkFinished fails while the winner of a vote has not adopted all secrets that name it.
-func (t *takeover) checkFinished(in Space, winner [16]byte) error {
-	return t.read(in, func(_ state.Reader, s *space) error {
-		if left, err := t.hasCopy(s, cover{math.MaxInt64, winner}.includes); err != nil || !left {
+// checkRival requires Force for the secrets that existed when another region took over, because a copy can be
+// wrong about which regions have one. That region gets some time to adopt those that name it.
+func (t *takeover) checkRival(v *survey, c cover) error {
+	return t.read(v.in, func(_ state.Reader, s *space) error {
+		existed, existedErr := t.hasCopy(s, cover{time: c.time}.includes)
+		left, leftErr := t.hasCopy(s, c.includes)
+		switch err, rival := errors.Join(existedErr, leftErr), t.cfg.Peers.Name(c.rival); {
+		case err != nil || !existed:
 			return err
+		case left && (!t.Force || t.isRecent(c.time)):
+			return t.errTaken(rival).WithHint("repeat the command in that region; if it cannot adopt its remaining secrets, use --force here a minute later")
+		default:
+			return t.needsForce("region %s has taken over the secrets of %s, but has no copy of some", rival, v.what)
 		}
-		return t.errTaken(t.cfg.Peers.Name(winner)).WithHint("repeat the command in that region, which has not adopted all of its secrets")
 	})
 }
 
+func (t *takeover) isRecent(at int64) bool {
+	return t.cfg.Here.Now().Sub(time.Unix(0, at)) < voteWithin
+}
+
 func (t *takeover) checkSecretVotes(v *survey) error {
+	if c := t.covered[v.in.Tenant]; c.rival != [16]byte{} {
+		if err := t.checkRival(v, c); err != nil {
+			return err
+		}
+	}
 	here, finished := &v.regions[0], map[[16]byte]bool{}
 	for _, g := range v.regions {
 		vote := g.GetSecretVote()
@@ -108,10 +126,7 @@ func (t *takeover) checkSecretVotes(v *survey) error {
 		case g.err != nil:
 			t.warn("region %s could not be asked; its newer changes, if any, will be listed as superseded", g.name)
 		case other && isTakeover(vote):
-			if err := t.checkFinished(v.in, g.id); err != nil {
-				return err
-			}
-			if err := t.needsForce("region %s has won the vote on the secrets of %s, but has no copy of some", g.name, v.what); err != nil {
+			if err := t.checkRival(v, cover{vote.GetTime(), g.id}); err != nil {
 				return err
 			}
 			finished[g.id] = true
@@ -122,7 +137,7 @@ func (t *takeover) checkSecretVotes(v *survey) error {
 	for _, g := range v.regions {
 		if vote := g.GetSecretVote(); vote != nil && regionID(vote.GetHome()) != here.id {
 			candidate := regionID(vote.GetHome())
-			if !finished[candidate] && t.silence(candidate) < silence && t.cfg.Here.Now().Sub(time.Unix(0, vote.GetTime())) < voteWithin {
+			if !finished[candidate] && t.silence(candidate) < silence && t.isRecent(vote.GetTime()) {
 				return t.errInProgress(candidate)
 			}
 			g.Allowed = false // its vote is taken

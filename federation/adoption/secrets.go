@@ -68,19 +68,19 @@ func (t *takeover) listSecrets(ctx context.Context) (err error) {
 			t.warn(text, n, t.self())
 		}
 	}
-	lost, unfinished := hex.EncodeToString(t.Region[:]), map[Space]bool{}
+	lost, leftToRival := hex.EncodeToString(t.Region[:]), map[Space]bool{}
 	if err := t.eachSpace(func(s *space) (err error) {
 		if c := t.covered[s.Space.Tenant]; c.rival != [16]byte{} {
-			if unfinished[s.Space], err = t.hasCopy(s, c.includes); unfinished[s.Space] {
-				t.warn("region %s has not adopted all of its secrets in %s: repeat the command there first", t.cfg.Peers.Name(c.rival), s.describe(""))
-			}
+			var uncovered bool
+			uncovered, err = t.hasCopy(s, c.omits)
+			leftToRival[s.Space] = !uncovered
 		}
 		return err
 	}); err != nil {
 		return err
 	}
 	if t.progress.Remaining, err = t.countSecrets(func(k record.Key, m *pb.Secret) bool {
-		return m.GetStatus().GetHomeId() == lost && !unfinished[Space{k.Tenant, k.Namespace}]
+		return m.GetStatus().GetHomeId() == lost && !leftToRival[Space{k.Tenant, k.Namespace}]
 	}); err != nil {
 		return err
 	}
