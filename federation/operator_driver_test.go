@@ -119,14 +119,20 @@ func (d *worldDriver) probeDuring(s *site, a operator.Action) operator.Result {
 	}
 }
 
-// writablePrefixes asks the state machine with deletions of a missing record, which change nothing.
+// writablePrefixes asks the state machine with deletions of a missing record, which change nothing. A fence
+// lets those through, so a region that heals is asked with a put, which it must reject.
 func writablePrefixes(s *site) (all []string) {
+	row, _, _ := state.ReadFederation(s.store.pin())
 	ns, federated, _ := state.ReadFederated(s.store.pin(), 1, 1)
 	for _, p := range operator.Placements() {
 		if !federated || ns.Home(p.Prefix).Home != state.AliasSelf {
 			continue
 		}
-		if _, err := s.store.apply(writing(deletionOf(config(p.Prefix + "missing")))); err == nil {
+		probe := deletionOf(config(p.Prefix + "missing"))
+		if row.Fence == record.FenceHealing {
+			probe = putOf(probe.Key, "accepted despite the fence")
+		}
+		if _, err := s.store.apply(writing(probe)); err == nil {
 			all = append(all, p.Prefix)
 		}
 	}

@@ -13,6 +13,7 @@ race-servers   | api/server and xds, likewise                    | make tier-rac
 race-federation | federation, likewise                           | make tier-race-federation
 race-commands  | cmd/supercluster, likewise                      | make tier-race-commands
 seeds          | all seeds, and the full counts of large tests   | make tier-seeds
+seeds-operator | all seeds of operator actions in one process    | make tier-seeds-operator
 fuzz           | each fuzz target for 30 seconds                 | make fuzz FUZZTIME=30s
 ui             | all browser tests                               | make test-ui
 clients        | the client libraries                            | make test-clients

@@ -7,7 +7,7 @@
 #   tools/test.sh prepare  also compiles what `all` runs under the race detector
 #   tools/test.sh cover    the default and the slow tests, with a report of their coverage
 #
-# long, race, race-servers, race-federation, race-commands and seeds are parts of `make test-full`; see tools/full.sh.
+# long, race, race-servers, race-federation, race-commands, seeds and seeds-operator are parts of `make test-full`; see tools/full.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -106,7 +106,6 @@ seeds_tier() {
 	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./test/differential
 	SUPERCLUSTER_MOVE_SEEDS=3000 run ./federation/internal/move
 	FEED_SEEDS=3000 run -run Property ./federation/feed
-	SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 1h -run TestOperatorActions ./federation
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region
 }
 
@@ -152,5 +151,6 @@ race-commands)
 	race_tier ./cmd/supercluster
 	;;
 seeds) seeds_tier ;;
-*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|seeds]" >&2 && exit 2 ;;
+seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 40m -run TestOperatorActions ./federation ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|seeds|seeds-operator]" >&2 && exit 2 ;;
 esac
