@@ -98,6 +98,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.answerReadiness(ctx, peer)
 	case rpc.Load:
 		return f.answerLoad(peer)
+	case rpc.Drain:
+		return f.answerDrain(ctx, peer, payload)
 	case rpc.Tenants:
 		return f.tenants(peer, string(payload))
 	case rpc.Kept:

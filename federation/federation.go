@@ -62,6 +62,8 @@ type Config struct {
 	Problems func() []*pb.FederationProblem
 	// Readiness reports to a peer what the loss of this region would cost some tenants. It may be nil.
 	Readiness func(ctx context.Context, tenants []uint32) *pb.RegionReadiness
+	// Drain answers the question of a peer about drains and traffic. It may be nil.
+	Drain func(ctx context.Context, from [16]byte, question []byte) ([]byte, error)
 	// CopyOutdated reports whether this region's copy of a secret from home serves a version that is older than the current one of m. It may be nil.
 	CopyOutdated func(home [16]byte, tenant uint32, m *pb.Secret) bool
 	// Secrets returns the part that changes the homes of secrets, or nil. It may be nil.

@@ -261,18 +261,19 @@ func fitsRegions(v *View, m *pb.FailoverPolicy) error {
 	})
 }
 
-// FailoverVersion is equal for two views if their failover policies have the same meaning. Caches of plans compare it.
+// FailoverVersion is equal for two views if their failover policies and drains have the same meaning. Caches of plans compare it.
 type FailoverVersion struct {
 	policies *byte
 	regions  *regions
+	drains   *pb.DrainState
 }
 
 // FailoverVersionOf returns the version of a view.
 func FailoverVersionOf(v *View) FailoverVersion {
-	if v.failovers == nil {
+	if v.failovers == nil && v.drains == nil {
 		return FailoverVersion{}
 	}
-	return FailoverVersion{v.failovers, v.regions}
+	return FailoverVersion{v.failovers, v.regions, v.drains}
 }
 
 // Any reports whether the view may have a failover policy.

@@ -136,7 +136,7 @@ var kinds = [...]Kind{
 	record.KindInvitation: {Words{"invitation", "invitation", "invitations", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindDropped:    {Words{"dropped record", "dropped record", "dropped records", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindSuperseded: {Words{"superseded record", "superseded record", "superseded records", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
-	record.KindSetting:    {Words{"setting", "setting", "settings", nil}, nil, inPolicy, nil, Watch{}, Resource{}, nil},
+	record.KindSetting:    {Words{"setting", "setting", "settings", nil}, nil, shownSettings, nil, Watch{}, Resource{}, nil},
 	record.KindToken: {
 		Words{"token", "token", "tokens", nil},
 		[]access.Verb{access.VerbCreate, access.VerbList, access.VerbDelete},

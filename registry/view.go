@@ -35,6 +35,8 @@ type View struct {
 	overrides *tree.Map[string, *Override]
 	// failovers is replaced with each change of a failover policy, and is nil before the first.
 	failovers *byte
+	// drains is nil if the region has never applied one.
+	drains *pb.DrainState
 	// tried are the rollouts whose candidates this view shows; see WithCandidates.
 	tried []*RolloutView
 	// undecodable names the live records that the view leaves out.

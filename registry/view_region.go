@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
@@ -325,3 +327,33 @@ func (t *regions) callByID() {
 }
 
 func (r *RegionView) idText() string { return hex.EncodeToString(r.ID[:]) }
+
+// DrainKey is the key of the record with the drains that this region applies to its callers.
+var DrainKey = record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "drain/state"}
+
+// shownSettings is how the view shows the drains and the settings of access control.
+var shownSettings = Shown{
+	scopes{record.ScopeRegion, record.ScopeRegion},
+	func(s *step, r *record.Record) bool {
+		if r.Key != DrainKey {
+			return inPolicy.set(s, r)
+		}
+		s.next.drains, s.changes.Drains = &pb.DrainState{}, true
+		return proto.Unmarshal(r.Value, s.next.drains) == nil
+	},
+	func(s *step, k record.Key, revision uint64) {
+		if inPolicy.remove(s, k, revision); k == DrainKey {
+			s.next.drains, s.changes.Drains = nil, true
+		}
+	},
+}
+
+// DrainsOf returns the drains of a view, the newest first. They must not be modified.
+func DrainsOf(v *View) []*pb.Drain { return v.drains.GetDrains() }
+
+// WithDrains returns a view that has other drains, for a preview.
+func WithDrains(v *View, drains []*pb.Drain) *View {
+	next := *v
+	next.drains = &pb.DrainState{Drains: drains}
+	return &next
+}

@@ -321,12 +321,14 @@ type Changes struct {
 	Queries bool
 	// Discoveries is set if discovery resources differ.
 	Discoveries bool
+	// Drains is set if the drains of regions and zones differ.
+	Drains bool
 }
 
 // IsEmpty reports whether nothing changed.
 func (c *Changes) IsEmpty() bool {
 	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0 &&
-		len(c.Consumers) == 0 && !c.Policy && !c.Queries && !c.Discoveries
+		len(c.Consumers) == 0 && !c.Policy && !c.Queries && !c.Discoveries && !c.Drains
 }
 
 // Merge adds the changes of a later step. o stays as it is and is not kept.
@@ -337,6 +339,7 @@ func (c *Changes) Merge(o Changes) {
 	c.Policy = c.Policy || o.Policy
 	c.Queries = c.Queries || o.Queries
 	c.Discoveries = c.Discoveries || o.Discoveries
+	c.Drains = c.Drains || o.Drains
 	c.Regions = c.Regions || o.Regions
 	mergeKeys(&c.Services, o.Services)
 	mergeKeys(&c.Routes, o.Routes)

@@ -34,8 +34,8 @@ race() { at_once=2 with_cgo run -race "$@"; }
 
 # These packages start no goroutines, or only read the source, so the race detector finds nothing in them.
 pure='^supercluster/(api/(origin|refusal|status)|client/flags|cmd/supercluster/(doctor|cli/(auditing|catalog|federation|resource|security))'
-pure+='|federation/(feed|internal/(move|spill)|link/protocol|liveness|local|placement)|health/check|limits/rule|region/(backup|record|roster|state)|secrets/envelope'
-pure+='|internal/(chunks|config|dev/(kindref|lint|testlines)|dialguard|fault|pemtext|syntax|telemetry/otelenv)|waf/engine|xds/(envoyconf|httpfilters|ir|resources)'
+pure+='|federation/(feed|internal/move|link/protocol|liveness|local|placement)|health/check|limits/rule|region/(backup|record|roster|state)|secrets/envelope'
+pure+='|internal/(chunks|config|dev/(kindref|lint|testlines)|dialguard|fault|pemtext|spill|syntax|telemetry/otelenv)|waf/engine|xds/(envoyconf|httpfilters|ir|resources)'
 pure+='|registry(/access|/canary|/format|/plan|/policy|/rbac|/secretspec|/valid)?)$'
 # These packages share no memory between goroutines themselves, so only the long tier runs their tests under the race detector.
 serial='^supercluster/(agent/(consul/(checks|files)|render)|api/(consul/(convert|filter|wire)|etcd/snapshotfile|keyaudit|kv|sweep|vault)'

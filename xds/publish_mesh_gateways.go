@@ -61,7 +61,7 @@ func (p *publisher) attachMeshGateway(c *client) (*audience, error) {
 // stepMeshGateways publishes what a change means for mesh gateways.
 func (p *publisher) stepMeshGateways(c registry.Changes) {
 	for g := range p.meshGateways {
-		if c.All {
+		if c.All || c.Drains {
 			p.forward(g, g.allServices(p.view))
 		} else {
 			p.forward(g, slices.Collect(maps.Keys(c.Services)))

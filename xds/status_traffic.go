@@ -27,6 +27,9 @@ func (s *Server) newFigures() *figures.Server {
 // Traffic returns what the Envoys handle that are connected to this server, for figures.Merge.
 func (s *Server) Traffic(by pb.TrafficBy) []*pb.Traffic { return s.figures.Traffic(by) }
 
+// ResponsesSince returns the numbers of responses that this server's Envoys got from each service.
+func (s *Server) ResponsesSince(from time.Time) []*pb.Traffic { return s.figures.Since(from) }
+
 // TrafficHistory returns this server's part of the history of a service, route or proxy, for
 // figures.MergeHistory.
 func (s *Server) TrafficHistory(req *pb.GetTrafficHistoryRequest) *pb.GetTrafficHistoryResponse {

@@ -776,6 +776,76 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/drains:
+        get:
+            tags:
+                - DrainService
+            description: ListDrains lists the current drains, and the past ones that have a report.
+            operationId: DrainService_ListDrains
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListDrainsResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+        post:
+            tags:
+                - DrainService
+            description: |-
+                DrainRegion starts a drain or an undrain, which the servers continue by themselves. If the same
+                 one is already running, it returns that.
+            operationId: DrainService_DrainRegion
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/DrainRegionRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/DrainRegionResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/drains/{id}:
+        get:
+            tags:
+                - DrainService
+            description: GetDrain returns the report of a drain, for the callers in all member regions.
+            operationId: DrainService_GetDrain
+            parameters:
+                - name: id
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetDrainResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/explain-route:
         post:
             tags:
@@ -3399,6 +3469,25 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/region-traffic:
+        get:
+            tags:
+                - DrainService
+            description: GetRegionTraffic estimates the traffic between the member regions, and their remaining capacity.
+            operationId: DrainService_GetRegionTraffic
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetRegionTrafficResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/rekey:
         post:
             tags:
@@ -5432,6 +5521,130 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/SetTenantQuotaResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/timeline/{service}:
+        get:
+            tags:
+                - TimelineService
+            description: GetTimeline lists the changes that affected a service. The service may have been deleted.
+            operationId: TimelineService_GetTimeline
+            parameters:
+                - name: service
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: since
+                  in: query
+                  description: |-
+                    The start of the period: an RFC 3339 time, or a duration before now such as `10m`.
+                     Default: the start of the retention period.
+                  schema:
+                    type: string
+                - name: until
+                  in: query
+                  description: |-
+                    The end of the period, in the same form.
+                     Default: now.
+                  schema:
+                    type: string
+                - name: limit
+                  in: query
+                  description: |-
+                    The maximum number of events. The newest are returned.
+                     Default: `100`.
+                  schema:
+                    type: integer
+                    format: uint32
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetTimelineResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/timeline/{service}/lookup:
+        get:
+            tags:
+                - TimelineService
+            description: LookupAt returns the endpoints and traffic shares that a service had at a time in the past.
+            operationId: TimelineService_LookupAt
+            parameters:
+                - name: service
+                  in: path
+                  required: true
+                  schema:
+                    type: string
+                - name: tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: at
+                  in: query
+                  description: An RFC 3339 time, or a duration before now such as `10m`.
+                  schema:
+                    type: string
+                - name: port
+                  in: query
+                  description: |-
+                    The named port of the service.
+                     Default: the default port.
+                  schema:
+                    type: string
+                - name: tag
+                  in: query
+                  schema:
+                    type: string
+                - name: zone
+                  in: query
+                  description: The zone of the client, which determines the order of localities.
+                  schema:
+                    type: string
+                - name: region
+                  in: query
+                  description: Returns only the endpoints in the region with this name, alias or ID.
+                  schema:
+                    type: string
+                - name: all_regions
+                  in: query
+                  description: Returns the endpoints of all regions, nearest first. Cannot be combined with `region`.
+                  schema:
+                    type: boolean
+                - name: explain
+                  in: query
+                  description: Also returns `explanation`.
+                  schema:
+                    type: boolean
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/LookupAtResponse'
                 default:
                     description: Default error response
                     content:
@@ -8704,6 +8917,190 @@ components:
                     description: The column of the error in characters, counted from 1, or 0 if it is unknown.
                     format: uint32
             description: DocumentError has the fields of an API error, and the position of the error in a text.
+        Drain:
+            type: object
+            properties:
+                id:
+                    type: string
+                region:
+                    type: string
+                zone:
+                    type: string
+                undrain:
+                    type: boolean
+                    description: True if the traffic moves back.
+                author:
+                    type: string
+                    description: The region in which it was ordered.
+                principal:
+                    type: string
+                    description: The caller who ordered it.
+                issued:
+                    type: string
+                    description: A later order for the same region and zone replaces this one.
+                    format: date-time
+                over:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                ends:
+                    type: string
+                    description: The end of a rehearsal.
+                    format: date-time
+                from_percent:
+                    type: integer
+                    description: The value of `percent` before the first step.
+                    format: uint32
+                percent:
+                    type: integer
+                    description: The percentage of the traffic that is moved away now.
+                    format: uint32
+                paused_by:
+                    type: string
+                    description: The region whose callers got more errors, if that has stopped the drain.
+                replaced:
+                    type: boolean
+                    description: True if a later order has replaced it in some or all namespaces.
+                all_namespaces:
+                    type: boolean
+                    description: |-
+                        Only in stored drains: true if it applies to all namespaces, and otherwise the sorted IDs of those
+                         to which it does, each with the ID of its tenant in the upper half.
+                namespaces:
+                    type: array
+                    items:
+                        type: string
+                state:
+                    type: string
+                    description: 'Only in responses: `draining`, `drained`, `paused`, `undraining`, `aborted` or `ended`.'
+                pending:
+                    type: array
+                    items:
+                        type: string
+                    description: 'Only in responses: the member regions that have not confirmed the current step.'
+            description: |-
+                Drain is an order to move traffic away from a region or a zone, or back, and its state in one region.
+                 DrainService refers to regions by name. Stored drains and region documents have their IDs.
+        DrainRegionRequest:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The name or ID of the region.
+                zone:
+                    type: string
+                    description: Limits the drain to one zone of the region.
+                undrain:
+                    type: boolean
+                    description: Brings the traffic back.
+                over:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The time over which the traffic moves, in ten steps.
+                         Default: at once.
+                         Limit: at most 24 hours.
+                duration:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        Makes the drain a rehearsal, which ends after this time. It includes `over`.
+                         Limit: from 1 second to 24 hours.
+                dry_run:
+                    type: boolean
+                    description: Changes nothing.
+        DrainRegionResponse:
+            type: object
+            properties:
+                report:
+                    allOf:
+                        - $ref: '#/components/schemas/DrainReport'
+                    description: The drain, and where the traffic will be when it is complete.
+        DrainReport:
+            type: object
+            properties:
+                drain:
+                    $ref: '#/components/schemas/Drain'
+                services:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DrainedService'
+                    description: One entry for each service and each region that sends its traffic to the drained place.
+                omitted:
+                    type: integer
+                    description: The number of entries that were left out because of a limit.
+                    format: uint32
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: The regions that do not follow the drain or did not report, and other things to check.
+            description: DrainReport shows what a drain does to each service.
+        DrainShare:
+            type: object
+            properties:
+                region:
+                    type: string
+                before:
+                    type: number
+                    description: The fraction of the traffic that it gets before and after the change.
+                    format: double
+                after:
+                    type: number
+                    format: double
+                capacity:
+                    type: number
+                    description: Its capacity after the change, in requests per second, or 0 if no policy sets one.
+                    format: double
+        DrainedService:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+                callers:
+                    type: string
+                    description: The region of the callers.
+                rate:
+                    type: number
+                    description: The requests per second that they report.
+                    format: double
+                shares:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/DrainShare'
+                    description: The regions that they can use, nearest first.
+                before:
+                    type: number
+                    description: The fraction of their traffic that the drained region or zone gets before and after the change.
+                    format: double
+                after:
+                    type: number
+                    format: double
+                kept:
+                    type: string
+                    description: Why traffic stays there. Empty if all of it moves.
+                utilization:
+                    type: number
+                    description: |-
+                        The fraction of its capacity that the fullest destination needs if all traffic moves. The
+                         traffic fits if that is at most 1. Absent without a capacity or without reported load.
+                    format: double
+                responses_before:
+                    allOf:
+                        - $ref: '#/components/schemas/ResponseSummary'
+                    description: The responses that their Envoys got in the minute before the drain, and during it.
+                responses_during:
+                    $ref: '#/components/schemas/ResponseSummary'
+                errors_rose:
+                    type: boolean
+                    description: True if the errors of this service have stopped the drain.
+                fixed:
+                    type: boolean
+                    description: True if a failover policy splits the traffic by fixed weights.
+            description: DrainedService is the traffic from the callers in one region to one service.
         Endpoint:
             type: object
             properties:
@@ -10195,6 +10592,11 @@ components:
                 json:
                     type: string
                     description: With `as_json`, the value as a JSON document. A text entry is a JSON string.
+        GetDrainResponse:
+            type: object
+            properties:
+                report:
+                    $ref: '#/components/schemas/DrainReport'
         GetFederationResponse:
             type: object
             properties:
@@ -10352,6 +10754,23 @@ components:
                     items:
                         $ref: '#/components/schemas/RegionReadiness'
                     description: The responding region, followed by its peers by name.
+        GetRegionTrafficResponse:
+            type: object
+            properties:
+                flows:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RegionFlow'
+                capacities:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/RegionCapacity'
+                    description: The regions that have instances of services with a capacity.
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: The regions whose callers are missing, and why.
         GetResourceResponse:
             type: object
             properties:
@@ -10520,6 +10939,26 @@ components:
                     $ref: '#/components/schemas/ReadHeader'
                 quota:
                     $ref: '#/components/schemas/TenantQuota'
+        GetTimelineResponse:
+            type: object
+            properties:
+                events:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/TimelineEvent'
+                    description: The events, oldest first.
+                truncated:
+                    type: boolean
+                    description: True if older events of the period may have been omitted.
+                gaps:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/TimelineGap'
+                    description: The periods that no reachable node has recorded, oldest first.
+                since:
+                    type: string
+                    description: The start of the period that the response covers.
+                    format: date-time
         GetTrafficHistoryResponse:
             type: object
             properties:
@@ -10630,7 +11069,41 @@ components:
                 last_seen:
                     type: string
                     format: date-time
+                responses:
+                    allOf:
+                        - $ref: '#/components/schemas/GraphResponses'
+                    description: |-
+                        The errors and latency of the allowed requests. Absent if they are unknown, as for TCP, or if no
+                         allowed request has ended.
             description: 'GraphEdge counts the calls from one caller to one service: requests for HTTP, and connections for TCP.'
+        GraphResponses:
+            type: object
+            properties:
+                count:
+                    type: string
+                    description: The number of requests that were measured.
+                errors:
+                    type: string
+                    description: The requests that ended with a 5xx status, with a gRPC server error, or without a response.
+                error_percent:
+                    type: number
+                    description: '`errors` as a percentage of `count`.'
+                    format: double
+                p50:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The median duration of a request, estimated from `times`. Absent if it is unknown.
+                p99:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The 99th percentile of the duration. Absent if it is unknown.
+                times:
+                    type: array
+                    items:
+                        type: number
+                        format: double
+                    description: The number of requests by duration, in the same buckets as `Traffic.times`.
+            description: GraphResponses describes how the allowed requests of an edge ended.
         HTTPRule:
             type: object
             properties:
@@ -12194,6 +12667,14 @@ components:
                 node:
                     type: string
                     description: The node that follows the sources, which is the leader.
+        ListDrainsResponse:
+            type: object
+            properties:
+                drains:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Drain'
+                    description: The newest first.
         ListFirewallEventsResponse:
             type: object
             properties:
@@ -12707,6 +13188,44 @@ components:
         LogoutResponse:
             type: object
             properties: {}
+        LookupAtResponse:
+            type: object
+            properties:
+                time:
+                    type: string
+                    description: The time that the response describes.
+                    format: date-time
+                node:
+                    type: string
+                    description: The node that recorded it.
+                endpoints:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Endpoint'
+                    description: The endpoints in priority order.
+                excluded:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ExcludedEndpoint'
+                    description: The instances that received no traffic, with the reason.
+                rule:
+                    type: string
+                    description: A human-readable description of the rule that selected the endpoints.
+                protocol:
+                    type: integer
+                    format: enum
+                last_known:
+                    type: boolean
+                    description: True if no region had a healthy instance, so that the last known endpoints were used.
+                regions:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ExplainedRegion'
+                    description: The regions in order of preference, with their shares.
+                explanation:
+                    allOf:
+                        - $ref: '#/components/schemas/ExplainResponse'
+                    description: The tiers and the records of each endpoint, if requested.
         LookupResponse:
             type: object
             properties:
@@ -14580,7 +15099,30 @@ components:
                     items:
                         $ref: '#/components/schemas/SharedTenant'
                     description: The tenants that the region shares through `federation invite` or `federation join`.
+                drains:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/Drain'
+                    description: The drains that the region has ordered or follows.
             description: Region describes this region or one of its peers.
+        RegionCapacity:
+            type: object
+            properties:
+                region:
+                    type: string
+                capacity:
+                    type: number
+                    description: The sums over the services, in requests per second.
+                    format: double
+                remaining:
+                    type: number
+                    format: double
+                fullest:
+                    type: string
+                    description: The service that uses the largest fraction of its capacity, as TENANT/NAMESPACE/NAME, and that fraction.
+                utilization:
+                    type: number
+                    format: double
         RegionCost:
             type: object
             properties:
@@ -14591,6 +15133,20 @@ components:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
             description: RegionCost is the cost of reaching a region. Regions with a lower cost are preferred.
+        RegionFlow:
+            type: object
+            properties:
+                from:
+                    type: string
+                to:
+                    type: string
+                rate:
+                    type: number
+                    description: Requests per second.
+                    format: double
+            description: |-
+                RegionFlow is the reported traffic of the callers in one region, times the planned share of another
+                 region or of their own.
         RegionLoss:
             type: object
             properties:
@@ -15104,6 +15660,29 @@ components:
                     type: boolean
                     description: The version records a deletion. `resource` contains only the names, revisions and author.
             description: ResourceVersion is a retained version of a resource.
+        ResponseSummary:
+            type: object
+            properties:
+                responses:
+                    type: number
+                    format: double
+                errors:
+                    type: number
+                    description: Those with status 500 to 599.
+                    format: double
+                p50:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                p99:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                times:
+                    type: array
+                    items:
+                        type: number
+                        format: double
+                    description: 'Only in stored reports: the responses in the buckets of `Traffic.times`.'
+            description: ResponseSummary describes the responses of a period.
         Retained:
             type: object
             properties:
@@ -17473,6 +18052,54 @@ components:
                 node:
                     type: string
                     description: The node that sent the event.
+        TimelineEvent:
+            type: object
+            properties:
+                time:
+                    type: string
+                    description: When the recording node learned of the change.
+                    format: date-time
+                type:
+                    type: string
+                    description: One of `instance`, `health`, `region`, `policy`, `drain` and `spill`.
+                name:
+                    type: string
+                    description: The name of the instance, region, resource or service that changed.
+                region:
+                    type: string
+                    description: The region of an instance, or the region whose state or drain changed.
+                description:
+                    type: string
+                    description: A human-readable description of the change.
+                author:
+                    type: string
+                    description: The principal that changed a policy or a drain, if known.
+                kind:
+                    type: string
+                    description: For the type `policy`, the kind of the resource, such as `failover`, `route` or `service`.
+                namespace:
+                    type: string
+                    description: For the type `policy`, the namespace of the resource.
+                output:
+                    type: string
+                    description: The output of the failing check, if the caller may read the instance.
+                shares:
+                    type: object
+                    additionalProperties:
+                        type: number
+                        format: double
+                    description: For the type `spill`, the fraction of requests that each region receives after the change.
+            description: TimelineEvent is one change.
+        TimelineGap:
+            type: object
+            properties:
+                start:
+                    type: string
+                    format: date-time
+                end:
+                    type: string
+                    format: date-time
+            description: TimelineGap is a period without a record.
         Timeouts:
             type: object
             properties:
@@ -18813,6 +19440,8 @@ tags:
       description: |-
         DocumentService lets a client edit resources of any kind as text. Its responses depend only on
          the request and on the server's version: it reads no records, files or environment variables.
+    - name: DrainService
+      description: DrainService moves traffic away from a region or a zone, whose instances stay registered.
     - name: FederationService
       description: FederationService inspects and configures replication between this region and its peers.
     - name: FirewallService
@@ -18904,6 +19533,8 @@ tags:
       description: SubscriptionService keeps a client's copy of config entries, flags and endpoints current.
     - name: TenantService
       description: TenantService manages tenants and their namespaces.
+    - name: TimelineService
+      description: TimelineService reads the past of a service, which each node records in its data directory.
     - name: TrafficHistoryService
       description: TrafficHistoryService returns the traffic metrics of the last minutes. Nodes keep them in memory.
     - name: WatchService

@@ -16,6 +16,7 @@ import (
 	"supercluster/api/kv"
 	"supercluster/api/sso"
 	"supercluster/federation/adoption"
+	"supercluster/internal/drain"
 	"supercluster/internal/fault"
 	"supercluster/secrets/envelope"
 	"supercluster/secrets/keyring"
@@ -52,7 +53,8 @@ type Config struct {
 	Discovery  discovery.Runner  // nil if no discovery providers run
 	Federation Federation        // nil if the region has no identity
 	Adopter    *adoption.Adopter // set together with Federation
-	Issuers    *sso.Verifier     // nil to fetch the keys of issuers only on demand
+	Drains     *drain.Controller
+	Issuers    *sso.Verifier // nil to fetch the keys of issuers only on demand
 
 	// RegionName, Node, Version, Dev and TLS describe this node in responses.
 	RegionName string

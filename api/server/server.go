@@ -34,6 +34,7 @@ import (
 	"supercluster/dns"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
+	drains "supercluster/internal/drain"
 	"supercluster/internal/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
@@ -50,6 +51,7 @@ type Config struct {
 	Discovery discovery.Runner
 	// Adopter is set together with Federation.
 	Adopter *adoption.Adopter
+	Drains  *drains.Controller
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
 	Issuers *sso.Verifier
 
@@ -266,7 +268,7 @@ func (s *Server) createAPIs() (err error) {
 	s.native, err = native.New(native.Config{
 		Keys: keys, Discovery: cfg.Discovery,
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
-		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
+		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Drains: cfg.Drains, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,
 		Certificates: cfg.Certificates, Secrets: cfg.Secrets, Ring: cfg.SecretParts.Ring, Stopping: s.stopping, Log: cfg.Log, Meter: cfg.Meter,
 		SendTimeout: cfg.Limits.SendTimeout, BackupTimeout: cfg.Limits.BackupTimeout, Metrics: cfg.Metrics, Subscriptions: subscriptions,

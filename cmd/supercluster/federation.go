@@ -17,6 +17,7 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/link/shaper"
 	"supercluster/health"
+	"supercluster/internal/drain"
 	"supercluster/internal/fault"
 	"supercluster/internal/readiness"
 	"supercluster/region/noderpc"
@@ -58,6 +59,9 @@ func (p *process) makeFederation() (err error) {
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
 			return readiness.Reporter{Views: p.live, Nodes: p.region, Schedules: p.schedules, Federation: p.federation.Admin()}.ForPeer(ctx, tenants)
 		},
+		Drain: func(ctx context.Context, from [16]byte, question []byte) ([]byte, error) {
+			return p.drains.Answer(ctx, from, question)
+		},
 		Problems: func() []*pb.FederationProblem { return append(p.secret.Replicas.Problems(), p.sharing.Problems()...) },
 		CopyOutdated: func(home [16]byte, tenant uint32, m *pb.Secret) bool {
 			return replica.Outdated(p.live.View(), home, tenant, m)
@@ -78,6 +82,18 @@ func (p *process) makeFederation() (err error) {
 	p.region.Handle(noderpc.Load, p.federation.HandleLoad)
 	p.region.Handle(federation.MethodForward, p.federation.HandleForward)
 	return nil
+}
+
+// newDrains makes the controller of drains. Without federation, it can drain zones.
+func newDrains(p *process) *drain.Controller {
+	cfg := drain.Config{
+		Node: p.config.Node, Region: p.region, Views: p.live, Proxies: p.xds, Reach: p.reaches().Reach,
+		Log: p.telemetry.Log().With("part", "drains"), Meter: p.telemetry.Meter("drains"),
+	}
+	if p.federation != nil {
+		cfg.Federation = p.federation
+	}
+	return drain.New(cfg)
 }
 
 // exchange is the exchange with other regions as the API needs it; nil without one.

@@ -23,6 +23,7 @@ import (
 	"supercluster/federation/link/shaper"
 	"supercluster/health"
 	"supercluster/internal/config"
+	"supercluster/internal/drain"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/overrides"
@@ -108,6 +109,7 @@ type process struct {
 	dns         *dns.Server
 
 	rollouts *rollouts.Runner
+	drains   *drain.Controller
 	// assembled is closed when api is set, serving when its ports are open.
 	assembled, serving chan struct{}
 }
@@ -155,6 +157,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "dns", Run: p.dns.Run},
 		{Name: "xds", Run: p.xds.Run},
 		{Name: "rollouts", Run: p.rollouts.Run},
+		{Name: "drains", Run: p.drains.Run},
 		p.tokenSweepPart(),
 		p.adminSocketPart(),
 		metricsExportPart(p.telemetry),
@@ -284,6 +287,8 @@ func (p *process) makeParts() error {
 	if err := errors.Join(p.makeSecrets(), p.makeFederation(), p.makeSecretReplicas(), p.makeSchedules(), p.makeWebhooks(), p.makeRotation(), p.makeDiscovery(), p.makeIssuers(), p.makeAudit()); err != nil {
 		return err
 	}
+	p.drains = newDrains(p)
+	p.region.Handle(noderpc.DrainSample, p.drains.HandleSample)
 	p.region.Handle(health.HeartbeatMethod, p.health.HandleHeartbeat)
 	p.region.Handle(server.MethodProxies, p.byAPI((*server.Server).HandleProxies))
 	p.region.Handle(server.MethodTraffic, p.byAPI((*server.Server).HandleTraffic))
@@ -308,8 +313,8 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 		Region: p.apiRegion(), Views: p.live, Proxies: p.xds, Heartbeats: p.health, Sources: p.sources(), Federation: p.exchange(),
 		Reach: p.reaches().Reach, ReachChanged: p.reaches().ReachChanged,
 		Rollouts: p.rollouts, Members: p.region.Members(), Homes: p.homes(), ForwardedRole: p.forwardedRole(), Schedules: p.schedules, Webhooks: p.webhooks, Adopter: p.federation.Adopter(),
-		SharedNamespaces: p.federation.SharedNamespaces,
-		Principal:        p.principal(), Issuers: p.issuers, NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
+		SharedNamespaces: p.federation.SharedNamespaces, Drains: p.drains,
+		Principal: p.principal(), Issuers: p.issuers, NotReady: p.notReady, RegionName: c.Region, Node: c.Node, Version: p.version, Dev: p.dev,
 		TLS: p.openTLS(), Certificates: p.describeCertificates, Secrets: p.secrets, Metrics: t.Metrics(), ServerOptions: xds.ServerOptions(), Codec: xds.Codec(), Connections: p.connections,
 		Limits: server.Limits{Limits: core.Limits{
 			ReadRate: float64(c.Limits.ReadRate), WriteRate: float64(c.Limits.WriteRate), OpenRate: float64(c.Limits.OpenRate),

@@ -46,4 +46,6 @@ const (
 	Discovery      uint8 = 40 // discovery: get the status of providers from the leader, or have it confirm removals
 	StreamShare    uint8 = 41 // xds: get the number of streams that the node has and can take
 	Load           uint8 = 42 // federation: deliver the shares that depend on load, and get the rates of the node's clients
+	DrainSample    uint8 = 43 // drain: get the responses that the node's proxies have reported for each service
+	Timeline       uint8 = 44 // timeline: get what the node has recorded about a service
 )

@@ -45,6 +45,7 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 		b.applyResidency()
 	}
 	b.findPaths(v)
+	b.readDrains(v)
 	for n := range b.shares {
 		b.region(&b.shares[n], n == len(b.shares)-1)
 	}
@@ -57,7 +58,14 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 		b.Regions[n] = Region{Reach: r.reach, Alias: r.scope, Instances: len(r.instances), Serving: r.serving, Why: r.forbidden}
 	}
 	b.hideForbidden()
+	if !b.Drains || len(b.Tiers) == 0 || b.LastKnown() {
+		b.divide()
+		return b.Plan, true
+	}
+	b.drainZones()
 	b.divide()
+	b.demoteDrained()
+	b.explainDrains(v)
 	return b.Plan, true
 }
 
@@ -69,6 +77,7 @@ type builder struct {
 	only    *registry.RegionView // the one region asked for; nil: all
 	shares  []share
 	load    *Load
+	drains  Drains
 	strict  bool // the service requires mutual TLS
 	guarded bool // intentions deny some or all calls without a certificate
 	// owners are the instances that have an address: the nearest region that knows one has it.
@@ -90,6 +99,8 @@ type share struct {
 	gateways  MeshGateways
 	untrusted bool
 	forbidden string // the reason, if the client may not use the region
+	// zonesDrained is set if traffic moves between its zones.
+	zonesDrained bool
 }
 
 // regions divides the instances of a service: those of this region, also when there are none, then the nearer first.

@@ -43,7 +43,7 @@ type candidate struct {
 // divide gives each region its share, and joins the regions that have one in the first tier.
 func (b *builder) divide() {
 	var all []candidate
-	if b.Failover.Splits() && !b.LastKnown() && b.only == nil && !b.Query.AllRegions {
+	if (b.Drains || b.Failover.Splits() && !b.Query.AllRegions) && !b.LastKnown() && b.only == nil {
 		all = b.candidates()
 	}
 	if len(all) == 0 {
@@ -55,27 +55,32 @@ func (b *builder) divide() {
 		return
 	}
 	b.byHealth(all)
+	if b.Drains {
+		b.drainRegions(all)
+	}
 	if b.load != nil && b.Query.Origin == "" && b.Failover.Capacity > 0 && b.Failover.Weights == nil {
 		b.byLoad(all)
 	}
 	all = slices.DeleteFunc(all, func(c candidate) bool { return c.Share == 0 })
-	if len(all) > 1 || all[0].tier > 0 {
+	if (len(all) > 1 || all[0].tier > 0) && !b.Query.AllRegions {
 		b.join(all)
 	}
 }
 
 func (t *Tier) scope() uint32 { return t.Localities[0].Endpoints[0].Scope }
 
-// Split reports whether the tier has endpoints of several regions.
+// Split reports whether the tier has endpoints of several regions, or of a zone that is being drained.
 func (t *Tier) Split() bool {
-	return len(t.Localities) > 1 && t.Localities[0].Region != t.Localities[len(t.Localities)-1].Region
+	return slices.ContainsFunc(t.Localities, func(l Locality) bool { return !l.joins(&t.Localities[0]) })
 }
 
-// ByRegion returns the part of the tier in each of its regions.
+func (l *Locality) joins(o *Locality) bool { return l.Region == o.Region && l.Drained == o.Drained }
+
+// ByRegion returns the part of the tier in each of its regions. A zone that is being drained is a part of its own.
 func (t *Tier) ByRegion() (all []Tier) {
 	for rest := t.Localities; len(rest) > 0; {
 		part, n := *t, 1
-		for n < len(rest) && rest[n].Region == rest[0].Region {
+		for n < len(rest) && rest[n].joins(&rest[0]) {
 			n++
 		}
 		part.Localities, rest = rest[:n], rest[n:]
@@ -100,7 +105,7 @@ func (b *builder) candidates() (all []candidate) {
 	}
 	unhealthy := map[rankIn]float64{}
 	for n := range b.Excluded {
-		if e := &b.Excluded[n].Endpoint; b.Excluded[n].unhealthy {
+		if e := &b.Excluded[n].Endpoint; b.Excluded[n].unhealthy && !b.leftBehind(e) {
 			unhealthy[rankIn{e.Scope, e.Rank}] += float64(e.Weight)
 		}
 	}
@@ -125,10 +130,18 @@ func (b *builder) candidates() (all []candidate) {
 	return all
 }
 
+// leftBehind reports whether an endpoint is in a drained zone, so that its region does not depend on its health.
+func (b *builder) leftBehind(e *Endpoint) bool { return b.drains.ofZone(e.Scope, e.Zone) == 1 }
+
 // instanceWeight returns the rank and the weight of the instances that receive the requests of a region's tier.
 func (t *Tier) instanceWeight() (rank uint8, weight float64) {
 	if len(t.Behind) == 0 {
-		return t.Localities[0].Endpoints[0].Rank, float64(t.Weight())
+		for _, l := range t.Localities {
+			for n := range l.Endpoints {
+				weight += float64(l.Endpoints[n].InstanceWeight())
+			}
+		}
+		return t.Localities[0].Endpoints[0].Rank, weight
 	}
 	rank = slices.MinFunc(t.Behind, func(a, b Endpoint) int { return cmp.Compare(a.Rank, b.Rank) }).Rank
 	for _, e := range t.Behind {
@@ -150,7 +163,11 @@ func (b *builder) capacityOf(r *share) float64 {
 		if rank < lowest {
 			lowest, weight = rank, 0
 		}
-		weight += float64(max(i.Instance.GetWeight(), 1))
+		used := 1.0
+		if r.zonesDrained {
+			used -= b.drains.ofZone(r.scope, i.Instance.GetZone())
+		}
+		weight += used * float64(max(i.Instance.GetWeight(), 1))
 	}
 	return weight * b.Failover.Capacity / 100
 }
@@ -183,7 +200,7 @@ func (b *builder) byHealth(all []candidate) {
 		if intact == 0 {
 			c.Share += rest * c.healthy / healthy
 		}
-		switch {
+		switch c.Undrained = c.Share; {
 		case c.keep < 1:
 			c.Why = fmt.Sprintf("%.0f%% of its instance weight is healthy, and spill_below is %d", math.Floor(100*c.healthy/c.total), b.Failover.SpillBelow)
 		case weightOf(c) > 0:
@@ -211,14 +228,16 @@ func (b *builder) byLoad(all []candidate) {
 	}
 	outdated := total < 0.999
 	for n, c := range all {
-		if used, reports := b.load.Utilization[c.Alias]; outdated && reports && used < TargetUtilization {
+		if used, reports := b.load.Utilization[c.Alias]; outdated && reports && c.Drained == 0 && used < TargetUtilization {
 			more := max(0, min(1-total, (TargetUtilization-used)*c.Capacity/b.load.Rate))
 			shares[n], total = shares[n]+more, total+more
 		}
 	}
 	for n := 0; total > 0 && n < len(all); n++ {
 		c := all[n]
-		c.Share = shares[n] / total
+		if c.Share = shares[n] / total; c.Drained == 1 && c.Share > 0 {
+			c.Kept = "the other regions are full"
+		}
 		switch used, reports := b.load.Utilization[c.Alias]; {
 		case !reports:
 			c.Why = "it does not report its load"
@@ -260,14 +279,18 @@ func (b *builder) join(all []candidate) {
 	for n := range b.Tiers {
 		b.Tiers[n].Priority = uint32(n)
 	}
-	b.Rule = "failover policy: " + strings.Join(parts, ", ") + "; serving: " + listed(b.shares)
+	cause := "failover policy: "
+	if !b.Failover.Splits() {
+		cause = "drain: "
+	}
+	b.Rule = cause + strings.Join(parts, ", ") + "; serving: " + listed(b.shares)
 }
 
 func (l *Locality) scale(factor float64) {
 	l.Weight = 0
 	for n := range l.Endpoints {
 		e := &l.Endpoints[n]
-		e.unscaled, e.Weight = e.Weight, max(1, uint32(math.Round(factor*float64(e.Weight))))
+		e.unscaled, e.Weight = e.InstanceWeight(), max(1, uint32(math.Round(factor*float64(e.Weight))))
 		l.Weight += e.Weight
 	}
 }

@@ -113,6 +113,8 @@ type Locality struct {
 	// Generation is set for mesh gateways, and changes with Tier.Behind. A connection through a gateway stays with
 	// one instance, so clients must then replace their connections.
 	Generation string
+	// Drained is the fraction of its traffic that a drain gives to the other zones.
+	Drained float64
 }
 
 // Tier is the localities that are used together; 0 is used first. Priorities are contiguous.
@@ -121,7 +123,7 @@ type Tier struct {
 	Localities []Locality
 	// LastKnown: no endpoint of the service is healthy, and these are those that were last known.
 	LastKnown bool
-	// Standby is set for backups that follow another tier of their region.
+	// Standby is set for backups that follow another tier of their region, and for drained places.
 	Standby bool
 	// Behind are the instances that serve if the endpoints of the tier are mesh gateways. Clients cannot connect to them.
 	Behind []Endpoint
@@ -139,6 +141,12 @@ type Region struct {
 	// Usable is set if a failover policy can give it a share. Capacity is in requests per second, or 0.
 	Usable   bool
 	Capacity float64
+	// Drained is the fraction of its traffic that a drain gives to other regions. Kept is the reason if the region or
+	// one of its zones keeps traffic despite a drain.
+	Drained float64
+	Kept    string
+	// Undrained is its share by health and weights alone. It is set only if Usable is.
+	Undrained float64
 }
 
 // Excluded is an instance that gets no traffic.
@@ -185,6 +193,8 @@ type Plan struct {
 	RefusedSockets bool
 	// Failover is what the failover policies say about the client.
 	Failover Failover
+	// Drains is set if a drain affects the service.
+	Drains bool
 	// Rule says what decided, for people.
 	Rule string
 	// Revision is that of the service's last change.

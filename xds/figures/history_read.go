@@ -28,10 +28,12 @@ func (s *Server) History(req *pb.GetTrafficHistoryRequest, now time.Time) *pb.Ge
 	return part
 }
 
-func perSecond(sums []float32) []float64 {
+func perSecond(sums []float32) []float64 { return divided(sums, historyStep.Seconds()) }
+
+func divided(sums []float32, by float64) []float64 {
 	rates := make([]float64, len(sums))
 	for i, n := range sums {
-		rates[i] = float64(n) / historyStep.Seconds()
+		rates[i] = float64(n) / by
 	}
 	return rates
 }
@@ -69,4 +71,21 @@ func MergeHistory(parts []*pb.GetTrafficHistoryResponse, now time.Time) *pb.GetT
 		})
 	}
 	return merged
+}
+
+// Since returns the numbers of responses of each service from the interval of a time on, in the fields for rates.
+func (s *Server) Since(from time.Time) (all []*pb.Traffic) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, in := range s.table.history.intervals {
+		if in.number < intervalAt(from) {
+			continue
+		}
+		for key, p := range in.points {
+			if w := key.Value(); w.by == pb.TrafficBy_TRAFFIC_BY_SERVICE {
+				all = append(all, &pb.Traffic{Tenant: w.tenant, Namespace: w.namespace, Name: w.name, Answers: divided(p.answers[:], 1), Times: divided(p.times[:], 1)})
+			}
+		}
+	}
+	return Merge(all)
 }

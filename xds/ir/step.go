@@ -89,7 +89,7 @@ func (s *step) cluster(c Cluster, p plan.Plan) {
 		c.judgeLocally(sv.Definition, &p)
 		c.Sidecars = sv.Mesh.Sidecars > 0
 	}
-	c.Splits, c.HasCapacity = p.Failover.Splits() && c.Region == "", p.Failover.Capacity > 0 && c.Region == ""
+	c.Splits, c.HasCapacity = p.Drains || p.Failover.Splits() && c.Region == "", p.Failover.Capacity > 0 && c.Region == ""
 	if c.Splits {
 		m.splitting[c.Service] = struct{}{}
 	}

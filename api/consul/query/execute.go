@@ -53,7 +53,8 @@ func (q *Queries) Resolve(v *registry.View, ns registry.NamespaceKey, idOrName s
 }
 
 // Execute selects the instances of the first place that has any. The replica of a region that is
-// away shows its last known health, so it is used only if no other place has any. It does no I/O.
+// away shows its last known health, so it is used only if no other place has any. So is a drained region.
+// It does no I/O.
 func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result {
 	first := place{x.Region, cmp.Or(d.Service.Namespace, x.Namespace.Namespace)}
 	var res Result
@@ -61,6 +62,10 @@ func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result 
 	found := func(p place) bool {
 		if p.isAway(x.Reach) {
 			away = append(away, p)
+			return false
+		}
+		if plan.DrainsIn(v, registry.NamespaceOf(x.Namespace.Tenant, p.namespace))[plan.Place{Alias: p.region.Alias}] == 1 {
+			away = slices.Insert(away, 0, p)
 			return false
 		}
 		q.try(v, &d.Service, x, p, &res)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/federation/internal/spill"
+	"supercluster/internal/spill"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -35,6 +35,9 @@ type problem struct {
 	spill.Demand
 	aliases  []uint32 // of the options
 	capacity map[uint64]float64
+	// The demand ignores drains, which every region applies to all demands. planned has its shares with them.
+	drained map[uint64]float64
+	planned []float64
 }
 
 // plan returns the shares of a service, or nil if they depend on health alone.
@@ -64,23 +67,26 @@ func (p *planner) plan(rows state.Reader, k registry.ServiceKey, rate float64, c
 			demands = append(demands, d)
 		}
 	}
-	return own.decide(spill.Solve(own.capacity, demands), current), nil
+	own.Shares = own.planned
+	return own.decide(spill.SolveDrained(own.capacity, demands, own.drained), current), nil
 }
 
 func (p *planner) problemOf(k registry.ServiceKey, rate float64) problem {
 	self := shortID(p.cfg.Here.Identity.RegionID)
 	byHealth, _ := plan.For(p.view, p.reach, plan.Client{}, plan.Query{Service: k, Portless: true, Via: plan.Mutual})
 	own := problem{Demand: spill.Demand{Region: self, Rate: rate, Fixed: byHealth.Failover.Weights != nil}, capacity: map[uint64]float64{}}
+	own.drained = map[uint64]float64{}
 	for _, r := range byHealth.Regions {
 		id := shortID(r.Reach.ID)
 		_, reports := p.peers[r.Alias]
 		if r.Alias == record.ScopeRegion {
 			id, reports = self, true
 		}
+		own.drained[id] = r.Drained
 		// A region that does not report may be full, so it gets only what health gives it.
-		if own.capacity[id] = r.Capacity; r.Usable && r.Capacity > 0 && (reports || r.Share > 0) {
-			own.Options, own.Shares, own.aliases = append(own.Options, id), append(own.Shares, r.Share), append(own.aliases, r.Alias)
-			own.Fixed = own.Fixed || !reports
+		if own.capacity[id] = r.Capacity; r.Usable && r.Capacity > 0 && (reports || r.Share+r.Undrained > 0) {
+			own.Options, own.Shares, own.aliases = append(own.Options, id), append(own.Shares, r.Undrained), append(own.aliases, r.Alias)
+			own.Fixed, own.planned = own.Fixed || !reports, append(own.planned, r.Share)
 		}
 	}
 	return own

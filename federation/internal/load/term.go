@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/federation/internal/spill"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
+	"supercluster/internal/spill"
 	"supercluster/region/noderpc"
 	"supercluster/region/state"
 	"supercluster/registry"

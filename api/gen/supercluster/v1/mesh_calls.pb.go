@@ -429,8 +429,11 @@ type GraphEdge struct {
 	// The number of allowed calls that `audit` logged.
 	Audited uint64 `protobuf:"varint,12,opt,name=audited,proto3" json:"audited,omitempty"`
 	// Calls per second.
-	Rate          float64                `protobuf:"fixed64,13,opt,name=rate,proto3" json:"rate,omitempty"`
-	LastSeen      *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=last_seen,json=lastSeen,proto3" json:"last_seen,omitempty"`
+	Rate     float64                `protobuf:"fixed64,13,opt,name=rate,proto3" json:"rate,omitempty"`
+	LastSeen *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=last_seen,json=lastSeen,proto3" json:"last_seen,omitempty"`
+	// The errors and latency of the allowed requests. Absent if they are unknown, as for TCP, or if no
+	// allowed request has ended.
+	Responses     *GraphResponses `protobuf:"bytes,15,opt,name=responses,proto3" json:"responses,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -563,6 +566,104 @@ func (x *GraphEdge) GetLastSeen() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *GraphEdge) GetResponses() *GraphResponses {
+	if x != nil {
+		return x.Responses
+	}
+	return nil
+}
+
+// GraphResponses describes how the allowed requests of an edge ended.
+type GraphResponses struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of requests that were measured.
+	Count uint64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The requests that ended with a 5xx status, with a gRPC server error, or without a response.
+	Errors uint64 `protobuf:"varint,2,opt,name=errors,proto3" json:"errors,omitempty"`
+	// `errors` as a percentage of `count`.
+	ErrorPercent float64 `protobuf:"fixed64,3,opt,name=error_percent,json=errorPercent,proto3" json:"error_percent,omitempty"`
+	// The median duration of a request, estimated from `times`. Absent if it is unknown.
+	P50 *durationpb.Duration `protobuf:"bytes,4,opt,name=p50,proto3" json:"p50,omitempty"`
+	// The 99th percentile of the duration. Absent if it is unknown.
+	P99 *durationpb.Duration `protobuf:"bytes,5,opt,name=p99,proto3" json:"p99,omitempty"`
+	// The number of requests by duration, in the same buckets as `Traffic.times`.
+	Times         []float64 `protobuf:"fixed64,6,rep,packed,name=times,proto3" json:"times,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GraphResponses) Reset() {
+	*x = GraphResponses{}
+	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GraphResponses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GraphResponses) ProtoMessage() {}
+
+func (x *GraphResponses) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GraphResponses.ProtoReflect.Descriptor instead.
+func (*GraphResponses) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_mesh_calls_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GraphResponses) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *GraphResponses) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+func (x *GraphResponses) GetErrorPercent() float64 {
+	if x != nil {
+		return x.ErrorPercent
+	}
+	return 0
+}
+
+func (x *GraphResponses) GetP50() *durationpb.Duration {
+	if x != nil {
+		return x.P50
+	}
+	return nil
+}
+
+func (x *GraphResponses) GetP99() *durationpb.Duration {
+	if x != nil {
+		return x.P99
+	}
+	return nil
+}
+
+func (x *GraphResponses) GetTimes() []float64 {
+	if x != nil {
+		return x.Times
+	}
+	return nil
+}
+
 type SuggestIntentionsRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -577,7 +678,7 @@ type SuggestIntentionsRequest struct {
 
 func (x *SuggestIntentionsRequest) Reset() {
 	*x = SuggestIntentionsRequest{}
-	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[5]
+	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +690,7 @@ func (x *SuggestIntentionsRequest) String() string {
 func (*SuggestIntentionsRequest) ProtoMessage() {}
 
 func (x *SuggestIntentionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[5]
+	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +703,7 @@ func (x *SuggestIntentionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuggestIntentionsRequest.ProtoReflect.Descriptor instead.
 func (*SuggestIntentionsRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_mesh_calls_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_mesh_calls_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SuggestIntentionsRequest) GetTenant() string {
@@ -648,7 +749,7 @@ type SuggestIntentionsResponse struct {
 
 func (x *SuggestIntentionsResponse) Reset() {
 	*x = SuggestIntentionsResponse{}
-	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[6]
+	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +761,7 @@ func (x *SuggestIntentionsResponse) String() string {
 func (*SuggestIntentionsResponse) ProtoMessage() {}
 
 func (x *SuggestIntentionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[6]
+	mi := &file_supercluster_v1_mesh_calls_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +774,7 @@ func (x *SuggestIntentionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuggestIntentionsResponse.ProtoReflect.Descriptor instead.
 func (*SuggestIntentionsResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_mesh_calls_proto_rawDescGZIP(), []int{6}
+	return file_supercluster_v1_mesh_calls_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SuggestIntentionsResponse) GetIntentions() []*Intention {
@@ -742,7 +843,7 @@ const file_supercluster_v1_mesh_calls_proto_rawDesc = "" +
 	"\x05edges\x18\x01 \x03(\v2\x1a.supercluster.v1.GraphEdgeR\x05edges\x121\n" +
 	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12#\n" +
 	"\rmissing_nodes\x18\x03 \x03(\tR\fmissingNodes\x12\x1c\n" +
-	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"\xe3\x03\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\"\xa2\x04\n" +
 	"\tGraphEdge\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12#\n" +
 	"\rsource_tenant\x18\x02 \x01(\tR\fsourceTenant\x12)\n" +
@@ -758,7 +859,15 @@ const file_supercluster_v1_mesh_calls_proto_rawDesc = "" +
 	"\x06denied\x18\v \x01(\x04R\x06denied\x12\x18\n" +
 	"\aaudited\x18\f \x01(\x04R\aaudited\x12\x12\n" +
 	"\x04rate\x18\r \x01(\x01R\x04rate\x127\n" +
-	"\tlast_seen\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\blastSeen\"\xc0\x01\n" +
+	"\tlast_seen\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\blastSeen\x12=\n" +
+	"\tresponses\x18\x0f \x01(\v2\x1f.supercluster.v1.GraphResponsesR\tresponses\"\xd3\x01\n" +
+	"\x0eGraphResponses\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x16\n" +
+	"\x06errors\x18\x02 \x01(\x04R\x06errors\x12#\n" +
+	"\rerror_percent\x18\x03 \x01(\x01R\ferrorPercent\x12+\n" +
+	"\x03p50\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03p50\x12+\n" +
+	"\x03p99\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03p99\x12\x14\n" +
+	"\x05times\x18\x06 \x03(\x01R\x05times\"\xc0\x01\n" +
 	"\x18SuggestIntentionsRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12)\n" +
@@ -790,50 +899,54 @@ func file_supercluster_v1_mesh_calls_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_mesh_calls_proto_rawDescData
 }
 
-var file_supercluster_v1_mesh_calls_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_supercluster_v1_mesh_calls_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_supercluster_v1_mesh_calls_proto_goTypes = []any{
 	(*CheckIntentionRequest)(nil),     // 0: supercluster.v1.CheckIntentionRequest
 	(*CheckIntentionResponse)(nil),    // 1: supercluster.v1.CheckIntentionResponse
 	(*GetServiceGraphRequest)(nil),    // 2: supercluster.v1.GetServiceGraphRequest
 	(*GetServiceGraphResponse)(nil),   // 3: supercluster.v1.GetServiceGraphResponse
 	(*GraphEdge)(nil),                 // 4: supercluster.v1.GraphEdge
-	(*SuggestIntentionsRequest)(nil),  // 5: supercluster.v1.SuggestIntentionsRequest
-	(*SuggestIntentionsResponse)(nil), // 6: supercluster.v1.SuggestIntentionsResponse
-	nil,                               // 7: supercluster.v1.CheckIntentionRequest.HeadersEntry
-	(*ReadOptions)(nil),               // 8: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                // 9: supercluster.v1.ReadHeader
-	(*Intention)(nil),                 // 10: supercluster.v1.Intention
-	(MutualTLS)(0),                    // 11: supercluster.v1.MutualTLS
-	(*durationpb.Duration)(nil),       // 12: google.protobuf.Duration
-	(Protocol)(0),                     // 13: supercluster.v1.Protocol
-	(*timestamppb.Timestamp)(nil),     // 14: google.protobuf.Timestamp
+	(*GraphResponses)(nil),            // 5: supercluster.v1.GraphResponses
+	(*SuggestIntentionsRequest)(nil),  // 6: supercluster.v1.SuggestIntentionsRequest
+	(*SuggestIntentionsResponse)(nil), // 7: supercluster.v1.SuggestIntentionsResponse
+	nil,                               // 8: supercluster.v1.CheckIntentionRequest.HeadersEntry
+	(*ReadOptions)(nil),               // 9: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                // 10: supercluster.v1.ReadHeader
+	(*Intention)(nil),                 // 11: supercluster.v1.Intention
+	(MutualTLS)(0),                    // 12: supercluster.v1.MutualTLS
+	(*durationpb.Duration)(nil),       // 13: google.protobuf.Duration
+	(Protocol)(0),                     // 14: supercluster.v1.Protocol
+	(*timestamppb.Timestamp)(nil),     // 15: google.protobuf.Timestamp
 }
 var file_supercluster_v1_mesh_calls_proto_depIdxs = []int32{
-	7,  // 0: supercluster.v1.CheckIntentionRequest.headers:type_name -> supercluster.v1.CheckIntentionRequest.HeadersEntry
-	8,  // 1: supercluster.v1.CheckIntentionRequest.read:type_name -> supercluster.v1.ReadOptions
-	9,  // 2: supercluster.v1.CheckIntentionResponse.header:type_name -> supercluster.v1.ReadHeader
-	10, // 3: supercluster.v1.CheckIntentionResponse.intention:type_name -> supercluster.v1.Intention
-	11, // 4: supercluster.v1.CheckIntentionResponse.mtls:type_name -> supercluster.v1.MutualTLS
-	12, // 5: supercluster.v1.GetServiceGraphRequest.window:type_name -> google.protobuf.Duration
+	8,  // 0: supercluster.v1.CheckIntentionRequest.headers:type_name -> supercluster.v1.CheckIntentionRequest.HeadersEntry
+	9,  // 1: supercluster.v1.CheckIntentionRequest.read:type_name -> supercluster.v1.ReadOptions
+	10, // 2: supercluster.v1.CheckIntentionResponse.header:type_name -> supercluster.v1.ReadHeader
+	11, // 3: supercluster.v1.CheckIntentionResponse.intention:type_name -> supercluster.v1.Intention
+	12, // 4: supercluster.v1.CheckIntentionResponse.mtls:type_name -> supercluster.v1.MutualTLS
+	13, // 5: supercluster.v1.GetServiceGraphRequest.window:type_name -> google.protobuf.Duration
 	4,  // 6: supercluster.v1.GetServiceGraphResponse.edges:type_name -> supercluster.v1.GraphEdge
-	12, // 7: supercluster.v1.GetServiceGraphResponse.window:type_name -> google.protobuf.Duration
-	13, // 8: supercluster.v1.GraphEdge.protocol:type_name -> supercluster.v1.Protocol
-	14, // 9: supercluster.v1.GraphEdge.last_seen:type_name -> google.protobuf.Timestamp
-	12, // 10: supercluster.v1.SuggestIntentionsRequest.window:type_name -> google.protobuf.Duration
-	10, // 11: supercluster.v1.SuggestIntentionsResponse.intentions:type_name -> supercluster.v1.Intention
-	12, // 12: supercluster.v1.SuggestIntentionsResponse.window:type_name -> google.protobuf.Duration
-	9,  // 13: supercluster.v1.SuggestIntentionsResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 14: supercluster.v1.IntentionService.CheckIntention:input_type -> supercluster.v1.CheckIntentionRequest
-	2,  // 15: supercluster.v1.GraphService.GetServiceGraph:input_type -> supercluster.v1.GetServiceGraphRequest
-	5,  // 16: supercluster.v1.GraphService.SuggestIntentions:input_type -> supercluster.v1.SuggestIntentionsRequest
-	1,  // 17: supercluster.v1.IntentionService.CheckIntention:output_type -> supercluster.v1.CheckIntentionResponse
-	3,  // 18: supercluster.v1.GraphService.GetServiceGraph:output_type -> supercluster.v1.GetServiceGraphResponse
-	6,  // 19: supercluster.v1.GraphService.SuggestIntentions:output_type -> supercluster.v1.SuggestIntentionsResponse
-	17, // [17:20] is the sub-list for method output_type
-	14, // [14:17] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	13, // 7: supercluster.v1.GetServiceGraphResponse.window:type_name -> google.protobuf.Duration
+	14, // 8: supercluster.v1.GraphEdge.protocol:type_name -> supercluster.v1.Protocol
+	15, // 9: supercluster.v1.GraphEdge.last_seen:type_name -> google.protobuf.Timestamp
+	5,  // 10: supercluster.v1.GraphEdge.responses:type_name -> supercluster.v1.GraphResponses
+	13, // 11: supercluster.v1.GraphResponses.p50:type_name -> google.protobuf.Duration
+	13, // 12: supercluster.v1.GraphResponses.p99:type_name -> google.protobuf.Duration
+	13, // 13: supercluster.v1.SuggestIntentionsRequest.window:type_name -> google.protobuf.Duration
+	11, // 14: supercluster.v1.SuggestIntentionsResponse.intentions:type_name -> supercluster.v1.Intention
+	13, // 15: supercluster.v1.SuggestIntentionsResponse.window:type_name -> google.protobuf.Duration
+	10, // 16: supercluster.v1.SuggestIntentionsResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 17: supercluster.v1.IntentionService.CheckIntention:input_type -> supercluster.v1.CheckIntentionRequest
+	2,  // 18: supercluster.v1.GraphService.GetServiceGraph:input_type -> supercluster.v1.GetServiceGraphRequest
+	6,  // 19: supercluster.v1.GraphService.SuggestIntentions:input_type -> supercluster.v1.SuggestIntentionsRequest
+	1,  // 20: supercluster.v1.IntentionService.CheckIntention:output_type -> supercluster.v1.CheckIntentionResponse
+	3,  // 21: supercluster.v1.GraphService.GetServiceGraph:output_type -> supercluster.v1.GetServiceGraphResponse
+	7,  // 22: supercluster.v1.GraphService.SuggestIntentions:output_type -> supercluster.v1.SuggestIntentionsResponse
+	20, // [20:23] is the sub-list for method output_type
+	17, // [17:20] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_mesh_calls_proto_init() }
@@ -850,7 +963,7 @@ func file_supercluster_v1_mesh_calls_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_mesh_calls_proto_rawDesc), len(file_supercluster_v1_mesh_calls_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

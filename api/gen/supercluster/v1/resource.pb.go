@@ -2871,6 +2871,8 @@ type Region struct {
 	Milestones []*RegionMilestone `protobuf:"bytes,20,rep,name=milestones,proto3" json:"milestones,omitempty"`
 	// The tenants that the region shares through `federation invite` or `federation join`.
 	SharedTenants []*SharedTenant `protobuf:"bytes,30,rep,name=shared_tenants,json=sharedTenants,proto3" json:"shared_tenants,omitempty"`
+	// The drains that the region has ordered or follows.
+	Drains        []*Drain `protobuf:"bytes,31,rep,name=drains,proto3" json:"drains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3013,6 +3015,13 @@ func (x *Region) GetMilestones() []*RegionMilestone {
 func (x *Region) GetSharedTenants() []*SharedTenant {
 	if x != nil {
 		return x.SharedTenants
+	}
+	return nil
+}
+
+func (x *Region) GetDrains() []*Drain {
+	if x != nil {
+		return x.Drains
 	}
 	return nil
 }
@@ -3686,7 +3695,7 @@ var File_supercluster_v1_resource_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\n" +
-	"\x1esupercluster/v1/resource.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/consul.proto\x1a\x1dsupercluster/v1/routing.proto\"\x8a\x01\n" +
+	"\x1esupercluster/v1/resource.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/consul.proto\x1a\x1bsupercluster/v1/drain.proto\x1a\x1dsupercluster/v1/routing.proto\"\x8a\x01\n" +
 	"\x04Meta\x12'\n" +
 	"\x0fcreate_revision\x18\x01 \x01(\x04R\x0ecreateRevision\x12'\n" +
 	"\x0fmodify_revision\x18\x02 \x01(\x04R\x0emodifyRevision\x12\x18\n" +
@@ -3899,7 +3908,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
 	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
 	"\fetcd_address\x18\n" +
-	" \x01(\tR\vetcdAddress\"\xd8\x06\n" +
+	" \x01(\tR\vetcdAddress\"\x88\a\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
@@ -3921,7 +3930,8 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\n" +
 	"milestones\x18\x14 \x03(\v2 .supercluster.v1.RegionMilestoneR\n" +
 	"milestones\x12D\n" +
-	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\"\xe5\x01\n" +
+	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\x12.\n" +
+	"\x06drains\x18\x1f \x03(\v2\x16.supercluster.v1.DrainR\x06drains\"\xe5\x01\n" +
 	"\fSharedTenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12D\n" +
@@ -4099,6 +4109,7 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	(*Mirror)(nil),                // 56: supercluster.v1.Mirror
 	(*Timeouts)(nil),              // 57: supercluster.v1.Timeouts
 	(*Files)(nil),                 // 58: supercluster.v1.Files
+	(*Drain)(nil),                 // 59: supercluster.v1.Drain
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	46, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
@@ -4162,22 +4173,23 @@ var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	30, // 58: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
 	27, // 59: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
 	26, // 60: supercluster.v1.Region.shared_tenants:type_name -> supercluster.v1.SharedTenant
-	39, // 61: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
-	40, // 62: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
-	29, // 63: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
-	41, // 64: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	42, // 65: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
-	43, // 66: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	32, // 67: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	44, // 68: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	45, // 69: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	46, // 70: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	35, // 71: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	72, // [72:72] is the sub-list for method output_type
-	72, // [72:72] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	59, // 61: supercluster.v1.Region.drains:type_name -> supercluster.v1.Drain
+	39, // 62: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
+	40, // 63: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
+	29, // 64: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
+	41, // 65: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	42, // 66: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
+	43, // 67: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	32, // 68: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	44, // 69: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	45, // 70: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	46, // 71: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	35, // 72: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -4186,6 +4198,7 @@ func file_supercluster_v1_resource_proto_init() {
 		return
 	}
 	file_supercluster_v1_consul_proto_init()
+	file_supercluster_v1_drain_proto_init()
 	file_supercluster_v1_routing_proto_init()
 	file_supercluster_v1_resource_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}

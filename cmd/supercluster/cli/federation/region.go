@@ -20,7 +20,7 @@ func RegionCommand(a *cli.App) *cobra.Command {
 	return cli.Group("region", "Manage a region's identity and its peers",
 		"  supercluster region init --out ./identity --name dc1\n  supercluster region peer ls",
 		regionInitCommand(a), peerCommand(a), costCommand(a), regionRenameCommand(a), regionUnfenceCommand(a),
-		regionAdoptCommand(a), regionRetireCommand(a), readinessCommand(a))
+		regionAdoptCommand(a), regionRetireCommand(a), readinessCommand(a), regionDrainCommand(a), regionUndrainCommand(a), regionDrainsCommand(a))
 }
 
 func regionInitCommand(a *cli.App) *cobra.Command {

@@ -36,6 +36,8 @@ type Solution struct {
 	Shares []float64
 	// Utilization is the fraction of each region's capacity that all callers use.
 	Utilization map[uint64]float64
+	// Drained is the argument of SolveDrained.
+	Drained map[uint64]float64
 }
 
 type supply struct{ capacity, used, asked, granted float64 }

@@ -51,6 +51,7 @@ func Decide(d *Demand, capacity map[uint64]float64, s Solution, current []float6
 	for n, id := range d.Options {
 		off := math.Abs(s.Shares[n] - current[n])
 		differs = differs || off > shareTolerance || off*d.Rate > loadTolerance*capacity[id]*max(1, s.Utilization[id])
+		differs = differs || s.Shares[n] == 0 && current[n] > 0 && s.Drained[id] == 1
 		spills = spills || math.Abs(s.Shares[n]-d.Shares[n]) > 1e-6
 		tight = tight || s.Shares[n] > 0 && s.Utilization[id] > relaxed
 		// The small differences of many callers add up.

@@ -1,0 +1,220 @@
+package drain
+
+import (
+	"cmp"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/plan"
+)
+
+const (
+	steps = 10
+	// maxDuration bounds the steps of a drain, and a rehearsal.
+	maxDuration = 24 * time.Hour
+	// maxSkew is how far the time of a member's order may be ahead of this node's clock.
+	maxSkew = 5 * time.Minute
+	// zoneDelay lets the mesh gateways of a region drain a zone before their callers reconnect.
+	zoneDelay = 2 * time.Second
+	// maxPerAuthor bounds the stored orders of one region, and maxPublished those in a document.
+	maxPerAuthor, maxPublished = 16, 64
+)
+
+func idOf(r *registry.RegionView) string { return hex.EncodeToString(r.ID[:]) }
+
+func selfOf(v *registry.View) *registry.RegionView {
+	self, _ := v.RegionAt(record.ScopeRegion)
+	return self
+}
+
+// targetOf returns the percentage after the last step.
+func targetOf(d *pb.Drain) uint32 {
+	if d.GetUndrain() {
+		return 0
+	}
+	return 100
+}
+
+func expired(d *pb.Drain, now time.Time) bool {
+	return d.GetEnds() != nil && !now.Before(d.GetEnds().AsTime())
+}
+
+// finished reports whether an order moves no traffic, now or later.
+func finished(d *pb.Drain, now time.Time) bool {
+	return d.GetPercent() == 0 && (d.GetUndrain() || expired(d, now) || d.GetEnds() != nil && d.GetPausedBy() != "")
+}
+
+// canPause reports whether errors stop a drain. A complete one stays, because its place may be out of service.
+func canPause(d *pb.Drain, now time.Time) bool {
+	return !d.GetUndrain() && d.GetPausedBy() == "" && !expired(d, now) && (d.GetPercent() < 100 && d.GetOver() != nil || d.GetEnds() != nil)
+}
+
+// percentAt returns the step of an order. The first one is at its start, and the last at the end of `over`.
+func percentAt(d *pb.Drain, now time.Time, self string) uint32 {
+	elapsed, over := now.Sub(d.GetIssued().AsTime()), d.GetOver().AsDuration()
+	switch {
+	case expired(d, now), d.GetPausedBy() != "" && d.GetEnds() != nil:
+		return 0
+	case d.GetPausedBy() != "", d.GetPercent() == targetOf(d):
+		return d.GetPercent()
+	case d.GetZone() != "" && d.GetRegion() != self:
+		if elapsed -= zoneDelay; elapsed < 0 {
+			return d.GetPercent()
+		}
+	}
+	if over == 0 || elapsed >= over {
+		return targetOf(d)
+	}
+	taken := uint32(1 + (steps-1)*max(elapsed, 0)/over)
+	return (d.GetFromPercent()*(steps-taken) + targetOf(d)*taken) / steps
+}
+
+func newestFirst(a, b *pb.Drain) int {
+	return cmp.Or(b.GetIssued().AsTime().Compare(a.GetIssued().AsTime()), cmp.Compare(b.GetId(), a.GetId()))
+}
+
+// find returns the copy of an order in a list, or nil.
+func find(all []*pb.Drain, d *pb.Drain) *pb.Drain {
+	return first(all, func(x *pb.Drain) bool { return newestFirst(x, d) == 0 && plan.SamePlace(x, d) })
+}
+
+func first[T any](all []*T, is func(*T) bool) *T {
+	if at := slices.IndexFunc(all, is); at >= 0 {
+		return all[at]
+	}
+	return nil
+}
+
+// member is a peer with the namespaces that this region shares with it.
+type member struct {
+	*registry.RegionView
+	scope []uint64
+}
+
+// advance returns the orders that apply at a time. It modifies those that it is given.
+func advance(v *registry.View, all []*pb.Drain, members []member, now time.Time) []*pb.Drain {
+	self := idOf(selfOf(v))
+	for _, d := range all {
+		for _, id := range []*string{&d.Region, &d.Author, &d.PausedBy} {
+			if *id != "" && strings.Trim(*id, "0") == "" { // from before the region had a peer
+				*id = self
+			}
+		}
+	}
+	for _, m := range members {
+		all = m.follow(all, self, now)
+	}
+	slices.SortFunc(all, newestFirst)
+	var next []*pb.Drain
+	counts := map[string]int{}
+	for _, d := range all {
+		d.Percent = percentAt(d, now, self)
+		newer := slices.DeleteFunc(slices.Clone(next), func(x *pb.Drain) bool { return !plan.SamePlace(x, d) })
+		if d.Replaced = len(newer) > 0; !d.GetReplaced() || stillNeeded(v, d, newer) {
+			if counts[d.GetAuthor()]++; counts[d.GetAuthor()] <= maxPerAuthor {
+				next = append(next, d)
+			}
+		}
+	}
+	return next
+}
+
+// follow adds the orders of a member, and takes over its pauses.
+func (m member) follow(all []*pb.Drain, self string, now time.Time) []*pb.Drain {
+	id, theirs := idOf(m.RegionView), m.Region.GetDrains()
+	for _, d := range theirs[:min(len(theirs), maxPublished)] {
+		known := find(all, d)
+		// A restored region has forgotten its own orders. It cannot verify them, so they count as the member's.
+		forgotten := d.GetAuthor() == self && !slices.ContainsFunc(all, func(x *pb.Drain) bool { return plan.SamePlace(x, d) && newestFirst(x, d) <= 0 })
+		if known == nil && (d.GetAuthor() == id || forgotten) && valid(d, now) && (!d.GetReplaced() || d.GetUndrain()) {
+			known = &pb.Drain{
+				Id: d.GetId(), Region: d.GetRegion(), Zone: d.GetZone(), Undrain: d.GetUndrain(), Author: id, Principal: d.GetPrincipal(),
+				Issued: d.GetIssued(), Over: d.GetOver(), Ends: d.GetEnds(), FromPercent: d.GetFromPercent(), Percent: d.GetFromPercent(),
+			}
+			if all = append(all, known); d.GetPausedBy() != "" {
+				known.PausedBy, known.Percent = d.GetPausedBy(), d.GetPercent()
+			}
+		}
+		if known != nil && d.GetPausedBy() == id && known.GetPausedBy() == "" && !known.GetUndrain() {
+			known.PausedBy = id
+		}
+	}
+	for _, d := range all {
+		if d.GetAuthor() == id {
+			d.Namespaces = m.scope
+		}
+	}
+	return all
+}
+
+func valid(d *pb.Drain, now time.Time) bool {
+	const maxBytes = 1024
+	over := d.GetOver().AsDuration()
+	return proto.Size(d) <= maxBytes && isHex(d.GetId()) && len(d.GetRegion()) == 32 && isHex(d.GetRegion()) &&
+		max(d.GetFromPercent(), d.GetPercent()) <= 100 && over >= 0 && over <= maxDuration &&
+		d.GetIssued().IsValid() && d.GetIssued().AsTime().Before(now.Add(maxSkew)) && (d.GetEnds() == nil || d.GetEnds().IsValid()) &&
+		(d.GetOver() == nil || d.GetOver().IsValid())
+}
+
+func isHex(id string) bool {
+	return len(id) <= 32 && strings.Trim(id, "0123456789abcdef") == "" && strings.Trim(id, "0") != ""
+}
+
+func covers(d *pb.Drain, namespace uint64) bool {
+	_, listed := slices.BinarySearch(d.GetNamespaces(), namespace)
+	return listed || d.GetAllNamespaces()
+}
+
+// stillNeeded reports whether an order has an effect in a namespace to which no newer one applies.
+func stillNeeded(v *registry.View, d *pb.Drain, newer []*pb.Drain) bool {
+	left := func(namespace uint64) bool {
+		return !slices.ContainsFunc(newer, func(x *pb.Drain) bool { return covers(x, namespace) })
+	}
+	switch {
+	case slices.ContainsFunc(newer, func(x *pb.Drain) bool { return x.GetAuthor() == d.GetAuthor() || x.GetAllNamespaces() }):
+		return false
+	case !d.GetAllNamespaces():
+		return slices.ContainsFunc(d.GetNamespaces(), left)
+	case d.GetPercent() == 0: // it may replace the order of a third region
+		return true
+	}
+	at := placeOf(v, d)
+	for s := range v.AllServices() {
+		elsewhere := func(i *registry.InstanceView) bool { return !at.has(i) }
+		if left(plan.DrainScope(v, s.Key.In())) && slices.ContainsFunc(s.Instances, at.has) && slices.ContainsFunc(s.Instances, elsewhere) {
+			return true
+		}
+	}
+	return false
+}
+
+// public returns a copy of an order without its namespaces.
+func public(d *pb.Drain) *pb.Drain {
+	d = proto.CloneOf(d)
+	d.AllNamespaces, d.Namespaces = false, nil
+	return d
+}
+
+// published returns the orders for this region's document, its own first.
+func published(all []*pb.Drain) []*pb.Drain {
+	var own, copies []*pb.Drain
+	for _, d := range all {
+		if d.GetAllNamespaces() {
+			own = append(own, public(d))
+		} else {
+			copies = append(copies, public(d))
+		}
+	}
+	return append(own, copies...)[:min(len(all), maxPublished)]
+}
+
+func equal(a, b []*pb.Drain) bool {
+	return proto.Equal(&pb.DrainState{Drains: a}, &pb.DrainState{Drains: b})
+}

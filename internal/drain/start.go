@@ -1,0 +1,154 @@
+package drain
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/registry"
+	"supercluster/registry/plan"
+)
+
+// Request is a call of DrainRegion that is authorized.
+type Request struct {
+	*pb.DrainRegionRequest
+	Target    *registry.RegionView
+	Principal string
+	Visible   Visible
+}
+
+// Start orders a drain or an undrain, and returns its preview. Only the leader may call it.
+func (c *Controller) Start(ctx context.Context, req Request) (*pb.DrainReport, error) {
+	if err := req.checkTimes(); err != nil {
+		return nil, err
+	}
+	v := c.cfg.Views.View()
+	d, _, err := c.orderFor(v, req)
+	if err != nil {
+		return nil, err
+	}
+	report, err := c.gather(ctx, v, &pb.DrainQuestion{Preview: public(d)}, req.Visible)
+	if err != nil {
+		return nil, err
+	}
+	for _, rows := range byService(report.GetServices()) {
+		fit(rows, describe(v, d, nil))
+	}
+	if req.GetDryRun() {
+		report = c.present(v, d, report)
+		report.Drain.Id, report.Drain.State = "", ""
+		return report, nil
+	}
+	if err := c.locked(ctx, func(ctx context.Context) (err error) {
+		var running bool
+		if d, running, err = c.orderFor(c.cfg.Views.View(), req); err != nil || running {
+			return err
+		}
+		return c.step(ctx, proto.CloneOf(d))
+	}); err != nil {
+		return nil, err
+	}
+	return c.present(c.cfg.Views.View(), d, report), nil
+}
+
+func (req Request) checkTimes() error {
+	switch over, duration := req.GetOver().AsDuration(), req.GetDuration().AsDuration(); {
+	case over < 0 || over > maxDuration:
+		return fault.Field("over", "must be from 0 to 24h")
+	case req.GetDuration() == nil:
+		return nil
+	case req.GetUndrain():
+		return fault.Field("duration", "cannot be combined with `undrain`")
+	case duration < time.Second || duration > maxDuration:
+		return fault.New(fault.Invalid, "a rehearsal must last from 1s to 24h")
+	case duration <= over:
+		return fault.New(fault.Invalid, "a rehearsal of %s would end before its last step, which is after %s", duration, over)
+	}
+	return nil
+}
+
+// orderFor checks a request, and returns its order, or an equal one that is already running.
+func (c *Controller) orderFor(v *registry.View, req Request) (_ *pb.Drain, running bool, _ error) {
+	const maxPrincipal = 256
+	now, self := time.Now(), idOf(selfOf(v))
+	d := &pb.Drain{Region: idOf(req.Target), Zone: req.GetZone(), Undrain: req.GetUndrain(), Author: self, AllNamespaces: true}
+	d.Principal = strings.ToValidUTF8(req.Principal[:min(len(req.Principal), maxPrincipal)], "")
+	last := first(registry.DrainsOf(v), func(x *pb.Drain) bool { return plan.SamePlace(x, d) })
+	issued := slices.MaxFunc([]time.Time{now, last.GetIssued().AsTime().Add(time.Millisecond)}, time.Time.Compare)
+	d.Id, d.Issued = fmt.Sprintf("%x%s", issued.UnixMilli(), self[:3]), timestamppb.New(issued)
+	d.FromPercent, d.Percent = last.GetPercent(), last.GetPercent()
+	if over := req.GetOver().AsDuration(); over > 0 {
+		d.Over = durationpb.New(over)
+	}
+	if req.GetDuration() != nil {
+		d.Ends = timestamppb.New(issued.Add(req.GetDuration().AsDuration()))
+	}
+	if last.GetAllNamespaces() && !finished(last, now) && last.GetPausedBy() == "" && last.GetUndrain() == d.GetUndrain() &&
+		proto.Equal(last.GetOver(), d.GetOver()) && lengthOf(last) == lengthOf(d) {
+		return last, true, nil
+	}
+	return d, false, c.check(v, d, last)
+}
+
+// lengthOf returns the duration of a rehearsal, or 0.
+func lengthOf(d *pb.Drain) time.Duration {
+	return max(0, d.GetEnds().AsTime().Sub(d.GetIssued().AsTime()))
+}
+
+// check rejects an order that cannot have the intended effect. last is the newest one for its place, or nil.
+func (c *Controller) check(v *registry.View, d, last *pb.Drain) error {
+	now, name := time.Now(), Place(describe(v, d, nil))
+	var same, other *pb.Drain
+	for _, x := range registry.DrainsOf(v) {
+		switch _, known := plan.DrainedRegion(v, x); {
+		case !known || finished(x, now):
+		case plan.SamePlace(x, d):
+			same = x
+		default:
+			other = describe(v, x, nil)
+		}
+	}
+	switch {
+	case d.GetZone() != "" && (last == nil || !d.GetUndrain() && same == nil) && !inhabited(v, placeOf(v, d)):
+		return fault.New(fault.NotFound, "no instance is in %s", name).WithHint("`supercluster lookup SERVICE --all-regions` shows the zones of a service")
+	case d.GetUndrain() && same == nil && other != nil && other.GetRegion() == nameOf(v, d.GetRegion()):
+		return fault.New(fault.Conflict, "%s is not drained, but %s is", name, Place(other)).WithHint("run `%s`", Command("undrain", other))
+	case d.GetUndrain():
+		return nil
+	case other != nil:
+		return fault.New(fault.Conflict, "cannot drain %s while %s is %s: only one place can be drained at a time", name, Place(other), other.GetState()).
+			WithHint("first run `%s`", Command("undrain", other))
+	case d.GetEnds() != nil && same != nil && same.GetEnds() == nil:
+		return fault.New(fault.Conflict, "cannot rehearse while %s is drained: the end of the rehearsal would undrain it", name)
+	case d.GetZone() == "" && !c.anotherIsUp(v, placeOf(v, d)):
+		return fault.New(fault.Conflict, "cannot drain %s: it is the last region that is up", name).WithHint("`supercluster federation status` shows the other regions")
+	}
+	return nil
+}
+
+func inhabited(v *registry.View, at place) bool {
+	for s := range v.AllServices() {
+		if slices.ContainsFunc(s.Instances, at.has) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *Controller) anotherIsUp(v *registry.View, at place) bool {
+	reach := c.cfg.Reach()
+	for r := range v.Regions() {
+		if r.Alias != at.Alias && (r.IsLocal() || reach.Of(r.ID).State == plan.StateUp && (reach == nil || !reach.Island)) {
+			return true
+		}
+	}
+	return false
+}
