@@ -136,10 +136,15 @@ func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.Service
 	}
 	switch kind {
 	case typeA, typeAAAA, typeCNAME:
-		if used > 0 && p.Tiers[0].Split() {
+		if used > 0 && p.Tiers[0].Split() && !q.AllRegions {
 			b.addRegions(v, set, p, kind)
 		} else {
 			b.addAddresses(set, p.Tiers[:used], kind)
+		}
+		// Many clients have only IPv4, so a drain must not leave them without an address.
+		for n := 1; p.Drains && kind == typeA && len(set.records)+len(set.regions) == 0 && n < len(p.Tiers); n++ {
+			b.addAddresses(set, []plan.Tier{{Localities: p.Tiers[n].Localities}}, kind)
+			used = max(used, n+1)
 		}
 	case typeSRV:
 		b.addServices(set, p, zone)

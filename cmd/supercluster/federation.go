@@ -12,6 +12,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/native"
+	"supercluster/audit"
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/federation/link"
@@ -21,6 +22,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/internal/readiness"
 	"supercluster/region/noderpc"
+	"supercluster/registry/access"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/replica"
 )
@@ -89,6 +91,14 @@ func newDrains(p *process) *drain.Controller {
 	cfg := drain.Config{
 		Node: p.config.Node, Region: p.region, Views: p.live, Proxies: p.xds, Reach: p.reaches().Reach,
 		Log: p.telemetry.Log().With("part", "drains"), Meter: p.telemetry.Meter("drains"),
+		Audit: func(method string, d *pb.Drain) {
+			if p.audit != nil {
+				p.audit.Record(&audit.Entry{
+					Actor: d.GetPrincipal() + "@" + d.GetAuthor(), Origin: d.GetAuthor(), Method: method, Verb: string(access.VerbAdmin),
+					Kind: access.KindRegion.Name(), Names: []string{d.GetRegion()}, Outcome: audit.OutcomeOK, RequestID: d.GetId(),
+				})
+			}
+		},
 	}
 	if p.federation != nil {
 		cfg.Federation = p.federation

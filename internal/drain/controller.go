@@ -63,8 +63,10 @@ type Config struct {
 	Proxies    Proxies
 	Federation Federation
 	Reach      func() *plan.Reach
-	Log        *slog.Logger
-	Meter      metric.Meter
+	// Audit records that this region begins to follow an order, or stops one.
+	Audit func(method string, d *pb.Drain)
+	Log   *slog.Logger
+	Meter metric.Meter
 }
 
 // Controller is the part of one node.
@@ -165,6 +167,12 @@ func (c *Controller) step(ctx context.Context, order *pb.Drain) error {
 			shown := describe(v, d, nil)
 			c.cfg.Log.Info("a drain changed", "id", d.GetId(), "place", Place(shown), "state", shown.GetState(), "percent", d.GetPercent(),
 				"principal", d.GetPrincipal(), "ordered_in", shown.GetAuthor())
+			if was == nil && d != order {
+				c.cfg.Audit("Drain/Follow", shown)
+			} else if was.GetPausedBy() != d.GetPausedBy() {
+				shown.Principal, shown.Author = "system", shown.GetPausedBy()
+				c.cfg.Audit("Drain/Pause", shown)
+			}
 		}
 	}
 	return nil

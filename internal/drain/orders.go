@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ const (
 	maxSkew = 5 * time.Minute
 	// zoneDelay lets the mesh gateways of a region drain a zone before their callers reconnect.
 	zoneDelay = 2 * time.Second
-	// maxPerAuthor bounds the stored orders of one region, and maxPublished those in a document.
+	// maxPerAuthor bounds the running and the finished orders of one region, and maxPublished those in a document.
 	maxPerAuthor, maxPublished = 16, 64
 )
 
@@ -43,7 +44,7 @@ func targetOf(d *pb.Drain) uint32 {
 }
 
 func expired(d *pb.Drain, now time.Time) bool {
-	return d.GetEnds() != nil && !now.Before(d.GetEnds().AsTime())
+	return d.GetState() == Ended || d.GetEnds() != nil && !now.Before(d.GetEnds().AsTime())
 }
 
 // finished reports whether an order moves no traffic, now or later.
@@ -73,7 +74,11 @@ func percentAt(d *pb.Drain, now time.Time, self string) uint32 {
 		return targetOf(d)
 	}
 	taken := uint32(1 + (steps-1)*max(elapsed, 0)/over)
-	return (d.GetFromPercent()*(steps-taken) + targetOf(d)*taken) / steps
+	percent := (d.GetFromPercent()*(steps-taken) + targetOf(d)*taken) / steps
+	if d.GetUndrain() {
+		return min(percent, d.GetPercent())
+	}
+	return max(percent, d.GetPercent())
 }
 
 func newestFirst(a, b *pb.Drain) int {
@@ -108,41 +113,70 @@ func advance(v *registry.View, all []*pb.Drain, members []member, now time.Time)
 			}
 		}
 	}
+	former := func(id string) bool {
+		_, known := v.RegionNamed(id)
+		return !known && slices.ContainsFunc(selfOf(v).Region.GetSharedTenants(), func(t *pb.SharedTenant) bool { return t.GetMembers()[id] != "" })
+	}
 	for _, m := range members {
-		all = m.follow(all, self, now)
+		all = m.follow(all, self, former, now)
 	}
 	slices.SortFunc(all, newestFirst)
-	var next []*pb.Drain
-	counts := map[string]int{}
 	for _, d := range all {
-		d.Percent = percentAt(d, now, self)
+		if d.Percent = percentAt(d, now, self); expired(d, now) {
+			d.State = Ended // the clock of the next leader may be behind
+		}
+	}
+	return inForce(v, all, now)
+}
+
+// inForce returns the orders that have an effect, or that keep an older one from having it.
+func inForce(v *registry.View, all []*pb.Drain, now time.Time) (next []*pb.Drain) {
+	type group struct {
+		author   string
+		finished bool
+	}
+	counts := map[group]int{}
+	for n, d := range all {
+		before := first(all[n+1:], func(x *pb.Drain) bool { return plan.SamePlace(x, d) && x.GetEnds() == nil })
+		masks := before != nil && !before.GetUndrain()
+		if masks && d.GetEnds() != nil { // its author did not know of that drain, which its end must not undo
+			continue
+		}
 		newer := slices.DeleteFunc(slices.Clone(next), func(x *pb.Drain) bool { return !plan.SamePlace(x, d) })
-		if d.Replaced = len(newer) > 0; !d.GetReplaced() || stillNeeded(v, d, newer) {
-			if counts[d.GetAuthor()]++; counts[d.GetAuthor()] <= maxPerAuthor {
-				next = append(next, d)
-			}
+		d.Replaced = len(newer) > 0
+		newer = slices.DeleteFunc(newer, func(x *pb.Drain) bool { return x.GetEnds() != nil && d.GetEnds() == nil })
+		if len(newer) > 0 && !stillNeeded(v, d, newer) {
+			continue
+		}
+		g := group{d.GetAuthor(), finished(d, now)}
+		if counts[g]++; counts[g] <= maxPerAuthor || masks && g.finished {
+			next = append(next, d)
 		}
 	}
 	return next
 }
 
-// follow adds the orders of a member, and takes over its pauses.
-func (m member) follow(all []*pb.Drain, self string, now time.Time) []*pb.Drain {
+// follow adds the orders of a member, and takes over its pauses. It also accepts that member's copies of the orders
+// that this region has lost in a restore, and of the undrains of former members. Those count as the member's own.
+func (m member) follow(all []*pb.Drain, self string, former func(string) bool, now time.Time) []*pb.Drain {
 	id, theirs := idOf(m.RegionView), m.Region.GetDrains()
 	for _, d := range theirs[:min(len(theirs), maxPublished)] {
-		known := find(all, d)
-		// A restored region has forgotten its own orders. It cannot verify them, so they count as the member's.
-		forgotten := d.GetAuthor() == self && !slices.ContainsFunc(all, func(x *pb.Drain) bool { return plan.SamePlace(x, d) && newestFirst(x, d) <= 0 })
-		if known == nil && (d.GetAuthor() == id || forgotten) && valid(d, now) && (!d.GetReplaced() || d.GetUndrain()) {
-			known = &pb.Drain{
+		slices.SortFunc(all, newestFirst)
+		last := first(all, func(x *pb.Drain) bool { return plan.SamePlace(x, d) })
+		missed := (d.GetAuthor() == self || d.GetUndrain() && former(d.GetAuthor())) && newestFirst(d, last) < 0
+		unknown := !slices.ContainsFunc(all, func(x *pb.Drain) bool { return x.GetId() == d.GetId() })
+		if unknown && (d.GetAuthor() == id || missed) && valid(d, now) && (!d.GetReplaced() || d.GetUndrain()) {
+			// The steps begin where this region is, which the author may not have known.
+			from := last.GetPercent()
+			if d.GetPausedBy() != "" {
+				from = max(from, d.GetPercent())
+			}
+			all = append(all, &pb.Drain{
 				Id: d.GetId(), Region: d.GetRegion(), Zone: d.GetZone(), Undrain: d.GetUndrain(), Author: id, Principal: d.GetPrincipal(),
-				Issued: d.GetIssued(), Over: d.GetOver(), Ends: d.GetEnds(), FromPercent: d.GetFromPercent(), Percent: d.GetFromPercent(),
-			}
-			if all = append(all, known); d.GetPausedBy() != "" {
-				known.PausedBy, known.Percent = d.GetPausedBy(), d.GetPercent()
-			}
+				Issued: d.GetIssued(), Over: d.GetOver(), Ends: d.GetEnds(), FromPercent: from, Percent: from, PausedBy: d.GetPausedBy(),
+			})
 		}
-		if known != nil && d.GetPausedBy() == id && known.GetPausedBy() == "" && !known.GetUndrain() {
+		if known := find(all, d); known != nil && d.GetPausedBy() == id && known.GetPausedBy() == "" && !known.GetUndrain() {
 			known.PausedBy = id
 		}
 	}
@@ -158,7 +192,8 @@ func valid(d *pb.Drain, now time.Time) bool {
 	const maxBytes = 1024
 	over := d.GetOver().AsDuration()
 	return proto.Size(d) <= maxBytes && isHex(d.GetId()) && len(d.GetRegion()) == 32 && isHex(d.GetRegion()) &&
-		max(d.GetFromPercent(), d.GetPercent()) <= 100 && over >= 0 && over <= maxDuration &&
+		max(d.GetFromPercent(), d.GetPercent()) <= 100 && over >= 0 && max(over, lengthOf(d)) <= maxDuration &&
+		strings.HasPrefix(d.GetId(), strconv.FormatInt(d.GetIssued().AsTime().UnixMilli(), 16)) &&
 		d.GetIssued().IsValid() && d.GetIssued().AsTime().Before(now.Add(maxSkew)) && (d.GetEnds() == nil || d.GetEnds().IsValid()) &&
 		(d.GetOver() == nil || d.GetOver().IsValid())
 }
@@ -185,10 +220,14 @@ func stillNeeded(v *registry.View, d *pb.Drain, newer []*pb.Drain) bool {
 	case d.GetPercent() == 0: // it may replace the order of a third region
 		return true
 	}
-	at := placeOf(v, d)
+	return canMove(v, placeOf(v, d), left)
+}
+
+// canMove reports whether a service in some namespaces has instances both in a place and elsewhere.
+func canMove(v *registry.View, at place, selected func(namespace uint64) bool) bool {
 	for s := range v.AllServices() {
 		elsewhere := func(i *registry.InstanceView) bool { return !at.has(i) }
-		if left(plan.DrainScope(v, s.Key.In())) && slices.ContainsFunc(s.Instances, at.has) && slices.ContainsFunc(s.Instances, elsewhere) {
+		if selected(plan.DrainScope(v, s.Key.In())) && slices.ContainsFunc(s.Instances, at.has) && slices.ContainsFunc(s.Instances, elsewhere) {
 			return true
 		}
 	}

@@ -52,11 +52,26 @@ func (c *Controller) Start(ctx context.Context, req Request) (*pb.DrainReport, e
 		if d, running, err = c.orderFor(c.cfg.Views.View(), req); err != nil || running {
 			return err
 		}
+		if err := overloads(d, report); err != nil {
+			return err
+		}
 		return c.step(ctx, proto.CloneOf(d))
 	}); err != nil {
 		return nil, err
 	}
 	return c.present(c.cfg.Views.View(), d, report), nil
+}
+
+// overloads rejects a drain that does not fit, if it can neither yield to the load nor stop when errors rise.
+func overloads(d *pb.Drain, preview *pb.DrainReport) error {
+	row := first(preview.GetServices(), func(row *pb.DrainedService) bool {
+		return row.GetUtilization() > 1 && row.GetAfter() < row.GetBefore() && (row.GetFixed() || d.GetZone() != "")
+	})
+	if row == nil || d.GetUndrain() || canPause(d, time.Now()) {
+		return nil
+	}
+	return fault.New(fault.Conflict, "the traffic of %s/%s/%s does not fit: it needs %.0f%% of the remaining capacity", row.GetTenant(), row.GetNamespace(), row.GetName(), 100*row.GetUtilization()).
+		WithHint("add instances, or use --over, so that the drain pauses when errors rise")
 }
 
 func (req Request) checkTimes() error {
@@ -121,6 +136,9 @@ func (c *Controller) check(v *registry.View, d, last *pb.Drain) error {
 		return fault.New(fault.NotFound, "no instance is in %s", name).WithHint("`supercluster lookup SERVICE --all-regions` shows the zones of a service")
 	case d.GetUndrain() && same == nil && other != nil && other.GetRegion() == nameOf(v, d.GetRegion()):
 		return fault.New(fault.Conflict, "%s is not drained, but %s is", name, Place(other)).WithHint("run `%s`", Command("undrain", other))
+	case d.GetOver() != nil && (last.GetPercent() > 0 || same != nil) && canMove(v, placeOf(v, d), func(namespace uint64) bool { return !covers(last, namespace) }):
+		return fault.New(fault.Conflict, "cannot take steps from here: the last command for %s, in region %s, did not apply to all namespaces", name, nameOf(v, last.GetAuthor())).
+			WithHint("run the command in that region, or without --over")
 	case d.GetUndrain():
 		return nil
 	case other != nil:

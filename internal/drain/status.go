@@ -66,7 +66,7 @@ func describe(v *registry.View, d *pb.Drain, members []member) *pb.Drain {
 	}
 	for _, m := range members {
 		theirs := find(m.Region.GetDrains(), d)
-		if same := theirs != nil && (theirs.GetPercent() == d.GetPercent() || theirs.GetPausedBy() != ""); !same && !d.GetReplaced() {
+		if (theirs == nil || theirs.GetPercent() != d.GetPercent()) && !d.GetReplaced() {
 			out.Pending = append(out.Pending, m.Name)
 		}
 	}
@@ -114,7 +114,7 @@ func (c *Controller) present(v *registry.View, d *pb.Drain, report *pb.DrainRepo
 		report.Drain = describe(v, latest(v, d), members)
 	}
 	report.Services = slices.DeleteFunc(report.GetServices(), func(row *pb.DrainedService) bool {
-		return row.GetBefore()+row.GetAfter() == 0 && row.GetResponsesDuring() == nil
+		return row.GetBefore()+row.GetAfter() == 0 && row.GetResponsesDuring() == nil && row.GetKept() == ""
 	})
 	if !d.GetReplaced() {
 		report.Warnings = append(report.Warnings, warnings(v, d, members)...)

@@ -2,6 +2,7 @@ package drain
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -56,11 +57,46 @@ func rowOf(v *registry.View, reach *plan.Reach, k registry.ServiceKey, at place)
 			row.Kept = r.Kept
 		}
 	}
-	if p.Drains && p.LastKnown() && row.GetAfter() > 0 {
-		row.Kept = "no instance is healthy"
+	if p.Drains && row.GetKept() == "" && at.Alias != 0 {
+		row.Kept = keptByOthers(v, reach, &p, at)
 	}
 	return row
 }
+
+// keptByOthers returns the reason if traffic that does not follow the main plan of a service stays in a place.
+func keptByOthers(v *registry.View, reach *plan.Reach, main *plan.Plan, at place) string {
+	k := main.Query.Service
+	keeps := func(q plan.Query) bool {
+		q.Service = k
+		p, _ := plan.For(v, reach, plan.Client{}, q)
+		return at.shareIn(&p) > 0 && slices.ContainsFunc(p.Regions, func(r plan.Region) bool { return r.Alias == at.Alias && r.Kept != "" })
+	}
+	s, _ := v.Service(k)
+	for _, port := range s.Ports() {
+		if keeps(plan.Query{Port: port, Via: plan.Mutual}) {
+			return fmt.Sprintf("too few instances elsewhere have the port %q", port)
+		}
+	}
+	for _, tag := range s.Tags()[:min(len(s.Tags()), maxTags)] {
+		if keeps(plan.Query{Tag: tag, Portless: true, Via: plan.Mutual}) {
+			return fmt.Sprintf("lookups of the tag %q stay, because too few instances elsewhere have it", tag)
+		}
+	}
+	for _, r := range v.RoutesTo(k.In(), k.Name) {
+		for _, b := range r.Route.GetBackends() {
+			if b.GetService() == k.Name && b.GetRegion() != "" && keeps(plan.Query{Port: b.GetPort(), Region: b.GetRegion(), Via: plan.Mutual}) {
+				return "a route names the region"
+			}
+		}
+	}
+	if keeps(plan.Query{Portless: true}) {
+		return "clients outside the mesh cannot use the regions behind mesh gateways"
+	}
+	return ""
+}
+
+// maxTags bounds the tags of a service that are checked, since each instance can have its own.
+const maxTags = 8
 
 // update replaces what a row says about the time after the change.
 func update(row, now *pb.DrainedService) {
@@ -92,32 +128,36 @@ func affected(v *registry.View, d *pb.Drain) (all []registry.ServiceKey) {
 	return all
 }
 
+func withoutLoads(reach *plan.Reach) *plan.Reach {
+	byHealth := *cmp.Or(reach, &plan.Reach{})
+	byHealth.Loads = nil
+	return &byHealth
+}
+
 // preview compares the current plans with those that a drain gives by health alone.
 func (c *Controller) preview(v *registry.View, d *pb.Drain, traffic sample) *pb.DrainReport {
 	report, at, reach := &pb.DrainReport{Drain: d}, placeOf(v, d), c.cfg.Reach()
-	next, byHealth := registry.WithDrains(v, append([]*pb.Drain{d}, registry.DrainsOf(v)...)), *cmp.Or(reach, &plan.Reach{})
-	byHealth.Loads = nil
+	next, byHealth := registry.WithDrains(v, append([]*pb.Drain{d}, registry.DrainsOf(v)...)), withoutLoads(reach)
 	for _, k := range affected(v, d) {
 		row := rowOf(v, reach, k, at)
-		update(row, rowOf(next, &byHealth, k, at))
+		update(row, rowOf(next, byHealth, k, at))
 		row.Rate, report.Services = traffic.rate(k), append(report.Services, row)
 	}
 	return report
 }
 
-// refresh updates a report from the current plans. It adds the services that keep traffic, if it lacks them.
+// refresh updates a report from the current plans. It adds the services that it lacks.
 func (c *Controller) refresh(v *registry.View, d *pb.Drain, report *pb.DrainReport) {
-	report.Drain = proto.CloneOf(d)
+	report.Drain, report.Omitted = proto.CloneOf(d), 0
 	rows, at, reach := map[registry.ServiceKey]*pb.DrainedService{}, placeOf(v, d), c.cfg.Reach()
 	for _, row := range report.GetServices() {
 		rows[serviceOf(row)] = row
 		update(row, rowOf(v, reach, serviceOf(row), at))
 	}
 	for _, k := range affected(v, d) {
-		if rows[k] != nil {
-			continue
-		}
-		if row := rowOf(v, reach, k, at); row.GetKept() != "" {
+		if rows[k] == nil {
+			row := rowOf(registry.WithDrains(v, nil), withoutLoads(reach), k, at)
+			update(row, rowOf(v, reach, k, at))
 			report.Services = append(report.Services, row)
 		}
 	}

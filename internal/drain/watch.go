@@ -18,6 +18,8 @@ const (
 	afterwards = time.Minute
 	// Errors have risen when a service has had minExcess more than its earlier rate plus tolerance would give.
 	tolerance, minExcess = 0.02, 10
+	// unknownRate is the error rate that a service without earlier responses may have.
+	unknownRate = 0.1
 )
 
 // watch collects the report of a drain for the callers in this region.
@@ -30,7 +32,7 @@ type watch struct {
 
 // watched reports whether the responses of a drain are still counted.
 func watched(d *pb.Drain, now time.Time) bool {
-	return !d.GetUndrain() && !d.GetReplaced() && !finished(d, now) &&
+	return !d.GetUndrain() && (!d.GetReplaced() || canPause(d, now)) && !finished(d, now) &&
 		(d.GetEnds() != nil || now.Sub(d.GetIssued().AsTime()) < d.GetOver().AsDuration()+afterwards)
 }
 
@@ -60,6 +62,9 @@ func (w *watch) count(s sample, period time.Duration) (rose *pb.DrainedService) 
 		now, before := s.responses[k], row.GetResponsesBefore()
 		row.ResponsesDuring, row.Rate = add(row.GetResponsesDuring(), now, period.Seconds()), s.rate(k)
 		usual := 1.25*before.GetErrors()/max(before.GetResponses(), 1) + tolerance // frequent errors vary more
+		if before == nil {
+			usual = unknownRate
+		}
 		w.excess[k] = max(0, w.excess[k]+(now.GetErrors()-usual*now.GetResponses())*period.Seconds())
 		if w.excess[k] >= minExcess && (row.GetKept() == "" || row.GetAfter() < row.GetBefore()) {
 			rose = row
@@ -81,7 +86,7 @@ func (c *Controller) keepReports(ctx context.Context, v *registry.View, next []*
 		d := find(next, w.report.GetDrain())
 		if d == nil || !watched(d, now) {
 			delete(c.watches, id)
-		} else if now.Sub(w.stored) < storeEvery {
+		} else if now.Sub(w.stored) < max(storeEvery, now.Sub(d.GetIssued().AsTime())/4) {
 			continue
 		}
 		if was := find(registry.DrainsOf(v), w.report.GetDrain()); was.GetPercent() > 0 {

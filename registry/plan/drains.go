@@ -16,6 +16,8 @@ import (
 // of a drained one, unless a policy sets spill_below.
 const yieldBelow = 50
 
+const nowhere = "no other zone or region that these callers can use is up and has a healthy instance"
+
 // DrainScope returns the number that stands for a namespace in pb.Drain.Namespaces.
 func DrainScope(v *registry.View, in registry.NamespaceKey) uint64 {
 	tenant, namespace, _ := v.NamespaceIDs(in.Tenant, in.Namespace)
@@ -79,19 +81,31 @@ func (d Drains) ofZone(alias uint32, zone string) float64 {
 	return d[Place{alias, zone}]
 }
 
-// Affect reports whether a service has an instance in a drained place.
-func (d Drains) Affect(s *registry.ServiceView) bool {
-	return len(d) > 0 && slices.ContainsFunc(s.Instances, func(i *registry.InstanceView) bool {
-		return d[Place{Alias: i.Key.Scope}]+d.ofZone(i.Key.Scope, i.Instance.GetZone()) > 0
+// isDrained reports whether an instance of the service, or a mesh gateway that leads to one, is in a drained place.
+func (b *builder) isDrained() bool {
+	inside := func(i *registry.InstanceView) bool {
+		return b.drains[Place{Alias: i.Key.Scope}]+b.drains.ofZone(i.Key.Scope, i.Instance.GetZone()) > 0
+	}
+	return b.drains != nil && slices.ContainsFunc(b.shares, func(r share) bool {
+		return slices.ContainsFunc(r.instances, inside) || slices.ContainsFunc(r.gateways.Serving, inside)
 	})
 }
 
-// readDrains keeps the drains only if they affect the service, or the mesh gateways that lead to it.
-func (b *builder) readDrains(v *registry.View) {
-	if all := DrainsIn(v, b.service.Key.In()); all != nil {
-		b.Drains = all.Affect(b.service) || slices.ContainsFunc(b.shares, func(r share) bool { return r.gateways.Registered > 0 })
-		b.drains = all
+// Emptied reports whether a drain has moved all traffic of a service out of a region, and out of which of its zones.
+// It is for the APIs that do not follow shares.
+func Emptied(v *registry.View, reach *Reach, k registry.ServiceKey, alias uint32) (region bool, zones []string) {
+	if DrainsIn(v, k.In()) == nil {
+		return false, nil
 	}
+	p, _ := For(v, reach, Client{}, Query{Service: k, Portless: true})
+	for _, tier := range p.Tiers {
+		for _, l := range tier.Localities {
+			if l.Drained == 1 && tier.scope() == alias {
+				zones = append(zones, l.Zone)
+			}
+		}
+	}
+	return slices.ContainsFunc(p.Regions, func(r Region) bool { return r.Alias == alias && r.Drained == 1 && r.Share == 0 }), zones
 }
 
 func (b *builder) canTakeOver(healthy, total float64) bool {
@@ -129,8 +143,11 @@ func (b *builder) drainZones() {
 // gateways drain the zones themselves, but only for new connections.
 func (b *builder) drainBehind(t *Tier) (all float64, some bool) {
 	least, most := 1.0, 0.0
+	rank, _ := t.instanceWeight()
 	for _, e := range t.Behind {
-		least, most = min(least, b.drains.ofZone(e.Scope, e.Zone)), max(most, b.drains.ofZone(e.Scope, e.Zone))
+		if e.Rank == rank {
+			least, most = min(least, b.drains.ofZone(e.Scope, e.Zone)), max(most, b.drains.ofZone(e.Scope, e.Zone))
+		}
 	}
 	for n := 0; most > 0 && n < len(t.Localities); n++ {
 		t.Localities[n].Generation += fmt.Sprintf("-%.0f", 100*most)
@@ -200,7 +217,7 @@ func (b *builder) drainRegions(all []candidate) {
 		}
 		moved, healthy = moved+c.Share*c.Drained, healthy+c.healthy
 	}
-	kept := "no other region that these callers can use is up and has a healthy instance"
+	kept := nowhere
 	if slices.ContainsFunc(all, func(c candidate) bool { return c.Drained == 0 }) {
 		kept = "too few instances in the other regions are healthy"
 	}
@@ -249,6 +266,13 @@ func (b *builder) demoteDrained() {
 	for n := range b.Tiers {
 		b.Tiers[n].Priority = uint32(n)
 	}
+	if b.Query.AllRegions {
+		b.giveAllToFirst()
+	}
+}
+
+func (t *Tier) hasZone(alias uint32, zone string) bool {
+	return slices.ContainsFunc(t.Localities, func(l Locality) bool { return l.Endpoints[0].Scope == alias && l.Zone == zone })
 }
 
 // explainDrains adds the drains to the rule, and to the reasons of their regions.
@@ -263,6 +287,15 @@ func (b *builder) explainDrains(v *registry.View) {
 		text := fmt.Sprintf("region %q is %d%% drained", r.Reach.Region, d.GetPercent())
 		if d.GetZone() != "" {
 			text = fmt.Sprintf("zone %q of %s", d.GetZone(), text)
+		}
+		switch {
+		case r.Share == 0 || r.Kept != "" || d.GetZone() != "" && !b.Tiers[0].hasZone(r.Alias, d.GetZone()):
+		case b.LastKnown():
+			r.Kept = "no instance is healthy"
+		case b.only != nil && r.Drained > 0:
+			r.Kept = "the caller names this region"
+		case !r.Usable && r.Drained > 0, d.GetZone() != "" && r.Drained > 0 && r.Drained < float64(d.GetPercent())/100 && !b.shares[at].zonesDrained:
+			r.Kept = nowhere
 		}
 		if r.Kept != "" && r.Share > 0 {
 			text += ", but keeps traffic: " + r.Kept

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
 )
 
 var (
@@ -117,6 +118,7 @@ func drawSpreadInstances(t *rapid.T) (all []instance) {
 		all = append(all, instance{
 			id: fmt.Sprint(n), address: fmt.Sprint("10.0.0.", rapid.IntRange(1, 20).Draw(t, "host")), port: 80, sidecar: 81,
 			scope: rapid.Uint32Range(1, 4).Draw(t, "region"), weight: rapid.Uint32Range(1, 1000).Draw(t, "weight"),
+			zone:     rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone"),
 			health:   health(rapid.SampledFrom([]pb.Health{passing, passing, down, unknown}).Draw(t, "health")),
 			draining: rapid.IntRange(0, 5).Draw(t, "draining") == 5, service: rapid.SampledFrom([]string{"", "", "", MeshGatewayService}).Draw(t, "service"),
 		})
@@ -127,7 +129,7 @@ func drawSpreadInstances(t *rapid.T) (all []instance) {
 func TestFor_ResidencyProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		policies, forbidden := drawPolicies(t)
-		v := viewWith(t, nil, policies, drawSpreadInstances(t)...)
+		v := registry.WithDrains(viewWith(t, nil, policies, drawSpreadInstances(t)...), drawDrains(t))
 		fractions := rapid.MapOf(rapid.Uint32Range(1, 4), rapid.Float64Range(0.01, 1))
 		reach := &Reach{
 			Regions: []RegionReach{{ID: [16]byte{3}, State: State(rapid.Uint8Max(2).Draw(t, "state"))}},

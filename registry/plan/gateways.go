@@ -60,6 +60,9 @@ func instancesIn(v *registry.View, k registry.ServiceKey, alias uint32) []*regis
 // findPaths determines how proxies reach each of the other regions.
 func (b *builder) findPaths(v *registry.View) {
 	if b.Query.Via == Direct {
+		for n := 1; n < len(b.shares) && (b.drains != nil || b.Failover.Splits()); n++ {
+			b.shares[n].private = MeshGatewaysOf(v, b.service.Key.In(), b.shares[n].scope).Registered > 0
+		}
 		return
 	}
 	for n := 1; n < len(b.shares); n++ {

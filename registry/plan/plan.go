@@ -44,8 +44,9 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 		b.Failover, b.load = FailoverOf(v, q.Service, q.Origin), reach.LoadOf(q.Service)
 		b.applyResidency()
 	}
+	b.drains = DrainsIn(v, q.Service.In())
 	b.findPaths(v)
-	b.readDrains(v)
+	b.Drains = b.isDrained()
 	for n := range b.shares {
 		b.region(&b.shares[n], n == len(b.shares)-1)
 	}
@@ -58,14 +59,16 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 		b.Regions[n] = Region{Reach: r.reach, Alias: r.scope, Instances: len(r.instances), Serving: r.serving, Why: r.forbidden}
 	}
 	b.hideForbidden()
-	if !b.Drains || len(b.Tiers) == 0 || b.LastKnown() {
+	if b.Drains && len(b.Tiers) > 0 && !b.LastKnown() {
+		b.drainZones()
 		b.divide()
-		return b.Plan, true
+		b.demoteDrained()
+	} else {
+		b.divide()
 	}
-	b.drainZones()
-	b.divide()
-	b.demoteDrained()
-	b.explainDrains(v)
+	if b.Drains {
+		b.explainDrains(v)
+	}
 	return b.Plan, true
 }
 
@@ -98,6 +101,7 @@ type share struct {
 	serving   int
 	gateways  MeshGateways
 	untrusted bool
+	private   bool   // it is behind mesh gateways, which the client does not use
 	forbidden string // the reason, if the client may not use the region
 	// zonesDrained is set if traffic moves between its zones.
 	zonesDrained bool

@@ -47,11 +47,7 @@ func (b *builder) divide() {
 		all = b.candidates()
 	}
 	if len(all) == 0 {
-		for n := range b.Regions {
-			if len(b.Tiers) > 0 && b.Regions[n].Alias == b.Tiers[0].scope() {
-				b.Regions[n].Share = 1
-			}
-		}
+		b.giveAllToFirst()
 		return
 	}
 	b.byHealth(all)
@@ -64,6 +60,14 @@ func (b *builder) divide() {
 	all = slices.DeleteFunc(all, func(c candidate) bool { return c.Share == 0 })
 	if (len(all) > 1 || all[0].tier > 0) && !b.Query.AllRegions {
 		b.join(all)
+	}
+}
+
+func (b *builder) giveAllToFirst() {
+	for n := range b.Regions {
+		if b.Regions[n].Share = 0; len(b.Tiers) > 0 && b.Regions[n].Alias == b.Tiers[0].scope() {
+			b.Regions[n].Share = 1
+		}
 	}
 }
 
@@ -118,6 +122,10 @@ func (b *builder) candidates() (all []candidate) {
 		}
 		if r.Alias != record.ScopeRegion && (b.Island || r.Reach.State != StateUp) {
 			r.Why = "it is not known to be up, so it is only a fallback"
+			continue
+		}
+		if b.shares[n].private && b.Failover.Weights[r.Alias] == 0 {
+			r.Why = "it is behind a mesh gateway, so it is only a fallback for clients that connect directly; proxies in the mesh can get other shares"
 			continue
 		}
 		rank, healthy := b.Tiers[c.tier].instanceWeight()

@@ -139,7 +139,7 @@ func (m *Mesh) Step(v *registry.View, reach *plan.Reach, c registry.Changes) Dif
 	m.Queue(m.reordered(v, reach))
 	m.Queue(m.reshared(reach))
 	m.reach = reach
-	if several := knowsOthers(v); several != m.several || c.Drains {
+	if several := knowsOthers(v); several != m.several {
 		m.several = several
 		m.Queue(slices.SortedFunc(maps.Keys(m.ports), registry.ServiceKey.Compare)) // see Cluster.Tiered
 	}
@@ -209,6 +209,9 @@ func (m *Mesh) touchedServices(v *registry.View, c registry.Changes) []registry.
 		if c.Regions { // one that routes name may be known since
 			keys = slices.AppendSeq(keys, maps.Keys(m.pins))
 			keys = append(keys, m.withResidency(v)...)
+		}
+		if c.Drains {
+			keys = append(keys, m.withDrains(v)...)
 		}
 		return keys
 	}

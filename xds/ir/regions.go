@@ -184,3 +184,13 @@ func (m *Mesh) withResidency(v *registry.View) (keys []registry.ServiceKey) {
 	}
 	return keys
 }
+
+// withDrains returns the services that a drain has affected, or may affect now.
+func (m *Mesh) withDrains(v *registry.View) (keys []registry.ServiceKey) {
+	for k := range m.ports {
+		if _, split := m.splitting[k]; split || plan.DrainsIn(v, k.In()) != nil {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}

@@ -95,7 +95,7 @@ func (s *step) cluster(c Cluster, p plan.Plan) {
 	}
 	c.Peer = m.peer(c.Service, c.Port)
 	zones := c.Policies.Resilience.GetBalance().GetZoneAware()
-	c.Tiered = zones || c.Backups || c.Region == "" && (m.several || len(p.Regions) > 1)
+	c.Tiered = zones || c.Backups || p.Drains || c.Region == "" && (m.several || len(p.Regions) > 1)
 	e := endpointsOf(c, &p)
 	if zones {
 		e.Near = m.client.Region

@@ -284,11 +284,15 @@ func ByZone(build func(*ir.Endpoints) (*Resource, error), e *ir.Endpoints) (*Res
 		return all, err
 	}
 	at := slices.IndexFunc(e.Tiers, func(t plan.Tier) bool { return len(t.Localities) > 1 && t.Localities[0].Region == e.Near })
-	if at < 0 || e.Tiers[0].Split() { // the own zone would take the shares of the other regions
+	elsewhere := func(l plan.Locality) bool { return l.Region != e.Near }
+	if at < 0 || e.Tiers[0].Split() && slices.ContainsFunc(e.Tiers[0].Localities, elsewhere) { // the own zone would take the shares of the other regions
 		return all, nil
 	}
 	all.Zones = map[string]*Resource{}
 	for _, l := range e.Tiers[at].Localities {
+		if l.Drained > 0 { // its clients follow the weights of all zones
+			continue
+		}
 		form, err := build(near(e, at, l.Zone))
 		if err != nil {
 			return nil, err

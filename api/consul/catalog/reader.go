@@ -27,6 +27,8 @@ type Reader struct {
 	region *registry.RegionView
 	// viewer is nil if everything is visible.
 	viewer *viewer
+	// avoided are the zones that Service omits.
+	avoided []string
 }
 
 // Read returns a reader that shows everything. datacenter is empty for this region. A namespace that
@@ -53,6 +55,12 @@ func (r Reader) For(p *access.Principal) Reader {
 	return r
 }
 
+// Avoiding returns a reader whose Service omits the instances in some zones.
+func (r Reader) Avoiding(zones []string) Reader {
+	r.avoided = zones
+	return r
+}
+
 // Sees reports whether the reader shows an instance or the record of a node.
 func (r Reader) Sees(in *registry.InstanceView) bool { return r.viewer.of(in) != hidden }
 
@@ -66,7 +74,8 @@ func (r Reader) Region() *registry.RegionView { return r.region }
 func (r Reader) Service(name string) []wire.ServiceEntry {
 	var instances []*registry.InstanceView
 	for _, in := range instancesOf(r.view, r.ns.Service(consulname.Service(name))) {
-		if in.Key.Scope == r.scope && in.Socket() == "" && strings.EqualFold(convert.ServiceName(in.Instance), name) {
+		if in.Key.Scope == r.scope && in.Socket() == "" && strings.EqualFold(convert.ServiceName(in.Instance), name) &&
+			!slices.Contains(r.avoided, in.Instance.GetZone()) {
 			instances = append(instances, in)
 		}
 	}

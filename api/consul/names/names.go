@@ -44,6 +44,9 @@ func (n *Names) Lookup(v *registry.View, l *dns.Lookup) dns.Result {
 	}
 	switch l.Kind {
 	case dns.LookupService:
+		if _, zones := query.Emptied(v, l.Reach, l.Namespace, l.Name, l.Region); zones != nil && len(serving(reader.Avoiding(zones).Service(l.Name), l.Tag)) > 0 {
+			reader = reader.Avoiding(zones)
+		}
 		entries := reader.Service(l.Name)
 		if res.Targets = serving(entries, l.Tag); len(entries) > 0 {
 			res.Current = sameService(v, l.Name, l.Namespace)

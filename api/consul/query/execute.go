@@ -64,7 +64,7 @@ func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result 
 			away = append(away, p)
 			return false
 		}
-		if plan.DrainsIn(v, registry.NamespaceOf(x.Namespace.Tenant, p.namespace))[plan.Place{Alias: p.region.Alias}] == 1 {
+		if drained, _ := Emptied(v, x.Reach, registry.NamespaceOf(x.Namespace.Tenant, p.namespace), d.Service.Service, p.region); drained {
 			away = slices.Insert(away, 0, p)
 			return false
 		}
@@ -139,6 +139,11 @@ func Allowed(v *registry.View, in registry.NamespaceKey, service string, region 
 	return name == "consul" || plan.FailoverOf(v, in.Service(name), "").Allows(region.Alias)
 }
 
+// Emptied is plan.Emptied for the Consul name of a service.
+func Emptied(v *registry.View, reach *plan.Reach, in registry.NamespaceKey, service string, region *registry.RegionView) (bool, []string) {
+	return plan.Emptied(v, reach, in.Service(consulname.Service(service)), region.Alias)
+}
+
 // try puts the selected instances of one place into the result.
 func (q *Queries) try(v *registry.View, s *Selector, x *Execution, at place, res *Result) {
 	res.Namespace, res.Region, res.Entries = registry.NamespaceOf(x.Namespace.Tenant, at.namespace), at.region, []wire.ServiceEntry{}
@@ -149,6 +154,9 @@ func (q *Queries) try(v *registry.View, s *Selector, x *Execution, at place, res
 	reader := q.cfg.Catalog.ReadRegion(v, res.Namespace, at.region)
 	if x.Principal != nil {
 		reader = reader.For(x.Principal)
+	}
+	if _, zones := Emptied(v, x.Reach, res.Namespace, s.Service, at.region); zones != nil && slices.ContainsFunc(reader.Avoiding(zones).Service(s.Service), s.selects) {
+		reader = reader.Avoiding(zones)
 	}
 	find := reader.Service
 	if s.Connect || x.Connect {

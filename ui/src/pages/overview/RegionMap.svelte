@@ -3,8 +3,9 @@
   import { count, duration } from "../../components/format";
   import { cardHeight, layOut } from "./layout";
   import { linkTones, maxLag, type MapLink, type MapRegion, type Topology } from "./topology";
+  import { arrowsOf, rate, type Traffic } from "./traffic";
 
-  let { topology }: { topology: Topology } = $props();
+  let { topology, traffic }: { topology: Topology; traffic?: Traffic } = $props();
 
   let width = $state(0);
   const layout = $derived(layOut(topology, width));
@@ -51,17 +52,29 @@
           {/if}
         </g>
       {/each}
+      {#each arrowsOf(layout, traffic) as { title, text, transform, x, y } (title)}
+        <g class="flow">
+          <title>{title}</title>
+          <path d="M-18 0H18m-6 -4l6 4l-6 4" {transform} />
+          <text {x} y={y + 4}>{text}</text>
+        </g>
+      {/each}
       {#each layout.regions as { region, x, y } (region.id)}
+        {@const room = traffic?.capacities.find((one) => one.region === region.name)}
         <g
           class="region {stale(region) ? 'bad' : linkTones[region.state]}"
           class:self={region.self}
           class:troubled={region.state !== "up" || stale(region)}
           transform="translate({x - cardWidth / 2} {y - cardHeight / 2})"
         >
-          <title>{region.name}</title>
+          <title>{region.name}{room ? `: ${rate(room.remaining)} of its capacity left` : ""}</title>
           <rect width={cardWidth} height={cardHeight} rx="10" />
           <text class="name" x={cardWidth / 2} y="19">{shorten(region.name)}</text>
           <text class="detail" x={cardWidth / 2} y="35">{detail(region)}</text>
+          {#if room}
+            <path class="gauge" d="M12 40.5h{cardWidth - 24}" opacity="0.25" />
+            <path class="gauge" d="M12 40.5h{(cardWidth - 24) * (1 - room.remaining / room.capacity)}" />
+          {/if}
         </g>
       {/each}
     </svg>
@@ -116,6 +129,19 @@
   .label.up text {
     fill: var(--text);
     font-weight: 500;
+  }
+  .flow path,
+  .gauge {
+    fill: none;
+    stroke: var(--accent);
+    stroke-width: 2.5;
+  }
+  .flow text {
+    fill: var(--accent);
+    font-weight: 600;
+  }
+  .self .gauge {
+    stroke: #fff;
   }
   .region rect {
     fill: var(--surface);

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import type { Query } from "../../api/query.svelte";
+  import { query, type Query } from "../../api/query.svelte";
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import { duration } from "../../components/format";
@@ -8,15 +8,19 @@
   import Table from "../../components/Table.svelte";
   import { href, route, setParams } from "../../shell/router.svelte";
   import RegionMap from "./RegionMap.svelte";
+  import RegionTraffic from "./RegionTraffic.svelte";
   import { linkTones, type Topology } from "./topology";
+  import { readTraffic } from "./traffic";
 
   let { regions }: { regions: Query<Topology> } = $props();
 
   const asTable = $derived(route.param("links") === "table" && !!regions.data?.links.length);
   const named = 3;
+  const measured = query(readTraffic, { poll: 3000 });
+  const traffic = $derived(measured.error ? undefined : measured.data);
 </script>
 
-<Card title="Regions" description="Round trips, and the lag of imported data." flush={asTable}>
+<Card title="Regions" description="Round trips, the lag of imported data, and requests per second." flush={asTable}>
   {#snippet actions()}
     {#if regions.data?.links.length}
       <button class="small" onclick={() => setParams({ links: asTable ? "" : "table" })}>
@@ -44,7 +48,7 @@
         </Table>
       {:else}
         <div class="stack">
-          <RegionMap {topology} />
+          <RegionMap {topology} {traffic} />
           {#if cut.length}
             <p class="note bad">
               <strong>Cut:</strong>
@@ -61,6 +65,7 @@
               This region has no peers. <a href={href(["federation"])}>Federate it with another</a>
             </p>
           {/if}
+          {#if traffic}<RegionTraffic {traffic} />{/if}
         </div>
       {/if}
     {/snippet}
