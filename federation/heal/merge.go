@@ -49,9 +49,18 @@ func (l *loss) overtaken(k *record.FeedKey) bool {
 }
 
 // keepUnknown sets aside a record of the old data that is about to be replaced, if the copy is from
-// a later incarnation that never had it.
+// a later incarnation that never had it, or if a wrong clock hides which version is newer.
 func (l *loss) keepUnknown(r state.Reader, m *merged, mine *record.Record) error {
 	h := l.h
+	if mine.ModifyRevision > 0 && mine.Origin == (record.Origin{}) {
+		change, err := state.LastChange(r, mine.Key)
+		if err != nil {
+			return err
+		}
+		if h.undatable(&change, &l.head) {
+			return m.setAside(r, mine)
+		}
+	}
 	known := entryOf(h.Recovered, h.row.Incarnation).GetChannels()[l.channel.ID]
 	if l.head.Position.Incarnation <= h.row.Incarnation || mine.Origin != (record.Origin{}) || mine.ModifyRevision <= known || mine.ModifyRevision > h.StartedData {
 		return nil

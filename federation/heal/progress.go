@@ -176,7 +176,17 @@ func (h *healing) changedHere(r state.Reader, k record.Key, head *record.FeedHea
 		started = h.StartedSystem
 	case change.Revision > h.Report.Revision && !k.Kind.Row().Class.Registers():
 		return false, nil // the fence admits only the changes that healing causes
+	case h.undatable(&change, head):
+		return false, nil
 	}
 	// A region that was not restored from a backup may have run and restarted before it noticed.
 	return change.Revision > started || !h.restored() && head.Time > 0 && change.Writer.Time > head.Time, nil
+}
+
+// undatable reports whether a change to the data shard seems newer than a peer's copy only because of
+// a timestamp that must be wrong: the change precedes this process, but is dated after the healing began.
+func (h *healing) undatable(change *state.Change, head *record.FeedHead) bool {
+	beyondCopy := head.Position.Incarnation == h.row.Incarnation && change.Revision > head.Revision
+	return !h.restored() && !beyondCopy && change.Revision <= h.StartedData &&
+		change.Writer.Time > max(head.Time, h.Report.GetAt().AsTime().UnixNano())
 }
