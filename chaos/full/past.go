@@ -46,11 +46,11 @@ func (w *world) still(ctx context.Context, s *site) error {
 // clients is the region as its clients see it.
 func (s *site) clients() *drive.Site { return s.world.run.Site(s.Name) }
 
-// healed waits until a region exports again, in a later incarnation, and everybody has everything. Then clients go on.
-func (w *world) healed(ctx context.Context, s *site, before uint64) (string, error) {
+// healed waits until a region exports again, in the incarnation least or later, and everybody has everything. Then clients go on.
+func (w *world) healed(ctx context.Context, s *site, before, least uint64) (string, error) {
 	var f *pb.GetFederationResponse
-	err := drive.Wait(ctx, fencedIn, "a new incarnation", func(ctx context.Context) (problem string) {
-		f, problem = exports(ctx, s.API(), before)
+	err := drive.Wait(ctx, fencedIn, "the region to export", func(ctx context.Context) (problem string) {
+		f, problem = exports(ctx, s.API(), least)
 		return problem
 	})
 	if err != nil {
@@ -69,8 +69,8 @@ func (w *world) healed(ctx context.Context, s *site, before uint64) (string, err
 	return fmt.Sprintf("incarnation %d, it was %d; %d records came back", f.GetIncarnation(), before, f.GetHealing().GetRestored()), nil
 }
 
-// exports asks how a region stands; the problem is that it does not export in a later incarnation.
-func exports(ctx context.Context, api pb.FederationServiceClient, before uint64) (*pb.GetFederationResponse, string) {
+// exports asks how a region stands; the problem is that it does not export in the incarnation least or later.
+func exports(ctx context.Context, api pb.FederationServiceClient, least uint64) (*pb.GetFederationResponse, string) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
 	f, err := api.GetFederation(ctx, &pb.GetFederationRequest{})
@@ -79,7 +79,7 @@ func exports(ctx context.Context, api pb.FederationServiceClient, before uint64)
 		return f, err.Error()
 	case f.GetFence() != pb.Fence_FENCE_NONE:
 		return f, fmt.Sprintf("%s: %s", f.GetFence(), f.GetFenceReason())
-	case f.GetIncarnation() <= before:
+	case f.GetIncarnation() < least:
 		return f, fmt.Sprintf("it is in incarnation %d", f.GetIncarnation())
 	default:
 		return f, ""
@@ -87,7 +87,7 @@ func exports(ctx context.Context, api pb.FederationServiceClient, before uint64)
 }
 
 func (s *site) incarnation(ctx context.Context) (uint64, error) {
-	f, problem := exports(ctx, s.API(), 0)
+	f, problem := exports(ctx, s.API(), 1)
 	if problem != "" {
 		return 0, errors.New(problem)
 	}
@@ -152,7 +152,7 @@ func (w *world) back(ctx context.Context, s *site, n *schedule.Nemesis, exchange
 	if err != nil {
 		return evidence, err
 	}
-	more, err := w.healed(ctx, s, before)
+	more, err := w.healed(ctx, s, before, before+1)
 	return evidence + "; " + more, err
 }
 
@@ -216,6 +216,10 @@ func (w *world) clone(ctx context.Context, n *schedule.Nemesis) (evidence string
 	if err != nil {
 		return why, err
 	}
+	surviving, err := copies[1-stopped].incarnation(ctx)
+	if err != nil {
+		return why, err
+	}
 	if err := errors.Join(s.Servers[0].Kill(), twin.Servers[0].Kill()); err != nil {
 		return why, err
 	}
@@ -229,7 +233,7 @@ func (w *world) clone(ctx context.Context, n *schedule.Nemesis) (evidence string
 	if err := errors.Join(s.Restart(0), s.back(ctx)); err != nil {
 		return why, err
 	}
-	more, err := w.healed(ctx, s, before)
+	more, err := w.healed(ctx, s, before, surviving)
 	return fmt.Sprintf("%s stopped: %s; %s", []string{"the first copy", "the second copy"}[stopped], why, more), err
 }
 
@@ -244,8 +248,8 @@ func (w *world) twin(ctx context.Context, s *site) (*fleet.Region, error) {
 	return w.fleet.Twin(ctx, s.Region, twinSite, s.Folders[0]+".twin")
 }
 
-// twoLive writes to both copies until one has stopped and the other exports in a later incarnation. Then what is written
-// to the one that stopped must come to nobody.
+// twoLive writes to both copies until one has stopped and the other exports. Then what is written to the one that
+// stopped must come to nobody. The other keeps its incarnation if no peer has shown it a conflicting head.
 func (w *world) twoLive(ctx context.Context, copies []*site, before uint64) (stopped int, why string, err error) {
 	writing, end := context.WithCancel(ctx)
 	var scribbling sync.WaitGroup
@@ -257,13 +261,18 @@ func (w *world) twoLive(ctx context.Context, copies []*site, before uint64) (sto
 	err = drive.Wait(ctx, fencedIn, "one of two copies to stop", func(ctx context.Context) string {
 		var fences []pb.Fence
 		var says []string
+		var incarnations []uint64
 		for _, c := range copies {
 			f, problem := exports(ctx, c.API(), before)
 			fences, says = append(fences, f.GetFence()), append(says, problem)
+			incarnations = append(incarnations, f.GetIncarnation())
 		}
 		stopped = slices.Index(fences, pb.Fence_FENCE_CLONE)
 		if stopped < 0 || says[1-stopped] != "" {
 			return strings.Join(says, " / ")
+		}
+		if incarnations[1-stopped] < incarnations[stopped] {
+			return "the copy with the later incarnation stopped"
 		}
 		why = says[stopped]
 		return ""
