@@ -36,6 +36,8 @@ func testDNSDiscovery(s *session) {
 	d.checkUntouched(before)
 
 	if !testing.Short() {
+		// Consul answers with a partial catalog while it replays its log, but loads a snapshot before it listens.
+		c.check(c.call(c.ctx(), http.MethodGet, "snapshot", nil, nil))
 		c.stop()
 		d.awaitState("failing", "cannot resolve")
 		await(count - 1)
