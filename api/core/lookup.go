@@ -40,6 +40,15 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.planIn(ctx, v, header, r.Reach(), q)
+}
+
+// PlanPast is Plan for a recorded state. The result has no header, and the ages of its records are unknown.
+func (r *Reads) PlanPast(ctx context.Context, v *registry.View, reach *plan.Reach, q Question) (*Planned, error) {
+	return r.planIn(ctx, &Reading{View: v, reads: r}, nil, reach, q)
+}
+
+func (r *Reads) planIn(ctx context.Context, v *Reading, header *pb.ReadHeader, reach *plan.Reach, q Question) (*Planned, error) {
 	sv, err := FindService(v.View, q.GetTenant(), q.GetNamespace(), "service", q.GetService())
 	if err != nil {
 		return nil, err
@@ -51,7 +60,7 @@ func (r *Reads) Plan(ctx context.Context, q Question) (*Planned, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, ok := plan.For(v.View, r.Reach(), plan.Client{Region: r.cfg.RegionName, Zone: q.GetZone()}, plan.Query{
+	p, ok := plan.For(v.View, reach, plan.Client{Region: r.cfg.RegionName, Zone: q.GetZone()}, plan.Query{
 		Service: sv.Key, Port: q.GetPort(), Tag: q.GetTag(), Region: q.GetRegion(), AllRegions: q.GetAllRegions(), Origin: origin,
 	})
 	if !ok {

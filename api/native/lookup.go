@@ -5,6 +5,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/past"
+	"supercluster/api/rpc"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
 )
@@ -28,6 +30,20 @@ func (a *API) Lookup(ctx context.Context, req *pb.LookupRequest) (*core.Planned,
 		hideCheckOutput(&p.Plan)
 	}
 	return p, planAnswer(p.Reading, p.Plan, p.Header), p.Bounded()
+}
+
+func (a *API) timelineService() rpc.Service {
+	return (&past.Service{Core: a.core, Recorder: a.cfg.Timeline, Render: renderPlan}).Describe()
+}
+
+// renderPlan returns a plan as both Lookup and Explain show it to the caller.
+func renderPlan(ctx context.Context, p *core.Planned) (*pb.LookupResponse, *pb.ExplainResponse) {
+	k := p.Service.Key
+	e := explainer{Planned: p, output: seesCheckOutput(ctx, k.Tenant, k.Namespace, k.Name)}
+	if !e.output {
+		hideCheckOutput(&p.Plan)
+	}
+	return planAnswer(p.Reading, p.Plan, p.Header), e.answer()
 }
 
 func hideCheckOutput(p *plan.Plan) {

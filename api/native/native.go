@@ -17,6 +17,7 @@ import (
 	"supercluster/api/sso"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
+	"supercluster/internal/timeline"
 	"supercluster/secrets/envelope"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/replica"
@@ -24,6 +25,9 @@ import (
 
 // Config holds the dependencies of the native API. Core, Region, Views, Log and Meter are required.
 type Config struct {
+	// Timeline is nil where none is recorded.
+	Timeline *timeline.Recorder
+
 	Core   *core.Core
 	Region Region
 	Views  Views

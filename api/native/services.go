@@ -24,6 +24,7 @@ func (api *API) Services() []rpc.Service {
 	}
 	providers := &discovery.Service{Core: api.core, Views: api.cfg.Views, Runner: api.cfg.Discovery}
 	all = append(all, providers.Describe(), api.overrideService(), api.readinessService(), api.moveService().Describe())
+	all = append(all, api.timelineService())
 	return append(all, api.cfg.Keys.Services()...)
 }
 

@@ -60,6 +60,8 @@ var samples = []sample{
 	{"RegistryService/ListRoutes", `{` + inTenant + `}`, "list route"},
 	{"RegistryService/DeleteRoute", `{` + inTenant + `,"name":"web-new"}`, "delete route web-new"},
 	{"RegistryService/Lookup", `{` + inTenant + `,"service":"web"}`, "discover service web"},
+	{"TimelineService/GetTimeline", `{` + inTenant + `,"service":"web"}`, "get service web"},
+	{"TimelineService/LookupAt", `{` + inTenant + `,"service":"web","at":"0s"}`, "discover service web"},
 	{"RegistryService/Explain", `{` + inTenant + `,"service":"web"}`, ""},
 	{"RegistryService/ExplainRoute", `{` + inTenant + `,"host":"db.example"}`, ""},
 

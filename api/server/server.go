@@ -35,6 +35,7 @@ import (
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/fault"
+	"supercluster/internal/timeline"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
 	sealing "supercluster/secrets/envelope" // a codec has the name here
@@ -48,6 +49,8 @@ type Config struct {
 	Webhooks native.Webhooks
 	// Discovery is nil where no discovery providers run.
 	Discovery discovery.Runner
+	// Timeline is nil where none is recorded.
+	Timeline *timeline.Recorder
 	// Adopter is set together with Federation.
 	Adopter *adoption.Adopter
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
@@ -264,7 +267,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	keys := kv.Parts{Core: s.core, Keys: s.keys, History: s.historyHeader}
 	s.native, err = native.New(native.Config{
-		Keys: keys, Discovery: cfg.Discovery,
+		Keys: keys, Discovery: cfg.Discovery, Timeline: cfg.Timeline,
 		Core: s.core, Region: cfg.Region, Views: cfg.Views, Members: cfg.Members, Proxies: cfg.Proxies,
 		Rollouts: cfg.Rollouts, Schedules: cfg.Schedules, Webhooks: cfg.Webhooks, Federation: cfg.Federation, Adopter: cfg.Adopter, Issuers: cfg.Issuers,
 		RegionName: cfg.RegionName, Node: cfg.Node, Version: cfg.Version, Dev: cfg.Dev, TLS: cfg.TLS != nil,

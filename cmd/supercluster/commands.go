@@ -32,7 +32,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	all := cli.Commands{
 		Run: []*cobra.Command{devCommand(a), serverCommand(), joinCommand(), federation.RegionCommand(a), operate.TLSCommand(a)},
 		Registry: []*cobra.Command{
-			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a), discovery.Command(a),
+			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a), catalog.TimelineCommand(a), discovery.Command(a),
 			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),
 			traffic.RolloutCommand(a), traffic.ConsumerCommand(a),
 			mesh.Command(a), mesh.IntentionCommand(a),

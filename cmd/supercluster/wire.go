@@ -28,6 +28,7 @@ import (
 	"supercluster/internal/overrides"
 	"supercluster/internal/sharedaccess"
 	"supercluster/internal/telemetry"
+	"supercluster/internal/timeline"
 	"supercluster/internal/tlsfiles"
 	"supercluster/limits"
 	"supercluster/region"
@@ -92,6 +93,7 @@ type process struct {
 	schedules *schedule.Runner
 	webhooks  *webhook.Runner
 	discovery *discovery.Runner
+	timeline  *timeline.Recorder
 	secret    secrets.Parts
 	mesh      mesh.Parts
 	issuers   *sso.Verifier
@@ -138,6 +140,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "join progress", Run: p.showProgress},
 		{Name: "region", Run: p.region.Run, Ready: p.region.Ready(), StopWithin: 15 * time.Second},
 		{Name: "live view", Run: p.live.Run, Ready: p.live.Ready()},
+		{Name: "timeline", Run: p.timeline.Run, Ready: p.timeline.Ready()},
 		{Name: "region name", Run: regionNameCheck{p.config, p.identity, p.region, p.federation}.run},
 		p.auditPart(),
 		p.keyRingPart(),
@@ -245,8 +248,9 @@ func (p *process) makeParts() error {
 	if err != nil {
 		return err
 	}
+	p.timeline = newTimeline(p)
 	p.live = live.New(live.Config{
-		Source: p.region, Region: c.Region, Imports: p.region,
+		Source: p.timeline.Source(), Region: c.Region, Imports: p.region,
 		Log: t.Log().With("part", "live"), Meter: t.Meter("live"), Tracer: t.Tracer("live"),
 		Traced: func(at record.Position, span trace.SpanContext) { p.xds.TraceCommit(at, span) },
 	})
@@ -316,7 +320,7 @@ func (p *process) makeAPI(ctx context.Context) (err error) {
 			Watches: c.Limits.Watches,
 		}, BlockingQueries: c.Consul.BlockingQueries},
 		Hosts: c.HTTP.Hosts, Names: ownNames(c), OFREPOrigins: c.OFREP.Origins, UI: c.UI.Enabled, UIDir: c.UI.Dir, UIRegions: c.UI.Regions, Consul: c.Consul.Enabled, DNS: p.dns,
-		Audit: p.apiAudit(), SecretParts: p.secret, Mesh: p.mesh, Discovery: p.discovery,
+		Audit: p.apiAudit(), SecretParts: p.secret, Mesh: p.mesh, Discovery: p.discovery, Timeline: p.timeline,
 		Log: t.Log().With("part", "api"), Meter: t.Meter("api"), Tracer: t.Tracer("api"),
 	})
 	if err != nil {

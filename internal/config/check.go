@@ -35,6 +35,7 @@ func (s *Server) Check() error {
 	c.scoped("authenticators", "authenticator", c.server.Authenticators)
 	c.rest()
 	c.audit()
+	c.timeline()
 	c.ui()
 	if len(c.problems) == 0 {
 		return nil

@@ -28,6 +28,7 @@ type Server struct {
 	Webhooks  Webhooks
 	Discovery Discovery
 	Audit     Audit
+	Timeline  Timeline
 	HTTP      HTTP
 	OFREP     OFREP
 	UI        UI
@@ -143,6 +144,7 @@ func Default() Server {
 		Mesh:       Mesh{LeafTTL: time.Hour},
 		XDS:        XDS{NewStreamRate: 1000, Rebalance: true},
 		Audit:      defaultAudit(),
+		Timeline:   Timeline{Enabled: true, Retention: 24 * time.Hour, MaxSize: 512 << 20},
 		UI:         UI{Enabled: true},
 		Consul:     Consul{Enabled: true, BlockingQueries: 16_384},
 		Log:        Log{Level: "info", Format: "text"},

@@ -57,7 +57,7 @@ func EnvName(key string) string {
 
 // Fields lists every key in the order in which it is printed.
 func Fields() []Field {
-	return slices.Concat(identityFields(), listenFields(), accessFields(), secretsFields(), meshFields(), xdsFields(), uiFields(), consulFields(), serviceFields(), auditFields())
+	return slices.Concat(identityFields(), listenFields(), accessFields(), secretsFields(), meshFields(), xdsFields(), uiFields(), consulFields(), serviceFields(), auditFields(), timelineFields())
 }
 
 // Changed lists the keys in which two configurations differ.

@@ -42,6 +42,7 @@ func rpcs(t *testing.T) []string {
 var servicesFiles = []string{
 	"api/native/services.go", "api/native/federation.go", "api/kv/rows.go", "api/discovery/service.go",
 	"api/internal/move/service.go", "api/internal/override/service.go", "api/internal/regionloss/service.go",
+	"api/internal/past/service.go",
 }
 
 // Every RPC has exactly one authorization row, and every row belongs to an RPC. The test reads the

@@ -16,7 +16,7 @@ func LookupCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "lookup SERVICE", Short: "Show the endpoints that a client in this region receives for a service, and why",
 		Example: "  supercluster lookup web\n  supercluster lookup web --zone a --tag v1 -o json\n" +
-			"  supercluster lookup web --region dc2\n  supercluster lookup web --all-regions\n  supercluster lookup web --explain", Args: cli.Args(1, 1),
+			"  supercluster lookup web --region dc2\n  supercluster lookup web --all-regions\n  supercluster lookup web --explain\n  supercluster lookup web --at 10m", Args: cli.Args(1, 1),
 	}
 	var q pb.LookupRequest
 	f := cmd.Flags()
@@ -26,8 +26,14 @@ func LookupCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&q.Region, "region", "", "show only the endpoints in this region")
 	f.BoolVar(&q.AllRegions, "all-regions", false, "show the endpoints of all regions, nearest first")
 	why := f.Bool("explain", false, "explain the result: region order, traffic shares and the records of each endpoint")
+	at := f.String("at", "", "show the endpoints and shares of a past moment: an RFC 3339 time, or 10m for ten minutes ago")
 	watch := cli.WatchFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if f.Changed("at") {
+			return lookupAt(a, cmd, &pb.LookupAtRequest{
+				Service: args[0], At: *at, Port: q.Port, Tag: q.Tag, Zone: q.Zone, Region: q.Region, AllRegions: q.AllRegions, Explain: *why,
+			})
+		}
 		if *why {
 			return runExplain(a, cmd, &pb.ExplainRequest{
 				Port: q.Port, Tag: q.Tag, Zone: q.Zone, Region: q.Region, AllRegions: q.AllRegions,
@@ -50,7 +56,7 @@ func LookupCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-func lookupTable(t *cli.Table, r *pb.LookupResponse) {
+func endpointRows(t *cli.Table, r *pb.LookupResponse) {
 	t.Header = []string{"TIER", "INSTANCE", "ADDRESS", "WEIGHT", "HEALTH", "REGION", "ZONE", "SOURCE", "AGE", "EXCLUDED"}
 	var sidecars []uint32
 	row := func(e *pb.Endpoint, tier, why string) {
@@ -71,6 +77,10 @@ func lookupTable(t *cli.Table, r *pb.LookupResponse) {
 	}
 	t.Note("")
 	addSidecarColumn(t, sidecars)
+}
+
+func lookupTable(t *cli.Table, r *pb.LookupResponse) {
+	endpointRows(t, r)
 	t.Note("rule: %s", r.GetRule())
 	if r.GetLastKnown() {
 		t.Note("no instance is healthy: these are the last known endpoints")

@@ -27,6 +27,7 @@
   import Regions from "./Regions.svelte";
   import Register from "./Register.svelte";
   import Routes from "./Routes.svelte";
+  import Timeline from "./Timeline.svelte";
 
   /** `region` limits the page to the copy from another region, and makes it read-only. */
   let { name, region }: { name: string; region?: string } = $props();
@@ -125,7 +126,12 @@
         {:else if tab === "regions"}
           <Load query={plan}>{#snippet children(explained)}<Regions plan={explained} />{/snippet}</Load>
         {:else if tab === "traffic"}
-          {#if may("list", "proxy")}<TrafficCharts by="service" {name} />{/if}
+          <div class="traffic">
+            <div>
+              {#if may("list", "proxy")}<TrafficCharts by="service" {name} />{/if}
+            </div>
+            <Timeline {name} />
+          </div>
         {:else if tab === "routes"}
           <Load query={plan}>{#snippet children({ routes })}<Routes {name} {routes} />{/snippet}</Load>
         {:else if tab === "policies"}
@@ -142,5 +148,16 @@
   .summary {
     gap: 4px 16px;
     margin-top: -12px;
+  }
+  .traffic {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    align-items: start;
+    gap: 16px;
+  }
+  @media (min-width: 1100px) {
+    .traffic {
+      grid-template-columns: minmax(0, 2fr) minmax(0, 1fr);
+    }
   }
 </style>

@@ -1,0 +1,234 @@
+package timeline
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/noderpc"
+	"supercluster/registry"
+)
+
+const (
+	defaultLimit = 100
+	// searchTime bounds the search of this node's files, and then that of the other nodes.
+	searchTime = 4 * time.Second
+)
+
+// question is a query. Its JSON form is the request of noderpc.Timeline.
+type question struct {
+	Subject      subject
+	Since, Until int64
+	Limit        int // 0 asks for the state at Until
+	show         func(*pb.TimelineEvent) bool
+}
+
+func (q *question) shown(events []*pb.TimelineEvent) []*pb.TimelineEvent {
+	return slices.DeleteFunc(events, func(e *pb.TimelineEvent) bool { return q.show != nil && !q.show(e) })
+}
+
+// newest keeps one event more than the limit, which shows that some were omitted.
+func (q *question) newest(events []*pb.TimelineEvent) []*pb.TimelineEvent {
+	return events[max(0, len(events)-q.Limit-1):]
+}
+
+// newQuestion returns a question about the whole retention period. r may be nil.
+func (r *Recorder) newQuestion(k registry.ServiceKey) (*question, error) {
+	if r == nil || !r.cfg.Enabled {
+		return nil, fault.New(fault.Unsupported, "this server does not record a timeline").WithHint("set timeline.enabled in its configuration")
+	}
+	s, err := subjectOf(r.cfg.View(), k)
+	now := r.cfg.Now().UnixNano()
+	return &question{Subject: s, Since: now - int64(r.cfg.Retention), Until: now}, err
+}
+
+// parseTime reads a time within the period of a new question.
+func (q *question) parseTime(field, text string, ifEmpty int64) (int64, error) {
+	now, oldest := time.Unix(0, q.Until), time.Unix(0, q.Since)
+	t, err := time.Parse(time.RFC3339, text)
+	if ago, notDuration := time.ParseDuration(text); notDuration == nil {
+		t, err = now.Add(-ago), nil
+	}
+	switch {
+	case text == "":
+		return ifEmpty, nil
+	case err != nil:
+		return 0, fault.Field(field, "%q is not a time", text).WithHint("use RFC 3339, such as %s, or 10m for ten minutes ago", timeText(now))
+	case t.After(now):
+		return 0, fault.Field(field, "%s is in the future", timeText(t)).WithHint("the server's time is %s", timeText(now))
+	case t.Before(oldest):
+		return 0, fault.Field(field, "%s is before the retention period of %v", timeText(t), now.Sub(oldest)).
+			WithHint("use a time after %s; the server setting timeline.retention sets the period", timeText(oldest))
+	}
+	return t.UnixNano(), nil
+}
+
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// Moment is the state at a time, as one node recorded it.
+type Moment struct {
+	State
+	Time time.Time
+	Node string
+}
+
+// At returns what determined the plan of a service at a time, given in RFC 3339 or as a duration before now.
+func (r *Recorder) At(ctx context.Context, k registry.ServiceKey, at string) (*Moment, error) {
+	q, err := r.newQuestion(k)
+	if err != nil {
+		return nil, err
+	}
+	if q.Until, err = q.parseTime("at", at, q.Until); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*searchTime)
+	defer cancel()
+	m := &Moment{Time: time.Unix(0, q.Until), Node: r.cfg.Node}
+	changes, err := r.localChanges(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	for _, node := range r.otherNodes() {
+		if len(changes) > 0 {
+			break
+		}
+		if b, err := r.ask(ctx, node, q); err == nil {
+			changes, m.Node = readFrames(bytes.NewReader(b), q.Subject.filter()).changes, node
+		}
+	}
+	if len(changes) == 0 {
+		return nil, fault.New(fault.NotFound, "no reachable node has a record of %s", timeText(m.Time)).
+			WithHint("the nodes were not recording then, or timeline.max-size has shortened the retention; to see the recorded periods: supercluster timeline %s", k.Name)
+	}
+	m.State = r.emptyState().after(changes...)
+	return m, nil
+}
+
+// Events lists the changes of a service. show may edit an event, and omits it by returning false.
+func (r *Recorder) Events(ctx context.Context, req *pb.GetTimelineRequest, show func(*pb.TimelineEvent) bool) (*pb.GetTimelineResponse, error) {
+	q, err := r.newQuestion(registry.ServiceOf(req.GetTenant(), req.GetNamespace(), req.GetService()))
+	if err != nil {
+		return nil, err
+	}
+	since, badSince := q.parseTime("since", req.GetSince(), q.Since)
+	until, badUntil := q.parseTime("until", req.GetUntil(), q.Until)
+	if err := cmp.Or(badSince, badUntil); err != nil {
+		return nil, err
+	}
+	if since > until {
+		return nil, fault.Field("since", "must be before `until`")
+	}
+	q.Since, q.Until, q.Limit, q.show = since, until, cmp.Or(int(req.GetLimit()), defaultLimit), show
+	local, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	out, err := r.localEvents(local, q)
+	if err != nil {
+		return nil, err
+	}
+	r.fillGaps(ctx, *q, out)
+	trim(out, q.Limit)
+	return out, nil
+}
+
+// fillGaps asks the other nodes for the periods that this one has not recorded.
+func (r *Recorder) fillGaps(ctx context.Context, q question, out *pb.GetTimelineResponse) {
+	ctx, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	for _, node := range r.otherNodes() {
+		var left []*pb.TimelineGap
+		for _, gap := range out.Gaps {
+			q.Since, q.Until = nanos(gap.Start), nanos(gap.End)
+			var part pb.GetTimelineResponse
+			if b, err := r.ask(ctx, node, &q); err != nil || proto.Unmarshal(b, &part) != nil {
+				left = append(left, gap)
+				continue
+			}
+			if len(part.Events) > q.Limit {
+				part.Truncated, part.Since = true, part.Events[0].Time
+			}
+			out.Events, left = append(out.Events, q.shown(part.Events)...), append(left, part.Gaps...)
+			if part.Truncated {
+				out.Truncated, out.Since = true, part.Since
+				break // the other gaps are older
+			}
+		}
+		out.Gaps = left
+	}
+}
+
+// trim sorts a response and applies the limit. A gap at the start of the period becomes a later start.
+func trim(out *pb.GetTimelineResponse, limit int) {
+	out.Events = slices.DeleteFunc(out.Events, func(e *pb.TimelineEvent) bool { return nanos(e.Time) < nanos(out.Since) })
+	slices.SortStableFunc(out.Events, func(a, b *pb.TimelineEvent) int { return cmp.Compare(nanos(a.Time), nanos(b.Time)) })
+	if extra := len(out.Events) - limit; extra > 0 {
+		out.Events, out.Truncated, out.Since = out.Events[extra:], true, out.Events[extra].Time
+	}
+	slices.Reverse(out.Gaps)
+	for len(out.Gaps) > 0 && nanos(out.Gaps[0].Start) <= nanos(out.Since) {
+		out.Since, out.Gaps = stamp(max(nanos(out.Since), nanos(out.Gaps[0].End))), out.Gaps[1:]
+	}
+}
+
+func (r *Recorder) otherNodes() []string {
+	return slices.DeleteFunc(slices.Clone(r.cfg.Store.Alive()), func(node string) bool { return node == r.cfg.Node })
+}
+
+func (r *Recorder) ask(ctx context.Context, node string, q *question) ([]byte, error) {
+	b, err := json.Marshal(q)
+	if err == nil {
+		b, err = r.cfg.Store.Call(ctx, node, noderpc.Timeline, b)
+	}
+	if err != nil {
+		return nil, err
+	}
+	z, err := gzip.NewReader(bytes.NewReader(b))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(z, maxFrame))
+}
+
+// Handle serves noderpc.Timeline from this node's files. The response is a frame or a GetTimelineResponse,
+// compressed so that a large service fits in one message.
+func (r *Recorder) Handle(ctx context.Context, _ string, payload []byte) ([]byte, error) {
+	var q question
+	if err := json.Unmarshal(payload, &q); err != nil || q.Limit < 0 {
+		return nil, fault.New(fault.Invalid, "the timeline request is malformed")
+	}
+	ctx, cancel := context.WithTimeout(ctx, searchTime/2)
+	defer cancel()
+	b, err := r.respond(ctx, &q)
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	z := gzip.NewWriter(&out)
+	_, err = z.Write(b)
+	err = errors.Join(err, z.Close())
+	return out.Bytes(), err
+}
+
+func (r *Recorder) respond(ctx context.Context, q *question) ([]byte, error) {
+	if q.Limit == 0 {
+		changes, err := r.localChanges(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return encodeFrame(mark{}, changes)
+	}
+	out, err := r.localEvents(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return proto.Marshal(out)
+}
