@@ -29,9 +29,6 @@ func TimelineCommand(a *cli.App) *cobra.Command {
 		if q.Limit < 1 || q.Limit > 1000 {
 			return fault.Field("--limit", "must be between 1 and 1000")
 		}
-		if err := cli.RejectFlags(cmd, "does not apply to the past", "level", "max-age", "session"); err != nil {
-			return err
-		}
 		return a.Call(cmd, func(ctx context.Context, c *cli.Client) error {
 			q.Tenant, q.Namespace, q.Service = c.Tenant, c.Namespace, args[0]
 			r, err := pb.NewTimelineServiceClient(c.Conn).GetTimeline(ctx, &q)
