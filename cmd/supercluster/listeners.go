@@ -222,3 +222,9 @@ func endOf(ctx context.Context, err error) error {
 	}
 	return err
 }
+
+// portFault says which setting names an address that could not be opened.
+func portFault(err error, key, flag, addr string) error {
+	return fault.Wrap(fault.Unavailable, err, "cannot open %s %s", key, addr).
+		WithHint("another program may be using it: stop that program, or choose another address with %s", flag)
+}

@@ -30,16 +30,16 @@ const (
 // ReasonSeparator precedes the reasons in the description of a spill.
 const ReasonSeparator = "; "
 
-// differ describes what successive changes mean for a service.
+// differ describes what consecutive changes mean for a service. It must get the newest first.
 type differ struct {
 	key      registry.ServiceKey
 	old, now State
-	shares   map[string]float64 // of now; nil if they were not computed
+	oldSplit *split // reused for the next change, which leads to old
 	events   []*pb.TimelineEvent
 }
 
-func (d *differ) apply(c change) []*pb.TimelineEvent {
-	d.old, d.now, d.events = d.now, d.now.after(c), nil
+func (d *differ) describe(before State, c change) []*pb.TimelineEvent {
+	d.old, d.now, d.events = before, before.after(c), nil
 	if _, ok := d.now.View.Namespace(d.key.Tenant, d.key.Namespace); !ok {
 		return nil
 	}
@@ -264,28 +264,43 @@ func drainText(d *pb.Drain) string {
 
 // spill reports a change of the shares in whole percent, if another region receives traffic before or after it.
 func (d *differ) spill() {
-	if !d.runsElsewhere(d.old) && !d.runsElsewhere(d.now) {
-		d.shares = nil
-		return
+	now := d.oldSplit
+	if now == nil {
+		now = d.splitIn(d.now)
 	}
-	old := d.shares
-	if old == nil {
-		old, _ = d.sharesIn(d.old)
-	}
-	now, text := d.sharesIn(d.now)
-	d.shares = now
-	leaves := func(shares map[string]float64) bool { return len(shares) > 0 && shares[d.now.View.Region()] < 1 }
-	if !maps.Equal(old, now) && (leaves(old) || leaves(now)) {
-		d.add(TypeSpill, d.key.Name, "", text).Shares = now
+	d.oldSplit = d.splitIn(d.old)
+	leaves := func(s *split) bool { return len(s.shares) > 0 && s.shares[d.now.View.Region()] < 1 }
+	if !maps.Equal(d.oldSplit.shares, now.shares) && (leaves(d.oldSplit) || leaves(now)) {
+		d.add(TypeSpill, d.key.Name, "", now.text).Shares = now.shares
 	}
 }
 
-func (d *differ) sharesIn(s State) (shares map[string]float64, text string) {
+// split has the shares of the regions, and their description.
+type split struct {
+	shares map[string]float64
+	text   string
+}
+
+// staysLocal recognizes the common case without a plan, which would visit every instance.
+func (d *differ) staysLocal(s State) bool {
+	f := plan.FailoverOf(s.View, d.key, "")
+	if f.HasRules() || d.runsElsewhere(s) && (f.Splits() || plan.DrainsIn(s.View, d.key.In()) != nil) {
+		return false
+	}
+	return slices.ContainsFunc(d.instancesIn(s), func(i *registry.InstanceView) bool {
+		return i.Key.IsLocal() && i.Health == pb.Health_HEALTH_PASSING && !i.Instance.GetDraining() && i.Socket() == ""
+	})
+}
+
+func (d *differ) splitIn(s State) *split {
+	if name := s.View.Region(); d.staysLocal(s) {
+		return &split{map[string]float64{name: 1}, "100% to " + name}
+	}
 	p, _ := plan.For(s.View, s.Reach, plan.Client{}, plan.Query{Service: d.key, Portless: true})
-	shares = map[string]float64{}
+	shares, text := map[string]float64{}, ""
 	var parts []string
 	for _, r := range p.Regions {
-		percent := math.Round(100 * r.Share)
+		percent := math.RoundToEven(100 * r.Share)
 		if percent > 0 {
 			shares[r.Reach.Region] = percent / 100
 			parts = append(parts, fmt.Sprintf("%.0f%% to %s", percent, r.Reach.Region))
@@ -294,5 +309,5 @@ func (d *differ) sharesIn(s State) (shares map[string]float64, text string) {
 			text = ReasonSeparator + r.Reach.Region + ": " + r.Why
 		}
 	}
-	return shares, cmp.Or(strings.Join(parts, ", "), "no region receives traffic") + text
+	return &split{shares, cmp.Or(strings.Join(parts, ", "), "no region receives traffic") + text}
 }

@@ -18,9 +18,6 @@ import (
 	"supercluster/registry/plan"
 )
 
-// chunk is the number of changes that a listing replays before it checks whether it has enough events.
-const chunk = 128
-
 // subject is the service of a query. Numeric IDs are never reused, so they exclude the records of deleted
 // tenants and namespaces that had the same names.
 type subject struct {
@@ -76,8 +73,16 @@ func (r *Recorder) emptyState() State {
 
 func (s State) after(changes ...change) State {
 	var events []record.Event
+	seen := map[record.Key]bool{} // only the last version of a record is decoded
+	for _, c := range slices.Backward(changes) {
+		for _, e := range slices.Backward(c.events) {
+			if !seen[e.Record.Key] {
+				events, seen[e.Record.Key] = append(events, e), true
+			}
+		}
+	}
+	slices.Reverse(events)
 	for _, c := range changes {
-		events = append(events, c.events...)
 		if c.reach != nil {
 			s.Reach = &plan.Reach{Island: c.reach.Island, Regions: c.reach.Regions, Loads: s.Reach.Loads}
 			for _, l := range c.reach.Loads { // the filter leaves at most one
@@ -195,28 +200,31 @@ func (l *listing) skipTo(t int64) {
 	}
 }
 
-// replay adds the events after a time. Planning visits every instance, so it first computes the state before each
-// chunk without planning, and then examines only as many of the newest chunks as it needs.
+// replay adds the events after a time.
 func (l *listing) replay(ctx context.Context, s State, changes []change, from int64) {
-	previous := upTo(changes, from)
-	chunks := slices.Collect(slices.Chunk(changes[len(previous):], max(chunk, len(changes)/256)))
-	states := make([]State, len(chunks))
-	for i := 0; i < len(chunks) && ctx.Err() == nil; i++ {
-		s = s.after(previous...)
-		states[i], previous = s, chunks[i]
+	if earlier := upTo(changes, from); len(earlier) < len(changes) {
+		l.backward(ctx, &differ{key: l.Subject.Service}, s.after(earlier...), changes[len(earlier):])
 	}
-	for i, part := range slices.Backward(chunks) {
-		d := differ{key: l.Subject.Service, now: states[i]}
-		var events []*pb.TimelineEvent
-		for _, c := range part {
-			if l.stops(ctx) {
-				return
-			}
-			events = l.newest(append(events, l.shown(d.apply(c))...))
-		}
-		l.out.Events, l.reached = l.newest(append(events, l.out.Events...)), part[0].time-1
+	if !l.out.Truncated {
+		l.reached = from
 	}
-	l.reached = from
+}
+
+// backward examines the changes that follow a state, newest first, until the listing stops. States can only be
+// computed forward, so it halves the changes recursively, which keeps few states in memory.
+func (l *listing) backward(ctx context.Context, d *differ, s State, changes []change) {
+	if l.stops(ctx) {
+		return
+	}
+	if half := len(changes) / 2; half > 0 {
+		l.backward(ctx, d, s.after(changes[:half]...), changes[half:])
+		l.backward(ctx, d, s, changes[:half])
+		return
+	}
+	if events := l.shown(d.describe(s, changes[0])); len(events) > 0 {
+		l.out.Events = l.newest(append(events, l.out.Events...))
+	}
+	l.reached = changes[0].time - 1
 }
 
 func stamp(t int64) *timestamppb.Timestamp { return timestamppb.New(time.Unix(0, t)) }

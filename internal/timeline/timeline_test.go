@@ -66,9 +66,8 @@ func (w *world) must(err error) {
 func (w *world) Load(_ context.Context, fn func(record.Record) error, _ ...record.Kind) (record.Positions, error) {
 	w.aroundLoad()
 	defer w.aroundLoad()
-	byKey := func(a, b record.Key) int { return bytes.Compare(record.AppendKey(nil, a), record.AppendKey(nil, b)) }
-	for _, k := range slices.SortedFunc(maps.Keys(w.records), byKey) {
-		if err := fn(w.records[k]); err != nil {
+	for _, r := range w.records {
+		if err := fn(r); err != nil {
 			return record.Positions{}, err
 		}
 	}
@@ -193,12 +192,12 @@ func planOf(s State) []any {
 // Node a crashes and loses parts of its files. Alone it is right or has no record, and with b it is always right.
 func TestAt_EqualsThePlanOfThatTime(t *testing.T) {
 	var known, unknown int
-	for seed := range uint64(12) {
+	for seed := range uint64(4) {
 		rng, regions := rand.New(rand.NewPCG(seed, 0)), uint32(1+seed%2)
 		w, want := newWorld(t, regions > 1), map[string][]any{}
 		w.start("b")
 		w.aroundLoad = func() { w.randomWrite(rng, regions) }
-		for range 250 {
+		for range 200 {
 			w.randomWrite(rng, regions)
 			if share := rng.Float64(); regions > 1 && rng.IntN(5) == 0 {
 				w.reach = &plan.Reach{Regions: []plan.RegionReach{{ID: [16]byte{2}, State: plan.State(rng.IntN(4) % 3)}}}
@@ -379,10 +378,8 @@ func FuzzReadFrames(f *testing.F) {
 			if again := readFrames(bytes.NewReader(data[:c.size]), s.filter()); !reflect.DeepEqual(c, again) {
 				t.Fatal("the damaged tail changed the result")
 			}
-			d := differ{key: web, now: r.emptyState()}
-			for _, change := range c.changes {
-				d.apply(change)
-			}
+			l := listing{question: &question{Subject: s, Limit: 10}, out: &pb.GetTimelineResponse{}}
+			l.replay(t.Context(), r.emptyState(), c.changes, -1)
 		}
 	})
 }

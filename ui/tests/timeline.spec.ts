@@ -7,6 +7,8 @@ test("the timeline of a service is beside its charts and follows changes", async
     time: new Date(Date.now() - ago * 10_000).toISOString(),
     requests_per_second: 10,
     error_percent: ago,
+    answers: [0, 9, 0, 0, 1],
+    times: [],
   }));
   await page.route("**/traffic/history?*", (route) => route.fulfill({ json: { points, silent_nodes: [] } }));
   await page.goto(dev.url("services/web?tenant=past&tab=traffic"));

@@ -112,3 +112,7 @@ audit:
   buffer: 4MiB
   export-file: ""
   export-otlp: ""
+timeline:
+  enabled: true
+  retention: 24h0m0s
+  max-size: 512MiB
