@@ -41,15 +41,17 @@ func (f *demoFlags) run(cmd *cobra.Command, regions []config.Server, announce fu
 	first := regions[0]
 	cfg := demo.Config{
 		Dir: filepath.Join(first.DataDir, "demo"), GatewayPort: portOf(first.Listen.HTTP) + demoGatewayOffset,
-		Traffic: f.traffic, Warnings: cmd.ErrOrStderr(),
+		Traffic: f.traffic, Warnings: cmd.ErrOrStderr(), DNS: first.Listen.DNS, Domain: first.DNS.Domain,
 	}
 	for _, c := range regions {
 		cfg.Regions = append(cfg.Regions, demo.Region{Name: c.Region, GRPC: c.Listen.GRPC})
 	}
 	ctx, stop := context.WithCancel(cmd.Context())
+	// The regions stop after the demo, which releases its lock.
+	regionsCtx, stopRegions := context.WithCancel(context.WithoutCancel(ctx))
 	serving, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
-		defer stop()
+		defer stopRegions()
 		select {
 		case <-serving:
 			ended <- demo.Run(ctx, cfg, func(s demo.Summary) { announce(s.Text(devCLI(first))) })
@@ -57,7 +59,7 @@ func (f *demoFlags) run(cmd *cobra.Command, regions []config.Server, announce fu
 			ended <- nil
 		}
 	}()
-	err := serve(ctx, func() { close(serving) })
+	err := serve(regionsCtx, func() { close(serving) })
 	stop()
 	return errors.Join(err, <-ended)
 }

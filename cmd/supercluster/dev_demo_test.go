@@ -99,6 +99,7 @@ func TestDemo_RestartKeepsChanges(t *testing.T) {
 	d.expect(d.cli(1, "config history shop/checkout"), `(?s)Offer free shipping.*Accept invoices.*Open the shop`)
 	d.expect(d.cli(1, "flag eval new-checkout --context email=ann@example.com"), `true +on +TARGETING_MATCH +staff`)
 	d.cli(1, "config put shop/web/banner mine")
+	d.cli(1, "secret put shop/payments/processor api_key=mine")
 	d.expect(d.cli(1, "service maintenance cart cart-1 --enable --reason repair"), `maintenance`)
 	if err := d.end(syscall.SIGINT); err != nil {
 		t.Fatalf("%v\n%s", err, d.out.String())
@@ -112,6 +113,7 @@ func TestDemo_RestartKeepsChanges(t *testing.T) {
 	d = startDemo(t, failing, "--data-dir", dir)
 	d.expect(d.out.String(), `There is no traffic: envoy exited \(exit status 1\)`)
 	d.expect(d.cli(1, "config get shop/web/banner"), `^mine`)
+	d.expect(d.cli(1, "secret get shop/payments/processor --field api_key"), `^mine`)
 	d.expect(d.cli(1, "service get cart -o json"), `repair`)
 	d.expect(d.cli(1, "get gateway shop -o json"), fmt.Sprintf(`"port": %d\b`, 8508+d.offset))
 	backend := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(d.cli(1, "lookup reviews"))
@@ -133,6 +135,8 @@ func TestDemo_RegionsFailOverThroughEnvoy(t *testing.T) {
 	d.expect(d.cli(3, "config get shop/checkout"), `free_shipping_from`)
 	d.expect(fetchOnce(t, d.gateway(), "/api/payments"), `"region":"dc[23]"`)
 	d.until("Envoy reports the visitors' requests", func() bool { return strings.Contains(d.cli(1, "traffic top --once"), "\ncatalog ") })
+	spilled := regexp.MustCompile(`"region":"dc[23]"`)
+	d.until("web spills to another region", func() bool { return spilled.MatchString(fetchOnce(t, d.gateway(), "/")) })
 	_ = d.end(syscall.SIGKILL)
 	d.until("Envoy has ended with the killed demo", d.gatewayClosed)
 

@@ -34,9 +34,12 @@ type backend struct {
 	Errors  float64 `json:"errors"`
 	Health  string  `json:"health"`
 	Problem string  `json:"problem"`
+	Calls   string  `json:"calls"`
 
 	in   Region
 	port int
+	// sidecarPort accepts calls from the mesh, and upstreamPort leads to Calls. Both are 0 without a sidecar.
+	sidecarPort, upstreamPort int
 }
 
 // placeBackends assigns the instances to regions. Each region after the third gets one instance of

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/xds/resources"
 )
 
 // loadTimeout limits the time to write the documents and to see them in every region.
@@ -25,11 +26,13 @@ type Region struct {
 	GRPC string // host:port
 }
 
-// Config configures Run. All fields are required.
+// Config configures Run. All fields except DNS and Domain are required.
 type Config struct {
 	// Regions receive the instances. The first one is the home of the other documents, and
 	// configures the gateway.
 	Regions []Region
+	// DNS is the address of the first region's DNS server, and Domain its domain.
+	DNS, Domain string
 	// Dir holds the demo's files. It belongs with the data of the first region.
 	Dir string
 	// GatewayPort is the preferred port of the gateway. If it is in use, a free port is chosen.
@@ -57,10 +60,20 @@ func Run(ctx context.Context, cfg Config, ready func(Summary)) error {
 			return err
 		}
 	}
+	releasePorts := func() {}
+	if _, err := exec.LookPath("envoy"); err == nil && cfg.Traffic {
+		if releasePorts, err = reserveSidecarPorts(backends); err != nil {
+			return err
+		}
+	}
 	gateway, err := gatewayAddress(cfg.GatewayPort)
+	if err == nil {
+		err = startWorkers(life, cfg.Regions[0], &running)
+	}
 	if err == nil {
 		err = load(life, cfg, backends, gateway.Port)
 	}
+	releasePorts()
 	if ctx.Err() != nil {
 		return nil
 	}
@@ -69,7 +82,7 @@ func Run(ctx context.Context, cfg Config, ready func(Summary)) error {
 	}
 	summary := Summary{backends: backends, gateway: gateway.String()}
 	if cfg.Traffic {
-		summary.traffic, summary.problem = true, startTraffic(life, cfg, gateway.String(), &running)
+		summary.traffic, summary.problem = true, startTraffic(life, cfg, backends, gateway.String(), &running)
 	}
 	if ctx.Err() == nil {
 		ready(summary)
@@ -108,7 +121,13 @@ func load(ctx context.Context, cfg Config, backends []*backend, gatewayPort int)
 			return err
 		}
 	}
+	if err := applyIntegrations(ctx, cfg, backends[0]); err != nil {
+		return err
+	}
 	if first {
+		if err := writeSecretsAndKeys(ctx, cfg.Regions[0]); err != nil {
+			return err
+		}
 		if err := applyDocuments(ctx, cfg.Regions[0]); err != nil {
 			return err
 		}
@@ -124,8 +143,8 @@ func load(ctx context.Context, cfg Config, backends []*backend, gatewayPort int)
 	return nil
 }
 
-// startTraffic starts Envoy and, once it serves, the visitors.
-func startTraffic(ctx context.Context, cfg Config, gateway string, running *sync.WaitGroup) error {
+// startTraffic starts the gateway and, once it serves, the sidecars and the visitors.
+func startTraffic(ctx context.Context, cfg Config, backends []*backend, gateway string, running *sync.WaitGroup) error {
 	program, err := exec.LookPath("envoy")
 	if err != nil {
 		return errNoEnvoy
@@ -134,7 +153,7 @@ func startTraffic(ctx context.Context, cfg Config, gateway string, running *sync
 	exited := make(chan error, 1)
 	running.Go(func() {
 		defer stop()
-		exited <- runEnvoy(ctx, program, cfg)
+		exited <- runEnvoy(ctx, program, cfg, "envoy", resources.EnvoyBootstrapOptions{ID: proxyID, Gateway: gatewayName})
 	})
 	if err := awaitGateway(ctx, gateway); err != nil {
 		stop()
@@ -143,6 +162,12 @@ func startTraffic(ctx context.Context, cfg Config, gateway string, running *sync
 		}
 		return err
 	}
+	for _, b := range backends {
+		if b.sidecarPort != 0 {
+			b.startSidecar(ctx, program, cfg, running)
+		}
+	}
+	running.Go(func() { repeat(ctx, "http://"+gateway+"/login?user=admin", 15*time.Second) }) // the firewall blocks it
 	running.Go(func() {
 		visit(ctx, gateway)
 		if err := <-exited; err != nil {

@@ -1,5 +1,5 @@
 // Package demo runs the example shop of `supercluster dev --demo`: HTTP backends on loopback, the
-// documents that describe them, and optionally an Envoy gateway with light traffic.
+// documents that describe them, and optionally an Envoy gateway and two sidecars with light traffic.
 //
 // The demo is an ordinary client of the regions. It writes documents as `supercluster apply` does,
 // the servers probe the backends, and Envoy reports the traffic.
@@ -8,7 +8,7 @@
 //
 //	I1 everything listens on loopback, and nothing outlives Run
 //	I2 a data directory receives the routes, policies and configuration once, so a restart keeps the
-//	   user's changes; instances are registered on every start, because their ports change
+//	   user's changes; instances and whatever else has a port or a path are written on every start
 //
 // Concurrent calls of Run need different regions and directories.
 package demo

@@ -11,7 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/keys"
 	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/cmd/supercluster/cli/secrets"
+	"supercluster/cmd/supercluster/cli/security"
 )
 
 // documents are applied in the order of their names. The first line of a file is a comment that
@@ -33,6 +36,7 @@ service: %s
 id: %s
 address: ` + loopback + `
 port: %d
+sidecar_port: %d
 zone: %s-%s
 metadata: {version: %q}
 checks: [{type: http, path: /healthz, interval: 5s, timeout: 3s}]
@@ -61,17 +65,23 @@ func register(ctx context.Context, r Region, backends []*backend) error {
 	var text []byte
 	for _, b := range backends {
 		if b.in == r {
-			text = fmt.Appendf(text, instanceDocument, b.Service, b.ID, b.port, r.Name, b.Zone, b.Version)
+			text = fmt.Appendf(text, instanceDocument, b.Service, b.ID, b.port, b.sidecarPort, r.Name, b.Zone, b.Version)
 		}
 	}
 	return apply(ctx, r, "Start the demo", string(text))
 }
 
-// apply runs `supercluster apply` in this process. The empty environment keeps the user's contexts
-// and credentials out of it.
 func apply(ctx context.Context, r Region, message, text string) error {
+	return command(ctx, r, text, "apply", "--file", "-", "--message", message)
+}
+
+// command runs the CLI in this process, with a text as its input. The empty environment keeps the
+// user's contexts and credentials out of it.
+func command(ctx context.Context, r Region, text string, args ...string) error {
 	app := &cli.App{In: strings.NewReader(text), Out: io.Discard, Err: io.Discard, Getenv: func(string) string { return "" }}
-	root := cli.New(app, cli.Commands{Resources: []*cobra.Command{resource.ApplyCommand(app)}})
-	root.SetArgs([]string{"apply", "--server", r.GRPC, "--timeout", loadTimeout.String(), "--file", "-", "--message", message})
+	root := cli.New(app, cli.Commands{Resources: []*cobra.Command{
+		resource.ApplyCommand(app), secrets.Command(app), keys.Command(app), security.TokenCommand(app),
+	}})
+	root.SetArgs(append(args, "--server", r.GRPC, "--timeout", loadTimeout.String()))
 	return root.ExecuteContext(ctx)
 }

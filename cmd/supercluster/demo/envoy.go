@@ -20,16 +20,14 @@ const proxyID = "shop-1"
 
 var errNoEnvoy = errors.New("envoy is not on the PATH")
 
-// runEnvoy runs the proxy of the gateway. It returns nil if ctx ended it.
-func runEnvoy(ctx context.Context, program string, cfg Config) error {
-	home := cfg.Regions[0]
-	bootstrap, err := resources.EnvoyBootstrap(resources.EnvoyBootstrapOptions{
-		ID: proxyID, Servers: []string{home.GRPC}, Region: home.Name, Gateway: gatewayName,
-	})
+// runEnvoy runs a proxy in the first region. Its files are NAME.yaml and NAME.log. It returns nil if ctx ended it.
+func runEnvoy(ctx context.Context, program string, cfg Config, name string, options resources.EnvoyBootstrapOptions) error {
+	options.Servers, options.Region = []string{cfg.Regions[0].GRPC}, cfg.Regions[0].Name
+	bootstrap, err := resources.EnvoyBootstrap(options)
 	if err != nil {
 		return err
 	}
-	file, logFile := filepath.Join(cfg.Dir, "envoy.yaml"), filepath.Join(cfg.Dir, "envoy.log")
+	file, logFile := filepath.Join(cfg.Dir, name+".yaml"), filepath.Join(cfg.Dir, name+".log")
 	if err := writeFile(file, bootstrap); err != nil {
 		return err
 	}
@@ -39,7 +37,10 @@ func runEnvoy(ctx context.Context, program string, cfg Config) error {
 	}
 	defer func() { _ = log.Close() }()
 	cmd := exec.CommandContext(ctx, program, "-c", file, "--concurrency", "1", "--disable-hot-restart", "--log-level", "error")
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stderr = log
+	if options.Service == "" { // a sidecar prints a line for every denied call
+		cmd.Stdout = log
+	}
 	bindToParent(cmd)
 	// Linux signals the child when the thread that started it ends, so that thread must stay.
 	runtime.LockOSThread()

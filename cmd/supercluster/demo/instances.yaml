@@ -4,6 +4,7 @@
 #   latency  The median response time in milliseconds.
 #   errors   The percentage of requests that fail with status 500.
 #   health   With `warning` or `critical`, /healthz fails and reports `problem`.
+#   calls    The service that the instance calls. Such an instance has a sidecar, and is in the first region.
 - {service: web, id: web-1, region: 1, zone: a, version: 3.8.0, latency: 12, errors: 0.2}
 - {service: web, id: web-2, region: 1, zone: b, version: 3.8.0, latency: 14, errors: 0.2}
 - {service: web, id: web-3, region: 2, zone: a, version: 3.8.0, latency: 12, errors: 0.2}
@@ -46,3 +47,7 @@
 - {service: search, id: search-1, region: 2, zone: b, version: 0.9.7, latency: 45, errors: 0.5}
 - {service: search, id: search-2, region: 3, zone: a, version: 0.9.7, latency: 45, errors: 0.5}
 - {service: reviews, id: reviews-1, region: 3, zone: b, version: 1.3.0, latency: 30, errors: 1}
+
+# These services are in the mesh. An intention denies the calls of inventory.
+- {service: orders, id: orders-1, region: 1, zone: a, version: 2.6.0, latency: 35, calls: inventory}
+- {service: inventory, id: inventory-1, region: 1, zone: b, version: 1.1.4, latency: 18, errors: 20, calls: orders}

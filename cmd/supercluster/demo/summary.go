@@ -37,7 +37,7 @@ func (s Summary) Text(cli string) string {
 	default:
 		lines = append(lines, fmt.Sprintf("Envoy serves it at http://%s and gets about %d requests per second (--demo-traffic=false turns this off).",
 			s.gateway, visitRate))
-		next = append(next, cli+" traffic top", "curl http://"+s.gateway+"/api/payments")
+		next = append(next, cli+" traffic top", cli+" mesh graph", "curl http://"+s.gateway+"/api/payments")
 	}
 	return strings.Join(lines, "\n") + "\n\nNext:\n  " + strings.Join(next, "\n  ") + "\n"
 }

@@ -29,7 +29,8 @@ var pages = []struct {
 	method, path string
 }{
 	{28, http.MethodGet, "/"},
-	{32, http.MethodGet, "/api/catalog/items"},
+	{26, http.MethodGet, "/api/catalog/items"},
+	{6, http.MethodGet, "/api/orders"},
 	{12, http.MethodGet, "/api/search?q=shoes"},
 	{6, http.MethodGet, "/api/reviews"},
 	{11, http.MethodPost, "/api/cart"},
@@ -83,7 +84,20 @@ func request(ctx context.Context, transport http.RoundTripper, gateway string) {
 	for ; i < len(pages)-1 && n >= pages[i].share; i++ {
 		n -= pages[i].share
 	}
-	req, err := http.NewRequestWithContext(ctx, pages[i].method, "http://"+gateway+pages[i].path, nil)
+	send(ctx, transport, pages[i].method, "http://"+gateway+pages[i].path)
+}
+
+// repeat fetches a URL, with a pause after each request, until ctx ends.
+func repeat(ctx context.Context, url string, pause time.Duration) {
+	transport := &http.Transport{ResponseHeaderTimeout: 15 * time.Second}
+	defer transport.CloseIdleConnections()
+	for ok := true; ok; ok = lifecycle.Sleep(ctx, pause) {
+		send(ctx, transport, http.MethodGet, url)
+	}
+}
+
+func send(ctx context.Context, transport http.RoundTripper, method, url string) {
+	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return
 	}

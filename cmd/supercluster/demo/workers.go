@@ -1,0 +1,63 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
+	"supercluster/internal/fault"
+	"supercluster/waf"
+)
+
+const firewallDocuments = `kind: service
+name: waf
+protocol: grpc
+---
+kind: instance
+service: waf
+id: waf-1
+address: ` + loopback + `
+port: %d
+`
+
+// startWorkers holds a lock and runs the firewall until ctx ends.
+func startWorkers(ctx context.Context, home Region, running *sync.WaitGroup) error {
+	conn, err := client.New(client.Config{Servers: []string{home.GRPC}})
+	if err != nil {
+		return err
+	}
+	running.Go(func() {
+		// The lock is only there to be seen, so the demo continues without it.
+		_, _ = conn.Acquire(ctx, "shop/indexer", client.LockValue([]byte("search-1")))
+		<-ctx.Done()
+		_ = conn.Close()
+	})
+	reporter := waf.NewReporter(func(ctx context.Context, events []*pb.FirewallEvent) error {
+		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		defer cancel()
+		_, err := pb.NewFirewallServiceClient(conn).ReportFirewallEvents(ctx, &pb.ReportFirewallEventsRequest{Events: events})
+		return err
+	})
+	l, err := net.Listen("tcp", loopback+":0")
+	if err != nil {
+		return fault.Wrap(fault.Unavailable, err, "cannot open a port for the firewall")
+	}
+	server := grpc.NewServer()
+	running.Go(func() {
+		// Compiling the rules must not delay the start. An error concerns only the metrics.
+		firewall, _ := waf.New(waf.Config{AtOnce: 1, Event: reporter.Take})
+		firewall.Register(server)
+		_ = server.Serve(l)
+	})
+	running.Go(func() {
+		defer server.Stop()
+		reporter.Run(ctx)
+	})
+	return apply(ctx, home, "Start the demo", fmt.Sprintf(firewallDocuments, l.Addr().(*net.TCPAddr).Port))
+}
