@@ -44,6 +44,12 @@ func awaitGraph(m *meshRig, want map[string]string) {
 		clear(got)
 		for _, e := range callgraph.Merge([]*pb.GetServiceGraphResponse{m.Calls().Part(req, time.Now())}, "default", "dc1", m.ca.Trust()).GetEdges() {
 			got[e.GetSource()+">"+e.GetDestination()] = fmt.Sprintf("tls=%t allowed=%d denied=%d audited=%d", e.GetEncrypted(), e.GetAllowed(), e.GetDenied(), e.GetAudited())
+			if r := e.GetResponses(); r.GetP50() != nil {
+				got[e.GetSource()+">"+e.GetDestination()] += fmt.Sprintf(" errors=%d/%d", r.GetErrors(), r.GetCount())
+			}
+			if p50 := e.GetResponses().GetP50(); e.GetSource() == "unlucky" && p50 != nil && p50.AsDuration() < 50*time.Millisecond {
+				m.t.Fatalf("requests that take 60 ms have a median of %s", p50.AsDuration())
+			}
 		}
 		return maps.Equal(got, want)
 	}
@@ -101,16 +107,33 @@ func TestEnvoy_ServiceGraph(t *testing.T) {
 	envoyBinary(t)
 	t.Parallel()
 	m := newMeshRig(t)
-	app := serveOn(t, &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	hanging, protocols := make(chan struct{}), new(http.Protocols)
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true)
+	app := serveOn(t, &http.Server{Protocols: protocols, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/forbidden":
 			w.WriteHeader(http.StatusForbidden)
+		case "/broken":
+			<-time.After(60 * time.Millisecond)
+			w.WriteHeader(http.StatusInternalServerError)
+		case "/hang":
+			close(hanging)
+			<-r.Context().Done()
+		case "/rpc":
+			for name, values := range r.URL.Query() {
+				w.Header()[name] = values
+			}
+			_, _ = io.WriteString(w, "reply")
 		case "/stream":
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		}
 	})})
 	m.r.policy(t, &pb.Resource{Value: &pb.Resource_Service{Service: &pb.Service{Name: "db", Protocol: pb.Protocol_PROTOCOL_TCP}}})
+	m.r.policy(t, &pb.Resource{Value: &pb.Resource_Service{Service: &pb.Service{
+		Name: "api", Ports: []*pb.Port{{Name: "rpc", Port: uint32(app), Protocol: pb.Protocol_PROTOCOL_GRPC}},
+	}}})
 	m.r.register(t, "legacy", app)
 	m.setMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
 	for _, service := range []string{"api", "db"} {
@@ -139,14 +162,35 @@ func TestEnvoy_ServiceGraph(t *testing.T) {
 	out := &envoy{t: t, listen: outbound, client: api.client}
 	out.awaitStatus("legacy", "/", http.StatusOK)
 	out.awaitStatus("api", "/", http.StatusOK) // both ends see it, and it counts once
+	out.awaitStatus("legacy", "/broken", http.StatusInternalServerError)
+	for range 3 {
+		m.direct(api, as("unlucky", "api")).awaitStatus("api", "/broken", http.StatusInternalServerError)
+	}
+	impatient, err := tls.Dial("tcp", api.listen, as("impatient", "api"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.WriteString(impatient, "GET /hang HTTP/1.1\r\nHost: api\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	<-hanging
+	_ = impatient.Close()
+	rpc := as("stub", "api")
+	rpc.ServerName = "rpc." + rpc.ServerName
+	// Only the first two are errors of a gRPC server.
+	for _, query := range []string{"Grpc-Status=14", "Trailer:Grpc-Status=2", "Trailer:Grpc-Status=0", "Grpc-Status=5", ""} {
+		m.direct(api, rpc).awaitStatus("api", "/rpc?"+query, http.StatusOK)
+	}
 
 	awaitGraph(m, map[string]string{
-		"web>api": "tls=true allowed=21 denied=0 audited=0", "web>db": "tls=true allowed=2 denied=0 audited=0",
+		"web>api": "tls=true allowed=21 denied=0 audited=0 errors=0/21", "web>db": "tls=true allowed=2 denied=0 audited=0",
 		"evil>api": "tls=true allowed=0 denied=1 audited=0", "evil>db": "tls=true allowed=0 denied=1 audited=0",
-		"old>api": "tls=true allowed=1 denied=0 audited=1", "old>db": "tls=true allowed=1 denied=0 audited=1",
-		">api": "tls=false allowed=1 denied=0 audited=0", ">db": "tls=false allowed=0 denied=2 audited=0",
+		"old>api": "tls=true allowed=1 denied=0 audited=1 errors=0/1", "old>db": "tls=true allowed=1 denied=0 audited=1",
+		">api": "tls=false allowed=1 denied=0 audited=0 errors=0/1", ">db": "tls=false allowed=0 denied=2 audited=0",
 		"streamer>api": "tls=true allowed=1 denied=0 audited=0", "pool>db": "tls=true allowed=1 denied=0 audited=0",
-		"api>legacy": "tls=false allowed=1 denied=0 audited=0", "api>api": "tls=true allowed=1 denied=0 audited=0",
+		"api>legacy": "tls=false allowed=2 denied=0 audited=0 errors=1/2", "api>api": "tls=true allowed=1 denied=0 audited=0 errors=0/1",
+		"unlucky>api": "tls=true allowed=3 denied=0 audited=0 errors=3/3", "impatient>api": "tls=true allowed=1 denied=0 audited=0 errors=1/1",
+		"stub>api": "tls=true allowed=5 denied=0 audited=0 errors=2/5",
 	})
 	awaitLine(api, map[string]string{"mesh": "audited", "caller": "/service/old", "destination": "api", "path": "/orders", "intention": "watch-api"})
 	awaitLine(api, map[string]string{"mesh": "denied", "caller": "/service/evil", "path": "/admin", "intention": "stop-api"})

@@ -57,7 +57,8 @@ func newReports(m *mesh) (*reports, error) {
 		prefix := "cluster." + name + ".upstream_"
 		r.sent = append(r.sent, encode(counter(prefix+"rq_2xx"), stat(prefix+"rq_time", &dto.Metric{Histogram: times}),
 			stat(prefix+"rq_active", &dto.Metric{Gauge: active}), stat(prefix+"cx_active", &dto.Metric{Gauge: active})))
-		r.received = append(r.received, encode(counter("listener.calls.PROTOCOL_HTTP.call.spiffe://fleet.example/tenant/default/ns/default/service/"+name)))
+		calls := "listener.calls.timed.PROTOCOL_HTTP.call.spiffe://fleet.example/tenant/default/ns/default/service/" + name + ".upstream_rq_time"
+		r.received = append(r.received, encode(stat(calls, &dto.Metric{Histogram: times})))
 	}
 	return r, err
 }

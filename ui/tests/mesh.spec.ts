@@ -23,6 +23,15 @@ test("calls between sidecars appear in the graph, and a suggestion allows them",
   }).toPass({ intervals: [100] });
   await expect(page.getByRole("link", { name: "Calls of web" })).toBeVisible();
   await review(page, "mesh-graph");
+  await expect(row).toContainText(/0%.*\d m?s/s);
+
+  // An edge without measured responses, such as a TCP edge, does not look healthy.
+  const graph = await (await page.request.get(dev.url("../api/v1/mesh/graph?namespace=mesh"))).json();
+  graph.edges = [{ ...graph.edges[0], audited: "0", responses: undefined }];
+  await page.route("**/mesh/graph?*", (route) => route.fulfill({ json: graph }));
+  await page.reload();
+  await expect(row).toContainText("unknown");
+  await expect(page.locator(".measure.neutral")).toHaveText("errors unknown");
 
   await page.getByRole("link", { name: "Intentions" }).click();
   await page.getByLabel("Source").fill("web");

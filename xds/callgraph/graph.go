@@ -31,12 +31,12 @@ func (s *Store) Part(req *pb.GetServiceGraphRequest, now time.Time) *pb.GetServi
 		if req.GetNamespace() != "" && k.namespace != req.GetNamespace() {
 			continue
 		}
-		if sum := e.sum(p); sum != (tally{}) {
+		if sum := e.sum(p); sum.allowed > 0 || sum.denied > 0 || sum.open > 0 {
 			// Calls are counted when they end. Until then, those in progress are a lower bound.
 			part.Edges = append(part.Edges, &pb.GraphEdge{
 				SourceId: k.caller, Namespace: k.namespace, Destination: k.destination, Protocol: k.protocol, Encrypted: k.encrypted,
 				Allowed: max(sum.allowed, uint64(sum.open)), Audited: max(sum.audited, uint64(sum.openAudited)), Denied: sum.denied,
-				LastSeen: timestamppb.New(e.last),
+				LastSeen: timestamppb.New(e.last), Responses: sum.responses.message(),
 			})
 		}
 	}
@@ -67,6 +67,7 @@ func Merge(parts []*pb.GetServiceGraphResponse, tenant, region string, trust *wo
 				continue
 			}
 			sum.Allowed, sum.Denied, sum.Audited = sum.GetAllowed()+e.GetAllowed(), sum.GetDenied()+e.GetDenied(), sum.GetAudited()+e.GetAudited()
+			sum.Responses = mergeResponses(sum.GetResponses(), e.GetResponses())
 			if e.GetLastSeen().AsTime().After(sum.GetLastSeen().AsTime()) {
 				sum.LastSeen = e.GetLastSeen()
 			}

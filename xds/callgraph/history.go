@@ -22,11 +22,13 @@ type tally struct {
 	allowed, denied, audited uint64
 	// open is the largest number of calls that one report had in progress, and openAudited likewise.
 	open, openAudited uint32
+	responses         responses
 }
 
 func (t *tally) add(o tally) {
 	t.allowed, t.denied, t.audited = t.allowed+o.allowed, t.denied+o.denied, t.audited+o.audited
 	t.open, t.openAudited = max(t.open, o.open), max(t.openAudited, o.openAudited)
+	t.responses.add(&o.responses)
 }
 
 type interval struct {

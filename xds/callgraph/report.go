@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/registry/valid"
 	"supercluster/registry/workload"
@@ -37,15 +38,16 @@ type finding struct {
 // proxy may assume the identity.
 func (s *Store) Add(identity workload.Name, stats []envoystats.Stat, period time.Duration, now time.Time) {
 	found := map[edgeKey]finding{}
-	for _, f := range stats {
-		n := f.Counter + f.Gauge
+	for i := range stats {
+		f := &stats[i]
+		n := f.Counter + f.Gauge + float64(f.Samples)
 		if math.IsNaN(n) || n < 1 || n > maxCount || len(f.Name) > maxStatName {
 			continue
 		}
 		if c, ok := sidecar.ParseCount(f.Name); ok {
-			received(found, identity, c, n, period)
+			received(found, identity, c, f, n, period)
 		} else {
-			s.sent(found, identity, f.Name, n)
+			s.sent(found, identity, f, n)
 		}
 	}
 	for _, line := range s.record(identity, found, now) {
@@ -61,7 +63,7 @@ func (s *Store) Skipped(tenant string, now time.Time) {
 }
 
 // received notes calls to the reporting sidecar.
-func received(found map[edgeKey]finding, identity workload.Name, c sidecar.Count, n float64, period time.Duration) {
+func received(found map[edgeKey]finding, identity workload.Name, c sidecar.Count, stat *envoystats.Stat, n float64, period time.Duration) {
 	if identity.Gateway {
 		return
 	}
@@ -77,7 +79,13 @@ func received(found map[edgeKey]finding, identity workload.Name, c sidecar.Count
 		f.rules[sidecar.Denied-c.Outcome] = c.Rule
 	}
 	open := uint32(max(1, math.Round(n*min(1, float64(sidecar.OpenInterval)/float64(period)))))
+	if c.Timed {
+		f.responses.count += uint64(n)
+		f.responses.addTimes(stat)
+	}
 	switch {
+	case c.Failed:
+		f.responses.errors += uint64(n)
 	case c.Outcome == sidecar.Denied && c.Open: // it is counted when it ends
 		return
 	case c.Outcome == sidecar.Denied:
@@ -107,9 +115,9 @@ func wellFormed(id string) bool {
 }
 
 // sent notes calls of the reporting proxy to a service of its tenant that has no sidecar to count them.
-func (s *Store) sent(found map[edgeKey]finding, identity workload.Name, stat string, n float64) {
-	cluster, route, figure, ok := resources.ParseFigure(stat)
-	if !ok || route || s.cfg.Bare == nil || figure > resources.Answers5xx && figure != resources.ActiveRequests {
+func (s *Store) sent(found map[edgeKey]finding, identity workload.Name, stat *envoystats.Stat, n float64) {
+	cluster, route, figure, ok := resources.ParseFigure(stat.Name)
+	if !ok || route || s.cfg.Bare == nil || figure > resources.AnswerTime && figure != resources.ActiveRequests {
 		return
 	}
 	tenant, cluster := naming.CutTenant(cluster)
@@ -123,10 +131,19 @@ func (s *Store) sent(found map[edgeKey]finding, identity workload.Name, stat str
 	}
 	k := edgeKey{namespace: namespace, destination: name, caller: identity.ID(""), protocol: protocol}
 	f := found[k]
-	if figure == resources.ActiveRequests { // includes the connections of a TCP proxy
+	switch {
+	case figure == resources.ActiveRequests: // includes the connections of a TCP proxy
 		f.open += uint32(n)
-	} else {
+	case figure == resources.AnswerTime:
+		f.responses.addTimes(stat)
+	case protocol == pb.Protocol_PROTOCOL_GRPC: // callers report only the HTTP status, which is 200 for a failed call
 		f.allowed += uint64(n)
+	default:
+		f.allowed += uint64(n)
+		f.responses.count += uint64(n)
+		if figure == resources.Answers5xx {
+			f.responses.errors += uint64(n)
+		}
 	}
 	found[k] = f
 }

@@ -22,7 +22,7 @@ type Config struct {
 	Meter  metric.Meter
 }
 
-// Limits bound the number of edges, each of which takes up to 4 KB. A zero field means its default.
+// Limits bound the number of edges, each of which takes up to 10 KB. A zero field means its default.
 type Limits struct {
 	PerService int // that the sidecars of one service report; default 2,000
 	PerTenant  int // default 10,000

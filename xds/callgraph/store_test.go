@@ -177,3 +177,32 @@ func TestMerge_NamesCallers(t *testing.T) {
 		}
 	}
 }
+
+// Errors and durations add up across nodes. Calls that were only counted do not pass for successes.
+func TestStore_Responses(t *testing.T) {
+	bare := func(k registry.ServiceKey, _ string) (pb.Protocol, bool) {
+		return pb.Protocol(pb.Protocol_value["PROTOCOL_"+strings.ToUpper(k.Name)]), true
+	}
+	nodes := []*Store{newStore(t, Config{Bare: bare}), newStore(t, Config{}), newStore(t, Config{})}
+	report(nodes[0], service("db"), from("web"), 100, epoch)
+	report(nodes[0], service("db"), from("old"), 1, epoch)
+	report(nodes[0], service("web"), "cluster.grpc/shop.upstream_rq_2xx", 1, epoch)
+	report(nodes[0], service("web"), "cluster.http/shop.upstream_rq_5xx", 1, epoch)
+	for i, bound := range []float64{10, 1000} {
+		nodes[i+1].Add(service("db"), []envoystats.Stat{
+			{Name: strings.Replace(from("web"), "calls.", "calls.timed.", 1) + ".upstream_rq_time", Samples: 10, Buckets: []envoystats.Bucket{{Bound: bound, Count: 10}}},
+			{Name: strings.Replace(from("web"), "calls.", "calls.failed.", 1), Counter: 2},
+		}, 5*time.Second, epoch)
+	}
+	var got []string
+	for _, e := range graphOf(time.Minute, epoch, nodes...).GetEdges() {
+		text := fmt.Sprintf("%s>%s %d", e.GetSource(), e.GetDestination(), e.GetAllowed())
+		if r := e.GetResponses(); r != nil {
+			text += fmt.Sprintf(" %g%% %s %s", r.GetErrorPercent(), r.GetP50().AsDuration(), r.GetP99().AsDuration().Round(time.Millisecond))
+		}
+		got = append(got, text)
+	}
+	if want := []string{"old>db 1", "web>db 120 20% 10ms 990ms", "web>grpc 1", "web>http 1 100% 0s 0s"}; !slices.Equal(got, want) {
+		t.Errorf("the edges are %q, want %q", got, want)
+	}
+}

@@ -36,7 +36,7 @@ const (
 func recorded(filter, key string) string { return "%DYNAMIC_METADATA(" + filter + ":" + key + ")%" }
 
 // observeRequests makes a sidecar count and log the requests to a port. An allowed request formats only
-// its caller, because each further field costs about 1% of the sidecar's CPU time.
+// its caller and its duration, because each further field costs about 1% of the sidecar's CPU time.
 func observeRequests(i *Instance, p Port, m *hcmv3.HttpConnectionManager) error {
 	if !i.Dialect.Supported() {
 		return nil
@@ -47,10 +47,13 @@ func observeRequests(i *Instance, p Port, m *hcmv3.HttpConnectionManager) error 
 	request := func(rule string) map[string]string {
 		return map[string]string{"intention": of(rule), "method": "%REQ(:METHOD)%", "path": "%PATH(NQ:PATH)%"}
 	}
-	var l loggers
-	l.add(counter(i.Dialect, p.Protocol, everyFilter(whileOpen(false), allowed, resultIs(rbacFilter, keyAuditResult, resultAllowed)), callerFormat))
-	l.add(counter(i.Dialect, p.Protocol, someFilter(whileOpen(true), denied, audited),
-		eventFormat, of(keyResult), of(keyRule), of(keyAuditResult), of(keyAuditRule), callerFormat))
+	details := []string{eventFormat, of(keyResult), of(keyRule), of(keyAuditResult), of(keyAuditRule), callerFormat}
+	failed, err := failedRequests(p.Protocol)
+	l := loggers{err: err}
+	l.add(timer(i.Dialect, p.Protocol, everyFilter(whileOpen(false), allowed, resultIs(rbacFilter, keyAuditResult, resultAllowed)), callerFormat))
+	l.add(timer(i.Dialect, p.Protocol, everyFilter(audited, allowed, whileOpen(false)), details...))
+	l.add(counter(i.Dialect, p.Protocol, someFilter(whileOpen(true), denied), details...))
+	l.add(namedCounter(i.Dialect, failedPrefix+p.Protocol.String(), everyFilter(failed, allowed, whileOpen(false)), callerFormat))
 	l.add(i.line(Denied, denied, request(keyRule)))
 	l.add(i.line(Audited, everyFilter(audited, allowed), request(keyAuditRule)))
 	m.AccessLog = append(m.AccessLog, l.all...)

@@ -21,8 +21,13 @@ const (
 	// and send all stats of listeners.
 	countPrefix = "listener.calls"
 	countTag    = "call"
-	// maxCounters bounds the counters of one sidecar, so that a report fits in a message.
-	maxCounters = 10_000
+	// timedPrefix precedes PROTOCOL in the histograms of allowed requests, and failedPrefix in the counters
+	// of those that failed.
+	timedPrefix, failedPrefix = "timed.", "failed."
+	// timedSuffix ends the names of the histograms. Bootstraps give such names resources.FigureBounds.
+	timedSuffix = ".upstream_rq_time"
+	// maxCounters and maxHistograms bound the stats of one sidecar, so that a report fits in a message.
+	maxCounters, maxHistograms = 10_000, 3_000
 	// scopesSince is the first minor version of Envoy that can share and limit the counters.
 	scopesSince = 39
 )
@@ -51,6 +56,10 @@ type Count struct {
 	// Open is set if the counter increases every OpenInterval for each call in progress. Otherwise it
 	// increases when a call ends.
 	Open bool
+	// Timed is set for a histogram, which has the duration of each call as a sample.
+	Timed bool
+	// Failed is set for a counter of failed requests. A histogram counts the same requests as calls.
+	Failed bool
 }
 
 // The value of a counter is the caller alone for allowed calls that have ended. For other calls, these
@@ -70,8 +79,13 @@ func ParseCount(stat string) (Count, bool) {
 	if !ok {
 		return Count{}, false
 	}
+	rest, failed := strings.CutPrefix(rest, failedPrefix)
+	rest, timed := strings.CutPrefix(rest, timedPrefix)
+	if timed {
+		rest = strings.TrimSuffix(rest, timedSuffix)
+	}
 	protocol, value, ok := strings.Cut(rest, "."+countTag)
-	c := Count{Protocol: pb.Protocol(pb.Protocol_value[protocol])}
+	c := Count{Protocol: pb.Protocol(pb.Protocol_value[protocol]), Timed: timed, Failed: failed}
 	fields := strings.SplitN(strings.TrimPrefix(value, "."), "|", fieldCaller+1)
 	if !ok || c.Protocol == pb.Protocol_PROTOCOL_UNSPECIFIED || len(fields) != 1 && len(fields) != fieldCaller+1 {
 		return Count{}, false
@@ -115,15 +129,34 @@ func connectionOutcome(fields []string) (Outcome, string) {
 
 // counter returns an access logger that increases the counter that a format names.
 func counter(d resources.Dialect, protocol pb.Protocol, filter *accesslogv3.AccessLogFilter, format ...string) (*accesslogv3.AccessLog, error) {
-	config := &statsv3.Config{Counters: []*statsv3.Config_Counter{{
-		Stat:       &statsv3.Config_Stat{Name: protocol.String(), Tags: []*statsv3.Config_Tag{{Name: countTag, ValueFormat: strings.Join(format, "|")}}},
-		ValueFixed: wrapperspb.UInt64(1),
-	}}}
+	return namedCounter(d, protocol.String(), filter, strings.Join(format, "|"))
+}
+
+func namedCounter(d resources.Dialect, name string, filter logFilter, format string) (*accesslogv3.AccessLog, error) {
+	return statsLogger(d, filter, &statsv3.Config{Counters: []*statsv3.Config_Counter{{Stat: taggedStat(name, format), ValueFixed: wrapperspb.UInt64(1)}}})
+}
+
+// timer returns an access logger that records durations in the histogram that a format names. The number
+// of samples is the number of calls, so a request does not pay for a counter as well.
+func timer(d resources.Dialect, protocol pb.Protocol, filter logFilter, format ...string) (*accesslogv3.AccessLog, error) {
+	return statsLogger(d, filter, &statsv3.Config{Histograms: []*statsv3.Config_Histogram{{
+		Stat: taggedStat(timedPrefix+protocol.String(), strings.Join(format, "|")+timedSuffix),
+		Unit: statsv3.Config_Histogram_Milliseconds, ValueFormat: "%DURATION%",
+	}}})
+}
+
+func taggedStat(name, format string) *statsv3.Config_Stat {
+	return &statsv3.Config_Stat{Name: name, Tags: []*statsv3.Config_Tag{{Name: countTag, ValueFormat: format}}}
+}
+
+func statsLogger(d resources.Dialect, filter logFilter, config *statsv3.Config) (*accesslogv3.AccessLog, error) {
 	if d.Minor != 0 && d.Minor < scopesSince {
 		//lint:ignore SA1019 these versions have no other field
 		config.StatPrefix = countPrefix //nolint:staticcheck // as above
 	} else {
-		config.StatsScope = &typev3.Scope{Prefix: countPrefix, SharingName: countPrefix, MaxCounters: wrapperspb.UInt32(maxCounters)}
+		config.StatsScope = &typev3.Scope{
+			Prefix: countPrefix, SharingName: countPrefix, MaxCounters: wrapperspb.UInt32(maxCounters), MaxHistograms: wrapperspb.UInt32(maxHistograms),
+		}
 	}
 	return logger("envoy.access_loggers.stats", filter, config)
 }

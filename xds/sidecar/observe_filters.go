@@ -9,6 +9,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/envoyconf"
 )
 
@@ -53,6 +54,29 @@ func expressionFilter(text string) (logFilter, error) {
 	return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_ExtensionFilter{ExtensionFilter: &accesslogv3.ExtensionFilter{
 		Name: "envoy.access_loggers.extension_filters.cel", ConfigType: &accesslogv3.ExtensionFilter_TypedConfig{TypedConfig: config},
 	}}}, err
+}
+
+// failedRequests selects the requests with a 5xx status or no response, and on a gRPC port
+// those with a status that OpenTelemetry treats as an error of the server.
+func failedRequests(protocol pb.Protocol) (logFilter, error) {
+	status := func(op accesslogv3.ComparisonFilter_Op, code uint32) logFilter {
+		return &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_StatusCodeFilter{StatusCodeFilter: &accesslogv3.StatusCodeFilter{
+			Comparison: &accesslogv3.ComparisonFilter{Op: op, Value: &corev3.RuntimeUInt32{DefaultValue: code}},
+		}}}
+	}
+	failed := someFilter(status(accesslogv3.ComparisonFilter_GE, 500), status(accesslogv3.ComparisonFilter_EQ, 0))
+	if protocol != pb.Protocol_PROTOCOL_GRPC {
+		return failed, nil
+	}
+	serverError := &accesslogv3.AccessLogFilter{FilterSpecifier: &accesslogv3.AccessLogFilter_GrpcStatusFilter{GrpcStatusFilter: &accesslogv3.GrpcStatusFilter{
+		Statuses: []accesslogv3.GrpcStatusFilter_Status{
+			accesslogv3.GrpcStatusFilter_UNKNOWN, accesslogv3.GrpcStatusFilter_DEADLINE_EXCEEDED, accesslogv3.GrpcStatusFilter_UNIMPLEMENTED,
+			accesslogv3.GrpcStatusFilter_INTERNAL, accesslogv3.GrpcStatusFilter_UNAVAILABLE, accesslogv3.GrpcStatusFilter_DATA_LOSS,
+		},
+	}}}
+	// Envoy assumes UNKNOWN for a response without a status, such as a stream that its caller cancels.
+	hasStatus, err := expressionFilter(`response.headers['grpc-status'] != '' || response.trailers['grpc-status'] != ''`)
+	return someFilter(failed, everyFilter(serverError, hasStatus)), err
 }
 
 // withoutFilterChain selects the connections that a listener has no filter chain for.

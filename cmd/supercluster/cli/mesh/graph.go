@@ -21,7 +21,10 @@ func graphCommand(a *cli.App) *cobra.Command {
 		Long: `Show the calls to the services of a namespace, or the calls to and from one service.
 
 The counts are requests for HTTP and gRPC, and connections for TCP. Sidecars report them every 5s.
-The servers keep them in memory for 24h.`,
+The servers keep them in memory for 24h.
+
+ERRORS is the share of the allowed requests that ended with a 5xx status, a gRPC server error or no response. It is
+"unknown" if no response was measured, as for TCP. P50 and P99 are percentiles of the duration of the requests.`,
 		Example: "  supercluster mesh graph\n  supercluster mesh graph db --window 1h -o json\n  supercluster mesh graph --watch\n" +
 			"  supercluster mesh graph --all-namespaces --format dot | dot -Tsvg > mesh.svg",
 		Args: cli.Args(0, 1),
@@ -71,7 +74,7 @@ The servers keep them in memory for 24h.`,
 
 // graphTable lists the edges. calls says which were requested, as in "to namespace prod".
 func graphTable(t *cli.Table, r *pb.GetServiceGraphResponse, calls string) {
-	t.Header = []string{"SOURCE", "REGION", "DESTINATION", "PROTOCOL", "ENCRYPTED", "CALLS/S", "ALLOWED", "DENIED", "AUDITED"}
+	t.Header = []string{"SOURCE", "REGION", "DESTINATION", "PROTOCOL", "ENCRYPTED", "CALLS/S", "ALLOWED", "DENIED", "AUDITED", "ERRORS", "P50", "P99"}
 	for _, e := range r.GetEdges() {
 		encrypted := "no"
 		if e.GetEncrypted() {
@@ -79,7 +82,8 @@ func graphTable(t *cli.Table, r *pb.GetServiceGraphResponse, calls string) {
 		}
 		from, to := edgeEnds(e, r.GetEdges())
 		t.Add(from, cli.OrDash(e.GetSourceRegion()), to, cli.ProtocolText(e.GetProtocol()), encrypted, rateText(e.GetRate()),
-			strconv.FormatUint(e.GetAllowed(), 10), strconv.FormatUint(e.GetDenied(), 10), strconv.FormatUint(e.GetAudited(), 10))
+			strconv.FormatUint(e.GetAllowed(), 10), strconv.FormatUint(e.GetDenied(), 10), strconv.FormatUint(e.GetAudited(), 10),
+			errorsText(e), latencyText(e.GetResponses().GetP50()), latencyText(e.GetResponses().GetP99()))
 	}
 	if len(r.GetEdges()) == 0 {
 		t.Note("no sidecar has reported a call %s in the last %s; reports arrive every 5s", calls, r.GetWindow().AsDuration())
@@ -115,6 +119,31 @@ func edgeEnds(e *pb.GraphEdge, all []*pb.GraphEdge) (from, to string) {
 		from = e.GetNamespace() + "/" + from
 	}
 	return from, to
+}
+
+func errorsText(e *pb.GraphEdge) string {
+	switch r := e.GetResponses(); {
+	case e.GetAllowed() == 0:
+		return "-"
+	case r == nil:
+		return "unknown"
+	case r.GetErrors() > 0 && r.GetErrorPercent() < 0.1:
+		return "<0.1%"
+	default:
+		return fmt.Sprintf("%.1f%%", r.GetErrorPercent())
+	}
+}
+
+// latencyText formats a percentile. Envoy measures whole milliseconds.
+func latencyText(d *durationpb.Duration) string {
+	switch {
+	case d == nil:
+		return "-"
+	case d.AsDuration() < time.Millisecond:
+		return "<1ms"
+	default:
+		return d.AsDuration().Round(time.Millisecond).String()
+	}
 }
 
 func rateText(perSecond float64) string {

@@ -10,10 +10,19 @@ import (
 // diagrams are the values of --format. Both draw calls that are not encrypted with a dashed line.
 var diagrams = map[string]func([]*pb.GraphEdge) string{"dot": dotDiagram, "mermaid": mermaidDiagram}
 
+// failingPercent is the share of errors from which an edge is red, as in the web UI.
+const failingPercent = 5
+
 func edgeLabel(e *pb.GraphEdge) string {
 	label := rateText(e.GetRate()) + "/s"
 	if region := e.GetSourceRegion(); region != "" {
 		label += " from " + region
+	}
+	if e.GetAllowed() > 0 {
+		label += ", errors " + errorsText(e)
+	}
+	if p99 := e.GetResponses().GetP99(); p99 != nil {
+		label += ", p99 " + latencyText(p99)
 	}
 	if n := e.GetDenied(); n > 0 {
 		label += fmt.Sprintf(", %d denied", n)
@@ -32,7 +41,7 @@ func dotDiagram(edges []*pb.GraphEdge) string {
 		if !e.GetEncrypted() {
 			style += ", style=dashed"
 		}
-		if e.GetDenied() > 0 {
+		if e.GetDenied() > 0 || e.GetResponses().GetErrorPercent() >= failingPercent {
 			style += ", color=red"
 		}
 		from, to := edgeEnds(e, edges)

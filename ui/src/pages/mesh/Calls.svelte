@@ -2,18 +2,18 @@
   import { api } from "../../api/http";
   import { query } from "../../api/query.svelte";
   import type { GetServiceGraphResponse } from "../../api/types";
-  import { rate } from "../../charts/format";
+  import { percent, rate } from "../../charts/format";
   import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
-  import { duration, enumText, number } from "../../components/format";
+  import { duration, enumText, number, seconds } from "../../components/format";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
   import Time from "../../components/Time.svelte";
   import { route, scope, setParams } from "../../shell/router.svelte";
   import Diagram from "./Diagram.svelte";
-  import { callerOf, destinationOf, linksOf } from "./edges";
+  import { callerOf, destinationOf, errorsUnknown, errorTone, latency, linksOf } from "./edges";
 
   const windows = { "60s": "Last minute", "300s": "Last 5 minutes", "3600s": "Last hour", "86400s": "Last 24 hours" };
   const period = $derived(route.param("window") || "300s");
@@ -62,6 +62,9 @@
           "Protocol",
           "Encryption",
           ">Rate",
+          ">Errors",
+          ">p50",
+          ">p99",
           ">Allowed",
           ">Denied",
           ">Audited",
@@ -81,6 +84,14 @@
             {#if edge.encrypted}<Badge tone="good">mutual TLS</Badge>{:else}<Badge tone="warning">plaintext</Badge>{/if}
           </td>
           <td class="number">{rate(edge.rate)}</td>
+          <td class="number">
+            {#if edge.responses}
+              {@const share = edge.responses.error_percent}
+              {#if errorTone(share)}<Badge tone={errorTone(share)}>{percent(share)}</Badge>{:else}{percent(share)}{/if}
+            {:else if errorsUnknown(edge)}<Badge>unknown</Badge>{:else}–{/if}
+          </td>
+          <td class="number">{latency(seconds(edge.responses?.p50))}</td>
+          <td class="number">{latency(seconds(edge.responses?.p99))}</td>
           <td class="number">{number(edge.allowed)}</td>
           <td class="number">
             {#if Number(edge.denied)}<Badge tone="bad">{number(edge.denied)}</Badge>{:else}0{/if}

@@ -3,7 +3,7 @@
   import { rate } from "../../charts/format";
   import { count } from "../../components/format";
   import { withParams } from "../../shell/router.svelte";
-  import { anonymous, type Link } from "./edges";
+  import { anonymous, labelOf, toneOf, tones, type Link } from "./edges";
   import { box, layout } from "./layout";
 
   let { links, selected }: { links: Link[]; selected: string } = $props();
@@ -11,13 +11,13 @@
   const id = $props.id();
   const drawing = $derived(layout(links));
   const busiest = $derived(Math.max(0.001, ...drawing.lines.map(({ link }) => link.rate)));
-  const toneOf = ({ denied, audited }: Link): string => (denied ? "bad" : audited ? "warning" : "neutral");
   const shorten = (name: string): string => (name.length > 19 ? `${name.slice(0, 9)}…${name.slice(-9)}` : name);
   const legend = [
-    { tone: "neutral", text: "Encrypted" },
+    { tone: "good", text: "Under 1% errors" },
+    { tone: "warning", text: "From 1%, or audited calls" },
+    { tone: "bad", text: "From 5%, or denied calls" },
+    { tone: "neutral", text: "Errors unknown" },
     { tone: "neutral plain", text: "Not encrypted" },
-    { tone: "warning", text: "Audited calls" },
-    { tone: "bad", text: "Denied calls" },
   ];
 </script>
 
@@ -32,7 +32,7 @@
 <!-- svelte-ignore a11y_no_noninteractive_tabindex (the keyboard must be able to scroll it) -->
 <div class="scroll" role="group" aria-label="Diagram of the calls" tabindex="0">
   <svg viewBox="0 0 {drawing.width} {drawing.height}" width={drawing.width} style:min-width="{0.75 * drawing.width}px">
-    {#each ["neutral", "warning", "bad"] as tone (tone)}
+    {#each tones as tone (tone)}
       <marker
         id="{id}-{tone}"
         class={tone}
@@ -56,8 +56,13 @@
         marker-start={reversed ? arrow : undefined}
         marker-end={reversed ? undefined : arrow}
       >
-        <title>{link.from} to {link.to}: {rate(link.rate)}, {link.denied} denied, {link.audited} audited</title>
+        <title>
+          {link.from} to {link.to}: {rate(link.rate)}, {labelOf(link)}, {link.denied} denied, {link.audited} audited
+        </title>
       </path>
+    {/each}
+    {#each drawing.lines as { link, label } (`${link.from} ${link.to}`)}
+      {#if label}<text class="measure {toneOf(link)}" x={label.x} y={label.y}>{labelOf(link)}</text>{/if}
     {/each}
     {#each drawing.boxes as { name, x, y } (name)}
       {#if name === anonymous || name.includes("/")}
@@ -77,9 +82,10 @@
       {text}
     </span>
   {/each}
+  <span>Labels show errors and p99 latency.</span>
   {#if drawing.lines.length < links.length}
     <span>
-      Showing {drawing.lines.length} of {count(links.length, "link")}: denied and audited calls first, then the busiest.
+      Showing {drawing.lines.length} of {count(links.length, "link")}: those with problems first, then the busiest.
       Select a service to see its calls.
     </span>
   {/if}
@@ -122,6 +128,13 @@
     font-size: 13px;
     text-anchor: middle;
     dominant-baseline: central;
+  }
+  .measure {
+    fill: var(--tone);
+    stroke: var(--surface);
+    stroke-width: 4px;
+    paint-order: stroke;
+    font-size: 11px;
   }
   .legend {
     gap: 4px 20px;

@@ -2,7 +2,7 @@
 import type { Link } from "./edges";
 
 export const box = { width: 156, height: 34 };
-const gap = { column: 72, row: 16 };
+const gap = { column: 170, row: 16 };
 const margin = 18;
 const limits = { services: 30, links: 50 };
 
@@ -15,12 +15,17 @@ interface Place {
   before: Place[];
 }
 
+interface Point {
+  x: number;
+  y: number;
+}
+
 export interface Layout {
   width: number;
   height: number;
   boxes: { name: string; x: number; y: number }[];
   /** `reversed` marks a line that is drawn against the direction of its calls, to break a cycle. */
-  lines: { link: Link; path: string; reversed: boolean }[];
+  lines: { link: Link; path: string; reversed: boolean; label?: Point }[];
 }
 
 /** Takes the first links that fit the limits, and sorts them so that changing rates move nothing. */
@@ -87,6 +92,19 @@ function pathThrough([first, ...rest]: Place[], shift: number): string {
   return path;
 }
 
+/** Finds room for a label on the last curve of a line, and adds it to `taken`. A crowded line gets none. */
+function placeLabel(route: Place[], reversed: boolean, taken: Point[]): Point | undefined {
+  const [from, to] = route.slice(-2);
+  const along = (t: number): Point => ({
+    x: from.x + box.width + gap.column * (1.5 * t * (1 - t) + t ** 3),
+    y: from.y + (to.y - from.y) * t * t * (3 - 2 * t) + (reversed ? 19 : -8),
+  });
+  const choices = to ? [0.75, 0.5, 0.25].map(along) : [{ x: from.x + 64, y: from.y - box.height / 2 - 8 }];
+  const free = choices.find(({ x, y }) => taken.every((p) => Math.abs(p.x - x) > 90 || Math.abs(p.y - y) > 13));
+  if (free) taken.push(free);
+  return free;
+}
+
 export function layout(all: Link[]): Layout {
   const links = select(all);
   const placeIn = (column: number, name?: string): Place => ({ name, column, x: 0, y: 0, before: [] });
@@ -106,10 +124,16 @@ export function layout(all: Link[]): Layout {
     return { link, route, reversed };
   });
   const height = arrange(places) + 2 * margin;
+  const labels: Point[] = [];
   return {
     width: Math.max(0, ...places.map(({ x }) => x)) + box.width + margin,
     height,
     boxes: [...services].map(([name, { x, y }]) => ({ name, x, y: y - box.height / 2 })),
-    lines: routes.map(({ link, route, reversed }) => ({ link, reversed, path: pathThrough(route, reversed ? 10 : 0) })),
+    lines: routes.map(({ link, route, reversed }) => ({
+      link,
+      reversed,
+      path: pathThrough(route, reversed ? 10 : 0),
+      label: placeLabel(route, reversed, labels),
+    })),
   };
 }
