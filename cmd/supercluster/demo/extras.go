@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -38,6 +39,9 @@ guard: {max_percent: 100}
 
 func applyIntegrations(ctx context.Context, cfg Config, receiver *backend) error {
 	backups, err := filepath.Abs(filepath.Join(cfg.Dir, "backups"))
+	if err == nil {
+		err = os.MkdirAll(backups, 0o700)
+	}
 	if err != nil {
 		return err
 	}

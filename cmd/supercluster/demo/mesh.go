@@ -45,7 +45,7 @@ func (b *backend) startSidecar(ctx context.Context, program string, cfg Config, 
 	running.Go(func() {
 		defer stop()
 		if err := runEnvoy(ctx, program, cfg, b.ID, resources.EnvoyBootstrapOptions{
-			ID: b.ID, Role: "sidecar", Service: b.Service, Instance: b.ID, Upstreams: []string{b.Calls + "=" + upstream},
+			ID: b.ID + "-sidecar", Role: "sidecar", Service: b.Service, Instance: b.ID, Upstreams: []string{b.Calls + "=" + upstream},
 		}); err != nil {
 			_, _ = fmt.Fprintf(cfg.Warnings, "warning: the demo's sidecar %s has stopped: %v\n", b.ID, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -25,6 +26,18 @@ id: waf-1
 address: ` + loopback + `
 port: %d
 `
+
+// lazyFirewall compiles its rules for the first request, so that they do not delay the start.
+type lazyFirewall func() (*waf.Server, error)
+
+// Check inspects a request.
+func (f lazyFirewall) Check(ctx context.Context, req *authv3.CheckRequest) (*authv3.CheckResponse, error) {
+	firewall, err := f()
+	if err != nil {
+		return nil, err
+	}
+	return firewall.Check(ctx, req)
+}
 
 // startWorkers holds a lock and runs the firewall until ctx ends.
 func startWorkers(ctx context.Context, home Region, running *sync.WaitGroup) error {
@@ -49,12 +62,10 @@ func startWorkers(ctx context.Context, home Region, running *sync.WaitGroup) err
 		return fault.Wrap(fault.Unavailable, err, "cannot open a port for the firewall")
 	}
 	server := grpc.NewServer()
-	running.Go(func() {
-		// Compiling the rules must not delay the start. An error concerns only the metrics.
-		firewall, _ := waf.New(waf.Config{AtOnce: 1, Event: reporter.Take})
-		firewall.Register(server)
-		_ = server.Serve(l)
-	})
+	authv3.RegisterAuthorizationServer(server, lazyFirewall(sync.OnceValues(func() (*waf.Server, error) {
+		return waf.New(waf.Config{AtOnce: 1, Event: reporter.Take})
+	})))
+	running.Go(func() { _ = server.Serve(l) })
 	running.Go(func() {
 		defer server.Stop()
 		reporter.Run(ctx)
