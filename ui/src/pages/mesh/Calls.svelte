@@ -59,12 +59,10 @@
         columns={[
           "Source",
           "Destination",
-          "Protocol",
           "Encryption",
           ">Rate",
           ">Errors",
-          ">p50",
-          ">p99",
+          ">p50, p99",
           ">Allowed",
           ">Denied",
           ">Audited",
@@ -78,8 +76,10 @@
             <Name value={callerOf(edge, scope.namespace)} />
             <small class="muted">{edge.source_region}</small>
           </td>
-          <td><Name value={destinationOf(edge, scope.namespace)} /></td>
-          <td>{enumText(edge.protocol, "PROTOCOL_")}</td>
+          <td>
+            <Name value={destinationOf(edge, scope.namespace)} />
+            <small class="muted">{enumText(edge.protocol, "PROTOCOL_")}</small>
+          </td>
           <td>
             {#if edge.encrypted}<Badge tone="good">mutual TLS</Badge>{:else}<Badge tone="warning">plaintext</Badge>{/if}
           </td>
@@ -90,8 +90,11 @@
               {#if errorTone(share)}<Badge tone={errorTone(share)}>{percent(share)}</Badge>{:else}{percent(share)}{/if}
             {:else if errorsUnknown(edge)}<Badge>unknown</Badge>{:else}–{/if}
           </td>
-          <td class="number">{latency(seconds(edge.responses?.p50))}</td>
-          <td class="number">{latency(seconds(edge.responses?.p99))}</td>
+          <td class="number">
+            {#if edge.responses?.p50}{latency(seconds(edge.responses.p50))}, {latency(
+                seconds(edge.responses.p99),
+              )}{:else}–{/if}
+          </td>
           <td class="number">{number(edge.allowed)}</td>
           <td class="number">
             {#if Number(edge.denied)}<Badge tone="bad">{number(edge.denied)}</Badge>{:else}0{/if}

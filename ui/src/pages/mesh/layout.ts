@@ -2,7 +2,9 @@
 import type { Link } from "./edges";
 
 export const box = { width: 156, height: 34 };
-const gap = { column: 170, row: 16 };
+const gap = { column: 190, row: 16 };
+/** The width of the curve between two columns. The rest of the gap is a straight line, for the label. */
+const bend = 84;
 const margin = 18;
 const limits = { services: 30, links: 50 };
 
@@ -54,6 +56,7 @@ function columnsOf(links: Link[]): Map<string, number> {
     }
     return columns.get(name)!;
   }
+  for (const { from, denied } of links) if (denied) visit(from); // in a cycle, the denied call runs backwards
   for (const { to } of links) visit(to);
   for (const { from } of links) visit(from);
   return columns;
@@ -84,8 +87,8 @@ function pathThrough([first, ...rest]: Place[], shift: number): string {
   if (!rest.length) return `M${x - 40},${y - box.height / 2}c0,-16 24,-16 24,0`;
   let path = `M${x},${y}`;
   for (const place of rest) {
-    const [middle, next] = [x + gap.column / 2, place.y + shift];
-    path += `C${middle},${y} ${middle},${next} ${place.x},${next}`;
+    const [middle, next] = [x + bend / 2, place.y + shift];
+    path += `C${middle},${y} ${middle},${next} ${x + bend},${next}H${place.x}`;
     [x, y] = [place.x + box.width, next];
     if (!place.name) path += `H${x}`;
   }
@@ -96,10 +99,12 @@ function pathThrough([first, ...rest]: Place[], shift: number): string {
 function placeLabel(route: Place[], reversed: boolean, taken: Point[]): Point | undefined {
   const [from, to] = route.slice(-2);
   const along = (t: number): Point => ({
-    x: from.x + box.width + gap.column * (1.5 * t * (1 - t) + t ** 3),
+    x: from.x + box.width + bend * (1.5 * t * (1 - t) + t ** 3),
     y: from.y + (to.y - from.y) * t * t * (3 - 2 * t) + (reversed ? 19 : -8),
   });
-  const choices = to ? [0.75, 0.5, 0.25].map(along) : [{ x: from.x + 64, y: from.y - box.height / 2 - 8 }];
+  const choices = to ? [0.5, 0.25, 0.75].map(along) : [{ x: from.x + 64, y: from.y - box.height / 2 - 8 }];
+  // The straight part identifies a line only if no other service shares it.
+  if (to?.before.every((place) => place === from)) choices.unshift({ x: to.x - 60, y: along(1).y });
   const free = choices.find(({ x, y }) => taken.every((p) => Math.abs(p.x - x) > 90 || Math.abs(p.y - y) > 13));
   if (free) taken.push(free);
   return free;
