@@ -2,7 +2,9 @@
 import type { Link } from "./edges";
 
 export const box = { width: 156, height: 34 };
-const gap = { column: 72, row: 16 };
+const gap = { column: 190, row: 16 };
+/** The width of the curve between two columns. The rest of the gap is a straight line, for the label. */
+const bend = 84;
 const margin = 18;
 const limits = { services: 30, links: 50 };
 
@@ -15,12 +17,17 @@ interface Place {
   before: Place[];
 }
 
+interface Point {
+  x: number;
+  y: number;
+}
+
 export interface Layout {
   width: number;
   height: number;
   boxes: { name: string; x: number; y: number }[];
   /** `reversed` marks a line that is drawn against the direction of its calls, to break a cycle. */
-  lines: { link: Link; path: string; reversed: boolean }[];
+  lines: { link: Link; path: string; reversed: boolean; label?: Point }[];
 }
 
 /** Takes the first links that fit the limits, and sorts them so that changing rates move nothing. */
@@ -49,6 +56,7 @@ function columnsOf(links: Link[]): Map<string, number> {
     }
     return columns.get(name)!;
   }
+  for (const { from, denied } of links) if (denied) visit(from); // in a cycle, the denied call runs backwards
   for (const { to } of links) visit(to);
   for (const { from } of links) visit(from);
   return columns;
@@ -79,12 +87,27 @@ function pathThrough([first, ...rest]: Place[], shift: number): string {
   if (!rest.length) return `M${x - 40},${y - box.height / 2}c0,-16 24,-16 24,0`;
   let path = `M${x},${y}`;
   for (const place of rest) {
-    const [middle, next] = [x + gap.column / 2, place.y + shift];
-    path += `C${middle},${y} ${middle},${next} ${place.x},${next}`;
+    const [middle, next] = [x + bend / 2, place.y + shift];
+    path += `C${middle},${y} ${middle},${next} ${x + bend},${next}H${place.x}`;
     [x, y] = [place.x + box.width, next];
     if (!place.name) path += `H${x}`;
   }
   return path;
+}
+
+/** Finds room for a label on the last curve of a line, and adds it to `taken`. A crowded line gets none. */
+function placeLabel(route: Place[], reversed: boolean, taken: Point[]): Point | undefined {
+  const [from, to] = route.slice(-2);
+  const along = (t: number): Point => ({
+    x: from.x + box.width + bend * (1.5 * t * (1 - t) + t ** 3),
+    y: from.y + (to.y - from.y) * t * t * (3 - 2 * t) + (reversed ? 19 : -8),
+  });
+  const choices = to ? [0.5, 0.25, 0.75].map(along) : [{ x: from.x + 64, y: from.y - box.height / 2 - 8 }];
+  // The straight part identifies a line only if no other service shares it.
+  if (to?.before.every((place) => place === from)) choices.unshift({ x: to.x - 60, y: along(1).y });
+  const free = choices.find(({ x, y }) => taken.every((p) => Math.abs(p.x - x) > 90 || Math.abs(p.y - y) > 13));
+  if (free) taken.push(free);
+  return free;
 }
 
 export function layout(all: Link[]): Layout {
@@ -106,10 +129,16 @@ export function layout(all: Link[]): Layout {
     return { link, route, reversed };
   });
   const height = arrange(places) + 2 * margin;
+  const labels: Point[] = [];
   return {
     width: Math.max(0, ...places.map(({ x }) => x)) + box.width + margin,
     height,
     boxes: [...services].map(([name, { x, y }]) => ({ name, x, y: y - box.height / 2 })),
-    lines: routes.map(({ link, route, reversed }) => ({ link, reversed, path: pathThrough(route, reversed ? 10 : 0) })),
+    lines: routes.map(({ link, route, reversed }) => ({
+      link,
+      reversed,
+      path: pathThrough(route, reversed ? 10 : 0),
+      label: placeLabel(route, reversed, labels),
+    })),
   };
 }
