@@ -13,7 +13,7 @@ import (
 )
 
 // revealingSeeds always run, because each reaches a state that the first 30 do not.
-var revealingSeeds = []int{39, 60, 118, 161, 172, 209, 223, 233}
+var revealingSeeds = []int{39, 60, 118, 161, 172, 209, 223, 233, 1045, 1056, 1064}
 
 // TestOperatorActions runs 30 seeds, or as many as SUPERCLUSTER_OPERATOR_SEEDS says, and a third as many with
 // moves, takeovers, retirements and joins.
@@ -43,8 +43,8 @@ func numbersIn(t *testing.T, variable string) (all []int) {
 func runOperatorSeeds(t *testing.T, seeds int) {
 	only := numbersIn(t, "SUPERCLUSTER_OPERATOR_ACTIONS")
 	tried := map[operator.Verb]*attempts{}
-	for seed := 1; seed <= max(seeds, operator.FirstMoveSeed+seeds/3); seed++ {
-		if seed > seeds && seed < operator.FirstMoveSeed && (testing.Short() || !slices.Contains(revealingSeeds, seed)) {
+	for seed := 1; seed <= max(seeds, operator.FirstMoveSeed+seeds/3, slices.Max(revealingSeeds)); seed++ {
+		if seed > seeds && (seed < operator.FirstMoveSeed || seed > operator.FirstMoveSeed+seeds/3) && (testing.Short() || !slices.Contains(revealingSeeds, seed)) {
 			continue
 		}
 		shrink := !t.Failed() && only == nil

@@ -97,8 +97,12 @@ func adoptionSteps(r state.Reader, space *record.FederatedNamespace, prefix stri
 
 // storedAdoption reads a placement of this region.
 func storedAdoption(r state.Reader, space *record.FederatedNamespace, prefix string) (*pb.StoredAdoption, error) {
-	name := fmt.Sprintf("%x/%s/%s", space.Tenant, space.Namespace, prefix)
-	rec, _, err := state.Get(r, record.Key{Kind: record.KindPlacement, Scope: record.ScopeRegion, Name: name}, 0)
+	return adoptionIn(r, record.ScopeRegion, fmt.Sprintf("%x/%s/%s", space.Tenant, space.Namespace, prefix))
+}
+
+// adoptionIn reads a placement of the region with an alias.
+func adoptionIn(r state.Reader, alias uint32, name string) (*pb.StoredAdoption, error) {
+	rec, _, err := state.Get(r, record.Key{Kind: record.KindPlacement, Scope: alias, Name: name}, 0)
 	stored := &pb.StoredAdoption{}
 	if err == nil {
 		err = proto.Unmarshal(rec.Value, stored)

@@ -1,6 +1,8 @@
 package progress
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
 	"time"
 
@@ -95,6 +97,32 @@ func (c *sessionCheck) checkMoved() error {
 					return c.hidden(fault.Unavailable, "the two regions disagree about the home")
 				}
 				return c.lost("was replaced as the home without an adoption")
+			}
+		}
+	}
+	return c.checkFollowed()
+}
+
+// checkFollowed fails if the write's region has been the home of the subject, and has passed it on with the write,
+// in steps that this region has missed. A snapshot of that region then has no trace of the write.
+func (c *sessionCheck) checkFollowed() error {
+	claims, err := c.claimed()
+	if err != nil {
+		return err
+	}
+	for _, p := range c.subject.placements(claims) {
+		theirs, err := adoptionIn(c.rows, c.alias, fmt.Sprintf("%x/%s/%s", c.tenant, c.space.Namespace, p.Prefix))
+		if err != nil {
+			return err
+		}
+		ours, err := adoptionSteps(c.rows, c.space, c.space.Home(max(p.Prefix, c.subject.Name)).Prefix)
+		if err != nil {
+			return err
+		}
+		for _, step := range theirs.GetSteps() {
+			missed := len(ours) == 0 || step.GetTime() > ours[len(ours)-1].GetTime()
+			if missed && step.GetKind() != pb.AdoptionStep_KIND_UNSPECIFIED && bytes.Equal(step.GetFrom(), c.write.Region[:]) && c.adoptedBy(step) {
+				return c.hidden(fault.Unavailable, "it has passed the records on in a move that this region has not followed yet")
 			}
 		}
 	}

@@ -294,7 +294,7 @@ func (c *sessionCheck) checkAdoptions() (adopted bool, err error) {
 				c.handovers = append(c.handovers, steps[i:])
 			} else if !c.writtenAfter(step, p.Home == c.alias) {
 				return false, c.lost("was replaced as the home before the write was known to be replicated")
-			} else if !c.own() && !slices.ContainsFunc(steps[i+1:], func(s *pb.AdoptionStep) bool { return bytes.Equal(s.GetFrom(), step.GetFrom()) }) {
+			} else if !slices.ContainsFunc(steps[i+1:], func(s *pb.AdoptionStep) bool { return bytes.Equal(s.GetFrom(), step.GetFrom()) }) {
 				c.later = true
 			}
 		}
