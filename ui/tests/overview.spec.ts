@@ -10,8 +10,8 @@ test("the overview shows three regions, their links and the checks", async ({ pa
   await expect(page.getByRole("link", { name: new RegExp(`^Services ${counts.total} .*passing`) })).toBeVisible();
   await expect(page.getByRole("row", { name: /n1 leader alive voter/ })).toBeVisible();
   await expect(page.getByText("No problems found")).toBeVisible();
-    await expect(map.locator(".flow").first()).toContainText(/dc1 sends [\d.]+\/s to dc[23]/, { timeout: 60_000 });
-    await expect(page.getByRole("row", { name: /^dc1 .* to dc[23].* of [\d.]+\/s \d+% / })).toBeVisible();
+  await expect(map.locator(".flow").first()).toContainText(/dc1 sends [\d.]+\/s to dc[23]/, { timeout: 60_000 });
+  await expect(page.getByRole("row", { name: /^dc1 .* to dc[23].* of [\d.]+\/s \d+% / })).toBeVisible();
   await review(page, "overview");
 
   await page.getByRole("button", { name: "Show as table" }).click();

@@ -3,7 +3,7 @@ import { expect, test } from "./fixtures";
 // These views have content only after an incident, or with TLS between nodes, which `dev` does not use.
 const expected = /Nothing is in quarantine|no superseded records|The nodes use no certificates/;
 
-test("no page of the demo is empty", async ({ page, demo }) => {
+test("no page of the demo is empty @long", async ({ page, demo }) => {
   const links = (name: string) => page.getByRole("navigation", { name, exact: true }).getByRole("link");
   async function filled() {
     await expect(async () => {

@@ -53,5 +53,7 @@
       </td>
     {/snippet}
   </Table>
-  {#each traffic.warnings.slice(0, 3) as warning (warning)}<p class="muted"><Name value={sentence(warning)} /></p>{/each}
+  {#each traffic.warnings.slice(0, 3) as warning (warning)}<p class="muted">
+      <Name value={sentence(warning)} />
+    </p>{/each}
 {/if}
