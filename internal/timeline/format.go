@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"io"
@@ -122,12 +123,12 @@ type filter struct {
 	service registry.ServiceKey // whose load is kept
 }
 
-// readFrames reads up to the first frame that is incomplete, damaged or unknown.
-func readFrames(r io.Reader, keep filter) (c contents) {
+// readFrames reads up to the first frame that is incomplete, damaged or unknown, or until ctx ends.
+func readFrames(ctx context.Context, r io.Reader, keep filter) (c contents) {
 	var header [frameHeader]byte
 	var frame bytes.Buffer
 	for {
-		if _, err := io.ReadFull(r, header[:]); err != nil {
+		if _, err := io.ReadFull(r, header[:]); err != nil || ctx.Err() != nil {
 			return c
 		}
 		size := int64(binary.LittleEndian.Uint32(header[:]))

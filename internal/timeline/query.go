@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"iter"
 	"slices"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 
 const (
 	defaultLimit = 100
-	// searchTime bounds the search of this node's files, and then that of the other nodes.
+	// searchTime bounds the search of this node's files, and then the wait for each other node.
 	searchTime = 4 * time.Second
 )
 
@@ -91,20 +92,20 @@ func (r *Recorder) At(ctx context.Context, k registry.ServiceKey, at string) (*M
 	if q.Until, err = q.parseTime("at", at, q.Until); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*searchTime)
-	defer cancel()
-	m := &Moment{Time: time.Unix(0, q.Until), Node: r.cfg.Node}
-	changes, err := r.localChanges(ctx, q)
+	release, err := acquire(ctx, r.requests)
 	if err != nil {
 		return nil, err
 	}
-	for _, node := range r.otherNodes() {
-		if len(changes) > 0 {
-			break
-		}
-		if b, err := r.ask(ctx, node, q); err == nil {
-			changes, m.Node = readFrames(bytes.NewReader(b), q.Subject.filter()).changes, node
-		}
+	defer release()
+	local, cancel := context.WithTimeout(ctx, 2*searchTime)
+	defer cancel()
+	m := &Moment{Time: time.Unix(0, q.Until), Node: r.cfg.Node}
+	changes, err := r.localChanges(local, q)
+	if err == nil && len(changes) == 0 {
+		changes, m.Node, err = r.remoteChanges(ctx, q)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if len(changes) == 0 {
 		return nil, fault.New(fault.NotFound, "no reachable node has a record of %s", timeText(m.Time)).
@@ -112,6 +113,20 @@ func (r *Recorder) At(ctx context.Context, k registry.ServiceKey, at string) (*M
 	}
 	m.State = r.emptyState().after(changes...)
 	return m, nil
+}
+
+// remoteChanges returns the record of the first node that has one. Without any, it fails if a node did not respond.
+func (r *Recorder) remoteChanges(ctx context.Context, q *question) (_ []change, node string, failure error) {
+	for ctx, node := range r.otherNodes(ctx) {
+		b, err := r.ask(ctx, node, q)
+		if changes := readFrames(ctx, bytes.NewReader(b), q.Subject.filter()).changes; len(changes) > 0 {
+			return changes, node, nil
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil && !fault.Is(err, fault.Unsupported) {
+			failure = fault.Wrap(fault.Unavailable, err, "node %s may have a record of that time, but is busy or did not respond", node).WithHint("try again")
+		}
+	}
+	return nil, "", failure
 }
 
 // Events lists the changes of a service. show may edit an event, and omits it by returning false.
@@ -129,6 +144,11 @@ func (r *Recorder) Events(ctx context.Context, req *pb.GetTimelineRequest, show 
 		return nil, fault.Field("since", "must be before `until`")
 	}
 	q.Since, q.Until, q.Limit, q.show = since, until, cmp.Or(int(req.GetLimit()), defaultLimit), show
+	release, err := acquire(ctx, r.requests)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	local, cancel := context.WithTimeout(ctx, searchTime)
 	defer cancel()
 	out, err := r.localEvents(local, q)
@@ -137,14 +157,19 @@ func (r *Recorder) Events(ctx context.Context, req *pb.GetTimelineRequest, show 
 	}
 	r.fillGaps(ctx, *q, out)
 	trim(out, q.Limit)
+	// A gap at the start becomes a later start, unless the caller asked for a time within an outage.
+	if len(out.Gaps) > 0 && nanos(out.Gaps[0].Start) == nanos(out.Since) {
+		explicit, end := req.GetSince() != "" || req.GetUntil() != "", out.Gaps[0].End
+		if !explicit || nanos(end) < until && !r.startedBy(since) {
+			out.Since, out.Gaps = end, out.Gaps[1:]
+		}
+	}
 	return out, nil
 }
 
 // fillGaps asks the other nodes for the periods that this one has not recorded.
 func (r *Recorder) fillGaps(ctx context.Context, q question, out *pb.GetTimelineResponse) {
-	ctx, cancel := context.WithTimeout(ctx, searchTime)
-	defer cancel()
-	for _, node := range r.otherNodes() {
+	for ctx, node := range r.otherNodes(ctx) {
 		var left []*pb.TimelineGap
 		for _, gap := range out.Gaps {
 			q.Since, q.Until = nanos(gap.Start), nanos(gap.End)
@@ -166,7 +191,7 @@ func (r *Recorder) fillGaps(ctx context.Context, q question, out *pb.GetTimeline
 	}
 }
 
-// trim sorts a response and applies the limit. A gap at the start of the period becomes a later start.
+// trim sorts a response and applies the limit.
 func trim(out *pb.GetTimelineResponse, limit int) {
 	out.Events = slices.DeleteFunc(out.Events, func(e *pb.TimelineEvent) bool { return nanos(e.Time) < nanos(out.Since) })
 	slices.SortStableFunc(out.Events, func(a, b *pb.TimelineEvent) int { return cmp.Compare(nanos(a.Time), nanos(b.Time)) })
@@ -174,13 +199,36 @@ func trim(out *pb.GetTimelineResponse, limit int) {
 		out.Events, out.Truncated, out.Since = out.Events[extra:], true, out.Events[extra].Time
 	}
 	slices.Reverse(out.Gaps)
-	for len(out.Gaps) > 0 && nanos(out.Gaps[0].Start) <= nanos(out.Since) {
-		out.Since, out.Gaps = stamp(max(nanos(out.Since), nanos(out.Gaps[0].End))), out.Gaps[1:]
+	out.Gaps = slices.DeleteFunc(out.Gaps, func(g *pb.TimelineGap) bool { return nanos(g.End) <= nanos(out.Since) })
+	for _, g := range out.Gaps {
+		g.Start = stamp(max(nanos(g.Start), nanos(out.Since)))
 	}
 }
 
-func (r *Recorder) otherNodes() []string {
-	return slices.DeleteFunc(slices.Clone(r.cfg.Store.Alive()), func(node string) bool { return node == r.cfg.Node })
+// startedBy reports whether the oldest file starts by a time.
+func (r *Recorder) startedBy(t int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.segments) > 0 && r.segments[0].start <= t
+}
+
+// otherNodes yields each node with its own deadline, so that one that hangs leaves time for the rest.
+func (r *Recorder) otherNodes(ctx context.Context) iter.Seq2[context.Context, string] {
+	nodes := slices.DeleteFunc(slices.Clone(r.cfg.Store.Alive()), func(node string) bool { return node == r.cfg.Node })
+	return func(yield func(context.Context, string) bool) {
+		for i, node := range nodes {
+			limit := searchTime
+			if deadline, ok := ctx.Deadline(); ok { // one share remains for the response
+				limit = min(limit, time.Until(deadline)/time.Duration(len(nodes)-i+1))
+			}
+			turn, cancel := context.WithTimeout(ctx, limit)
+			more := yield(turn, node)
+			cancel()
+			if !more {
+				return
+			}
+		}
+	}
 }
 
 func (r *Recorder) ask(ctx context.Context, node string, q *question) ([]byte, error) {

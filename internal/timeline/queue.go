@@ -15,6 +15,9 @@ import (
 // maxQueued bounds the memory of changes that wait for a slow disk.
 const maxQueued = 32 << 20
 
+// maxLead is how far the recorded times can be ahead of the clock.
+const maxLead = int64(10 * time.Millisecond)
+
 var (
 	instanceKinds = []record.Kind{record.KindInstance, record.KindCheck, record.KindCheckStatus}
 	policyKinds   = append(registry.TrafficKinds(), record.KindRoute, record.KindService, record.KindIntention)
@@ -53,9 +56,13 @@ type batch struct {
 	lost    bool // changes are missing since the previous batch
 }
 
-// tick returns a time after all earlier ones. The caller holds mu.
+// tick returns a time after all earlier ones, or interrupts the record if the clock was set back. The caller holds mu.
 func (q *queue) tick() int64 {
-	q.next.until = max(q.next.until+1, q.now().UnixNano())
+	now := q.now().UnixNano()
+	if q.next.until > now+maxLead {
+		q.next.until, q.next.lost = 0, true
+	}
+	q.next.until = max(q.next.until+1, now)
 	return q.next.until
 }
 

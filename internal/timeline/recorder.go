@@ -18,6 +18,8 @@ import (
 const (
 	batchEvery = 100 * time.Millisecond
 	checkEvery = 2 * time.Second
+	// markEvery bounds the quiet period that a crash loses.
+	markEvery = time.Minute
 	// staleAfter is how long a node can be paused or cut off from its region before its record ends.
 	staleAfter = 10 * time.Second
 	// segmentChanges is the size of the changes after which a segment ends, unless its snapshot is larger.
@@ -53,15 +55,17 @@ type Config struct {
 type Recorder struct {
 	cfg      Config
 	queue    queue
-	queries  chan struct{}
+	requests chan struct{} // held for a client's whole query
+	queries  chan struct{} // held to read files; separate, so that nodes that ask each other cannot deadlock
 	ready    chan struct{}
 	setReady func()
 
 	mu       sync.Mutex
 	segments []*segment // oldest first
+	ahead    []*segment // files that start in the future, oldest first; queries ignore them
 	active   *writer    // of the last segment; nil while nothing is recorded
 	reach    *plan.Reach
-	checked  time.Time
+	checked  int64 // by the wall clock, since the monotonic clock stops while the machine is suspended
 	failures int
 	retryAt  time.Time
 }
@@ -70,7 +74,7 @@ type Recorder struct {
 func New(cfg Config) *Recorder {
 	r := &Recorder{
 		cfg: cfg, queue: queue{now: cfg.Now, wake: make(chan struct{}, 1)},
-		queries: make(chan struct{}, maxQueries), ready: make(chan struct{}),
+		requests: make(chan struct{}, maxQueries), queries: make(chan struct{}, maxQueries), ready: make(chan struct{}),
 	}
 	r.setReady = sync.OnceFunc(func() { close(r.ready) })
 	return r
@@ -114,7 +118,7 @@ func (r *Recorder) step(ctx context.Context) {
 		if err := r.startSegment(ctx, now); err != nil && ctx.Err() == nil {
 			r.fail(err)
 		}
-		r.checked = r.cfg.Now()
+		r.checked = r.cfg.Now().UnixNano()
 	}
 	r.prune(now)
 }
@@ -129,14 +133,18 @@ func (r *Recorder) flush() int64 {
 		}
 		r.reach = reach
 	}
-	b, age, now := r.queue.take(), r.age(), r.cfg.Now()
+	b, age, now := r.queue.take(), r.age(), r.cfg.Now().UnixNano()
 	switch {
 	case r.active == nil:
-	case b.lost || age > staleAfter || now.Sub(r.checked) > staleAfter:
+	case b.until < r.active.complete.until: // the clock was set back
+		r.endSegment()
+	case b.lost || age > staleAfter || time.Duration(now-r.checked) > staleAfter:
 		r.active.complete.until = min(r.active.complete.until, b.until-int64(age))
 		r.endSegment()
 	case len(b.changes) == 0:
-		r.active.complete = b.mark
+		if err := r.active.markQuiet(b.mark, age); err != nil {
+			r.fail(err)
+		}
 	default:
 		if err := r.active.write(b.mark, b.changes); err != nil {
 			r.fail(err)
@@ -145,6 +153,7 @@ func (r *Recorder) flush() int64 {
 		}
 	}
 	r.checked = now
+	r.dropOvertaken()
 	return b.until
 }
 
@@ -157,7 +166,7 @@ func (r *Recorder) segmentDue(now int64) bool {
 		return true // something else has deleted or changed the file
 	}
 	changes := w.size - w.snapshot
-	return changes > max(w.snapshot, min(segmentChanges, r.cfg.MaxSize/8)) || changes > 0 && now-w.start > int64(r.cfg.Retention/4)
+	return changes > max(w.snapshot, min(segmentChanges, r.cfg.MaxSize/8)) || changes > w.marks && now-w.start > int64(r.cfg.Retention/4)
 }
 
 func (r *Recorder) fail(err error) {

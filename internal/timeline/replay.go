@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"context"
-	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -104,41 +103,58 @@ func upTo(changes []change, t int64) []change {
 // span is a segment as a query sees it.
 type span struct {
 	segment
-	next  int64 // the start of the next segment
+	next  int64 // the start of the next segment, or the present
 	quiet int64 // for the active segment, the time up to which nothing has followed its last frame
+}
+
+func acquire(ctx context.Context, slots chan struct{}) (release func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, searchTime)
+	defer cancel()
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
+	case <-ctx.Done():
+		return nil, fault.New(fault.Busy, "too many timeline queries are running").WithHint("try again")
+	}
+}
+
+func timedOut() error {
+	return fault.New(fault.Unavailable, "reading the timeline took too long").WithHint("try again")
 }
 
 // beginQuery waits for a turn, and returns the segments that start by a time, newest first.
 func (r *Recorder) beginQuery(ctx context.Context, t int64) (all []span, end func(), err error) {
-	select {
-	case r.queries <- struct{}{}:
-	case <-ctx.Done():
-		return nil, nil, fault.New(fault.Busy, "too many timeline queries are running").WithHint("try again")
+	if end, err = acquire(ctx, r.queries); err != nil {
+		return nil, nil, err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := span{next: math.MaxInt64}
+	var s span
 	if r.active != nil {
 		if now := r.flush(); r.active != nil {
 			s.quiet = now
 		}
 	}
+	s.next = r.cfg.Now().UnixNano() + maxLead
 	for _, segment := range slices.Backward(r.segments) {
 		if s.segment = *segment; s.start <= t {
 			all = append(all, s)
 		}
-		s = span{next: s.start}
+		s = span{next: min(s.start, s.next)}
 	}
-	return all, func() { <-r.queries }, nil
+	return all, end, nil
 }
 
 // readSpan returns the changes of a segment that concern a service, and the time up to which they are complete.
-func (r *Recorder) readSpan(s span, of *subject) ([]change, int64) {
-	c := r.read(&s.segment, of.filter())
+func (r *Recorder) readSpan(ctx context.Context, s span, of *subject) ([]change, int64) {
+	c := r.read(ctx, &s.segment, of.filter())
 	if c.size == s.size {
 		c.until = max(c.until, s.quiet)
 	}
-	return c.changes, min(c.until, s.next)
+	if c.until > s.next { // the clock was set back, at some time since the recorder's previous check
+		c.until = s.next - int64(staleAfter)
+	}
+	return c.changes, c.until
 }
 
 // localChanges returns the changes that lead to the state at q.Until, or nil if this node has not recorded it.
@@ -149,9 +165,12 @@ func (r *Recorder) localChanges(ctx context.Context, q *question) ([]change, err
 	}
 	defer end()
 	if len(spans) > 0 {
-		if changes, until := r.readSpan(spans[0], &q.Subject); q.Until <= until {
+		if changes, until := r.readSpan(ctx, spans[0], &q.Subject); q.Until <= until {
 			return upTo(changes, q.Until), nil
 		}
+	}
+	if ctx.Err() != nil {
+		return nil, timedOut()
 	}
 	return nil, nil
 }
@@ -169,13 +188,15 @@ func (r *Recorder) localEvents(ctx context.Context, q *question) (*pb.GetTimelin
 		if l.reached <= q.Since || l.stops(ctx) {
 			break
 		}
-		if changes, until := r.readSpan(s, &q.Subject); until >= s.start {
+		if changes, until := r.readSpan(ctx, s, &q.Subject); !l.stops(ctx) && until >= s.start {
 			l.skipTo(until)
 			l.replay(ctx, r.emptyState(), upTo(changes, l.reached), max(s.start, q.Since))
 		}
 	}
 	if !l.out.Truncated {
 		l.skipTo(q.Since)
+	} else if l.reached == q.Until {
+		return nil, timedOut()
 	}
 	l.out.Since = stamp(l.reached)
 	return l.out, nil

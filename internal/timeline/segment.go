@@ -40,14 +40,25 @@ func (r *Recorder) list() {
 	for _, e := range entries {
 		start, _ := strconv.ParseInt(strings.TrimSuffix(e.Name(), suffix), 10, 64)
 		info, err := e.Info()
-		switch s := (&segment{start: start}); {
-		case err != nil || filepath.Base(r.path(s)) != e.Name():
-		case start > r.cfg.Now().UnixNano(): // the clock was set back
-			r.remove(s)
-		default:
+		if s := (&segment{start: start}); err == nil && filepath.Base(r.path(s)) == e.Name() {
 			s.size = info.Size()
 			r.segments = append(r.segments, s)
 		}
+	}
+}
+
+// splitAhead sets aside the files that start after now, and takes back the others.
+func (r *Recorder) splitAhead(now int64) {
+	all := slices.Concat(r.segments, r.ahead)
+	n, _ := slices.BinarySearchFunc(all, now, func(s *segment, t int64) int { return cmp.Compare(s.start, t) })
+	r.segments, r.ahead = all[:n:n], all[n:]
+}
+
+// dropOvertaken deletes the files whose start has been recorded again, because they would hide the newer record.
+func (r *Recorder) dropOvertaken() {
+	for r.active != nil && len(r.ahead) > 0 && r.ahead[0].start <= r.active.complete.until {
+		r.remove(r.ahead[0])
+		r.ahead = r.ahead[1:]
 	}
 }
 
@@ -59,8 +70,12 @@ func (r *Recorder) remove(s *segment) {
 
 func (r *Recorder) prune(now int64) {
 	var total int64
-	for _, s := range r.segments {
+	for _, s := range slices.Concat(r.segments, r.ahead) {
 		total += s.size
+	}
+	for len(r.ahead) > 0 && total > r.cfg.MaxSize {
+		r.remove(r.ahead[0])
+		total, r.ahead = total-r.ahead[0].size, r.ahead[1:]
 	}
 	for len(r.segments) > 1 && (total > r.cfg.MaxSize || r.segments[1].start < now-int64(r.cfg.Retention)) {
 		r.remove(r.segments[0])
@@ -69,13 +84,13 @@ func (r *Recorder) prune(now int64) {
 }
 
 // read treats a file that cannot be opened as empty.
-func (r *Recorder) read(s *segment, keep filter) contents {
+func (r *Recorder) read(ctx context.Context, s *segment, keep filter) contents {
 	f, err := os.Open(r.path(s))
 	if err != nil {
 		return contents{}
 	}
 	defer f.Close()
-	return readFrames(bufio.NewReaderSize(io.LimitReader(f, s.size), 64<<10), keep)
+	return readFrames(ctx, bufio.NewReaderSize(io.LimitReader(f, s.size), 64<<10), keep)
 }
 
 // writer appends to a segment.
@@ -83,6 +98,7 @@ type writer struct {
 	*segment
 	file     *os.File
 	snapshot int64 // its size
+	marks    int64 // the size of the frames without changes
 	// complete is ahead of the time that was written while nothing changes.
 	complete mark
 	written  int64
@@ -100,6 +116,18 @@ func (w *writer) write(m mark, changes []change) error {
 	return nil
 }
 
+// markQuiet notes that nothing has changed, and writes that from time to time. age is how far the node may lag.
+func (w *writer) markQuiet(m mark, age time.Duration) error {
+	if sure := m.until - int64(age); sure-w.written >= int64(markEvery) {
+		if err := w.write(mark{sure, m.at}, nil); err != nil {
+			return err
+		}
+		w.marks += frameHeader + frameMark
+	}
+	w.complete = m
+	return nil
+}
+
 // close writes the last frame, and removes what a torn write has left after it.
 func (w *writer) close(last []change) error {
 	err := w.write(mark{max(w.complete.until, w.written), w.complete.at}, last)
@@ -108,6 +136,7 @@ func (w *writer) close(last []change) error {
 
 // startSegment writes a snapshot and completes the previous segment up to it. The queue was emptied at start.
 func (r *Recorder) startSegment(ctx context.Context, start int64) error {
+	r.splitAhead(start)
 	w := &writer{segment: &segment{start: start}}
 	at, err := r.writeSnapshot(ctx, w)
 	var before []change
@@ -122,8 +151,8 @@ func (r *Recorder) startSegment(ctx context.Context, start int64) error {
 		r.endSegment()
 		return err
 	}
-	if r.active == nil && len(r.segments) > 0 {
-		r.active, before = r.catchUp(ctx, r.segments[len(r.segments)-1], at)
+	if r.active == nil && len(r.segments) > 0 && !r.lastOverlaps(ctx) {
+		r.active, before = r.catchUp(ctx, r.segments[len(r.segments)-1], start, at)
 	}
 	if r.active != nil {
 		for i := range before {
@@ -198,14 +227,21 @@ func isPeer(r *record.Record) bool {
 	return r.Key.Kind == record.KindRegion && r.Attributes.Flags != uint64(record.ScopeRegion)
 }
 
+// lastOverlaps reports whether the last segment was started by a clock that had been set back. Extending it to a
+// corrected clock would claim a period that it has not seen.
+func (r *Recorder) lastOverlaps(ctx context.Context) bool {
+	n := len(r.segments)
+	return n > 1 && r.read(ctx, r.segments[n-2], filter{record: isPeer}).until > r.segments[n-1].start
+}
+
 // catchUp reopens an interrupted segment, and returns what it lacks according to the store's history. It returns
 // nil if that history is gone, or if the region has peers, whose states and loads are not in the store.
-func (r *Recorder) catchUp(ctx context.Context, s *segment, to record.Positions) (*writer, []change) {
+func (r *Recorder) catchUp(ctx context.Context, s *segment, now int64, to record.Positions) (*writer, []change) {
 	hasPeer := func(c change) bool {
 		return slices.ContainsFunc(c.events, func(e record.Event) bool { return isPeer(&e.Record) })
 	}
-	c := r.read(s, filter{record: isPeer})
-	if c.until == 0 || !to.Covers(c.at) || slices.ContainsFunc(c.changes, hasPeer) {
+	c := r.read(ctx, s, filter{record: isPeer})
+	if ctx.Err() != nil || c.until == 0 || c.until > now || !to.Covers(c.at) || slices.ContainsFunc(c.changes, hasPeer) {
 		return nil, nil
 	}
 	missed, ok := r.history(ctx, c.mark, to)

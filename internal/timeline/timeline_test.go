@@ -331,7 +331,7 @@ func TestRecorder_BoundsItsFiles(t *testing.T) {
 	r.cfg.MaxSize = 16 << 10
 	idle := w.diskSize()
 	w.put(record.KindKV, 1, "key", &pb.Check{})
-	if w.pass(2 * time.Hour); w.diskSize() != idle || len(r.queue.wake) > 0 {
+	if w.pass(30*time.Minute + 30*time.Second); w.diskSize() != idle+30*(frameHeader+frameMark) || len(r.queue.wake) > 0 {
 		t.Error("the recorder worked although the catalog did not change")
 	}
 	for n := range 500 {
@@ -340,6 +340,7 @@ func TestRecorder_BoundsItsFiles(t *testing.T) {
 			t.Fatalf("the files have %d bytes", w.diskSize())
 		}
 	}
+	r.cfg.MaxSize = 1 << 20
 	w.pass(80 * time.Minute)
 	if m, err := r.At(t.Context(), web, "1h"); err != nil || m.View.InstanceCount() != 10 || len(r.segments) != 1 {
 		t.Errorf("after the retention period: %d files, %v", len(r.segments), err)
@@ -374,8 +375,8 @@ func FuzzReadFrames(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		header := binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(nil, uint32(len(b))), record.Checksum(b))
 		for _, data := range [][]byte{b, append(header, b...)} {
-			c := readFrames(bytes.NewReader(data), s.filter())
-			if again := readFrames(bytes.NewReader(data[:c.size]), s.filter()); !reflect.DeepEqual(c, again) {
+			c := readFrames(t.Context(), bytes.NewReader(data), s.filter())
+			if again := readFrames(t.Context(), bytes.NewReader(data[:c.size]), s.filter()); !reflect.DeepEqual(c, again) {
 				t.Fatal("the damaged tail changed the result")
 			}
 			l := listing{question: &question{Subject: s, Limit: 10}, out: &pb.GetTimelineResponse{}}

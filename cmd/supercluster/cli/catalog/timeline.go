@@ -60,7 +60,12 @@ func timelineTable(t *cli.Table, r *pb.GetTimelineResponse) {
 	}
 	t.Note("")
 	if r.GetTruncated() {
-		t.Note("older changes are not shown: raise --limit, or continue with --until %s", eventTime(r.GetSince()))
+		until := r.GetSince().AsTime()
+		if events := r.GetEvents(); len(events) > 0 && events[len(events)-1].GetTime().AsTime().Equal(until) {
+			until = until.Add(-time.Nanosecond) // the same time would return this page again
+			t.Note("more changes may have this same time: only a higher --limit shows them")
+		}
+		t.Note("older changes are not shown: raise --limit, or continue with --until %s", until.Format(time.RFC3339Nano))
 	} else {
 		t.Note("covers the time since %s", eventTime(r.GetSince()))
 	}
