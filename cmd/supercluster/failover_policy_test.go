@@ -3,8 +3,10 @@ package main
 import (
 	"fmt"
 	"io"
-	"maps"
+	"net"
 	"net/http"
+	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,6 +66,14 @@ func TestFailover_SharesAndResidency(t *testing.T) {
 	dc1.do("delete failover web")
 	awaitShares(t, callers, map[string]float64{"dc2": 100})
 	rejectsBadPolicies(dc1)
+
+	// Retries leave a failing instance that owns most of the ring.
+	failing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }))
+	defer failing.Close()
+	dc1.apply("{kind: resilience, name: web, target: {kind: service, name: web}, balance: {policy: ring_hash, hash: {header: x-user}}, retry: {on: [unavailable]}}")
+	dc1.apply(webPolicy, "rules: [{from: [dc1], weights: {dc1: 90, dc2: 10}}]")
+	dc1.do("service register web --id one --address 127.0.0.1 --port %d", failing.Listener.Addr().(*net.TCPAddr).Port)
+	awaitShares(t, map[string]regionCaller{"Envoy": dc1.viaEnvoy("hashing")}, map[string]float64{"dc2": 100})
 }
 
 // request sends a GET, or a POST with a body, and returns the body of the response.
@@ -138,12 +148,15 @@ func TestFailover_Capacity(t *testing.T) {
 	dc1.apply(webPolicy, "capacity: 100")
 	dc1.shows("lookup web --explain", "of its capacity of 100")
 	spilled, with := time.Since(began), 100.0
+	updates := func() string {
+		return strings.Join(regexp.MustCompile(`(?m)^supercluster_xds_responses_total.*`).FindAllString(dc1.request("/metrics", ""), -1), "\n")
+	}
 	if !wait.Until(time.Minute, time.Millisecond, func() bool {
-		reach, at := dc1.running().federation.Reach(), dc1.running().live.View().At()
+		sent, at := updates(), dc1.running().region.Status().Applied
 		with = errorsOf(900)
-		return with < 1 && maps.Equal(reach.Loads, dc1.running().federation.Reach().Loads) && at == dc1.running().live.View().At()
+		return with < 1 && sent != "" && sent == updates() && at == dc1.running().region.Status().Applied
 	}) {
-		t.Fatalf("%.1f%% of the calls fail, or steady load changes the plan or the store:\n%s", with, dc1.do("lookup web --explain"))
+		t.Fatalf("%.1f%% of the calls fail, or steady load causes xDS updates or writes:\n%s", with, dc1.do("lookup web --explain"))
 	}
 	t.Logf("errors: %.1f%% without the policy, and %.1f%% with it; it spilled after %s, and had been steady for 6 s after %s", without, with, spilled, time.Since(began))
 

@@ -70,6 +70,7 @@ func (r meshRegion) viaEnvoy(id string, edits ...string) regionCaller {
 	return func() string {
 		req, _ := http.NewRequestWithContext(r.t.Context(), http.MethodGet, "http://"+address, nil)
 		req.Host = "web"
+		req.Header.Set("X-User", fmt.Sprint(time.Now().UnixNano()))
 		resp, err := c.Do(req)
 		if err != nil {
 			return ""

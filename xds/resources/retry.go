@@ -49,6 +49,9 @@ func (usual retries) entries(out *routev3.Route, r ir.Route) []*routev3.Route {
 		return []*routev3.Route{out}
 	}
 	p, try := r.Policies.Resilience.GetRetry(), limits(r).GetTry()
+	if len(action.GetHashPolicy()) > 0 && r.Tiered {
+		usual = usual.hashed()
+	}
 	safe, others := methods(r)
 	if p.GetAllMethods() {
 		safe, others = true, false
@@ -73,6 +76,15 @@ func (usual retries) entries(out *routev3.Route, r ir.Route) []*routev3.Route {
 		all = append(all, out)
 	}
 	return all
+}
+
+// hashed returns the policies for a route that balances by a hash. Each retry walks the same part of the ring, so it
+// must go far enough to find an instance of a region with a small share.
+func (usual retries) hashed() retries {
+	const hostAttempts = 500
+	r := retries{any: proto.CloneOf(usual.any), safe: proto.CloneOf(usual.safe), own: true}
+	r.any.HostSelectionRetryMaxAttempts, r.safe.HostSelectionRetryMaxAttempts = hostAttempts, hostAttempts
+	return r
 }
 
 // methods reports whether a route takes safe methods, and others. Calls of gRPC are none that may be sent again.
