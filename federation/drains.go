@@ -3,19 +3,24 @@ package federation
 import (
 	"context"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 )
 
-// PublishDrains stores the drains that this region has ordered or follows in its document.
-func (f *Federation) PublishDrains(ctx context.Context, drains []*pb.Drain) error {
+// PublishDrains stores the drains that this region has ordered or follows in its document, unless a healing has
+// replaced the old ones.
+func (f *Federation) PublishDrains(ctx context.Context, old, drains []*pb.Drain) error {
 	if err := f.rejectWhileHealing(); err != nil {
 		return err
 	}
 	_, err := f.peers.ChangeSelf(ctx, record.Writer{Actor: "federation"}, func(doc *pb.Region) error {
-		doc.Drains = drains
+		if proto.Equal(&pb.Region{Drains: doc.GetDrains()}, &pb.Region{Drains: old}) {
+			doc.Drains = drains
+		}
 		return nil
 	})
 	return err

@@ -118,7 +118,7 @@ func (s *lostSetup) recoverPeers(ctx context.Context, found *survey) error {
 	})
 }
 
-// recoverNames restores the name, the former names, the costs, the milestones of adoptions and the shared tenants.
+// recoverNames restores the name, the former names, the costs, the drains, the milestones of adoptions and the shared tenants.
 func (s *lostSetup) recoverNames(ctx context.Context) error {
 	if s.doc.GetName() == "" {
 		return nil
@@ -133,7 +133,7 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 			doc.Aliases = slices.DeleteFunc(slices.Concat(known, slices.DeleteFunc(doc.Aliases, func(name string) bool {
 				return slices.Contains(known, name)
 			})), func(name string) bool { return name == doc.GetName() })
-			doc.Costs = s.doc.GetCosts()
+			doc.Costs, doc.Drains = s.doc.GetCosts(), s.doc.GetDrains()
 			for _, lost := range s.doc.GetMilestones() { // they tell sessions which writes an adoption has set aside
 				same := func(m *pb.RegionMilestone) bool { return m.GetEvent() == lost.GetEvent() }
 				if strings.HasPrefix(lost.GetEvent(), "adoption/") && !slices.ContainsFunc(doc.Milestones, same) {

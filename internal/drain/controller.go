@@ -2,7 +2,6 @@ package drain
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"time"
@@ -51,7 +50,7 @@ type Proxies interface {
 // Federation is what it needs from package federation.
 type Federation interface {
 	SharedNamespaces(region [16]byte, tenant uint32) []string
-	PublishDrains(ctx context.Context, drains []*pb.Drain) error
+	PublishDrains(ctx context.Context, old, drains []*pb.Drain) error
 	AskDrain(ctx context.Context, region [16]byte, question []byte) ([]byte, error)
 }
 
@@ -114,7 +113,7 @@ func (c *Controller) lead(ctx context.Context) {
 		if !failing && !running && (v.At().System == seen || !inUse(v)) {
 			continue
 		}
-		err := c.locked(ctx, func(ctx context.Context) error { return errors.Join(c.step(ctx, nil), c.publish(ctx)) })
+		err := c.locked(ctx, func(ctx context.Context) error { return c.round(ctx) })
 		if err != nil && !failing && ctx.Err() == nil {
 			c.cfg.Log.Warn("cannot update the drains; retrying", "error", err)
 		}
@@ -178,13 +177,17 @@ func (c *Controller) step(ctx context.Context, order *pb.Drain) error {
 	return nil
 }
 
-func (c *Controller) publish(ctx context.Context) error {
-	v := c.cfg.Views.View()
-	doc, all := selfOf(v).Region, published(registry.DrainsOf(v))
+// round takes a step, and publishes the result.
+func (c *Controller) round(ctx context.Context) error {
+	doc := selfOf(c.cfg.Views.View()).Region
+	if err := c.step(ctx, nil); err != nil {
+		return err
+	}
+	all := published(registry.DrainsOf(c.cfg.Views.View()))
 	if c.cfg.Federation == nil || doc == nil || equal(doc.GetDrains(), all) {
 		return nil
 	}
-	return c.cfg.Federation.PublishDrains(ctx, all)
+	return c.cfg.Federation.PublishDrains(ctx, doc.GetDrains(), all)
 }
 
 // members returns the peers that have the grant for a namespace.

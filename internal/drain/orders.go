@@ -113,6 +113,13 @@ func advance(v *registry.View, all []*pb.Drain, members []member, now time.Time)
 			}
 		}
 	}
+	// After a restore, the region gets its own signed document back from its peers.
+	for _, d := range selfOf(v).Region.GetDrains() {
+		if known := find(all, d); d.GetAuthor() == self && !known.GetAllNamespaces() {
+			own := proto.CloneOf(d)
+			own.AllNamespaces, all = true, append(slices.DeleteFunc(all, func(x *pb.Drain) bool { return x == known }), own)
+		}
+	}
 	former := func(id string) bool {
 		_, known := v.RegionNamed(id)
 		return !known && slices.ContainsFunc(selfOf(v).Region.GetSharedTenants(), func(t *pb.SharedTenant) bool { return t.GetMembers()[id] != "" })

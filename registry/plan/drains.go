@@ -218,6 +218,9 @@ func (b *builder) drainRegions(all []candidate) {
 		moved, healthy = moved+c.Share*c.Drained, healthy+c.healthy
 	}
 	kept := nowhere
+	if b.Island && len(b.Regions) > 1 {
+		kept = "this region cannot reach the servers of any other region"
+	}
 	if slices.ContainsFunc(all, func(c candidate) bool { return c.Drained == 0 }) {
 		kept = "too few instances in the other regions are healthy"
 	}

@@ -50,7 +50,7 @@ func TestFor_Drains(t *testing.T) {
 		"past a weak region":       {drains: whole, healthy: [3]int{10, 4, 10}, want: "dc3=100 dc2 dc1a"},
 		"the others are weak":      {drains: whole, healthy: [3]int{4, 1, 0}, want: "dc1a=80 dc2=20", kept: "too few"},
 		"the others fail":          {drains: whole, healthy: [3]int{4, 0, 0}, want: "dc1a=100", kept: "no other zone or region"},
-		"an island":                {drains: whole, healthy: [3]int{4, 10, 0}, reach: &Reach{Island: true}, want: "dc1a=100 dc2", kept: "no other zone or region"},
+		"an island":                {drains: whole, healthy: [3]int{4, 10, 0}, reach: &Reach{Island: true}, want: "dc1a=100 dc2", kept: "cannot reach"},
 		"residency":                {drains: whole, healthy: [3]int{4, 10, 10}, policies: rule(&pb.FailoverRule{To: []string{"dc1"}}), want: "dc1a=100", kept: "no other zone or region"},
 		"weights":                  {drains: whole, healthy: all, policies: rule(&pb.FailoverRule{Weights: map[string]uint32{"dc1": 6, "dc2": 1, "dc3": 3}}), want: "dc2=25 dc3=75 dc1a"},
 		"a step of a zone":         {drains: drains{drainOf("dc1", "a", 50)}, healthy: all, want: "dc1a=20 dc1b=80 dc2 dc3"},

@@ -48,6 +48,8 @@ func drainsTable(t *cli.Table, all []*pb.Drain) {
 			cli.TimeText(d.GetIssued()), d.GetPrincipal()+" in "+d.GetAuthor(), cli.OrDash(strings.Join(d.GetPending(), ",")))
 		if d.GetReplaced() && d.GetPercent() > 0 {
 			t.Note("%s still applies to the namespaces that a later command of another region cannot change", d.GetId())
+		} else if d.GetPercent() > 0 {
+			t.Note("services that need %s keep using it: `supercluster region drains %s` names them", drain.Place(d), d.GetId())
 		}
 	}
 }
