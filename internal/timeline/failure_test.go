@@ -3,11 +3,11 @@ package timeline
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 func (w *world) wantInstances(at string, n int) {
@@ -82,7 +82,7 @@ func (s hungStore) Call(ctx context.Context, node string, method uint8, payload 
 }
 
 func TestQuery_HungAndBusyNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := newWorld(t, true)
 		w.start("b")
 		w.start("c")
