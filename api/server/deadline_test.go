@@ -30,7 +30,7 @@ func TestAnswer_HasTimeWhileItIsRead(t *testing.T) {
 			written = make(chan error, 1)
 			l := bufconn.Listen(4 << 10)
 			server := &http.Server{Handler: s.HTTP()}
-			go server.Serve(l)
+			go func() { _ = server.Serve(l) }()
 			defer server.Close()
 			conn, err := l.DialContext(t.Context())
 			if err != nil {
