@@ -36,6 +36,12 @@ const ageUnknown = "unknown"
 
 // setReadHeaders sets the headers of an answer to a read.
 func setReadHeaders(_ context.Context, w http.ResponseWriter, msg proto.Message) error {
+	if past, ok := msg.(*pb.LookupAtResponse); ok { // it has sources, but no position
+		var shown sourcesShown
+		eachPlanned(&pb.LookupResponse{Endpoints: past.GetEndpoints(), Excluded: past.GetExcluded()}, shown.add)
+		eachExplained(past.GetExplanation(), shown.add)
+		shown.set(w.Header())
+	}
 	answer, ok := msg.(interface{ GetHeader() *pb.ReadHeader })
 	if !ok || answer.GetHeader() == nil {
 		return nil
