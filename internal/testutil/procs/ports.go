@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os"
 	"strconv"
 	"sync"
 	"syscall"
@@ -82,6 +83,10 @@ func (c *claimed) claim(ports ...int) (err error) {
 // free returns an error if a port is in use. A process that is started meanwhile would hold copies of the
 // sockets until it calls exec, and the port would still be taken after free returns, so free delays forks.
 func free(port int) error {
+	// The first use of a process makes package os fork without that lock, to test for pidfd support.
+	if self, err := os.FindProcess(os.Getpid()); err == nil {
+		_ = self.Release()
+	}
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
