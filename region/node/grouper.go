@@ -79,6 +79,9 @@ type grouper struct {
 	metrics     *metrics
 	leader      *leaderCell
 	proposers   []*proposer // never changes
+	direct      *proposer   // one of proposers, which has no goroutine of its own
+	running     sync.WaitGroup
+	answers     sync.Pool // empty channels for pending.done
 
 	mu         sync.Mutex
 	queues     [queueCount]queue
@@ -88,6 +91,7 @@ type grouper struct {
 	stopping   bool
 	held       bool // see hold
 	reaper     reaper
+	lifetime   context.Context // of run; nil before it
 }
 
 func newGrouper(replica, boot uint64, maxGroups int, log *slog.Logger, m *metrics, leader *leaderCell) *grouper {
@@ -97,6 +101,7 @@ func newGrouper(replica, boot uint64, maxGroups int, log *slog.Logger, m *metric
 	g := &grouper{replica: replica, boot: boot, secondGroup: secondGroup, slog: log, metrics: m, leader: leader}
 	g.groupEnded.L = &g.mu
 	g.reaper.reap = g.reap
+	g.answers.New = func() any { return make(chan answer, 1) }
 	g.addProposers(maxGroups)
 	return g
 }
@@ -109,7 +114,7 @@ func (g *grouper) propose(ctx context.Context, op record.Op) (record.Result, err
 	if g.leader.outage() {
 		return record.Result{}, g.leader.noWrite()
 	}
-	p := &pending{op: op, size: opSize(&op), ctx: ctx, done: make(chan answer, 1)}
+	p := &pending{op: op, size: opSize(&op), ctx: ctx, done: g.answers.Get().(chan answer)}
 	if limit := record.MaxBytes([]record.Op{op}); p.size > limit {
 		return record.Result{}, fault.New(fault.TooLarge, "an operation of %d bytes exceeds the limit of %d", p.size, limit)
 	}
@@ -118,10 +123,15 @@ func (g *grouper) propose(ctx context.Context, op record.Op) (record.Result, err
 	if deadline, bounded := ctx.Deadline(); bounded {
 		p.deadline = minTime(answerBy(deadline, now), now.Add(maxTimeout))
 	}
-	if err := g.enqueue(p, now); err != nil {
+	direct, err := g.enqueue(p, now)
+	if err != nil {
 		return record.Result{}, err
 	}
-	a := <-p.done // reap answers when the caller's context or deadline ends: one timer for all callers
+	if direct {
+		g.proposeDirect()
+	}
+	a := <-p.done         // reap answers when the caller's context or deadline ends: one timer for all callers
+	g.answers.Put(p.done) // the state of p allows only one answer
 	return a.result, a.err
 }
 
@@ -146,7 +156,8 @@ func (g *grouper) outcomeUnknown(cause error) error {
 	return fault.Wrap(fault.OutcomeUnknown, cause, "%s", text).WithHint("retry with the same request id")
 }
 
-func (g *grouper) enqueue(p *pending, now time.Time) error {
+// enqueue queues an operation, or reports that the caller must call proposeDirect.
+func (g *grouper) enqueue(p *pending, now time.Time) (direct bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	ops, bytes := 0, p.size
@@ -156,15 +167,19 @@ func (g *grouper) enqueue(p *pending, now time.Time) error {
 	}
 	switch {
 	case g.stopping:
-		return errStopping
+		return false, errStopping
 	case ops >= maxQueuedOps || bytes > maxQueuedBytes:
 		g.metrics.busy()
-		return fault.New(fault.Busy, "%d writes are already queued; nothing was changed", ops).WithRetryAfter(100 * time.Millisecond)
+		return false, fault.New(fault.Busy, "%d writes are already queued; nothing was changed", ops).WithRetryAfter(100 * time.Millisecond)
 	}
-	g.queueOf(&p.op, p.size).push(p)
 	g.reaper.arm(now, minTime(p.deadline, now.Add(reapEvery)))
+	q := g.queueOf(&p.op, p.size)
+	if g.claimDirect(p, q, now) {
+		return true, nil
+	}
+	q.push(p)
 	g.wake()
-	return nil
+	return false, nil
 }
 
 // run puts groups into the log until ctx ends. What is queued then is refused; the outcome of what is in flight is unknown.
@@ -175,11 +190,15 @@ func (g *grouper) run(ctx context.Context, log groupLog) {
 		g.leaderChanged() // proposers that wait for an answer look at ctx
 	})
 	defer stop()
-	var proposers sync.WaitGroup
 	for _, p := range g.proposers {
-		proposers.Go(func() { p.run(ctx) })
+		if p != g.direct {
+			g.running.Go(func() { p.run(ctx) })
+		}
 	}
-	proposers.Wait()
+	g.mu.Lock()
+	g.lifetime = ctx
+	g.mu.Unlock()
+	g.running.Wait()
 	g.refuse()
 }
 
@@ -265,12 +284,18 @@ func (g *grouper) nextGroup(q *queue, ops []*pending) ([]*pending, uint64) {
 		}
 		ops = q.take(ops)
 	}
+	sequence := g.beginGroup(q, ops)
+	g.wake() // for what did not fit
+	return ops, sequence
+}
+
+// beginGroup notes that a group is in flight, and returns its sequence.
+func (g *grouper) beginGroup(q *queue, ops []*pending) uint64 {
 	q.busy++
 	g.sequence++
 	g.inFlight = append(g.inFlight, g.sequence)
 	g.reaper.add(g.sequence, ops)
-	g.wake() // for what did not fit
-	return ops, g.sequence
+	return g.sequence
 }
 
 // windowFull reports whether another group would push the oldest one in flight out of the proposer window in the state: if

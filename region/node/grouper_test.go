@@ -516,3 +516,9 @@ func TestGrouper_NeverLeavesTheWindow(t *testing.T) {
 		}
 	}
 }
+
+func TestEntrySlice_IsDragonboatsVariable(t *testing.T) {
+	if libraryEntrySliceSize != 512 {
+		t.Errorf("Dragonboat's entrySliceSize was %d, want 512: check the names in memory.go", libraryEntrySliceSize)
+	}
+}

@@ -24,15 +24,12 @@ const (
 )
 
 // Sizes. The log keeps the last logTail entries before a snapshot, so that a node that was away for a moment catches up from them.
-//
-// Dragonboat has no public setting for the slice of entries that are not applied yet. It has room for 512, which is 40 KiB, and is made
-// anew for nearly every entry applied: most of the garbage that a write leaves.
 const (
 	snapshotEvery = 50_000
 	logTail       = 20_000
 	maxLogMemory  = 128 << 20
 	maxQueueBytes = 64 << 20
-	tanBuffer     = 256 << 10 // of each of Tan's 16 write buffers
+	tanBuffer     = 64 << 10 // of each of Tan's 16 write buffers; a larger update allocates its own
 )
 
 // foreignSettings are files in the working directory with which Dragonboat overrides its own internals.
