@@ -43,14 +43,24 @@ func (r *Region) reach(ctx context.Context, level record.Level) (*parts, error) 
 // freshness begins a read and describes it when it is over, by the positions that it showed. A linearizable one has no age.
 // The age is that before the read, and the time since: an answer of the region that comes meanwhile says nothing of what was
 // read.
-func (p *parts) freshness(level record.Level) func(at record.Positions) record.Freshness {
+func (p *parts) freshness(level record.Level) readAge {
 	if level != record.LevelLocal {
-		return func(at record.Positions) record.Freshness { return record.Freshness{Positions: at} }
+		return readAge{}
 	}
-	began, age := time.Now(), p.age()
-	return func(at record.Positions) record.Freshness {
-		return record.Freshness{Positions: at, AgeNanos: int64(age + time.Since(began))}
+	return readAge{began: time.Now(), before: p.age()}
+}
+
+// readAge is the age of this node's state when a local read began. It is zero for other reads.
+type readAge struct {
+	began  time.Time
+	before time.Duration
+}
+
+func (a readAge) at(at record.Positions) record.Freshness {
+	if a.began.IsZero() {
+		return record.Freshness{Positions: at}
 	}
+	return record.Freshness{Positions: at, AgeNanos: int64(a.before + time.Since(a.began))}
 }
 
 func (p *parts) age() time.Duration {
@@ -72,7 +82,7 @@ func (r *Region) Get(ctx context.Context, k record.Key, revision uint64, level r
 	}
 	fresh := p.freshness(level)
 	rec, found, at, err := p.store.Get(k, revision)
-	return rec, found, fresh(at), err
+	return rec, found, fresh.at(at), err
 }
 
 // Range reads records in key order at a revision, 0 for the newest.
@@ -83,7 +93,7 @@ func (r *Region) Range(ctx context.Context, rng record.Range, revision uint64, l
 	}
 	fresh := p.freshness(level)
 	result, at, err := p.store.Range(rng, revision)
-	return result, fresh(at), err
+	return result, fresh.at(at), err
 }
 
 // History reads the kept versions of one record, newest first, tombstones included; limit 0 is all.
@@ -94,7 +104,7 @@ func (r *Region) History(ctx context.Context, k record.Key, limit int) ([]record
 	}
 	fresh := p.freshness(record.LevelLinearizable)
 	versions, at, err := p.store.History(k, limit)
-	return versions, fresh(at), err
+	return versions, fresh.at(at), err
 }
 
 // Load gives every live record of some kinds at one moment, in key order, and says which moment.
@@ -125,7 +135,7 @@ func (r *Region) Freshness() record.Freshness {
 	}
 	fresh := p.freshness(record.LevelLocal)
 	published, _ := p.store.Published()
-	return fresh(published.Positions)
+	return fresh.at(published.Positions)
 }
 
 // OverridesChanged returns a data revision after which no override has changed on this node.

@@ -32,6 +32,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/following"
 	"supercluster/internal/leading"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
@@ -160,7 +161,7 @@ func (s *Sender) lead(ctx context.Context) error {
 	}
 	s.at = from
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.cfg.Region.Follow(ctx, from, 0, s.note) })
+	g.Go(func() error { return s.cfg.Region.Follow(following.Lazy(ctx), from, 0, s.note) })
 	g.Go(func() error { return s.work(ctx) })
 	return g.Wait()
 }

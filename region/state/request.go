@@ -151,6 +151,9 @@ func isTemporary(s record.Status) bool {
 // revision of their home, and a horizon that rose every ten minutes would reject all of them.
 func (m *machine) forgetRequests(t *requestTable) error {
 	for range forgetAtOnce {
+		if m.head.Level >= record.LevelHardened && t.head.Count <= m.limits.requests {
+			return nil
+		}
 		m.key = record.AppendRequestAgeKey(m.key[:0], t.tenant, t.head.Next-t.head.Count)
 		b, found, err := m.kv.Get(m.key)
 		if err != nil || !found {

@@ -4,24 +4,20 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/maphash"
-	"strings"
 	"sync"
 	"sync/atomic"
-
-	"supercluster/region/record"
 )
 
 // cacheShards is the number of shards, each with its own lock. It must be a power of two.
 const cacheShards = 16
 
-// latestRowOverhead estimates the memory of a cached row beyond its bytes: map cells, structs and the decoded record.
+// latestRowOverhead estimates the memory of a cached row beyond its bytes: map cells, structs and the garbage collector's headroom.
 const latestRowOverhead = 450
 
 // latestRow is the newest version row of a record. It is immutable; a newer version is another latestRow.
 type latestRow struct {
 	key, value []byte // key and value of the row
 	revision   uint64
-	decoded    atomic.Pointer[record.Record] // decoded by the first reader that needs it
 }
 
 // newLatestRow copies a version row.
@@ -31,20 +27,6 @@ func newLatestRow(key, value []byte) *latestRow {
 	h := &latestRow{key: b[:len(key):len(key)], value: b[len(key):]}
 	h.revision = ^binary.BigEndian.Uint64(key[len(key)-8:])
 	return h
-}
-
-// record decodes the row once. k is its key. The record shares the row's bytes.
-func (h *latestRow) record(k record.Key) (*record.Record, error) {
-	if r := h.decoded.Load(); r != nil {
-		return r, nil
-	}
-	r := &record.Record{Key: k, ModifyRevision: h.revision}
-	r.Key.Name = strings.Clone(k.Name) // do not retain the request that k came from
-	if _, err := record.DecodeVersion(h.value, r); err != nil {
-		return nil, err
-	}
-	h.decoded.Store(r)
-	return r, nil
 }
 
 // prefix returns the row's key without the revision.

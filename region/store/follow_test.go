@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/following"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )
@@ -323,5 +324,46 @@ func TestFollow_EndsWithTheStore(t *testing.T) {
 	}
 	if err := <-done; !fault.Is(err, fault.Unavailable) {
 		t.Errorf("Follow on a closed store gives %v", err)
+	}
+}
+
+func TestFollow_Lazy(t *testing.T) {
+	r := start(t, testConfig(vfs.NewMem()))
+	write := func() { r.must(put("k", fmt.Sprint(r.position().Data+1))) }
+	asleep := r.ring.notable.wait()
+	awake := func() bool {
+		select {
+		case <-asleep:
+			return true
+		default:
+			return false
+		}
+	}
+	writes := 0
+	for ; !awake() && writes < ringMinEvents; writes++ {
+		write()
+	}
+	if writes < 100 || writes > ringMinEvents/2 {
+		t.Errorf("lazy followers wake after %d writes, want hundreds", writes)
+	}
+
+	w, done := witness{at: r.position()}, errors.New("done")
+	system, ended := w.at.System, make(chan error)
+	go func() {
+		ended <- r.Follow(following.Lazy(t.Context()), w.at, 0, func(commits []record.Commit, at record.Positions) error {
+			if err := w.take(commits, at); err != nil || at.System == system {
+				return err
+			}
+			return done
+		})
+	}()
+	write()
+	asleep = r.ring.notable.wait()
+	r.must(createTenant("other"))
+	if !awake() {
+		t.Fatal("a new tenant did not wake lazy followers")
+	}
+	if err := <-ended; !errors.Is(err, done) || w.at != r.position() {
+		t.Errorf("the follower ended at %+v with %v, want %+v", w.at, err, r.position())
 	}
 }

@@ -81,11 +81,12 @@ func (o *overlay) firstMerged(from, to []byte) (key, value []byte, found bool, e
 
 // Scan implements state.Reader.
 func (o *overlay) Scan(from, to []byte, reverse bool) (state.Iterator, error) {
-	base, err := o.base.Scan(from, to, reverse)
+	from, to = bytes.Clone(from), bytes.Clone(to)
+	base, err := o.base.scanShort(from, to, reverse)
 	if err != nil {
 		return nil, err
 	}
-	it := &mergedIterator{o: o, base: base, from: bytes.Clone(from), to: bytes.Clone(to), reverse: reverse}
+	it := &mergedIterator{o: o, base: base, from: from, to: to, reverse: reverse}
 	it.nextBase()
 	it.written = o.nearest(it.start(), reverse && to != nil, reverse)
 	return it, nil

@@ -92,15 +92,15 @@ func (s *Store) cached(k record.Key) (rec record.Record, found bool, at record.P
 		s.cache.misses.Add(1)
 		return rec, false, at, false
 	}
-	decoded, err := h.record(k)
-	if err != nil {
+	rec.Key, rec.ModifyRevision = k, h.revision
+	if _, err := record.DecodeVersion(h.value, &rec); err != nil {
 		return rec, false, at, false // the read from disk returns the error
 	}
 	s.cache.hits.Add(1)
-	if decoded.Deleted {
-		return rec, false, v.Positions, true
+	if rec.Deleted {
+		return record.Record{}, false, v.Positions, true
 	}
-	return *decoded, true, v.Positions, true
+	return rec, true, v.Positions, true
 }
 
 // cachingReader is a reader that caches the newest versions that it reads.

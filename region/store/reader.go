@@ -21,6 +21,7 @@ type reader struct {
 	rows   rows
 	closer io.Closer        // releases the value of the last Get
 	iter   *pebble.Iterator // iterator of First, opened on first use
+	ranges rangeIterator    // of scanShort
 
 	shared   *sharedRows // cached rows of the publication; nil to use only Pebble
 	sequence uint64
@@ -135,12 +136,15 @@ func (r *reader) Scan(from, to []byte, reverse bool) (state.Iterator, error) {
 
 func (r *reader) close() error {
 	err := r.releaseValue()
-	if r.iter != nil {
-		if closeErr := r.iter.Close(); err == nil {
+	for _, iter := range [...]*pebble.Iterator{r.iter, r.ranges.iter} {
+		if iter == nil {
+			continue
+		}
+		if closeErr := iter.Close(); err == nil {
 			err = diskFault(closeErr, "cannot read rows")
 		}
-		r.iter = nil
 	}
+	r.iter, r.ranges = nil, rangeIterator{}
 	return err
 }
 

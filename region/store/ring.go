@@ -18,7 +18,7 @@ const (
 // ringMinEvents, the ring keeps only the commits of the last ringAge.
 const (
 	ringMinEvents = 2048
-	ringAge       = 3 * time.Second
+	ringAge       = time.Second
 )
 
 // ring holds the commits of the last Updates. Followers are cursors into it. It does not know them, so their number
@@ -35,7 +35,10 @@ type ring struct {
 	events  int
 	bytes   int64
 
-	changed broadcast
+	// changed wakes followers after each batch, and notable wakes the lazy ones. unnoticed is the size of the batches
+	// since then.
+	changed, notable broadcast
+	unnoticed        int64
 }
 
 func newRing(maxEvents int, maxBytes int64) *ring {
@@ -57,7 +60,12 @@ func (r *ring) reset(floor record.Positions) {
 	r.first += uint64(len(r.batches)-r.head) + 1 // plus one, so that a follower at the end checks the floor again
 	r.batches, r.head, r.events, r.bytes, r.floor = nil, 0, 0, 0, floor
 	r.mu.Unlock()
+	r.wakeAll()
+}
+
+func (r *ring) wakeAll() {
 	r.changed.signal()
+	r.notable.signal()
 }
 
 // add appends a batch and drops the oldest ones while the ring exceeds its limits.
@@ -69,8 +77,27 @@ func (r *ring) add(b batch) {
 	for r.events > r.maxEvents || r.bytes > r.maxBytes || r.oldestExpired(b.applied) {
 		r.drop()
 	}
+	if r.unnoticed += b.bytes; r.unnoticed >= lazyBytes || !onlyValues(b.commits) {
+		r.unnoticed = 0
+		r.notable.signal()
+	}
 	r.mu.Unlock()
 	r.changed.signal()
+}
+
+// lazyBytes is how far a lazy follower falls behind. It is well within what the ring always keeps.
+const lazyBytes = ringMinEvents * eventOverhead / 4
+
+// onlyValues reports whether commits change nothing but config entries and keys.
+func onlyValues(commits []record.Commit) bool {
+	for i := range commits {
+		for j := range commits[i].Events {
+			if kind := commits[i].Events[j].Record.Key.Kind; kind != record.KindConfig && kind != record.KindKV {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 func (r *ring) oldestExpired(now time.Time) bool {
@@ -97,8 +124,9 @@ func (r *ring) drop() {
 }
 
 // read returns the commits after a position and the new position. next is the number of the batch to read, or 0 to
-// search for it. covered is false if the ring does not have everything after the position.
-func (r *ring) read(at record.Positions, next uint64) (commits []record.Commit, after record.Positions, following uint64, covered bool) {
+// search for it. covered is false if the ring does not have everything after the position. It joins batches, which
+// copies them, until it has enough commits.
+func (r *ring) read(at record.Positions, next uint64, enough int) (commits []record.Commit, after record.Positions, following uint64, covered bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	live := r.batches[r.head:]
@@ -110,7 +138,7 @@ func (r *ring) read(at record.Positions, next uint64) (commits []record.Commit, 
 	}
 	var taken int64
 	own := false // commits is a copy and not the slice of a batch
-	for i := next - r.first; i < uint64(len(live)) && len(commits) < maxReadCommits && taken < maxReadBytes; i++ {
+	for i := next - r.first; i < uint64(len(live)) && len(commits) < enough && taken < maxReadBytes; i++ {
 		b := &live[i]
 		switch fresh := commitsAfter(b.commits, at); {
 		case len(commits) == 0:

@@ -224,7 +224,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.applied.signal()
-	s.ring.changed.signal()
+	s.ring.wakeAll()
 	s.mu.Lock()
 	for v := range s.pinned {
 		v.release()

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/following"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/retry"
 	"supercluster/region/record"
@@ -89,7 +90,7 @@ func (t *term) run(ctx context.Context) error {
 	}
 	t.at = from
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return t.cfg.Region.Follow(ctx, from, 0, t.note) })
+	g.Go(func() error { return t.cfg.Region.Follow(following.Lazy(ctx), from, 0, t.note) })
 	g.Go(func() error { return t.work(ctx) })
 	g.Go(func() error { return t.watchRejections(ctx) })
 	return g.Wait()

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/following"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -68,7 +69,7 @@ func (t *term) follow() error {
 			t.enqueue(t.entryOf(key, s.Message, s.ModifyRevision))
 		}
 	}
-	return t.cfg.Region.Follow(t.ctx, v.At(), 0, func(commits []record.Commit, _ record.Positions) error {
+	return t.cfg.Region.Follow(following.Lazy(t.ctx), v.At(), 0, func(commits []record.Commit, _ record.Positions) error {
 		for i := range commits {
 			for k := range commits[i].Events {
 				if rec := &commits[i].Events[k].Record; rec.Key.Kind == record.KindSecret {

@@ -12,6 +12,7 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/following"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -52,7 +53,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 	for s.cfg.Region != nil {
 		from, err := m.load()
 		if err == nil {
-			err = s.cfg.Region.Follow(ctx, from, sweepEvery, func(commits []record.Commit, at record.Positions) error {
+			err = s.cfg.Region.Follow(following.Lazy(ctx), from, sweepEvery, func(commits []record.Commit, at record.Positions) error {
 				if err := m.step(ctx, commits); err != nil {
 					return err
 				}
