@@ -11,6 +11,7 @@ import (
 	"supercluster/dns"
 	"supercluster/internal/config"
 	"supercluster/internal/fault"
+	"supercluster/internal/heapgoal"
 	"supercluster/internal/tlsfiles"
 )
 
@@ -59,6 +60,7 @@ func runServer(cmd *cobra.Command, file string, how start) error {
 	if err != nil {
 		return err
 	}
+	heapgoal.Start()
 	began := time.Now()
 	say := func(text string) { fmt.Fprintf(cmd.OutOrStdout(), "region %s, node %s: %s\n", c.Region, c.Node, text) }
 	return serve(cmd.Context(), start{

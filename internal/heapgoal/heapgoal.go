@@ -1,0 +1,49 @@
+// Package heapgoal keeps a process with a small heap from collecting garbage many times a second.
+//
+// The runtime collects when the heap has doubled. Each collection marks the same descriptors, caches and stacks, so a
+// busy server with little data spends much of its time on them. See ADR 0036.
+package heapgoal
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+)
+
+// minimum is the size in bytes to which the heap may grow before a collection, however little of it is live.
+const minimum = 96 << 20
+
+// runtimeMinimum is the smallest goal of the runtime at GOGC=100. It grows with the percentage.
+const runtimeMinimum = 4 << 20
+
+var started sync.Once
+
+// Start applies the minimum for the rest of the process, unless GOGC is set. GOMEMLIMIT still takes precedence.
+func Start() {
+	if os.Getenv("GOGC") == "" {
+		started.Do(func() { adjust(100) })
+	}
+}
+
+// adjust sets the percentage for the current live heap, and runs again after the next collection.
+func adjust(current int) {
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
+	metrics.Read(samples)
+	next := percent(samples[0].Value.Uint64(), samples[1].Value.Uint64()+samples[2].Value.Uint64())
+	if next != current { // a change stops the world
+		debug.SetGCPercent(next)
+	}
+	// An object with a pointer has an allocation of its own, so the next collection frees it.
+	runtime.AddCleanup(new(*byte), adjust, next)
+}
+
+// percent returns the GOGC at which the goal, live + (live + roots) * GOGC / 100, is near the minimum.
+func percent(live, roots uint64) int {
+	if live >= minimum {
+		return 100
+	}
+	const step = 10
+	return int(max(100, 100*(minimum-live)/max(live+roots, runtimeMinimum)/step*step))
+}
