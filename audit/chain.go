@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"hash"
 	"strconv"
 	"time"
 )
@@ -33,13 +34,20 @@ type link struct {
 }
 
 // hasher computes the hashes of lines without allocating.
-type hasher struct{ input []byte }
+type hasher struct {
+	state hash.Hash
+	input []byte
+}
 
 // sum returns the hash of a line without its hash member.
 func (h *hasher) sum(previous *digest, text []byte) (d digest) {
 	h.input = append(append(h.input[:0], previous[:]...), text...)
-	sum := sha256.Sum256(h.input)
-	hex.Encode(d[:], sum[:])
+	if h.state == nil {
+		h.state = sha256.New()
+	}
+	h.state.Reset()
+	h.state.Write(h.input)
+	hex.Encode(d[:], h.state.Sum(h.input[:0]))
 	return d
 }
 

@@ -51,7 +51,7 @@ func (x index) replace(old, now *InstanceView) {
 	case now == nil:
 		x.each(old, func(k string) { tree.Of(x.keys).Delete(k) })
 	default:
-		if old.Instance != now.Instance {
+		if old.Instance != now.Instance && !sameLabels(old.Instance, now.Instance) {
 			x.labels(old, func(k string) { tree.Of(x.keys).Delete(k) })
 			x.labels(now, func(k string) { tree.Of(x.keys).Set(k, struct{}{}) })
 		}
@@ -70,6 +70,12 @@ func (x index) each(i *InstanceView, do func(key string)) {
 	x.labels(i, do)
 	x.checks(i, do)
 	do(x.health(i))
+}
+
+// sameLabels reports whether two versions of an instance have the same fields that labels reads.
+func sameLabels(a, b *pb.Instance) bool {
+	return a.GetAddress() == b.GetAddress() && a.GetZone() == b.GetZone() && a.GetNode() == b.GetNode() &&
+		a.GetConsulNode().GetId() == b.GetConsulNode().GetId() && slices.Equal(a.GetTags(), b.GetTags())
 }
 
 // labels are the keys that follow from the instance's own record.

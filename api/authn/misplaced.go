@@ -1,6 +1,7 @@
 package authn
 
 import (
+	"bytes"
 	"net/url"
 	"strings"
 
@@ -45,6 +46,10 @@ func CheckWrite(request proto.Message) error {
 	case *pb.PutConfigRequest: // the most frequent write avoids reflection
 		c := r.GetConfig()
 		if !rbac.ContainsToken(c.GetName()) && !rbac.ContainsToken(r.GetOptions().GetRequestId()) {
+			return nil
+		}
+	case *pb.RegisterInstanceRequest: // encoding is several times faster than reflection, and leaves text as it is
+		if encoded, err := proto.Marshal(request); err == nil && !bytes.Contains(encoded, []byte(rbac.TokenPrefix)) {
 			return nil
 		}
 	}

@@ -196,6 +196,20 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 	return out, err
 }
 
+// Config is Resource for a config entry, which needs no review, rollout or view. It is the most frequent write.
+func (w *Writes) Config(ctx context.Context, c *Caller, ref registry.Ref, in *pb.Config, cond registry.Condition, o *pb.WriteOptions) (out Written, err error) {
+	if err := mayWrite(c, putVerb(cond.CreateOnly), ref, nil); err != nil {
+		return out, err
+	}
+	with := w.Of(ctx, c, o)
+	out.Writer = with.Writer
+	out.Op, out.Result, err = w.Put(ctx, func(v *registry.View) (op record.Op, err error) {
+		op, out.Message, err = registry.PutConfigOp(v, in, cond, with)
+		return op, err
+	})
+	return out, err
+}
+
 // withinTenant makes the request ID of a role or a binding specific to its tenant. The store keeps
 // these IDs for the whole region, so one tenant's write would pass for a retry of another's.
 func withinTenant(ref registry.Ref, w registry.Write) registry.Write {

@@ -168,9 +168,13 @@ func (w *Writes) Txn(ctx context.Context, build Build) (record.Op, record.Result
 
 // Settle waits, within bounds, until the view covers a write: whoever wrote through this node reads it here.
 func (w *Writes) Settle(ctx context.Context, op record.Op, res record.Result) {
+	at := record.Positions{}.With(shardOf(op), res.Revision)
+	if res.Revision > 0 && w.cfg.Views.View().At().Covers(at) {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, SettleTimeout)
 	defer cancel()
-	if err := w.cfg.Views.Wait(ctx, record.Positions{}.With(shardOf(op), res.Revision)); err != nil {
+	if err := w.cfg.Views.Wait(ctx, at); err != nil {
 		w.cfg.Log.Debug("timed out waiting for the view to apply a write", "revision", res.Revision, "error", err)
 	}
 }

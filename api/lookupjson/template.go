@@ -2,16 +2,15 @@ package lookupjson
 
 import (
 	"bytes"
-	"encoding/json"
 	"slices"
 	"strconv"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/messagejson"
 	"supercluster/internal/fault"
 	"supercluster/registry/plan"
 )
@@ -36,9 +35,6 @@ type region struct {
 	revision, incarnation uint64
 }
 
-// form is the JSON form of the HTTP API.
-var form = protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true}
-
 // ageField precedes the age of a source. It cannot occur inside a JSON string, where quotes are escaped.
 const ageField = `,"age":`
 
@@ -52,15 +48,11 @@ func newTemplate(p *plan.Plan, resp *pb.LookupResponse) (*template, error) {
 	}
 	header := &pb.ReadHeader{Region: resp.GetHeader().GetRegion(), Node: resp.GetHeader().GetNode()}
 	resp.Header = header
-	encoded, err := form.Marshal(resp)
-	var compact bytes.Buffer
-	if err == nil {
-		err = json.Compact(&compact, encoded)
-	}
+	encoded, err := messagejson.Append(nil, resp)
 	if err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot encode the response")
 	}
-	head, rest, _ := bytes.Cut(compact.Bytes(), []byte(`,"revision":"0","incarnation":"0"}`))
+	head, rest, _ := bytes.Cut(encoded, []byte(`,"revision":"0","incarnation":"0"}`))
 	t.head = append(slices.Clone(head), `,"revision":"`...)
 	const zeroAge = ageField + `"0s"`
 	t.body = make([]byte, 0, len(rest)-len(t.gaps)*len(zeroAge))

@@ -51,7 +51,7 @@ func (api *API) droppedFormat(ctx context.Context, ref registry.Ref, given pb.Fo
 func (s configService) put(
 	ctx context.Context, ref registry.Ref, in *pb.Config, cond registry.Condition, o *pb.WriteOptions,
 ) (*pb.WriteHeader, *pb.Config, error) {
-	done, err := s.api.core.Writes.Resource(ctx, core.CallFrom(ctx).Caller, ref, &pb.Resource{Value: &pb.Resource_Config{Config: in}}, cond, o)
+	done, err := s.api.core.Writes.Config(ctx, core.CallFrom(ctx).Caller, ref, in, cond, o)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/messagejson"
 	"supercluster/api/refusal"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
@@ -19,6 +20,14 @@ import (
 
 // jsonText is how messages are read and written over HTTP.
 type jsonText struct{ *runtime.JSONPb }
+
+// Marshal encodes a response.
+func (t jsonText) Marshal(v any) ([]byte, error) {
+	if m, ok := v.(proto.Message); ok {
+		return messagejson.Append(make([]byte, 0, 1024), m)
+	}
+	return t.JSONPb.Marshal(v)
+}
 
 // NewDecoder reads one message from the body of a request.
 func (t jsonText) NewDecoder(r io.Reader) runtime.Decoder {
@@ -36,6 +45,9 @@ func (t jsonText) decode(data []byte, v any) error {
 		return decodeError{fault.New(fault.Invalid, "the request body is encoded as UTF-16").WithHint("send it as UTF-8")}
 	}
 	data = bytes.TrimPrefix(data, []byte(syntax.Mark))
+	if m, ok := v.(proto.Message); ok && t.UnmarshalOptions.Unmarshal(data, m) == nil {
+		return nil // the gateway's decoder parses the text twice, so that it can ignore what follows the message
+	}
 	err := t.Unmarshal(data, v)
 	if err == nil {
 		return nil

@@ -9,9 +9,9 @@ import (
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	grpcstatus "google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/internal/messagejson"
 	"supercluster/api/refusal"
 	"supercluster/api/status"
 	"supercluster/internal/fault"
@@ -19,9 +19,7 @@ import (
 )
 
 // jsonForm is how messages look over HTTP: the names of the proto files, defaults shown, unknown fields refused.
-var jsonForm = jsonText{&runtime.JSONPb{
-	MarshalOptions: protojson.MarshalOptions{UseProtoNames: true, EmitDefaultValues: true},
-}}
+var jsonForm = jsonText{&runtime.JSONPb{MarshalOptions: messagejson.Options}}
 
 // parseStrictly sets the parser of query parameters, which the gateway keeps once for the whole process: `dev` runs the
 // servers of several regions in one.

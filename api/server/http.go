@@ -106,7 +106,7 @@ func (h *httpHandler) route(ctx context.Context, x httpExchange) {
 	case ofrep.Serves(path):
 		h.ofrep.ServeHTTP(w, r)
 	case strings.HasPrefix(path, "/api/v1/"):
-		if !h.serveLookup(w, plain, r, call) {
+		if !h.serveLookup(w, plain, r, call) && !h.serveRegistration(w, r, call) {
 			h.api(w, r)
 		}
 	default:

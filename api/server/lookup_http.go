@@ -23,13 +23,13 @@ const (
 	// lookupCompressed is the size from which a lookup is compressed. Compressing a smaller one would cost
 	// more than the rest of the request.
 	lookupCompressed = 16 << 10
-	// lookupPooled is the size of the largest buffer that is reused.
-	lookupPooled = 256 << 10
+	// responsePooled is the size of the largest buffer that is reused.
+	responsePooled = 256 << 10
 )
 
 var (
-	lookupBuffers = sync.Pool{New: func() any { return new([]byte) }}
-	lookupInPath  = utilities.NewDoubleArray([][]string{{"service"}})
+	responseBuffers = sync.Pool{New: func() any { return new([]byte) }}
+	lookupInPath    = utilities.NewDoubleArray([][]string{{"service"}})
 )
 
 // newLookup returns the method Lookup with a handler that responds from the cache.
@@ -73,7 +73,7 @@ func (h *httpHandler) serveLookup(w http.ResponseWriter, plain *compress.Writer,
 		shown.add(source)
 	}
 	shown.set(header)
-	buffer := lookupBuffers.Get().(*[]byte)
+	buffer := responseBuffers.Get().(*[]byte)
 	*buffer = found.AppendJSON((*buffer)[:0])
 	header["Content-Type"] = []string{"application/json"}
 	header["Content-Length"] = []string{strconv.Itoa(len(*buffer))}
@@ -81,10 +81,14 @@ func (h *httpHandler) serveLookup(w http.ResponseWriter, plain *compress.Writer,
 		plain.Skip()
 	}
 	_, _ = w.Write(*buffer) // fails only if the client has disconnected
-	if cap(*buffer) <= lookupPooled {
-		lookupBuffers.Put(buffer)
-	}
+	releaseResponse(buffer)
 	return true
+}
+
+func releaseResponse(buffer *[]byte) {
+	if cap(*buffer) <= responsePooled {
+		responseBuffers.Put(buffer)
+	}
 }
 
 // lookupRequest decodes an unconditional lookup that is answered in this region.

@@ -10,16 +10,15 @@ import (
 	"supercluster/internal/fault"
 )
 
-// callMetrics counts and times calls. The attributes of every method and outcome are made once: making them for
+// callMetrics counts and times calls. The attributes of successful calls are made once: making them for
 // each call would cost more than counting it.
 type callMetrics struct {
 	seconds metric.Float64Histogram
 	ok      map[string][]metric.RecordOption
-	failed  map[string]map[fault.Kind][]metric.RecordOption
 }
 
 func newCallMetrics(meter metric.Meter) (*callMetrics, error) {
-	m := &callMetrics{ok: map[string][]metric.RecordOption{}, failed: map[string]map[fault.Kind][]metric.RecordOption{}}
+	m := &callMetrics{ok: map[string][]metric.RecordOption{}}
 	var err error
 	m.seconds, err = meter.Float64Histogram("supercluster.api.duration", metric.WithUnit("s"),
 		metric.WithDescription("Time from decoding the request headers to the response, by method and outcome."),
@@ -33,10 +32,6 @@ func newCallMetrics(meter metric.Meter) (*callMetrics, error) {
 // add prepares the attributes of a method.
 func (m *callMetrics) add(method string) {
 	m.ok[method] = recordOption(method, "ok")
-	m.failed[method] = map[fault.Kind][]metric.RecordOption{}
-	for _, k := range fault.Kinds() {
-		m.failed[method][k] = recordOption(method, k.String())
-	}
 }
 
 func recordOption(method, outcome string) []metric.RecordOption {
@@ -50,7 +45,7 @@ func (m *callMetrics) record(ctx context.Context, r *row, kind *fault.Kind, elap
 	}
 	opts := m.ok[r.fullName]
 	if kind != nil {
-		opts = m.failed[r.fullName][*kind]
+		opts = recordOption(r.fullName, kind.String())
 	}
 	m.seconds.Record(ctx, elapsed.Seconds(), opts...)
 }

@@ -1,11 +1,13 @@
 package server
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
 	"buf.build/go/protovalidate"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -88,4 +90,89 @@ func TestValidate_RulesEvaluate(t *testing.T) {
 			t.Errorf("%s: %v", full, err)
 		}
 	}
+}
+
+// Each field in turn gets values around every limit, including fields and rules that are added later.
+func TestSound_AcceptsNothingThatBreaksARule(t *testing.T) {
+	for _, msg := range []proto.Message{
+		&pb.GetStatusRequest{},
+		&pb.LookupRequest{Service: "web"},
+		&pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Address: "10.0.0.1", Checks: []*pb.Check{{Type: pb.CheckType_CHECK_TYPE_TCP}}}},
+	} {
+		if !sound(msg) {
+			t.Fatalf("an ordinary request needs the validator: %v", msg)
+		}
+		varyFields(msg.ProtoReflect(), func() {
+			if !sound(msg) {
+				return
+			}
+			if err := protovalidate.Validate(msg); err != nil {
+				t.Fatalf("the checks by hand accept a request that breaks a rule: %v", err)
+			}
+		})
+	}
+}
+
+func varyFields(m protoreflect.Message, check func()) {
+	for i := range m.Descriptor().Fields().Len() {
+		f := m.Descriptor().Fields().Get(i)
+		had, before := m.Has(f), m.Get(f)
+		switch {
+		case f.IsMap():
+			for n := range 300 {
+				m.Mutable(f).Map().Set(protoreflect.ValueOfString(strconv.Itoa(n)).MapKey(), m.Mutable(f).Map().NewValue())
+				check()
+			}
+		case f.IsList():
+			varyList(m.Mutable(f).List(), f, check)
+		case f.Message() != nil:
+			varyFields(m.Mutable(f).Message(), check)
+		default:
+			for _, v := range edgeValues(f) {
+				m.Set(f, v)
+				check()
+			}
+		}
+		if had {
+			m.Set(f, before)
+		} else {
+			m.Clear(f)
+		}
+	}
+}
+
+func varyList(list protoreflect.List, f protoreflect.FieldDescriptor, check func()) {
+	if list.Len() == 0 {
+		list.Append(list.NewElement())
+	}
+	if f.Message() != nil {
+		varyFields(list.Get(0).Message(), check)
+	}
+	for _, v := range edgeValues(f) {
+		list.Set(0, v)
+		check()
+	}
+	for range 300 {
+		list.Append(list.Get(0))
+		check()
+	}
+	list.Truncate(1)
+}
+
+// edgeValues ends with a value that is usually valid.
+func edgeValues(f protoreflect.FieldDescriptor) (values []protoreflect.Value) {
+	for _, n := range []int{0, 8, 16, 33, 64, 65, 101, 129, 254, 1025, 4097, 8193, 65536, 1} {
+		switch f.Default().Interface().(type) {
+		case uint32:
+			values = append(values, protoreflect.ValueOfUint32(uint32(n)))
+		case uint64:
+			values = append(values, protoreflect.ValueOfUint64(uint64(n)))
+		case protoreflect.EnumNumber:
+			values = append(values, protoreflect.ValueOfEnum(protoreflect.EnumNumber(n)))
+		}
+		if f.Kind() == protoreflect.StringKind {
+			values = append(values, protoreflect.ValueOfString(strings.Repeat("-", n)), protoreflect.ValueOfString(strings.Repeat("a", n)))
+		}
+	}
+	return values
 }
