@@ -18,7 +18,7 @@ import (
 // Costs returns the costs that operators set, by region.
 func (g *Registry) Costs() map[[16]byte]time.Duration {
 	costs := map[[16]byte]time.Duration{}
-	for _, c := range g.ownDocument().GetCosts() {
+	for _, c := range g.sharedDocument().GetCosts() {
 		if id, ok := ParseID(c.GetRegion()); ok {
 			costs[id] = c.GetCost().AsDuration()
 		}

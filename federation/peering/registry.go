@@ -31,6 +31,8 @@ type Peer struct {
 	// stored is this region's record of the peer. imported is the document from its control channel,
 	// or nil if there is no valid one.
 	stored, imported *pb.Region
+	// outdated is true if stored differs from Doc.
+	outdated bool
 	// revision is that of stored, and announced that of the announced addresses, or 0.
 	revision, announced uint64
 }
@@ -127,10 +129,13 @@ func (g *Registry) knows(region [16]byte) (bool, <-chan struct{}) {
 func (g *Registry) Known() <-chan struct{} { return g.read }
 
 // ownDocument returns a copy of this region's document as the store has it.
-func (g *Registry) ownDocument() *pb.Region {
+func (g *Registry) ownDocument() *pb.Region { return proto.CloneOf(g.sharedDocument()) }
+
+// sharedDocument is ownDocument without the copy. The caller must not modify the result.
+func (g *Registry) sharedDocument() *pb.Region {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	return proto.CloneOf(g.own)
+	return g.own
 }
 
 // AwaitRegion waits until a region is a peer (known) or is none any more. It fails only with ctx.

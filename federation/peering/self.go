@@ -41,7 +41,10 @@ func (g *Registry) address(doc *pb.Region) {
 
 // DescribeSelf writes this region's document if it is missing or outdated. Peers receive it in the control channel.
 func (g *Registry) DescribeSelf(ctx context.Context) error {
-	if have := g.ownDocument(); have.GetFeedKey() != nil && same(have, g.FullDocument()) {
+	have := g.sharedDocument()
+	want := proto.CloneOf(have)
+	g.complete(want)
+	if have.GetFeedKey() != nil && proto.Equal(have, want) {
 		return nil
 	}
 	_, err := g.ChangeSelf(ctx, record.Writer{Actor: "federation"}, func(*pb.Region) error { return nil })

@@ -48,7 +48,9 @@ func readPeer(r state.Reader, id [16]byte, alias uint32) (p *Peer, err error) {
 	if p.joined, p.kept, err = readJoinedName(r, id); err != nil {
 		return nil, err
 	}
-	return p, p.readAnnounced(r)
+	err = p.readAnnounced(r)
+	p.outdated = !proto.Equal(p.Doc, p.stored)
+	return p, err
 }
 
 // Adopt copies the documents that peers replicate, for example with a new name, into the records
@@ -59,7 +61,7 @@ func (g *Registry) Adopt(ctx context.Context) error {
 		if err := g.dropAnnounced(ctx, p); err != nil && !local.TooLate(err) {
 			return err
 		}
-		if proto.Equal(p.Doc, p.stored) {
+		if !p.outdated {
 			continue
 		}
 		value, err := local.Encode(p.Doc)
