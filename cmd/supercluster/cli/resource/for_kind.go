@@ -2,6 +2,7 @@ package resource
 
 import (
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -23,9 +24,10 @@ func CompleteNouns(a *cli.App, existing []*cobra.Command) (added []*cobra.Comman
 		if !has("list") && !has("ls") {
 			noun.AddCommand(ListCommandFor(a, kind, many))
 		}
+		generic := sync.OnceValue(func() []*cobra.Command { return CommandsFor(a, kind, "shop") })
 		for _, verb := range []string{"get", "delete"} {
 			if !has(verb) {
-				noun.AddCommand(cli.Named(CommandsFor(a, kind, "shop"), verb))
+				noun.AddCommand(cli.Named(generic(), verb))
 			}
 		}
 	}

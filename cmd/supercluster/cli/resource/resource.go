@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
@@ -32,9 +33,9 @@ func KindCommandsWith(a *cli.App, p Previewer) []*cobra.Command {
 	return all
 }
 
-func kindHelp() string {
+var kindHelp = sync.OnceValue(func() string {
 	return "\n\nKIND is one of " + kindLines(registry.ResourceKinds()) + "."
-}
+})
 
 // kindLines lists kinds in lines that fit the width of the help.
 func kindLines(kinds []string) string {
