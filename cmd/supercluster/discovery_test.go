@@ -57,7 +57,7 @@ func TestDiscovery_LeaderIsKilled(t *testing.T) {
 			run(t.Context(), append(strings.Fields(command), c.flags...), strings.NewReader(""), out, out)
 			return regexp.MustCompile(pattern).MatchString(out.String())
 		}
-		if !wait.Until(time.Minute, 20*time.Millisecond, done) {
+		if !wait.WithBackoff(time.Minute, done) {
 			t.Fatalf("%s: want %q:\n%s", command, pattern, out.String())
 		}
 		return out.String()

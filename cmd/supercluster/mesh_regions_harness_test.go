@@ -57,10 +57,14 @@ func (r meshRegion) apply(format string, args ...any) {
 // shows waits until the output of a command contains a text.
 func (r meshRegion) shows(line, want string) {
 	r.t.Helper()
-	awaitText(r.t, want, func() string {
+	var got string
+	if !wait.WithBackoff(time.Minute, func() bool {
 		out, remarks, _ := r.try("", line)
-		return out + remarks
-	})
+		got = out + remarks
+		return strings.Contains(got, want)
+	}) {
+		r.t.Fatalf("got %q, want %q", got, want)
+	}
 }
 
 // awaitText waits until the result of a function contains a text.

@@ -179,6 +179,9 @@ func launch(ts *testscript.TestScript, out io.Writer, args ...string) *proc {
 	for _, name := range []string{"PATH", "HOME", "TMPDIR", "XDG_CONFIG_HOME", "SUPERCLUSTER_SERVER", "GOCOVERDIR"} {
 		p.cmd.Env = append(p.cmd.Env, name+"="+ts.Getenv(name))
 	}
+	if !slices.Contains([]string{"dev", "server", "join"}, args[0]) { // servers keep their default
+		p.cmd.Env = append(p.cmd.Env, "GOGC="+ts.Getenv("GOGC"))
+	}
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	if out != nil {
 		p.cmd.Stdout = out
@@ -338,7 +341,7 @@ func cmdEventually(ts *testscript.TestScript, _ bool, args []string) {
 		<-p.done
 		return want.MatchString(p.out.String())
 	}
-	if !wait.Until(time.Minute, 20*time.Millisecond, done) {
+	if !wait.WithBackoff(time.Minute, done) {
 		ts.Fatalf("never matched %q; the last output:\n%s\n%s", args[0], p.out.String(), serversSaid(ts))
 	}
 }

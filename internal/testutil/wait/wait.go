@@ -39,6 +39,19 @@ func Until(timeout, interval time.Duration, holds func() bool) bool {
 	return true
 }
 
+// WithBackoff is like Until, for a condition that is as expensive as running a command. It pauses for half of the time
+// that it has waited, between 10 and 250 ms, so it can miss a state that is shorter than that.
+func WithBackoff(timeout time.Duration, holds func() bool) bool {
+	for began := time.Now(); !holds(); {
+		waited := time.Since(began)
+		if waited > timeout {
+			return false
+		}
+		time.Sleep(min(max(waited/2, 10*time.Millisecond), 250*time.Millisecond))
+	}
+	return true
+}
+
 // Poll repeats check until it returns nil or the result of Stop, the timeout passes, or ctx ends. It returns the last
 // error, but prefers one from before the end of ctx, because a later one usually reports only the cancellation.
 func Poll(ctx context.Context, timeout, interval time.Duration, check func() error) (last error) {

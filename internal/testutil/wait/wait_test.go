@@ -28,6 +28,21 @@ func TestFor(t *testing.T) {
 	})
 }
 
+func TestWithBackoff(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		for _, needs := range []time.Duration{0, 40 * time.Millisecond, 5 * time.Second} {
+			checks, began := 0, time.Now()
+			held := WithBackoff(time.Minute, func() bool { checks++; return time.Since(began) >= needs })
+			if late := time.Since(began) - needs; !held || checks > 30 || late > min(needs/2, 250*time.Millisecond) {
+				t.Errorf("a condition that needs %v: got %v after %d checks, %v late", needs, held, checks, late)
+			}
+		}
+		if WithBackoff(time.Second, func() bool { return false }) {
+			t.Error("a condition that never holds did not time out")
+		}
+	})
+}
+
 func TestPoll(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		first := errors.New("first attempt")
