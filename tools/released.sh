@@ -5,8 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 commit=${2:-770a1c6} # docs/internals/formats.md lists the releases with their feature levels
 out="$PWD/$1"
-rm -f "$out"
 if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null 2>&1; then
+	rm -f "$out"
 	echo "SKIP: $1: this clone does not have commit $commit, so nothing is upgraded from it: git fetch --unshallow" >&2
 	exit 0
 fi
@@ -16,4 +16,5 @@ rm -rf "$dir"
 mkdir -p "$dir"
 git archive "$commit" | tar -x -C "$dir"
 cd "$dir"
-go build -pgo=off -o "$out" ./cmd/supercluster
+# An existing file is linked again only if it is out of date.
+go build -pgo=off -ldflags=-w -o "$out" ./cmd/supercluster
