@@ -28,6 +28,8 @@ go build -o .tools/testlines ./internal/dev/testlines
 flags=(-timeout 1200s -vet=off -ldflags=-w -exec 'env -u GOGC')
 # Most tests wait for elections, timeouts and other programs, so four packages at a time keep two cores busy.
 run() { go test -json -p "${at_once:-4}" "${flags[@]}" "$@" | .tools/testlines; }
+# Most tests have heaps of a few megabytes, which the default setting collects constantly. The long tests measure memory, so they keep it.
+fewer_collections=(-exec 'env GOGC=400')
 # The race detector requires cgo, with which Pebble imports a C library for zstd that no test uses. Optimizing it is slow.
 with_cgo() { CGO_ENABLED=1 CGO_CFLAGS='-O0 -DZSTD_NO_INLINE' "$@"; }
 race() { at_once=2 with_cgo run -race "$@"; }
@@ -43,12 +45,16 @@ serial+='|api/proxylist|client/scenario|migrate/(conversion|gatewayapi|haproxy)|
 serial+='|cmd/supercluster/cli/secrets|federation/channels|secrets/(handover|rekey)|xds/(proxyless|sidecar))$'
 largest='^supercluster/(api/server|cmd/supercluster|federation|xds)$'
 
+# Linking takes a third of the CPU time of a warm run, so the binaries are kept for the next tier and the next run.
+keep=-toolexec= keep_race=-toolexec=
+if [ "${KEEP_TEST_BINARIES:-1}" != 0 ]; then
+	keep+="'$PWD/tools/link-cache.sh' '$PWD/.tools/test-binaries'"
+	keep_race+="'$PWD/tools/link-cache.sh' '$PWD/.tools/test-binaries/race'"
+fi
+
 fast_tier() {
-	# Linking takes a third of the CPU time of a warm run, so the binaries are kept for the next one.
-	local keep=()
-	[ "${KEEP_TEST_BINARIES:-1}" = 0 ] || keep=(-toolexec "'$PWD/tools/link-cache.sh' '$PWD/.tools/test-binaries'")
 	# `go test` starts packages in the order given, so the slowest go first.
-	run ${keep[@]+"${keep[@]}"} -skip "$slow|$long" ./cmd/supercluster ./xds ./federation ./region ./...
+	run "$keep" "${fewer_collections[@]}" -skip "$slow|$long" ./cmd/supercluster ./xds ./federation ./region ./...
 	(cd bench && go test "${flags[@]}" ./unary ./gate ./fleet/...)
 	echo "The slow tests in tools/slow-tests.txt, the race detector and the upgrade tests run in \`make test-all\`."
 }
@@ -70,18 +76,24 @@ packages_of() {
 
 raced() { go list ./... | grep -vE "$pure|$serial|$largest|^supercluster/(chaos|internal/dev|test)"; }
 compile_race() { with_cgo nice -n 19 go list -race -export -test ./api/server ./xds ./federation ./cmd/supercluster $(raced) >/dev/null; }
+# link_race runs no tests. It only keeps their binaries, and the run that uses them reports any error.
+link_race() {
+	[ "${KEEP_TEST_BINARIES:-1}" != 0 ] || return 0
+	with_cgo nice -n 19 go test -race "${flags[@]}" "$keep_race" -count=1 -exec true ./api/server ./xds ./federation ./cmd/supercluster $(raced) >/dev/null
+}
 
 slow_tier() {
 	build_releases
-	# The slow tests mostly wait, which leaves time to compile the race build.
-	compile_race &
+	# The slow tests mostly wait, which leaves time to compile and link the race build.
+	(compile_race && link_race) &
 	# `make test-clients` runs TestScenarios, with every library.
-	at_once=2 run -parallel 3 -run "$slow|^TestScripts$/^(released|released_[a-z0-9_]+)$" -skip "^TestScenarios$|$alone" ./cmd/supercluster $(packages_of slow)
+	at_once=2 run "$keep" "${fewer_collections[@]}" -parallel 3 \
+		-run "$slow|^TestScripts$/^(released|released_[a-z0-9_]+)$" -skip "^TestScenarios$|$alone" ./cmd/supercluster $(packages_of slow)
 	wait
-	at_once=1 run -run "$alone" ./chaos/demo ./chaos/leaders
-	race -run "$(pattern race)" -skip "$slow|$long" ./api/server ./xds ./federation ./cmd/supercluster
+	at_once=1 run "$keep" -run "$alone" ./chaos/demo ./chaos/leaders
+	race "$keep_race" -run "$(pattern race)" -skip "$slow|$long" ./api/server ./xds ./federation ./cmd/supercluster
 	# By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
-	GORACE="atexit_sleep_ms=0 ${GORACE:-}" race -skip "$slow|$long" ./region $(raced)
+	GORACE="atexit_sleep_ms=0 ${GORACE:-}" race "$keep_race" -skip "$slow|$long" ./region $(raced)
 }
 
 build_next_release() {
