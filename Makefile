@@ -10,7 +10,7 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -121,8 +121,11 @@ generate: ## generate api/gen, the kind reference and the JSON Schema from api/p
 generate-check: ## fail when the committed generated code is stale
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && tools/generate.sh "$$tmp/gen" && diff -r "$$tmp/gen" api/gen && echo "generated code is fresh"
 
-bench: build ## run a benchmark against its baseline: make bench BENCH=write|read|etcd|registry|xds|fleet|envoy|traffic|features|mesh|guard|client|secrets|start|federation|ui|gate
+bench: build tools ## run a benchmark against its baseline: make bench BENCH=write|read|etcd|registry|xds|fleet|envoy|traffic|features|mesh|guard|client|secrets|start|federation|release|ui|gate
 	tools/bench.sh $(BENCH)
+
+pgo: build tools ## regenerate tools/server.pgo from profiles of the benchmarks, on an idle machine
+	tools/pgo.sh
 
 chaos: build tools released ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
 	go run -pgo="$(PGO)" ./chaos inproc --seeds 20

@@ -1,22 +1,45 @@
 #!/usr/bin/env bash
-# Builds the peers from their Go modules into .tools/bench and runs one benchmark, or with `gate` a short form of all, which fails on
-# a wrong count or a lost order. Its figures go beside the others, never over them.
+# Runs a benchmark: tools/bench.sh NAME [FLAG...]. It first builds or installs the baselines of that benchmark in .tools.
+# `gate` runs a short form of most benchmarks, fails if they break a rule, and writes its results to bench/out/gate.
+# `gate` and `release` build the previous release once, unless BASELINE names a server binary to compare with.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-name=${1:?"which benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation, ui or gate"}
+release=5ca196e
+name=${1:?"which benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation, release, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench
-if [ "$name" = registry ]; then tools/third-party.sh consul; fi
-if [ "$name" = registry ] || [ "$name" = secrets ] || [ "$name" = mesh ] || [ "$name" = fleet ]; then
-  (cd bench && go build -o ../.tools/bench/ ./run)
-  PATH=$PWD/.tools/bin:$PATH exec .tools/bench/run "$@" "$name"
-fi
-(cd bench && go build -o ../.tools/bench/ ./peer/... ./run)
-if [ "$name" = traffic ] || [ "$name" = features ] || [ "$name" = guard ]; then tools/proxies.sh; fi
-if [ "$name" = traffic ]; then exec .tools/bench/run "$@" traffic features; fi
-if [ "$name" = guard ]; then exec .tools/bench/run "$@" guard waf; fi
-if [ "$name" = gate ]; then
-  exec .tools/bench/run -quick -gate -out bench/out/gate "$@" write read etcd xds fleet envoy start federation
-fi
-exec .tools/bench/run "$@" "$name"
+
+names=("$name") programs=(./run)
+case $name in
+write | read | etcd | client | start) programs+=(./peer/etcd ./peer/echo) ;;
+registry | secrets | mesh | fleet | release) ;;
+*) programs+=(./peer/...) ;;
+esac
+go -C bench build -o ../.tools/bench/ "${programs[@]}"
+
+case $name in
+write | read) tools/proxies.sh redis zookeeper ;;
+client) tools/proxies.sh redis ;;
+registry) tools/third-party.sh consul ;;
+secrets) tools/install.sh --vault ;;
+traffic | features | guard) tools/proxies.sh ;;
+gate | release)
+  if [ -z "${BASELINE:-}" ]; then
+    BASELINE=.tools/bench/release-$release-$(go env GOVERSION)
+    [ -x "$BASELINE" ] || tools/released.sh --optimized "$BASELINE" $release
+  fi
+  [ -x "$BASELINE" ] || { echo "error: there is no earlier build at $BASELINE; set BASELINE to a server binary" >&2 && exit 1; }
+  set -- -baseline "$BASELINE" "$@"
+  ;;
+esac
+
+case $name in
+traffic) names+=(features) ;;
+guard) names+=(waf) ;;
+gate)
+  names=(release write read etcd xds fleet envoy start federation)
+  set -- -quick -gate -against etcd -out bench/out/gate "$@"
+  ;;
+esac
+PATH=$PWD/.tools/bin:$PATH exec .tools/bench/run "$@" "${names[@]}"

@@ -5,6 +5,7 @@
 #   tools/install.sh --all    also Envoy 1.38 and 1.39, dig and promtool (Debian packages), MinIO, Vault, Vault Agent, PostgreSQL, HAProxy, NGINX, Chromium, Node's and Python's gRPC, hvac, and the UI's packages
 #   tools/install.sh --promtool   only promtool, for the deployment tests
 #   tools/install.sh --postgres   only PostgreSQL, for the tests with Patroni
+#   tools/install.sh --vault      only Vault 1.21, for the secrets benchmark
 #
 # A missing program is reported with the command that installs it. Tests that require it are skipped with a
 # message, or fail if SUPERCLUSTER_REQUIRE_CLIENTS=1.
@@ -145,6 +146,10 @@ if [ "${1:-}" = --promtool ]; then
 fi
 if [ "${1:-}" = --postgres ]; then
   postgres_server
+  exit $status
+fi
+if [ "${1:-}" = --vault ]; then
+  vault_agent
   exit $status
 fi
 envoy_proxy

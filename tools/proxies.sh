@@ -1,17 +1,37 @@
 #!/usr/bin/env bash
-# Takes HAProxy and NGINX out of Debian's packages into .tools/bench/proxies, for `make bench BENCH=traffic`. Installed, the packages
-# would start servers. What cannot be had is left out of the benchmark, which says so.
+# Extracts baselines from Debian's packages into .tools/bench/NAME. Installing the packages would start servers.
+#
+#   tools/proxies.sh                  HAProxy and NGINX
+#   tools/proxies.sh redis zookeeper  Redis, ZooKeeper or both
+#
+# A missing program is only reported here. The benchmark that needs it says so again, or fails.
 set -uo pipefail
 cd "$(dirname "$0")/.."
-to=$PWD/.tools/bench/proxies
-[ -x "$to/usr/sbin/haproxy" ] && [ -x "$to/usr/sbin/nginx" ] && exit 0
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-cd "$work" || exit 1
-packages="haproxy nginx liblua5.3-0 libopentracing-c-wrapper0 libopentracing1"
-for package in $packages; do
-  apt-get download -qq "$package" || { apt-get update -qq && apt-get download -qq "$package"; }
-done >/dev/null 2>&1
-mkdir -p "$to"
-for package in ./*.deb; do dpkg-deb -x "$package" "$to"; done
-[ -x "$to/usr/sbin/haproxy" ] && [ -x "$to/usr/sbin/nginx" ] || echo "MISSING PEER: haproxy and nginx; make 'apt-get download haproxy nginx' work" >&2
+
+# extract NAME PACKAGES FILE... extracts the packages, unless the files exist.
+extract() (
+  to=$PWD/.tools/bench/$1 packages=$2
+  shift 2
+  ls -L "${@/#/$to/}" >/dev/null 2>&1 && exit 0
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  cd "$work" || exit 1
+  for package in $packages; do
+    apt-get download -qq "$package" || { apt-get update -qq && apt-get download -qq "$package"; }
+  done >/dev/null 2>&1
+  mkdir -p "$to"
+  for package in ./*.deb; do dpkg-deb -x "$package" "$to"; done
+  ls -L "${@/#/$to/}" >/dev/null 2>&1 || echo "MISSING PEER: ${to##*/}; make 'apt-get download $packages' work" >&2
+)
+
+for name in "${@:-proxies}"; do
+  case $name in
+  proxies) extract proxies "haproxy nginx liblua5.3-0 libopentracing-c-wrapper0 libopentracing1" usr/sbin/{haproxy,nginx} ;;
+  redis) extract redis "redis-server redis-tools libatomic1 libjemalloc2 liblzf1" usr/bin/redis-server ;;
+  zookeeper)
+    extract zookeeper "libzookeeper-java libslf4j-java libdropwizard-metrics-java libsnappy-java libcommons-io-java" \
+      usr/share/java/{zookeeper,slf4j-api,metrics-core,snappy-java,commons-io}.jar
+    ;;
+  *) echo "usage: tools/proxies.sh [proxies|redis|zookeeper]..." >&2 && exit 2 ;;
+  esac
+done

@@ -1,8 +1,14 @@
 #!/usr/bin/env bash
-# Builds a released version, from which tests upgrade: tools/released.sh FILE [COMMIT]. The default is the first release.
+# Builds a released version, from which tests upgrade: tools/released.sh [--optimized] FILE [COMMIT]. The default is the first release.
+# --optimized builds it as its own `make build` does, with its own profile, for the benchmarks.
 # A clone without its history has no such commit: then there is no file, and the tests say that they did not run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+flags=(-pgo=off)
+if [ "${1:-}" = --optimized ]; then
+	flags=(-pgo=tools/server.pgo "-ldflags=-s -w")
+	shift
+fi
 commit=${2:-770a1c6} # docs/internals/formats.md lists the releases with their feature levels
 out="$PWD/$1"
 rm -f "$out"
@@ -16,4 +22,4 @@ rm -rf "$dir"
 mkdir -p "$dir"
 git archive "$commit" | tar -x -C "$dir"
 cd "$dir"
-go build -pgo=off -o "$out" ./cmd/supercluster
+go build "${flags[@]}" -o "$out" ./cmd/supercluster

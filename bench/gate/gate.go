@@ -19,6 +19,8 @@ const (
 	Exactly
 	// Ahead asks that ours is better than the peer.
 	Ahead
+	// Within asks that ours is worse than the peer by no more than a tolerance.
+	Within
 )
 
 // Rule asks something of the row with a name and a unit.
@@ -26,6 +28,7 @@ type Rule struct {
 	Row, Unit string
 	Want      Want
 	Count     float64 // of Exactly
+	Tolerance float64 // of Within: 0.1 allows 1.1 times the cost
 	Always    bool    // holds for a run without a gate too
 }
 
@@ -38,7 +41,7 @@ type Breach struct {
 func (b Breach) Error() string { return fmt.Sprintf("%s (%s): %s", b.Rule.Row, b.Rule.Unit, b.Why) }
 
 // Order reports whether what is wrong is who is ahead, which a busy machine can turn for once; a count it cannot.
-func (b Breach) Order() bool { return b.Rule.Want == Ahead }
+func (b Breach) Order() bool { return b.Rule.Want == Ahead || b.Rule.Want == Within }
 
 // Judge gives the rules that the rows do not keep, in the order of the rules.
 func Judge(rules []Rule, rows []measure.Row) []Breach {
@@ -78,6 +81,10 @@ func (r Rule) missedBy(rows []measure.Row) string {
 		return fmt.Sprintf("%s is %g, must be %g", row.PeerName, row.Peer, r.Count)
 	case r.Want == Ahead && row.Ratio <= 1:
 		return fmt.Sprintf("ours is not ahead of %s: %.4g against %.4g, ratio %.2f", row.PeerName, row.Ours, row.Peer, row.Ratio)
+	case r.Want == Within && row.Ratio <= 0:
+		return "there is no ratio"
+	case r.Want == Within && row.Ratio*(1+r.Tolerance) < 1:
+		return fmt.Sprintf("ours costs %.0f%% more than %s, and the limit is %.0f%%", 100/row.Ratio-100, row.PeerName, 100*r.Tolerance)
 	}
 	return ""
 }

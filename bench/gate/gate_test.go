@@ -54,6 +54,19 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestJudge_Within(t *testing.T) {
+	rules := []gate.Rule{{Row: "put", Unit: "us CPU", Want: gate.Within, Tolerance: 0.15}}
+	for ours, why := range map[float64]string{50: "", 100: "", 114: "", 116: "16% more than 0.3.0", 0: "no ratio"} {
+		broken := gate.Judge(rules, []measure.Row{measure.NewRow("put", "us CPU", ours, 100, "0.3.0", 0, "")})
+		if (len(broken) == 0) != (why == "") || len(broken) > 0 && !strings.Contains(broken[0].Why, why) {
+			t.Errorf("%g against 100: got %v, want %q", ours, broken, why)
+		}
+		if len(gate.Second(nil, broken)) != 0 || len(gate.Second(broken, broken)) != len(broken) {
+			t.Errorf("%g against 100: a breach must count only if both measurements have it", ours)
+		}
+	}
+}
+
 // A breach is told for each rule that is broken, not only for the first.
 func TestJudgeTellsAll(t *testing.T) {
 	rules := []gate.Rule{{Row: "a", Unit: unit}, {Row: "b", Unit: unit}, {Row: "c", Unit: unit}}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"runtime"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -219,21 +217,12 @@ func etcdRead(ctx context.Context, opt options, s *stage) (float64, error) {
 }
 
 func redisRead(ctx context.Context, opt options, group *procs.Group) (float64, error) {
-	binary, err := exec.LookPath("redis-server")
-	if err != nil {
-		return 0, errors.New("redis-server is not installed: run 'apt-get install redis-server'")
-	}
-	ports, err := procs.FreePorts(1)
-	if err != nil {
-		return 0, err
-	}
-	port := strconv.Itoa(ports[0])
-	server, err := group.Start("redis", binary, "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", group.Dir)
+	server, address, err := startRedis(ctx, group, opt)
 	if err != nil {
 		return 0, err
 	}
 	defer server.Stop()
-	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + port})
+	c := redis.NewClient(&redis.Options{Addr: address})
 	defer func() { _ = c.Close() }()
 	stored := func(ctx context.Context) bool { return c.Set(ctx, limitsName, limitsJSON(1), 0).Err() == nil }
 	if err := procs.WaitUntil(ctx, "redis", stored, server); err != nil {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"supercluster/bench/measure"
@@ -150,6 +152,9 @@ func federationStage(ctx context.Context, opt options, nodes int, rates []int) (
 	rows = append(rows, idle...)
 	for _, rate := range rates {
 		more, err := s.atRate(ctx, rate)
+		if err == nil && opt.profile != "" {
+			err = s.profile(ctx, rate)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("at %d changes a second: %w", rate, err)
 		}
@@ -162,6 +167,22 @@ func federationStage(ctx context.Context, opt options, nodes int, rates []int) (
 	}
 	fmt.Println("all regions equal by digest at the end")
 	return rows, nil
+}
+
+// profile writes a CPU profile of each region's leader, under a load on the first region that is not measured.
+func (s *fedStage) profile(ctx context.Context, rate int) error {
+	regions := s.fleet.Regions
+	return concurrently(len(regions)+1, func(i int) error {
+		if i == len(regions) {
+			_, err := s.load(ctx, regions[0], rate, false)
+			return err
+		}
+		r := regions[i]
+		admin := r.Listen[slices.Index(r.GRPC, r.Leader)]["admin"]
+		path := filepath.Join(s.opt.profile, fmt.Sprintf("federation-%d-%d-%s.pprof", s.nodes, rate, r.Name))
+		seconds := int(s.length.Seconds()) + 2 // the load first opens its watches
+		return s.lines.Inside(r.Name, func() error { return saveProfile(admin, fmt.Sprintf("profile?seconds=%d", seconds), path) })
+	})
 }
 
 // usage is what the servers and the lines used so far.

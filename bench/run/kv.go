@@ -43,6 +43,8 @@ type side struct {
 	put, linearizable, local calls
 }
 
+func (s *side) String() string { return s.name }
+
 // calls are a method and one framed message for each key.
 type calls struct {
 	path     string
@@ -227,40 +229,50 @@ func kvSizes(opt options) (nodes, clients []int) {
 	return nodes, clients
 }
 
-// compare runs one operation at one number of clients, ours and the peer's in the order A B B A, with the echo
-// floor between, and gives rows of rates, latencies and CPU time.
-func (s *stage) compare(ctx context.Context, opt options, op operation, nodes, clients int) ([]measure.Row, error) {
-	var ours, theirs, floor [4][]float64
-	add := func(to *[4][]float64, x measure.Sample, cpu float64) {
-		to[0] = append(to[0], x.PerSecond())
-		to[1] = append(to[1], float64(x.P50)/1e3)
-		to[2] = append(to[2], float64(x.P99)/1e3)
-		to[3] = append(to[3], cpu)
-	}
-	// Twice as many rounds of half the length: the speed of the machine drifts within seconds, and pairs should be close together.
-	for round := range 2 * opt.rounds {
-		order := []*side{&s.ours, &s.etcd}
-		if round%2 == 1 {
-			slices.Reverse(order)
-		}
-		for _, one := range append(order, &s.echo) {
-			x, cpu := one.randomLoad(ctx, op, clients, opt.round/2)
+// kvLoader is a system under the load of `write` or `read`.
+type kvLoader interface {
+	fmt.Stringer
+	randomLoad(ctx context.Context, op operation, clients int, run time.Duration) (measure.Sample, float64)
+}
+
+var kvUnits = [...]string{"op/s", "us p50", "us p99", cpuUnit}
+
+// kvRounds loads each side once per round, the first two in the order A B B A. It returns each side's medians in kvUnits.
+func kvRounds(ctx context.Context, sides []kvLoader, op operation, clients, rounds int, length time.Duration) ([][]float64, error) {
+	figures := make([][len(kvUnits)][]float64, len(sides))
+	for round := range rounds {
+		for i := range sides {
+			if i < 2 {
+				i = (i + round) % 2
+			}
+			x, cpu := sides[i].randomLoad(ctx, op, clients, length)
 			if x.Errors > 0 {
-				return nil, fmt.Errorf("%s, %s, %d clients: %d errors, the last: %w", op.name, one.name, clients, x.Errors, x.LastError)
+				return nil, fmt.Errorf("%s, %s, %d clients: %d errors, the last: %w", op.name, sides[i], clients, x.Errors, x.LastError)
 			}
-			switch one.name {
-			case s.ours.name:
-				add(&ours, x, cpu)
-			case s.etcd.name:
-				add(&theirs, x, cpu)
-			default:
-				add(&floor, x, cpu)
+			for unit, figure := range []float64{x.PerSecond(), float64(x.P50) / 1e3, float64(x.P99) / 1e3, cpu} {
+				figures[i][unit] = append(figures[i][unit], figure)
 			}
 		}
 	}
-	rows := make([]measure.Row, 0, 4)
-	for i, unit := range []string{"op/s", "us p50", "us p99", "us CPU"} {
-		rows = append(rows, measure.NewRow(op.row(nodes, clients), unit, measure.Median(ours[i]), measure.Median(theirs[i]), "etcd", measure.Median(floor[i]), echoFloor))
+	medians := make([][]float64, len(sides))
+	for i := range figures {
+		for _, all := range figures[i] {
+			medians[i] = append(medians[i], measure.Median(all))
+		}
+	}
+	return medians, nil
+}
+
+// compare runs one operation at one number of clients, with the echo floor after each pair of rounds, and returns rows of
+// rates, latencies and CPU time.
+func (s *stage) compare(ctx context.Context, opt options, op operation, nodes, clients int) (rows []measure.Row, err error) {
+	// Twice as many rounds of half the length: the speed of the machine drifts within seconds, and pairs should be close together.
+	medians, err := kvRounds(ctx, []kvLoader{&s.ours, &s.etcd, &s.echo}, op, clients, 2*opt.rounds, opt.round/2)
+	if err != nil {
+		return nil, err
+	}
+	for i, unit := range kvUnits {
+		rows = append(rows, measure.NewRow(op.row(nodes, clients), unit, medians[0][i], medians[1][i], etcdName, medians[2][i], echoFloor))
 	}
 	if opt.profile == "" {
 		return rows, nil
@@ -271,43 +283,56 @@ func (s *stage) compare(ctx context.Context, opt options, op operation, nodes, c
 	})
 }
 
-func benchKV(ctx context.Context, opt options, ops []operation) ([]measure.Row, error) {
-	if opt.quick {
-		opt.round, opt.rounds = time.Second, 2
+func compareWithEtcd(ctx context.Context, opt options, ops []operation, nodes int) ([]measure.Row, error) {
+	s, err := newStage(ctx, opt, nodes)
+	if err != nil {
+		return nil, err
 	}
-	var rows []measure.Row
-	sizes, loads := kvSizes(opt)
-	for _, nodes := range sizes {
-		s, err := newStage(ctx, opt, nodes)
-		if err != nil {
+	defer s.group.Close()
+	for _, one := range []*side{&s.ours, &s.etcd} {
+		if err := one.fill(ctx); err != nil {
 			return nil, err
 		}
-		err = func() error {
-			defer s.group.Close()
-			for _, one := range []*side{&s.ours, &s.etcd} {
-				if err := one.fill(ctx); err != nil {
-					return err
-				}
-			}
-			sync, err := measure.Fsync(s.group.Dir, 500)
+	}
+	sync, err := measure.Fsync(s.group.Dir, 500)
+	if err != nil {
+		return nil, err
+	}
+	rows := []measure.Row{{Name: fmt.Sprintf("fsync floor n=%d", nodes), Unit: "us p50", Floor: float64(sync) / 1e3, FloorName: "append 4 KiB + fsync"}}
+	_, loads := kvSizes(opt)
+	for _, op := range ops {
+		for _, clients := range loads {
+			more, err := s.compare(ctx, opt, op, nodes, clients)
 			if err != nil {
-				return err
+				return nil, err
 			}
-			rows = append(rows, measure.Row{Name: fmt.Sprintf("fsync floor n=%d", nodes), Unit: "us p50", Floor: float64(sync) / 1e3, FloorName: "append 4 KiB + fsync"})
-			for _, op := range ops {
-				for _, clients := range loads {
-					more, err := s.compare(ctx, opt, op, nodes, clients)
-					if err != nil {
-						return err
-					}
-					rows = append(rows, more...)
-				}
-			}
-			return nil
-		}()
-		if err != nil {
-			return nil, err
+			rows = append(rows, more...)
 		}
+	}
+	return rows, nil
+}
+
+func benchKV(ctx context.Context, opt options, ops []operation) (rows []measure.Row, err error) {
+	if opt.quick {
+		opt.round, opt.rounds = min(opt.round, time.Second), min(opt.rounds, 2)
+	}
+	if opt.profile != "" && !slices.ContainsFunc(opt.against, func(b kvBaseline) bool { return b.name == etcdName }) {
+		return nil, errors.New("-profile requires etcd in -against")
+	}
+	for _, baseline := range opt.against {
+		if len(baseline.sizes(opt)) == 0 {
+			fmt.Printf("SKIP %s: it is measured only with one server\n", baseline.name)
+		}
+		for _, nodes := range baseline.sizes(opt) {
+			more, err := baseline.compare(ctx, opt, ops, nodes)
+			if err != nil {
+				return nil, fmt.Errorf("against %s: %w", baseline.name, err)
+			}
+			rows = append(rows, more...)
+		}
+	}
+	if len(rows) == 0 {
+		return nil, fmt.Errorf("no baseline in -against runs with %d servers", opt.servers)
 	}
 	return rows, nil
 }

@@ -1,4 +1,4 @@
-// Command run measures SuperCluster against its peers: `run write read etcd registry xds fleet envoy traffic features mesh guard waf client secrets start federation`, or some of them. It
+// Command run measures SuperCluster against its peers: `run write read etcd registry xds fleet envoy traffic features mesh guard waf client secrets start federation release`, or some of them. It
 // prints a table and writes <out>/<name>.json. Every server, ours and the peers', is a process of its own on loopback; ours
 // and the peer are measured in alternating order in one run; floors are measured beside them.
 //
@@ -27,7 +27,8 @@ type options struct {
 	binary   string        // ours
 	peers    string        // folder with the peers' binaries
 	out      string        // folder of the JSON files
-	baseline string        // an earlier build of ours, for `etcd`
+	baseline string        // an earlier build of ours, for `release` and `etcd`
+	against  []kvBaseline  // of `write` and `read`
 	profile  string        // folder of the profiles of our server
 	round    time.Duration // length of one load round
 	servers  int           // of a region; 0: each kind
@@ -52,8 +53,8 @@ type benchmark struct {
 
 func benchmarks() []benchmark {
 	return []benchmark{
-		{"write", "durable puts over gRPC, 128 B values, 10,000 keys, against etcd", benchWrite, writeRules},
-		{"read", "reads over gRPC, 128 B values, 10,000 keys, against etcd", benchRead, readRules},
+		{"write", "durable puts over gRPC, 128 B values, 10,000 keys, against etcd, ZooKeeper or Redis", benchWrite, writeRules},
+		{"read", "reads over gRPC, 128 B values, 10,000 keys, against etcd, ZooKeeper or Redis", benchRead, readRules},
 		{"etcd", "the etcd API with etcd's Go client, 256 callers, 128 B values, 10,000 keys, against etcd", benchEtcd, etcdRules},
 		{"registry", "lookups, registrations, DNS and blocking queries with 64 connections, against Consul", benchRegistry, registryRules},
 		{"xds", "the first load, memory, and an endpoint change until every client has it, against go-control-plane", benchXDS, xdsRules},
@@ -66,26 +67,31 @@ func benchmarks() []benchmark {
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
 		{"federation", "a change until other regions show it, over shaped lines, against etcdctl make-mirror", benchFederation, federationRules},
 		{"client", "the client libraries; cached reads, which use no network, are compared with network reads from etcd and Redis", benchClient, clientRules},
-		{"secrets", "the Vault API with the audit log on, against Vault with file storage and a file audit device", benchSecrets, secretRules},
+		{"secrets", "the Vault API with the audit log on, against Vault with Raft storage and a file audit device", benchSecrets, secretRules},
 		{"start", "start of a process to its first write and answer, memory", benchStart, startRules},
+		{"release", "server CPU time per operation, against an earlier build", benchRelease, releaseRules},
 	}
 }
 
 func main() {
-	var opt options
+	opt := options{against: kvBaselines()}
+	flag.Func("against", "write and read: a comma-separated `list` of baselines (default etcd,zookeeper,redis)", func(list string) (err error) {
+		opt.against, err = parseBaselines(list)
+		return err
+	})
 	flag.StringVar(&opt.binary, "binary", "bin/supercluster", "our server")
 	flag.StringVar(&opt.peers, "peers", ".tools/bench", "folder of the peers' binaries")
 	flag.StringVar(&opt.out, "out", "bench/out", "folder of the result files")
 	flag.DurationVar(&opt.round, "round", 2*time.Second, "length of one load round")
 	flag.IntVar(&opt.rounds, "rounds", 4, "rounds of each side, in alternating order")
 	flag.BoolVar(&opt.quick, "quick", false, "few sizes and short rounds: to see that it runs, and for -gate")
-	flag.BoolVar(&opt.gate, "gate", false, "fail when a count is wrong, or when ours is not ahead of the peer in two measurements")
-	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; write, read and registry: only clusters of so many servers; 0: all")
+	flag.BoolVar(&opt.gate, "gate", false, "fail when a count is wrong, or when a comparison with a baseline is lost in two measurements")
+	flag.IntVar(&opt.servers, "servers", 0, "federation: only regions of so many servers, without the mirror; write, read, etcd, registry and release: only clusters of so many servers; 0: all")
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.BoolVar(&opt.moves, "moves", false, "federation: measure only the pause of a move")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet and start: write profiles of our server to this folder")
-	flag.StringVar(&opt.baseline, "baseline", "", "etcd: also compare native puts with this earlier build of the server")
+	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: write profiles of our server to this folder")
+	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; etcd: also compare native puts with it")
 	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
 	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
 	prober := flag.Bool(proberFlag, false, "internal: the process that writes while fleet restarts servers")
@@ -117,12 +123,12 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(benchmarks(), func(b benchmark) bool { return b.name == name })
 		if i < 0 {
-			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start and federation", name)
+			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation and release", name)
 		}
 		chosen = append(chosen, benchmarks()[i])
 	}
 	if len(chosen) == 0 {
-		return errors.New("name a benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start or federation")
+		return errors.New("name a benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation or release")
 	}
 	var failed error
 	for _, b := range chosen {

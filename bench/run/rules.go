@@ -6,20 +6,26 @@ import "supercluster/bench/gate"
 // run before there are rows.
 
 func writeRules(opt options) []gate.Rule {
-	return append(kvRules(opt, writes), ahead(puts.row(1, 256), "op/s"))
+	return kvRules(opt, writes, puts)
 }
 
 func readRules(opt options) []gate.Rule {
-	return append(kvRules(opt, reads), ahead(localReads.row(1, 256), "op/s"))
+	return kvRules(opt, reads, localReads)
 }
 
-// kvRules ask that every size was measured on both sides.
-func kvRules(opt options, ops []operation) (rules []gate.Rule) {
-	nodes, clients := kvSizes(opt)
-	for _, n := range nodes {
-		for _, op := range ops {
-			for _, c := range clients {
-				rules = append(rules, some(op.row(n, c), "op/s"), some(op.row(n, c), "us p50"), some(op.row(n, c), "us p99"))
+// kvRules ask that every size was measured on both sides, and that one node is ahead of etcd in the operation faster.
+func kvRules(opt options, ops []operation, faster operation) (rules []gate.Rule) {
+	_, clients := kvSizes(opt)
+	for _, baseline := range opt.against {
+		for _, n := range baseline.sizes(opt) {
+			for _, op := range ops {
+				for _, c := range clients {
+					row := baseline.row(op, n, c)
+					rules = append(rules, some(row, "op/s"), some(row, "us p50"), some(row, "us p99"))
+				}
+			}
+			if baseline.name == etcdName && n == 1 {
+				rules = append(rules, ahead(faster.row(1, 256), "op/s"))
 			}
 		}
 	}

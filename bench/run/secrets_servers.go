@@ -113,19 +113,33 @@ func startOurVaultAPI(ctx context.Context, group *procs.Group, opt options) (*va
 	return s, nil
 }
 
-// startVault starts Vault with file storage, KV version 2 and a file audit device, and uses its root token.
+// vaultConfig uses integrated storage, which syncs each write as SuperCluster does.
+const vaultConfig = `disable_mlock = true
+api_addr = "http://%[1]s"
+cluster_addr = "https://127.0.0.1:%[2]d"
+storage "raft" {
+  path = %[3]q
+  performance_multiplier = 1
+}
+listener "tcp" {
+  address = "%[1]s"
+  cluster_address = "127.0.0.1:%[2]d"
+  tls_disable = true
+}
+`
+
+// startVault starts Vault with Raft storage, KV version 2 and a file audit device, and uses its root token.
 func startVault(ctx context.Context, group *procs.Group) (*vaultSide, error) {
-	program, err := exec.LookPath("vault")
+	program, err := exec.LookPath("vault-agent") // the complete program at version 1.21; `vault` is 1.1.3
 	if err != nil {
-		return nil, errors.New("vault is not on PATH: run `tools/install.sh --all`")
+		return nil, errors.New("vault-agent is not on PATH: run `tools/install.sh --vault`")
 	}
 	ports, err := procs.FreePorts(2)
 	if err != nil {
 		return nil, err
 	}
 	address, file := fmt.Sprintf("127.0.0.1:%d", ports[0]), filepath.Join(group.Dir, "vault.hcl")
-	config := fmt.Sprintf("disable_mlock = true\nstorage \"file\" { path = %q }\n"+
-		"listener \"tcp\" {\naddress = %q\ncluster_address = \"127.0.0.1:%d\"\ntls_disable = true\n}\n", filepath.Join(group.Dir, "vault-data"), address, ports[1])
+	config := fmt.Sprintf(vaultConfig, address, ports[1], group.Dir)
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		return nil, err
 	}
@@ -145,8 +159,13 @@ func startVault(ctx context.Context, group *procs.Group) (*vaultSide, error) {
 		return nil, err
 	}
 	s.token = keys.Token
+	if _, err := s.send(ctx, http.MethodPut, s.url+"sys/unseal", fmt.Sprintf(`{"key":%q}`, keys.Keys[0])); err != nil {
+		return nil, err
+	}
+	if err := s.await(ctx, "sys/health"); err != nil { // until it has become the leader
+		return nil, err
+	}
 	for _, step := range [][2]string{
-		{"sys/unseal", fmt.Sprintf(`{"key":%q}`, keys.Keys[0])},
 		{"sys/audit/file", fmt.Sprintf(`{"type":"file","options":{"file_path":%q}}`, filepath.Join(group.Dir, "vault-audit.log"))},
 		{"sys/mounts/secret", `{"type":"kv","options":{"version":"2"}}`},
 	} {
