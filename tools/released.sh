@@ -1,8 +1,14 @@
 #!/usr/bin/env bash
-# Builds a released version, from which tests upgrade: tools/released.sh FILE [COMMIT]. The default is the first release.
+# Builds a released version, from which tests upgrade: tools/released.sh [--optimized] FILE [COMMIT]. The default is the first release.
+# --optimized builds it as its own `make build` does, with its own profile, for the benchmarks.
 # A clone without its history has no such commit: then there is no file, and the tests say that they did not run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+flags=(-pgo=off -ldflags=-w)
+if [ "${1:-}" = --optimized ]; then
+	flags=(-pgo=tools/server.pgo "-ldflags=-s -w")
+	shift
+fi
 commit=${2:-770a1c6} # docs/internals/formats.md lists the releases with their feature levels
 out="$PWD/$1"
 if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null 2>&1; then
@@ -17,4 +23,4 @@ mkdir -p "$dir"
 git archive "$commit" | tar -x -C "$dir"
 cd "$dir"
 # An existing file is linked again only if it is out of date.
-go build -pgo=off -ldflags=-w -o "$out" ./cmd/supercluster
+go build "${flags[@]}" -o "$out" ./cmd/supercluster
