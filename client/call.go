@@ -174,24 +174,17 @@ func finalError(err, unknown error) error {
 // PrepareWrite fills in the options that make a write safe to retry, unless they are already set:
 // a random RequestId, and SeenRevision, which it reads from a server. The region uses SeenRevision
 // to detect a retry that arrives after the request ID has expired. It stays 0 while the client
-// uses another region than its own.
+// uses another region than its own. Concurrent writes share a recent revision.
 //
 // Use new options for each write. To repeat a write whose outcome is unknown, send the same options
 // again.
 func (c *Client) PrepareWrite(ctx context.Context, options *pb.WriteOptions) error {
 	if options.GetSeenRevision() == 0 {
-		r := &pb.ListTenantsResponse{}
-		at, err := c.invoke(withRevisions(ctx), &unary{
-			method: pb.TenantService_ListTenants_FullMethodName, reply: r, federated: true,
-			request: &pb.ListTenantsRequest{PageSize: 1, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}},
-		})
-		if err != nil && !fault.Is(err, fault.Denied) { // the write itself may be allowed
+		revision, err := c.seenRevision(ctx)
+		if err != nil {
 			return err
 		}
-		if err == nil && c.regions.of(at) == "" {
-			options.SeenRevision = r.GetHeader().GetRevision()
-			c.regions.prepared(options.GetSeenRevision())
-		}
+		options.SeenRevision = revision
 	}
 	if options.GetRequestId() == "" {
 		options.RequestId = rand.Text()

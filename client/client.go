@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"supercluster/internal/batch"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 )
@@ -69,6 +70,8 @@ type Config struct {
 	ConnectTimeout time.Duration
 	// NoForward makes servers reject a unary call that they would forward to another region.
 	NoForward bool
+	// NoBatch sends each write as a separate call. By default, concurrent writes are sent together.
+	NoBatch bool
 	// OnRetry, if set, is called with the last error from a server when a call has been retried for
 	// more than a second. It runs at most once per call, on the goroutine of that call.
 	OnRetry func(err error)
@@ -104,6 +107,9 @@ type Hints struct {
 type Client struct {
 	config Config
 	conns  []*grpc.ClientConn
+	// senders and seen have one element for each connection.
+	senders []*batch.Sender
+	seen    []sharedRevision
 	// current is the index of the current server.
 	current atomic.Int64
 	// accepted is set after the first successful response. From then on, a closed connection does
@@ -132,7 +138,7 @@ func New(config Config) (*Client, error) {
 		return nil, fault.Field("Timeout", "must not be negative")
 	}
 	config.Servers, config.Timeout = slices.Clone(config.Servers), cmp.Or(config.Timeout, defaultTimeout)
-	c := &Client{config: config}
+	c := &Client{config: config, seen: make([]sharedRevision, len(config.Servers))}
 	if err := c.regions.parse(config.Servers); err != nil {
 		return nil, err
 	}
@@ -143,7 +149,7 @@ func New(config Config) (*Client, error) {
 			_ = c.Close() // nothing is connected yet
 			return nil, err
 		}
-		c.conns = append(c.conns, conn)
+		c.conns, c.senders = append(c.conns, conn), append(c.senders, batch.NewSender(conn))
 	}
 	return c, nil
 }
@@ -185,8 +191,9 @@ func (c *Client) Close() error {
 	c.closing.Do(func() {
 		errs = append(errs, c.closeLeases(), c.hub.close(), c.closeRegistrations())
 		c.lookups.clear()
-		for _, conn := range c.conns {
+		for i, conn := range c.conns {
 			errs = append(errs, conn.Close())
+			c.senders[i].Close()
 		}
 	})
 	return errors.Join(errs...)

@@ -166,7 +166,11 @@ func (c *Client) attempt(ctx context.Context, at int, u *unary) error {
 			ctx = withRevisions(ctx)
 		}
 	}
-	switch err := c.conns[at].Invoke(ctx, u.method, u.request, u.reply, opts...); {
+	invoke := c.senders[at].Invoke
+	if c.config.NoBatch {
+		invoke = c.conns[at].Invoke
+	}
+	switch err := invoke(ctx, u.method, u.request, u.reply, opts...); {
 	case err == nil:
 		return nil
 	case !errors.Is(context.Cause(ctx), errHung):

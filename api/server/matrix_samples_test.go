@@ -161,6 +161,7 @@ var samples = []sample{
 	{"AuditService/ListAuditEntries of all tenants", `{"tenant":"*"}`, ""},
 	{"AuditService/VerifyAuditLog", `{}`, ""},
 
+	{"BatchService/StreamWrites", `{}`, ""},
 	{"ConsumerService/FollowConsumers", `{}`, ""},
 	{"BackupService/ListScheduleStatus", `{}`, "get cluster"},
 	{"FlagService/EvaluateFlag", `{` + inTenant + `,"name":"web"}`, "get flag web"},

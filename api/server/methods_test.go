@@ -58,7 +58,7 @@ func (s *Server) declaredRows() (all []row) {
 			all = append(all, row{Method: m, fullName: "/" + service + "/" + m.Name})
 		}
 	}
-	for _, svc := range s.native.Services() {
+	for _, svc := range append(s.native.Services(), batchService(s)) {
 		add(svc.Desc.ServiceName, svc.Methods)
 	}
 	for _, e := range externalServices {

@@ -220,7 +220,7 @@ func New(cfg Config) (*Server, error) {
 	if err := s.createMetrics(); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the API metrics")
 	}
-	for _, svc := range s.native.Services() {
+	for _, svc := range append(s.native.Services(), batchService(s)) {
 		s.register(svc)
 	}
 	if err := s.createEtcd(); err != nil {

@@ -66,6 +66,7 @@ func benchmarks() []benchmark {
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
 		{"federation", "a change until other regions show it, over shaped lines, against etcdctl make-mirror", benchFederation, federationRules},
 		{"client", "the client libraries; cached reads, which use no network, are compared with network reads from etcd and Redis", benchClient, clientRules},
+		{"batch", "puts through one Go client from 256 goroutines, against etcd's Go client, which does not batch", benchClientPuts, clientPutsRules},
 		{"secrets", "the Vault API with the audit log on, against Vault with file storage and a file audit device", benchSecrets, secretRules},
 		{"start", "start of a process to its first write and answer, memory", benchStart, startRules},
 	}

@@ -1,0 +1,80 @@
+package leaders
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	goclient "supercluster/client"
+	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
+)
+
+// A Go client writes through a node of this version in a region of 0.3.0, and through the older nodes once
+// that one is killed. Each write expects the revision of the one before, so a lost or repeated write is a conflict.
+func TestBatchesInAMixedRegion(t *testing.T) {
+	released, current := binaries(t, "LEVEL6_SUPERCLUSTER")
+	region, err := procs.GroupFor(t).StartRegion(t.Context(), released, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	region.Servers[0].Stop()
+	if err := region.RestartAs(0, current); err != nil {
+		t.Fatal(err)
+	}
+	serves := func(path, text string) bool {
+		response, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + region.Listen[0]["http"] + path)
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		return response.StatusCode == http.StatusOK && strings.Contains(string(body), text)
+	}
+	wait.For(t, time.Minute, "the upgraded node", func() bool { return serves("/readyz", "") })
+	writeThrough := func(servers []string, prefix string, halfway func()) {
+		c, err := goclient.New(goclient.Config{Servers: servers, Timeout: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		writeChains(t.Context(), t, c, prefix, halfway)
+	}
+	writeThrough(region.GRPC[:1], "new", func() {})
+	wait.For(t, time.Minute, "a stream of writes in the metrics", func() bool { return serves("/metrics", "BatchService/StreamWrites") })
+	writeThrough(region.GRPC, "killed", func() {
+		if err := region.Servers[0].Kill(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func writeChains(ctx context.Context, t *testing.T, c *goclient.Client, prefix string, halfway func()) {
+	const writers, each = 32, 20
+	var written atomic.Int64
+	var running sync.WaitGroup
+	for i := range writers {
+		running.Go(func() {
+			var revision uint64
+			for n := range each {
+				entry := &pb.Config{Name: fmt.Sprint(prefix, i), Value: fmt.Append(nil, n)}
+				var err error
+				if revision, err = c.PutConfig(ctx, entry, goclient.IfRevision(revision)); err != nil {
+					t.Errorf("write %d of %s: %v", n, entry.GetName(), err)
+					return
+				}
+				if written.Add(1) == writers*each/2 {
+					halfway()
+				}
+			}
+		})
+	}
+	running.Wait()
+}

@@ -1,0 +1,53 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"supercluster/internal/testutil/bubble"
+)
+
+func TestSharedRevision(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var s sharedRevision
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		server := make(chan uint64)
+		read := func(ctx context.Context) (uint64, error) {
+			select {
+			case revision := <-server:
+				return revision, nil
+			case <-ctx.Done():
+				return 0, ctx.Err()
+			}
+		}
+		get := func(ctx context.Context, reuse bool, want uint64, what string) {
+			synctest.Wait()
+			callers.Go(func() {
+				if got, err := s.get(ctx, reuse, read); got != want || (err != nil) != (want == 0) {
+					t.Errorf("%s: %d, %v; want %d", what, got, err, want)
+				}
+			})
+			synctest.Wait()
+		}
+		ctx := t.Context()
+		get(ctx, false, 1, "the first write")
+		get(ctx, false, 1, "a write during its read")
+		server <- 1
+		get(ctx, true, 1, "a concurrent write")
+		get(ctx, false, 2, "a lone write")
+		server <- 2
+		<-time.After(seenRefreshAge)
+		canceled, cancel := context.WithCancel(ctx)
+		get(canceled, true, 0, "the write that refreshes")
+		get(ctx, true, 2, "a write during the refresh")
+		<-time.After(seenMaxAge)
+		get(ctx, true, 3, "a write that waits for a canceled read")
+		cancel()
+		synctest.Wait()
+		server <- 3
+	})
+}
