@@ -172,7 +172,7 @@ func finalError(err, unknown error) error {
 }
 
 // PrepareWrite fills in the options that make a write safe to retry, unless they are already set:
-// a random RequestId, and SeenRevision, which it reads from a server. The region uses SeenRevision
+// a unique RequestId, and SeenRevision, which it reads from a server. The region uses SeenRevision
 // to detect a retry that arrives after the request ID has expired. It stays 0 while the client
 // uses another region than its own. Concurrent writes share a recent revision.
 //
@@ -187,7 +187,22 @@ func (c *Client) PrepareWrite(ctx context.Context, options *pb.WriteOptions) err
 		options.SeenRevision = revision
 	}
 	if options.GetRequestId() == "" {
-		options.RequestId = rand.Text()
+		options.RequestId = newRequestID(time.Now())
 	}
 	return nil
+}
+
+// newRequestID returns 26 base32 digits: the time in milliseconds, and 90 random bits. Every replica
+// looks up and stores each ID, which costs less if the IDs of the same moment are adjacent.
+func newRequestID(now time.Time) string {
+	const digits, timeDigits = "234567ABCDEFGHIJKLMNOPQRSTUVWXYZ", 8
+	var id [26]byte
+	_, _ = rand.Read(id[timeDigits:]) // never fails
+	for i := range id {
+		if i < timeDigits {
+			id[i] = byte(now.UnixMilli() >> (5 * (timeDigits - 1 - i)))
+		}
+		id[i] = digits[id[i]%32]
+	}
+	return string(id[:])
 }

@@ -51,3 +51,15 @@ func TestSharedRevision(t *testing.T) {
 		server <- 3
 	})
 }
+
+func TestRequestIDs_AreUniqueAndOrderedByTime(t *testing.T) {
+	previous := ""
+	for ms := range int64(2000) {
+		now := time.UnixMilli(1_800_000_000_000 + ms)
+		a, b := newRequestID(now), newRequestID(now)
+		if a == b || min(a, b) <= previous {
+			t.Fatalf("%s and %s follow %s", a, b, previous)
+		}
+		previous = max(a, b)
+	}
+}

@@ -25,7 +25,7 @@ var errSeparately = errors.New("the write is not part of a batch")
 
 // Sender makes the unary calls of one connection.
 type Sender struct {
-	conn     grpc.ClientConnInterface
+	conn grpc.ClientConnInterface
 	// writing counts the calls in flight whose method can be part of a batch.
 	writing atomic.Int64
 	ctx     context.Context
