@@ -68,6 +68,7 @@ func benchmarks() []benchmark {
 		{"federation", "a change until other regions show it, over shaped lines, against etcdctl make-mirror", benchFederation, federationRules},
 		{"client", "the client libraries; cached reads, which use no network, are compared with network reads from etcd and Redis", benchClient, clientRules},
 		{"secrets", "the Vault API with the audit log on, against Vault with Raft storage and a file audit device", benchSecrets, secretRules},
+		{"batch", "puts through one Go client from 256 goroutines, against etcd's Go client, which does not batch", benchClientPuts, clientPutsRules},
 		{"start", "start of a process to its first write and answer, memory", benchStart, startRules},
 		{"release", "server CPU time per operation, against an earlier build", benchRelease, releaseRules},
 	}
