@@ -2,6 +2,7 @@ package registry
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -16,7 +17,7 @@ import (
 )
 
 // IntentionView is an intention in the view. It is indexed by its destination, so a change appears in
-// Changes.Targets.
+// Changes.Targets. Two reads of an intention may return different pointers; compare their names.
 type IntentionView struct{ RecordView[*pb.Intention] }
 
 func (i *IntentionView) in(key NamespaceKey) policyView {
@@ -31,6 +32,61 @@ func (i *IntentionView) target() TargetKey {
 	}
 	return in.Target(pb.TargetKind_TARGET_KIND_SERVICE, m.GetDestination())
 }
+
+// packedIntention is how the view holds an intention that has only a source, a destination and an action. A large mesh
+// has hundreds of thousands, whose messages would take twice the memory.
+type packedIntention struct {
+	namespace NamespaceKey
+	origin    *record.Origin
+	// text is the key in contents.targets, which ends with the destination, a NUL and the name, followed by the source.
+	text                            string
+	destinationAt, nameAt, sourceAt uint8
+	action                          pb.IntentionAction
+	Meta
+}
+
+// packIntention returns the packed form of an intention, unless that would lose something.
+func packIntention(r *RecordView[*pb.Intention], in NamespaceKey) policyView {
+	m, whole := r.Message, &IntentionView{*r}
+	target := whole.target()
+	key := targetIndex(record.KindIntention, target, m.GetName())
+	if target.Kind != pb.TargetKind_TARGET_KIND_SERVICE || len(key) > math.MaxUint8 || len(m.GetHttp()) > 0 || m.GetDescription() != "" ||
+		m.GetConsul() != nil || m.GetMeta() != nil || m.GetOrigin() != nil || len(m.ProtoReflect().GetUnknown()) > 0 {
+		return whole
+	}
+	nameAt := len(key) - len(m.GetName())
+	return &packedIntention{
+		namespace: in, origin: r.Origin, text: key + m.GetSource(), action: m.GetAction(), Meta: r.Meta,
+		destinationAt: uint8(nameAt - 1 - len(target.Name)), nameAt: uint8(nameAt), sourceAt: uint8(len(key)),
+	}
+}
+
+// unpacked returns a policy as readers of the view get it.
+func unpacked(p policyView) policyView {
+	if i, ok := p.(*packedIntention); ok {
+		return &IntentionView{RecordView[*pb.Intention]{i.message().(*pb.Intention), i.origin, i.Meta}}
+	}
+	return p
+}
+
+func (i *packedIntention) message() placedMessage {
+	return &pb.Intention{
+		Tenant: i.namespace.Tenant, Namespace: i.namespace.Namespace, Name: i.text[i.nameAt:i.sourceAt],
+		Source: i.text[i.sourceAt:], Destination: i.target().Name, Action: i.action,
+	}
+}
+
+func (i *packedIntention) in(key NamespaceKey) policyView {
+	c := *i
+	c.namespace = key
+	return &c
+}
+
+func (i *packedIntention) target() TargetKey {
+	return i.namespace.Target(pb.TargetKind_TARGET_KIND_SERVICE, i.text[i.destinationAt:i.nameAt-1])
+}
+
+func (i *packedIntention) targetIndex() string { return i.text[:i.sourceAt] }
 
 // MaxIntentions is the maximum number of intentions with one destination.
 const MaxIntentions = 1000
@@ -56,7 +112,7 @@ func (v *View) IntentionsTo(k ServiceKey) iter.Seq[*IntentionView] {
 					return false
 				}
 				p, ok := tree.Of(s.policies).Get(policyIndex(record.KindIntention, name))
-				more = !ok || yield(p.(*IntentionView))
+				more = !ok || yield(unpacked(p).(*IntentionView))
 				return more
 			})
 		}
@@ -67,7 +123,7 @@ func intentionKind() Kind {
 	row := placedKind[*pb.Intention]{
 		kind: record.KindIntention, event: pb.Kind_KIND_INTENTION, words: Words{"intention", "intention", "intentions", nil},
 		normal: policy.NormalizeIntention, fits: fitsDestination,
-		view: func(r *RecordView[*pb.Intention], _ NamespaceKey) policyView { return &IntentionView{*r} },
+		view: packIntention,
 		// Without a source and an action, it denies every call.
 		salvage: func(part *pb.Intention) *pb.Intention { return &pb.Intention{Destination: part.GetDestination()} },
 	}.row()
@@ -76,10 +132,15 @@ func intentionKind() Kind {
 }
 
 func intentionPolicies(v *View, in NamespaceKey, name string) (all []*PolicyView) {
-	for i := range v.Intentions(in) {
-		if name == "" || name == i.Message.GetName() {
-			all = append(all, &PolicyView{record.KindIntention, i.target(), &pb.MeshPolicy{Name: i.Message.GetName()}, i.Origin, i.Meta})
+	add := func(i *IntentionView) {
+		all = append(all, &PolicyView{record.KindIntention, i.target(), &pb.MeshPolicy{Name: i.Message.GetName()}, i.Origin, i.Meta})
+	}
+	if name == "" {
+		for i := range v.Intentions(in) {
+			add(i)
 		}
+	} else if i, ok := findPolicy[*IntentionView](v, record.KindIntention, in.Tenant, in.Namespace, name); ok {
+		add(i)
 	}
 	return all
 }

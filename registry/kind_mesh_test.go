@@ -1,7 +1,11 @@
 package registry
 
 import (
+	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -34,5 +38,46 @@ func TestPutItemsOp_HTTPRulesExcludeTCP(t *testing.T) {
 		if _, _, err := PutItemsOp(d.View(), c.written, true, Write{}); (err == nil) != c.fits {
 			t.Errorf("%s: got %v, want success = %v", name, err, c.fits)
 		}
+	}
+}
+
+// Every field of an intention survives packing, including those that are added later.
+func TestIntention_PackingLosesNothing(t *testing.T) {
+	in := NamespaceOf("acme", "shop")
+	plain := func() *pb.Intention {
+		return &pb.Intention{Tenant: in.Tenant, Namespace: in.Namespace, Name: "a", Source: "web", Destination: "db", Action: 99}
+	}
+	check := func(m *pb.Intention) policyView {
+		t.Helper()
+		r := RecordView[*pb.Intention]{m, &record.Origin{}, Meta{1, 2, 3}}
+		p := packIntention(&r, in)
+		got := unpacked(p).(*IntentionView)
+		if !proto.Equal(got.Message, m) || got.Origin != r.Origin || got.Meta != r.Meta || p.(targeted).target() != got.target() {
+			t.Errorf("%v became %+v", m, got)
+		}
+		return p
+	}
+	if p, ok := check(plain()).(*packedIntention); !ok || p.targetIndex() != targetIndex(record.KindIntention, p.target(), "a") {
+		t.Errorf("a plain intention became %+v", p)
+	}
+	long, unreadable, later := plain(), plain(), plain()
+	long.Name, unreadable.Destination = strings.Repeat("n", 250), "db/*"
+	later.ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 1})
+	check(long)
+	check(unreadable)
+	check(later)
+	fields := plain().ProtoReflect().Descriptor().Fields()
+	for n := range fields.Len() {
+		m := plain()
+		switch f, r := fields.Get(n), m.ProtoReflect(); {
+		case r.Has(f):
+		case f.IsList():
+			r.Mutable(f).List().AppendMutable()
+		case f.Message() != nil:
+			r.Mutable(f)
+		default:
+			r.Set(f, protoreflect.ValueOfString("text"))
+		}
+		check(m)
 	}
 }

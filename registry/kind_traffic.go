@@ -88,7 +88,16 @@ func (v *View) TrafficPolicies(kind record.Kind, tenant, namespace string) iter.
 
 // TrafficPolicyFor finds the policy of a kind for a target. Where two regions wrote one each at the same time, that is the first by name.
 func (v *View) TrafficPolicyFor(kind record.Kind, target TargetKey) (*PolicyView, bool) {
-	for p := range v.TrafficPoliciesFor(kind, target) {
+	if len(v.tried) > 0 {
+		return firstPolicy(v.TrafficPoliciesFor(kind, target))
+	}
+	var first *PolicyView
+	v.eachStable(kind, target, func(p *PolicyView) bool { first = p; return false })
+	return first, first != nil
+}
+
+func firstPolicy(all iter.Seq[*PolicyView]) (*PolicyView, bool) {
+	for p := range all {
 		return p, true
 	}
 	return nil, false
@@ -128,7 +137,7 @@ func Repeats(kind record.Kind) bool { return kind == record.KindLimit }
 // eachStable visits the stored policies of a kind for a target by name.
 func (v *View) eachStable(kind record.Kind, target TargetKey, yield func(*PolicyView) bool) {
 	s, ok := v.contents(target.Tenant, target.Namespace)
-	if !ok {
+	if !ok || s.targetKinds&kindBit(kind) == 0 {
 		return
 	}
 	prefix := targetIndex(kind, target, "")
@@ -141,6 +150,9 @@ func (v *View) eachStable(kind record.Kind, target TargetKey, yield func(*Policy
 		return !ok || yield(p.(*PolicyView))
 	})
 }
+
+// kindBit returns the bit of a kind in contents.targetKinds. Kinds may share one.
+func kindBit(kind record.Kind) uint64 { return 1 << (kind % 64) }
 
 // targetIndex orders policies by their kind, target and name.
 func targetIndex(kind record.Kind, target TargetKey, name string) string {

@@ -58,6 +58,8 @@ type contents struct {
 	policies *tree.Map[string, policyView]
 	// targets finds traffic policies by what they are for.
 	targets *tree.Map[string, struct{}]
+	// targetKinds has the kindBit of each kind that is or was in targets. It saves the search for all others.
+	targetKinds uint64
 	// summaries are what other regions say that they have of a service, by its name, then by alias.
 	summaries *tree.Map[string, []*SummaryView]
 	index     index

@@ -19,7 +19,7 @@ type index struct{ keys *tree.Map[string, struct{}] }
 const (
 	byTag     = 't'
 	byZone    = 'z'
-	byHealth  = 'h'
+	byHealth  = 'h' // without passing instances, which are nearly all
 	byAddress = 'a'
 	byNodeID  = 'i'
 	byNode    = 'n' // see nodeKey, which has another layout
@@ -51,7 +51,7 @@ func (x index) replace(old, now *InstanceView) {
 	case now == nil:
 		x.each(old, func(k string) { tree.Of(x.keys).Delete(k) })
 	default:
-		if old.Instance != now.Instance {
+		if !sameLabels(old.Instance, now.Instance) {
 			x.labels(old, func(k string) { tree.Of(x.keys).Delete(k) })
 			x.labels(now, func(k string) { tree.Of(x.keys).Set(k, struct{}{}) })
 		}
@@ -60,8 +60,8 @@ func (x index) replace(old, now *InstanceView) {
 			x.checks(now, func(k string) { tree.Of(x.keys).Set(k, struct{}{}) })
 		}
 		if old.Health != now.Health {
-			tree.Of(x.keys).Delete(x.health(old))
-			tree.Of(x.keys).Set(x.health(now), struct{}{})
+			x.health(old, func(k string) { tree.Of(x.keys).Delete(k) })
+			x.health(now, func(k string) { tree.Of(x.keys).Set(k, struct{}{}) })
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (x index) replace(old, now *InstanceView) {
 func (x index) each(i *InstanceView, do func(key string)) {
 	x.labels(i, do)
 	x.checks(i, do)
-	do(x.health(i))
+	x.health(i, do)
 }
 
 // labels are the keys that follow from the instance's own record.
@@ -89,8 +89,16 @@ func (x index) labels(i *InstanceView, do func(key string)) {
 	}
 }
 
-func (x index) health(i *InstanceView) string {
-	return indexKey(byHealth, healthValue(i.Health), &i.Key)
+// sameLabels reports whether two versions of an instance agree in all that labels reads.
+func sameLabels(a, b *pb.Instance) bool {
+	return a == b || a.GetAddress() == b.GetAddress() && a.GetZone() == b.GetZone() && a.GetNode() == b.GetNode() &&
+		a.GetConsulNode().GetId() == b.GetConsulNode().GetId() && slices.Equal(a.GetTags(), b.GetTags())
+}
+
+func (x index) health(i *InstanceView, do func(key string)) {
+	if i.Health != pb.Health_HEALTH_PASSING {
+		do(indexKey(byHealth, healthValue(i.Health), &i.Key))
+	}
 }
 
 // scan visits the instances of the keys with a prefix.
@@ -132,7 +140,7 @@ func (f Filter) prefix() string {
 		p = string(byTag) + f.Tag + "\x00"
 	case f.Zone != "":
 		p = string(byZone) + f.Zone + "\x00"
-	case f.Health != pb.Health_HEALTH_UNSPECIFIED:
+	case f.Health != pb.Health_HEALTH_UNSPECIFIED && f.Health != pb.Health_HEALTH_PASSING:
 		p = string(byHealth) + healthValue(f.Health) + "\x00"
 	default:
 		return ""
@@ -144,7 +152,7 @@ func (f Filter) prefix() string {
 }
 
 // Instances lists the instances of a namespace that a filter selects, by service and in its order. It visits those that the
-// filter's tag, else zone, else health names, not the others.
+// filter's tag, else zone, else health other than passing names, not the others.
 func (v *View) Instances(tenant, namespace string, f Filter) iter.Seq[*InstanceView] {
 	return func(yield func(*InstanceView) bool) {
 		s, ok := v.contents(tenant, namespace)
@@ -158,7 +166,7 @@ func (v *View) Instances(tenant, namespace string, f Filter) iter.Seq[*InstanceV
 			})
 			return
 		}
-		s.each(f.Service, func(i *InstanceView) bool { return f.Scope != 0 && f.Scope != i.Key.Scope || yield(i) })
+		s.each(f.Service, func(i *InstanceView) bool { return !f.Selects(i) || yield(i) })
 	}
 }
 

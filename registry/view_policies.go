@@ -35,7 +35,7 @@ func policies[V policyView](v *View, kind record.Kind, tenant, namespace string)
 		}
 		prefix := policyIndex(kind, "")
 		tree.Of(s.policies).Ascend(prefix, func(at string, p policyView) bool {
-			return at[:len(prefix)] == prefix && yield(p.(V))
+			return at[:len(prefix)] == prefix && yield(unpacked(p).(V))
 		})
 	}
 }
@@ -44,7 +44,7 @@ func policies[V policyView](v *View, kind record.Kind, tenant, namespace string)
 func findPolicy[V policyView](v *View, kind record.Kind, tenant, namespace, name string) (found V, ok bool) {
 	if s, there := v.contents(tenant, namespace); there {
 		if p, has := tree.Of(s.policies).Get(policyIndex(kind, name)); has {
-			return p.(V), true
+			return unpacked(p).(V), true
 		}
 	}
 	return found, false
@@ -78,7 +78,12 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 		s.changes.target(t.target())
 	}
 	if t, ok := now.(targeted); ok {
-		tree.Of(p.targets).Set(targetIndex(k.Kind, t.target(), k.Name), struct{}{})
+		if i, isPacked := now.(*packedIntention); isPacked {
+			tree.Of(p.targets).Set(i.targetIndex(), struct{}{})
+		} else {
+			tree.Of(p.targets).Set(targetIndex(k.Kind, t.target(), k.Name), struct{}{})
+		}
+		p.targetKinds |= kindBit(k.Kind)
 		s.changes.target(t.target())
 	}
 	if k.Kind == record.KindRollout {

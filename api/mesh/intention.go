@@ -226,7 +226,7 @@ func (c *intentionCheck) explain(p intention.Policy, caller string, d intention.
 func (c *intentionCheck) stored(rule *intention.Rule) *pb.Intention {
 	m := proto.CloneOf(rule.Intention)
 	for i := range c.view.IntentionsTo(c.service) {
-		if i.Message == rule.Intention {
+		if i.Message.GetName() == rule.Intention.GetName() {
 			m.Meta, m.Origin = i.Answer(c.view.HomeOf(i.Origin)), c.view.Placed(i.Origin, i.ModifyRevision)
 		}
 	}

@@ -167,6 +167,8 @@ type table map[slot]*names
 
 // names maps exact names, prefixes and ranges to the source that allows them.
 type names struct {
+	// first is the first exact name. It is often the only one, which saves the map of the others.
+	first prefix
 	exact map[string]*Source
 	// prefixes is sorted, and after seal none is a prefix of another.
 	prefixes []prefix
@@ -190,9 +192,12 @@ func (t table) add(p *permission, source *Source) {
 		n.spans = append(n.spans, span{p.name, p.end, source})
 	case p.match == MatchPrefix:
 		n.prefixes = append(n.prefixes, prefix{p.name, source})
+	case n.exactly(p.name) != nil:
+	case n.first.source == nil:
+		n.first = prefix{p.name, source}
 	case n.exact == nil:
 		n.exact = map[string]*Source{p.name: source}
-	case n.exact[p.name] == nil:
+	default:
 		n.exact[p.name] = source
 	}
 }
@@ -235,6 +240,14 @@ func (n *names) find(name string, isPrefix bool) *Source {
 	}
 	if isPrefix {
 		return nil
+	}
+	return n.exactly(name)
+}
+
+// exactly returns the source that allows a name as an exact one, or nil.
+func (n *names) exactly(name string) *Source {
+	if name == n.first.text {
+		return n.first.source
 	}
 	return n.exact[name]
 }

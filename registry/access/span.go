@@ -77,7 +77,7 @@ func (t table) reach(name string, s slot) (end string, source *Source) {
 		if in := n.spanOf(name); in != nil {
 			return in.to, in.source
 		}
-		if source := n.exact[name]; source != nil {
+		if source := n.exactly(name); source != nil {
 			return name + "\x00", source
 		}
 	}

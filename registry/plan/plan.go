@@ -316,18 +316,18 @@ func critical(i *registry.InstanceView) (reason, output string) {
 	return "the instance is critical", ""
 }
 
-// localities groups endpoints by zone: the client's own first, the others by name.
+// localities groups endpoints by zone: the client's own first, the others by name. The result shares the array.
 func localities(serving []Endpoint, c Client) []Locality {
 	slices.SortStableFunc(serving, func(a, b Endpoint) int {
 		return cmp.Or(cmp.Compare(away(a, c), away(b, c)), cmp.Compare(a.Zone, b.Zone))
 	})
 	var out []Locality
-	for _, e := range serving {
+	for at, e := range serving {
 		if n := len(out); n == 0 || out[n-1].Zone != e.Zone {
 			out = append(out, Locality{Region: e.Region, Zone: e.Zone})
 		}
 		l := &out[len(out)-1]
-		l.Endpoints = append(l.Endpoints, e)
+		l.Endpoints = serving[at-len(l.Endpoints) : at+1 : at+1]
 		l.Weight += e.Weight
 	}
 	return out

@@ -102,7 +102,7 @@ func (s *state) reason(d intention.Decision, settings registry.MeshSettings) str
 		if d.Cause == intention.ByDefault {
 			return x.policy != nil && x.policy.Policy.GetName() == settings.DefaultFrom.GetName()
 		}
-		return d.Rule != nil && slices.ContainsFunc(x.records, func(r *registry.IntentionView) bool { return r.Message == d.Rule.Intention })
+		return d.Rule != nil && slices.ContainsFunc(x.records, func(r *registry.IntentionView) bool { return r.Message.GetName() == d.Rule.Intention.GetName() })
 	})
 	switch {
 	case d.Cause == intention.ByTenant:
