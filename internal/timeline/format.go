@@ -72,11 +72,20 @@ type mark struct {
 }
 
 func encodeFrame(m mark, changes []change) ([]byte, error) {
-	b := make([]byte, frameHeader, 256+128*len(changes))
+	const perRecord = 64 // an estimate, apart from the name and the value
+	total, largest := 256, 0
+	for _, c := range changes {
+		size := perRecord + len(c.author)
+		for n := range c.events {
+			size += perRecord + len(c.events[n].Record.Key.Name) + len(c.events[n].Record.Value)
+		}
+		total, largest = total+size, max(largest, size)
+	}
+	b := make([]byte, frameHeader, total)
 	for _, n := range []uint64{uint64(m.until), m.at.System, m.at.Data} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	var body []byte
+	body := make([]byte, 0, largest)
 	for _, c := range changes {
 		kind := byte(entryRecords)
 		body = appendBytes(body[:0], []byte(c.author))
