@@ -2,7 +2,7 @@ package xds
 
 import (
 	"iter"
-	mathbits "math/bits"
+	"math/bits"
 	"slices"
 )
 
@@ -96,7 +96,7 @@ func (s *idSet) from(id uint32) (uint32, bool) {
 	}
 	for mask, at := ^uint32(0)<<(id%32), id/32; int(at) < len(s.words); mask, at = ^uint32(0), at+1 {
 		if word := s.words[at] & mask; word != 0 {
-			return at*32 + uint32(mathbits.TrailingZeros32(word)), true
+			return at*32 + uint32(bits.TrailingZeros32(word)), true
 		}
 	}
 	return 0, false

@@ -35,7 +35,7 @@ type workingSet struct {
 	services map[string]struct{} // as SERVICE.NAMESPACE
 	asked    []string            // host names, sorted
 	narrowed map[*entry][]string // the domains of its wildcard hosts
-	watches  map[watch]struct{}
+	watches  []watch
 }
 
 // onDemand reports whether the sidecar has only a part of its group's hosts. w may be nil.
@@ -115,7 +115,7 @@ func (w *workingSet) dissolve(sets ...*wildcardSet) {
 		}
 		set.members = nil
 	}
-	for k := range w.watches {
+	for _, k := range w.watches {
 		if delete(w.dir.watchers[k], w); len(w.dir.watchers[k]) == 0 {
 			delete(w.dir.watchers, k)
 		}
@@ -126,13 +126,13 @@ func (w *workingSet) dissolve(sets ...*wildcardSet) {
 
 func (w *workingSet) watch(kind watchKind, name string) {
 	k := watch{kind, name}
-	if _, has := w.watches[k]; has {
+	if _, has := w.dir.watchers[k][w]; has {
 		return
 	}
 	if w.dir.watchers[k] == nil {
 		w.dir.watchers[k] = map[*workingSet]struct{}{}
 	}
-	w.watches[k], w.dir.watchers[k][w] = struct{}{}, struct{}{}
+	w.watches, w.dir.watchers[k][w] = append(w.watches, k), struct{}{}
 }
 
 // ask adds a host name, and reports whether it is new. The caller calls refresh.

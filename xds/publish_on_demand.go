@@ -18,7 +18,7 @@ func (p *publisher) joinDirectory(m *ir.Mesh, ks *kindState, g *group, c *client
 			return fmt.Errorf("loading on demand: %w", err)
 		}
 	}
-	w := &workingSet{dir: g.directory, sets: a.wildcards, services: map[string]struct{}{}, watches: map[watch]struct{}{}}
+	w := &workingSet{dir: g.directory, sets: a.wildcards, services: make(map[string]struct{}, len(c.scope.uses))}
 	for _, service := range c.scope.uses {
 		w.services[service] = struct{}{}
 	}

@@ -23,6 +23,7 @@ type sidecars struct {
 	services map[registry.ServiceKey]*inboundService
 	// upstreams are by cluster.
 	upstreams map[string]*upstream
+	templates sidecar.Templates
 }
 
 // ownSets are the wildcard sets of one sidecar.
@@ -30,6 +31,7 @@ type ownSets = [resources.Types]*wildcardSet
 
 // inboundService is a service with connected sidecars that accept calls.
 type inboundService struct {
+	// policy and guards are kept only while several instances share them. Otherwise guards is nil between builds.
 	policy intention.Policy
 	guards *sidecar.Guards
 	// guests are the gateways of other tenants that the policy admits. It depends on no other gateway.
@@ -119,8 +121,10 @@ func (p *publisher) joinInbound(b *batch, mesh *ir.Mesh, ks *kindState, c *clien
 	s := ks.sidecars.services[k]
 	if s == nil {
 		s = &inboundService{inbound: map[inboundKey]*inbound{}}
-		p.readPolicy(s, k)
 		ks.sidecars.services[k] = s
+	}
+	if s.guards == nil {
+		p.readPolicy(s, k)
 	}
 	if s.inbound[key] == nil {
 		s.inbound[key] = &inbound{clients: map[*ownSets]struct{}{}}
@@ -129,7 +133,15 @@ func (p *publisher) joinInbound(b *batch, mesh *ir.Mesh, ks *kindState, c *clien
 	in.clients[own] = struct{}{}
 	service, _ := p.view.Service(k)
 	in.read(service, key, mesh.FormerPort(k.Instance(key.id)))
-	p.buildInbound(b, in, s)
+	p.buildInbound(b, in, s, &ks.sidecars.templates)
+	s.trim()
+}
+
+// trim releases a policy that only one instance uses.
+func (s *inboundService) trim() {
+	if len(s.inbound) <= 1 {
+		s.policy, s.guards = intention.Policy{}, nil
+	}
 }
 
 // readPolicy reads the policy of a service, and reports whether sidecars may enforce it differently. A fingerprint
@@ -202,10 +214,15 @@ func (p *publisher) stepSidecars(b *batch, mesh *ir.Mesh, ks *kindState, c regis
 		}
 		service, _ := p.view.Service(k)
 		for key, in := range s.inbound {
-			if in.read(service, key, mesh.FormerPort(k.Instance(key.id))) || policy {
-				p.buildInbound(b, in, s)
+			if !in.read(service, key, mesh.FormerPort(k.Instance(key.id))) && !policy {
+				continue
 			}
+			if s.guards == nil {
+				p.readPolicy(s, k)
+			}
+			p.buildInbound(b, in, s, &ks.sidecars.templates)
 		}
+		s.trim()
 	}
 }
 
@@ -256,11 +273,12 @@ func (in *inbound) read(s *registry.ServiceView, key inboundKey, former uint16) 
 
 // buildInbound builds the resources of an instance, and drops those that it no longer has. If they are
 // invalid it drops all, because the last valid ones may allow what the policy denies.
-func (p *publisher) buildInbound(b *batch, in *inbound, s *inboundService) {
+func (p *publisher) buildInbound(b *batch, in *inbound, s *inboundService, templates *sidecar.Templates) {
 	var now []drop
 	if in.instance != nil {
-		in.instance.Policy, in.instance.Guards, in.instance.Dialect = s.policy, s.guards, p.dialect
-		built, listeners, err := in.build()
+		instance := *in.instance
+		instance.Policy, instance.Guards, instance.Dialect = s.policy, s.guards, p.dialect
+		built, listeners, err := in.build(&instance, templates)
 		if err != nil {
 			p.stats.invalid.Add(1)
 			p.log.Error("xds: the configuration of a sidecar port is invalid; closing the port", "service", in.instance.Service.Name, "instance", in.instance.ID, "error", err)
@@ -289,14 +307,14 @@ func (p *publisher) buildInbound(b *batch, in *inbound, s *inboundService) {
 }
 
 // build returns the resources of the instance, and the listeners of its current and its former port.
-func (in *inbound) build() (sidecar.Inbound, []*resources.Resource, error) {
-	built, err := sidecar.Build(in.instance)
-	if err != nil || in.former == 0 || in.former == in.instance.Listen.Port() {
+func (in *inbound) build(instance *sidecar.Instance, templates *sidecar.Templates) (sidecar.Inbound, []*resources.Resource, error) {
+	built, err := templates.Build(instance)
+	if err != nil || in.former == 0 || in.former == instance.Listen.Port() {
 		return built, []*resources.Resource{built.Listener}, err
 	}
-	moved := *in.instance
+	moved := *instance
 	moved.Listen = netip.AddrPortFrom(moved.Listen.Addr(), in.former)
-	old, err := sidecar.Build(&moved)
+	old, err := templates.Build(&moved)
 	return built, []*resources.Resource{built.Listener, old.Listener}, err
 }
 

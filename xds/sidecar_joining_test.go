@@ -65,13 +65,35 @@ func TestSidecar_JoinDelay(t *testing.T) {
 func TestSidecar_GuardsAreShared(t *testing.T) {
 	m, b := sidecarBench(t)
 	m.r.register(t, "db", 1, withSidecarPort(21001))
+	m.r.register(t, "db", 2, withSidecarPort(21002))
 	b.publish()
 	b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
 	s := b.pub.tenants["default"].kinds[envoyClients].sidecars.services[registry.ServiceOf("", "", "db")]
+	if s.guards != nil {
+		t.Error("the guards of a single instance are kept")
+	}
+	b.connectSidecar(nil, "db", resources.MetadataInstance, "2")
 	guards := s.guards
+	m.r.register(t, "db", 2, withSidecarPort(21003))
 	m.r.serve(t, 80)
 	b.publish()
-	if s.guards != guards || s.inbound[inboundKey{id: "1"}].instance.Guards != guards {
+	if guards == nil || s.guards != guards {
 		t.Error("the guards were derived again")
 	}
+}
+
+// A service with one sidecar does not keep its policy, so each build has to read it again.
+func TestSidecar_RebuildKeepsProtection(t *testing.T) {
+	m, b := sidecarBench(t)
+	m.r.register(t, "db", 1, withSidecarPort(21001))
+	m.setMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.intend("web-db", "web", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
+	b.publish()
+	d := b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
+	d.settle()
+	m.r.register(t, "db", 1, withSidecarPort(21001), draining)
+	b.publish()
+	d.nothing()
+	b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
+	d.nothing()
 }

@@ -50,7 +50,7 @@ func (a *acceptance) markAccepted(sub *subscription, entries []sentEntry) (fresh
 			delete(sub.rejected, e) // else it rejects the newest, and has the one before
 		}
 		if sub.tracked() && !sub.has(e) && e.exists && sub.wants(e) {
-			sub.have.set(e.id)
+			sub.have.add(e.id)
 			if sub.typ == resources.Cluster {
 				fresh = append(fresh, e)
 			}

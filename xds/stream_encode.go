@@ -23,12 +23,13 @@ const (
 
 // encode prepends the header to the shared resource bytes.
 func (s *session) encode(sub *subscription, c content) *response {
-	size := 160 + len(s.control)
+	const versionAndNonce = 42 // with the tags and lengths of three fields
+	size := versionAndNonce + len(sub.typ.URL()) + len(s.control)
 	for _, name := range c.removed {
 		size += len(name) + 4
 	}
 	h := make([]byte, 0, size)
-	h = appendField(h, fieldVersion, resources.VersionText(sub.sentHash))
+	h = protowire.AppendBytes(protowire.AppendTag(h, fieldVersion, protowire.BytesType), resources.AppendVersion(make([]byte, 0, 16), sub.sentHash))
 	h = appendField(h, fieldTypeURL, sub.typ.URL())
 	h = appendField(h, fieldNonce, sub.nonceText())
 	for _, name := range c.removed {
@@ -42,6 +43,9 @@ func (s *session) encode(sub *subscription, c content) *response {
 	}
 	for _, e := range c.entries {
 		res := s.formOf(sub.typ, e)
+		if res.expand != nil {
+			res = encodedOf(res.expand())
+		}
 		b := res.delta
 		if !s.delta {
 			b = res.sotw

@@ -235,7 +235,7 @@ func (s *session) withdrawListeners(sub *subscription, c *content) {
 		default:
 			return false
 		}
-		sub.have.clear(e.id)
+		sub.have.remove(e.id)
 		delete(s.acceptance.enforced.has, k)
 		c.withdrawn = append(c.withdrawn, e.name)
 		return true

@@ -80,7 +80,7 @@ func (sub *subscription) detach() transfer {
 		sub.unsubscribe(e)
 		s.tenant.forget(sub.typ, e)
 	})
-	sub.have = nil
+	sub.have = idSet{}
 	return t
 }
 
@@ -137,7 +137,7 @@ func (t *transfer) markDifferences(lacking []piece, a *acceptance) {
 	t.eachWanted(func(e *entry) {
 		was, had := t.before[e.name]
 		if was.acked {
-			t.have.set(e.id)
+			t.have.add(e.id)
 		}
 		if was.acked && e.earlier == nil && e.res.marks.Security != 0 {
 			e.earlier = was.good.Load()

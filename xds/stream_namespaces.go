@@ -15,6 +15,7 @@ import (
 	"supercluster/xds/naming"
 	"supercluster/xds/proxyless"
 	"supercluster/xds/resources"
+	"supercluster/xds/sidecar"
 )
 
 // namespaceFilter hides the resources of namespaces that a client's bindings do not cover. The
@@ -38,8 +39,9 @@ const clusterDrain = time.Minute
 // refreshPrincipal reads the current permissions of the client. The caller holds no lock.
 func (s *session) refreshPrincipal() {
 	if c := s.client; c != nil && c.filter != nil {
-		p := c.filter.principal()
-		c.filter.current.Store(&p)
+		if p, known := c.filter.principal(), c.filter.current.Load(); known == nil || p != *known {
+			c.filter.current.Store(new(p))
+		}
 	}
 }
 
@@ -119,10 +121,18 @@ func (sub *subscription) noteClusters(sent []*entry) {
 		return
 	}
 	for _, e := range sent {
+		if sub.owner.delta && sub.owner.isInternalCluster(e.name) {
+			continue // nothing of it is sent while it drains, and expireClusters would visit it before every response
+		}
 		if sub.owner.covers(sub.typ, e) && c.namespaceOf(sub.typ, e.name) != c.namespace.Namespace {
 			c.filter.sent.Store(e.name, time.Time{})
 		}
 	}
+}
+
+// isInternalCluster reports whether a cluster leads to a sidecar's own instance or listeners. Those do not use EDS.
+func (a *audience) isInternalCluster(name string) bool {
+	return sidecar.IsInbound(name) || a.working != nil && (name == a.working.dir.names.Loader || name == a.working.dir.names.SecondPass)
 }
 
 // namespaceOf returns the namespace in the name of a resource, or "" if it has none.

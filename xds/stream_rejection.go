@@ -10,24 +10,6 @@ import (
 	"supercluster/xds/resources"
 )
 
-// bits is a set of entry ids. A bitmap saves memory, since thousands of streams have thousands of names.
-type bits []uint64
-
-func (b bits) has(id uint32) bool { return int(id/64) < len(b) && b[id/64]&(1<<(id%64)) != 0 }
-
-func (b *bits) set(id uint32) {
-	for int(id/64) >= len(*b) {
-		*b = append(*b, 0)
-	}
-	(*b)[id/64] |= 1 << (id % 64)
-}
-
-func (b bits) clear(id uint32) {
-	if int(id/64) < len(b) {
-		b[id/64] &^= 1 << (id % 64)
-	}
-}
-
 // rejection is a client's answer that it rejects a response.
 type rejection struct {
 	number uint64 // sequence number among the rejections of this type
@@ -70,7 +52,7 @@ func (sub *subscription) tracked() bool {
 
 // forgetAcked records that the client does not have an entry any more, or will not.
 func (sub *subscription) forgetAcked(e *entry) {
-	sub.have.clear(e.id)
+	sub.have.remove(e.id)
 	delete(sub.rejected, e)
 }
 

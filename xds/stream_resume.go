@@ -24,7 +24,7 @@ import (
 // resumption is what a session knows about the resources that its client has from earlier streams.
 type resumption struct {
 	// warming are the clusters that were sent before the first request for endpoints.
-	warming bits
+	warming idSet
 	// keepsRoutes is set if the client has the route configuration of its virtual hosts.
 	keepsRoutes bool
 	// keepsLoader is set if it has that of its loader.
@@ -51,7 +51,7 @@ func (r *resumption) resume(sub *subscription, a *acceptance, filters *filterStr
 		have[e.name] = true
 		text, had := versions[e.name]
 		if had {
-			sub.have.set(e.id)
+			sub.have.add(e.id)
 		}
 		version, marks := resources.ParseMarks(text)
 		form := &encoded{version: version, marks: marks}
@@ -174,7 +174,7 @@ func (sub *subscription) noteKept(count int, now time.Time) {
 func (r *resumption) noteWarming(s *subscriber, clusters []*entry) {
 	if s.client.returning && !s.subscriptions[resources.Endpoint].requested {
 		for _, c := range clusters {
-			r.warming.set(c.id)
+			r.warming.add(c.id)
 		}
 	}
 }

@@ -109,7 +109,7 @@ type subscription struct {
 	limit        int      // most resources in the next response, for virtual hosts; 0 if there is no limit
 	// have are the resources that the client acknowledged, in any version, if they are tracked. rejected are the resources that it rejected and has not
 	// accepted since. The publisher changes both too, under the lock of the cache.
-	have       bits
+	have       idSet
 	rejected   map[*entry]rejectedEntry
 	rejections []*rejection // newest last
 
@@ -205,10 +205,10 @@ func (sub *subscription) joinWildcard() {
 func (sub *subscription) leaveWildcard() {
 	sub.wildcard, sub.legacy, sub.sendAll = false, false, false
 	sub.owner.unfollow(sub)
-	var have bits
+	var have idSet
 	sub.eachNamed(func(e *entry) {
 		if sub.has(e) {
-			have.set(e.id)
+			have.add(e.id)
 		}
 	})
 	sub.have = have

@@ -9,6 +9,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"supercluster/registry/plan"
@@ -20,7 +21,7 @@ import (
 // status, so that Envoy ends their connections gracefully.
 func EnvoyEndpoints(e *ir.Endpoints) (*Resource, error) {
 	a := newAssignment(envoyconf.EnvoyName(e.Name))
-	a.checked = e.Checked
+	a.checked, a.encodes = e.Checked, !e.Checked
 	a.tiers(e.Tiers, a.locality)
 	for _, i := range inactiveEndpoints(e) {
 		a.add(i.Endpoint, i.health)
@@ -137,6 +138,8 @@ type assignment struct {
 	resolves bool
 	// checked is set if the cluster has a health check.
 	checked bool
+	// encodes is set if endpoints may be opaque; see encodedEndpoints.
+	encodes bool
 }
 
 func newAssignment(name string) *assignment {
@@ -159,10 +162,13 @@ func (a *assignment) tiers(tiers []plan.Tier, add func(l plan.Locality, priority
 
 // locality adds the endpoints of a locality, except for addresses that were added before.
 func (a *assignment) locality(l plan.Locality, priority uint32) {
-	endpoints := make([]plan.Endpoint, 0, len(l.Endpoints))
+	if len(a.seen) == 0 {
+		a.seen = make(map[plan.Target]bool, len(l.Endpoints))
+	}
+	endpoints := make([]*plan.Endpoint, 0, len(l.Endpoints))
 	total := uint64(0)
-	for _, ep := range l.Endpoints {
-		if !a.seen[ep.Target()] && (ep.Host == "" || a.resolves) {
+	for n := range l.Endpoints {
+		if ep := &l.Endpoints[n]; !a.seen[ep.Target()] && (ep.Host == "" || a.resolves) {
 			a.seen[ep.Target()] = true
 			endpoints = append(endpoints, ep)
 			total += uint64(max(ep.Weight, 1))
@@ -174,10 +180,14 @@ func (a *assignment) locality(l plan.Locality, priority uint32) {
 	group := a.group(l.Region, l.Zone, priority)
 	group.Locality.SubZone = l.Generation // clients drain their connections to an endpoint whose locality changes
 	group.LoadBalancingWeight = wrapperspb.UInt32(uint32(min(total, math.MaxUint32)))
+	if a.encodes && !slices.ContainsFunc(endpoints, func(ep *plan.Endpoint) bool { return !ep.Addr.IsValid() || ep.Addr.Addr().Zone() != "" }) {
+		group.LbEndpoints = encodedEndpoints(endpoints)
+		return
+	}
 	group.LbEndpoints = make([]*endpointv3.LbEndpoint, len(endpoints))
 	messages := make([]endpointMessage, len(endpoints))
 	for n, ep := range endpoints {
-		group.LbEndpoints[n] = messages[n].of(ep, corev3.HealthStatus_HEALTHY, a.checked)
+		group.LbEndpoints[n] = messages[n].of(*ep, corev3.HealthStatus_HEALTHY, a.checked)
 	}
 }
 
@@ -262,6 +272,45 @@ func (m *endpointMessage) of(ep plan.Endpoint, health corev3.HealthStatus, check
 		m.endpoint.HealthCheckConfig = checkOf(ep)
 	}
 	return &m.lb
+}
+
+// encodedInMesh is inMesh as a field of an LbEndpoint.
+var encodedInMesh = envoyconf.Deterministic(&endpointv3.LbEndpoint{Metadata: inMesh})
+
+// encodedEndpoints is like endpointMessage.of for healthy endpoints at IP addresses, but several times cheaper to build
+// and to marshal. Each message holds its encoding as unknown fields, so its fields cannot be read.
+func encodedEndpoints(endpoints []*plan.Endpoint) []*endpointv3.LbEndpoint {
+	const (
+		fieldHealth, fieldWeight, fieldIP, fieldPort = 2, 4, 2, 3
+		fieldFirst                                   = 1 // endpoint, address, socket_address, and the value of a wrapper
+		usualSize                                    = 88
+	)
+	out, messages := make([]*endpointv3.LbEndpoint, len(endpoints)), make([]endpointv3.LbEndpoint, len(endpoints))
+	b := make([]byte, 0, usualSize*len(endpoints))
+	field := func(number protowire.Number, kind protowire.Type, valueOrLength uint64) {
+		b = protowire.AppendVarint(protowire.AppendTag(b, number, kind), valueOrLength)
+	}
+	ip := make([]byte, 0, 48)
+	for n, ep := range endpoints {
+		from, weight, port := len(b), uint64(max(ep.Weight, 1)), uint64(ep.Addr.Port())
+		field(fieldHealth, protowire.VarintType, uint64(corev3.HealthStatus_HEALTHY))
+		if ep.Mutual {
+			b = append(b, encodedInMesh...)
+		}
+		field(fieldWeight, protowire.BytesType, uint64(1+protowire.SizeVarint(weight)))
+		field(fieldFirst, protowire.VarintType, weight)
+		ip = ep.Addr.Addr().AppendTo(ip[:0])
+		socket := uint64(2 + len(ip) + 1 + protowire.SizeVarint(port)) // each tag and length has one byte
+		for _, length := range [...]uint64{socket + 4, socket + 2, socket} {
+			field(fieldFirst, protowire.BytesType, length)
+		}
+		field(fieldIP, protowire.BytesType, uint64(len(ip)))
+		b = append(b, ip...)
+		field(fieldPort, protowire.VarintType, port)
+		out[n] = &messages[n]
+		out[n].ProtoReflect().SetUnknown(b[from:len(b):len(b)])
+	}
+	return out
 }
 
 func (a *assignment) message() *endpointv3.ClusterLoadAssignment {

@@ -17,6 +17,8 @@ import (
 type HostWriter struct {
 	routes        string // name of the route configuration
 	retry, tiered retries
+	// These two are for hosts that lead to sidecars.
+	meshRetry, meshTiered retries
 	// untrusted are headers that an edge removes from all requests: a service may also have routes without an access policy.
 	untrusted []string
 	dialect   Dialect
@@ -37,8 +39,11 @@ func (d Dialect) HostWriter(role ir.Role, namespace string) (*HostWriter, error)
 	if w.retry, err = newRetries(false); err != nil {
 		return nil, err
 	}
-	w.tiered, err = newRetries(true)
-	return w, err
+	if w.tiered, err = newRetries(true); err != nil {
+		return nil, err
+	}
+	w.meshRetry, w.meshTiered = w.retry.behindSidecars(), w.tiered.behindSidecars()
+	return w, nil
 }
 
 // Name returns the name of a virtual host: Envoy takes it for the route configuration that is named before the slash.
@@ -46,13 +51,13 @@ func (w *HostWriter) Name(host string) string { return w.routes + "/" + host }
 
 // VirtualHost returns the routes of a host. has reports whether the client has a cluster. Routes to others answer 503.
 func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Resource, error) {
-	retry := w.retry
+	retry, meshRetry := w.retry, w.meshRetry
 	if slices.ContainsFunc(h.Routes, func(r ir.Route) bool { return r.Tiered }) {
-		retry = w.tiered
+		retry, meshRetry = w.tiered, w.meshTiered
 	}
 	sidecars := leadsToSidecars(h)
 	if sidecars {
-		retry = retry.behindSidecars()
+		retry = meshRetry
 	}
 	h, denied := w.dialect.withContent(h)
 	m, err := virtualHost(h, retry, has)

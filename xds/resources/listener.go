@@ -99,6 +99,10 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 	if err != nil {
 		return nil, err
 	}
+	return withHTTPSettings(m, role), nil
+}
+
+func withHTTPSettings(m *hcmv3.HttpConnectionManager, role ir.Role) *hcmv3.HttpConnectionManager {
 	m.NormalizePath = wrapperspb.Bool(true)
 	m.PathWithEscapedSlashesAction = hcmv3.HttpConnectionManager_KEEP_UNCHANGED
 	m.StripTrailingHostDot = true
@@ -112,7 +116,7 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 	m.UpgradeConfigs = []*hcmv3.HttpConnectionManager_UpgradeConfig{{UpgradeType: "websocket"}}
 	if role == ir.RoleSidecar {
 		m.ServerHeaderTransformation = hcmv3.HttpConnectionManager_PASS_THROUGH
-		return m, nil
+		return m
 	}
 	m.UseRemoteAddress = wrapperspb.Bool(true)
 	m.StreamIdleTimeout = durationpb.New(edgeIdleTimeout)
@@ -120,7 +124,7 @@ func connectionManager(role ir.Role, route string) (*hcmv3.HttpConnectionManager
 	m.Http2ProtocolOptions.MaxConcurrentStreams = wrapperspb.UInt32(maxStreams)
 	m.Http2ProtocolOptions.InitialStreamWindowSize = wrapperspb.UInt32(envoyconf.StreamWindow)
 	m.Http2ProtocolOptions.InitialConnectionWindowSize = wrapperspb.UInt32(connectionWindow)
-	return m, nil
+	return m
 }
 
 // http1Options makes Envoy accept HTTP/1.0, which some probes and old proxies use, and ignore offers to upgrade to
@@ -164,6 +168,10 @@ func managerFor(stats, route string) (*hcmv3.HttpConnectionManager, error) {
 	if grpc {
 		stats = "grpc"
 	}
+	return newManager(stats, route, filters), nil
+}
+
+func newManager(stats, route string, filters []*hcmv3.HttpFilter) *hcmv3.HttpConnectionManager {
 	return &hcmv3.HttpConnectionManager{
 		StatPrefix: stats,
 		RouteSpecifier: &hcmv3.HttpConnectionManager_Rds{Rds: &hcmv3.Rds{
@@ -171,5 +179,5 @@ func managerFor(stats, route string) (*hcmv3.HttpConnectionManager, error) {
 			RouteConfigName: route,
 		}},
 		HttpFilters: filters,
-	}, nil
+	}
 }

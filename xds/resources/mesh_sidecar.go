@@ -83,11 +83,8 @@ func InstanceCluster(c ir.Cluster, addr netip.AddrPort) (*Resource, error) {
 
 // InboundManager returns the HTTP settings of a sidecar's inbound listener, without filters.
 func InboundManager(route string) (*hcmv3.HttpConnectionManager, error) {
-	m, err := connectionManager(ir.RoleSidecar, route)
-	if err != nil {
-		return nil, err
-	}
-	m.StatPrefix, m.HttpFilters, m.LocalReplyConfig = "inbound", nil, markFailures()
+	m := withHTTPSettings(newManager("inbound", route, nil), ir.RoleSidecar)
+	m.LocalReplyConfig = markFailures()
 	return m, nil
 }
 

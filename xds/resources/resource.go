@@ -3,6 +3,7 @@ package resources
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"strconv"
 	"strings"
@@ -70,6 +71,8 @@ type Resource struct {
 	SotW  []byte
 	// Message is the encoded message, the tail of both.
 	Message []byte
+	// Expand is set instead of those three for a resource from a Template. It returns the resource with its bytes.
+	Expand func() *Resource
 	// Zones are the forms for the clients of some zones, if they differ.
 	Zones map[string]*Resource
 	// Plain is a listener that neither logs nor traces, for clients that reject it as it is; nil for the others.
@@ -86,7 +89,12 @@ type Resource struct {
 }
 
 // VersionText formats a version for responses.
-func VersionText(version uint64) string { return fmt.Sprintf("%016x", version) }
+func VersionText(version uint64) string { return string(AppendVersion(make([]byte, 0, 16), version)) }
+
+// AppendVersion appends the VersionText.
+func AppendVersion(b []byte, version uint64) []byte {
+	return hex.AppendEncode(b, binary.BigEndian.AppendUint64(make([]byte, 0, 8), version))
+}
 
 // ParseVersion parses a result of VersionText.
 func ParseVersion(text string) (uint64, bool) {
@@ -135,9 +143,16 @@ func Rewrap(t Type, name string, version uint64, marks Marks, message []byte) *R
 }
 
 func wrapMarked(t Type, name string, version uint64, marks Marks, value []byte) *Resource {
+	r := envelope(t, name, version, marks, len(value))
+	copy(r.Message, value)
+	return r
+}
+
+// envelope returns a resource whose Message has a length, for the caller to fill.
+func envelope(t Type, name string, version uint64, marks Marks, length int) *Resource {
 	url, text := t.URL(), marks.Text(version)
 	anySize := protowire.SizeTag(fieldAnyType) + protowire.SizeBytes(len(url)) +
-		protowire.SizeTag(fieldAnyValue) + protowire.SizeBytes(len(value))
+		protowire.SizeTag(fieldAnyValue) + protowire.SizeBytes(length)
 	size := protowire.SizeTag(fieldResourceName) + protowire.SizeBytes(len(name)) +
 		protowire.SizeTag(fieldResourceVersion) + protowire.SizeBytes(len(text)) +
 		protowire.SizeTag(fieldResourceMessage) + protowire.SizeBytes(anySize)
@@ -152,9 +167,10 @@ func wrapMarked(t Type, name string, version uint64, marks Marks, value []byte) 
 	b = protowire.AppendVarint(b, uint64(anySize))
 	b = appendString(b, fieldAnyType, url)
 	b = protowire.AppendTag(b, fieldAnyValue, protowire.BytesType)
-	b = protowire.AppendBytes(b, value)
+	b = protowire.AppendVarint(b, uint64(length))
+	b = b[:len(b)+length]
 	return &Resource{
-		Name: name, Version: version, Marks: marks, Delta: b, SotW: b[tail:len(b):len(b)], Message: b[len(b)-len(value) : len(b) : len(b)],
+		Name: name, Version: version, Marks: marks, Delta: b, SotW: b[tail:len(b):len(b)], Message: b[len(b)-length : len(b) : len(b)],
 	}
 }
 

@@ -1,0 +1,128 @@
+package sidecar
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// maxTemplates bounds the shapes that Templates keep. A mesh usually has a few.
+const maxTemplates = 64
+
+// Templates build inbound resources from parts that are encoded once: the listeners and clusters of most instances
+// differ only in names and addresses. The zero value is ready to use. It is not safe for concurrent use.
+type Templates struct{ byShape map[shape]*template }
+
+// shape is all that the listener and clusters of an instance with only HTTP ports depend on, apart from its values.
+type shape struct {
+	dialect         resources.Dialect
+	proxyProtocol   pb.ProxyProtocol
+	strict, private bool
+	protocols       string // a byte for each port
+}
+
+type template struct {
+	listener *resources.Template
+	clusters []*resources.Template
+}
+
+// Build is like the function Build, but the listener and clusters may have Resource.Expand instead of bytes.
+func (all *Templates) Build(i *Instance) (Inbound, error) {
+	s, regular := i.shape()
+	values := i.values()
+	if !regular || slices.ContainsFunc(values.names, func(v string) bool { return v == "" || !utf8.ValidString(v) }) {
+		return Build(i)
+	}
+	t, err := all.of(s)
+	if err != nil {
+		return Inbound{}, err
+	}
+	list := values.list()
+	out := Inbound{Listener: t.listener.With(i.listenerName(), list)}
+	for n, p := range i.Ports {
+		routes, err := i.routes(p)
+		if err != nil {
+			return Inbound{}, err
+		}
+		out.Routes, out.Clusters = append(out.Routes, routes), append(out.Clusters, t.clusters[n].With(i.clusterName(p), list))
+	}
+	return out, nil
+}
+
+func (all *Templates) of(s shape) (*template, error) {
+	if t := all.byShape[s]; t != nil {
+		return t, nil
+	}
+	sample := s.sample()
+	built, err := Build(sample)
+	if err != nil {
+		return nil, err
+	}
+	t, placeholders := &template{clusters: make([]*resources.Template, len(built.Clusters))}, sample.values().list()
+	if t.listener, err = resources.NewTemplate(resources.Listener, built.Listener, placeholders); err != nil {
+		return nil, err
+	}
+	for n, cluster := range built.Clusters {
+		if t.clusters[n], err = resources.NewTemplate(resources.Cluster, cluster, placeholders); err != nil {
+			return nil, err
+		}
+	}
+	if all.byShape == nil || len(all.byShape) >= maxTemplates {
+		all.byShape = map[shape]*template{}
+	}
+	all.byShape[s] = t
+	return t, nil
+}
+
+// shape returns false if no template fits. In particular, the filters of a TCP port contain its intentions.
+func (i *Instance) shape() (shape, bool) {
+	protocols := make([]byte, len(i.Ports))
+	for n, p := range i.Ports {
+		isHTTP := p.Protocol == pb.Protocol_PROTOCOL_HTTP || p.Protocol == pb.Protocol_PROTOCOL_HTTP2 || p.Protocol == pb.Protocol_PROTOCOL_GRPC
+		if !isHTTP || (p.Name == "") != (n == 0) {
+			return shape{}, false
+		}
+		protocols[n] = byte(p.Protocol)
+	}
+	return shape{i.Dialect, i.ProxyProtocol, i.Policy.Strict, i.Private, string(protocols)}, i.TLS == nil && i.Guards != nil
+}
+
+// sample returns an instance of the shape whose values are distinct, and occur nowhere else in its resources.
+func (s shape) sample() *Instance {
+	address := netip.AddrFrom4([4]byte{192, 0, 2, 1})
+	i := &Instance{
+		Service: registry.ServiceOf("", "sample-namespace", "sample-service"), ID: "sample", Listen: netip.AddrPortFrom(address, 1),
+		Dialect: s.dialect, ProxyProtocol: s.proxyProtocol, Private: s.private,
+	}
+	i.Policy.Strict = s.strict
+	name := ""
+	for n, protocol := range []byte(s.protocols) {
+		i.Ports = append(i.Ports, Port{Name: name, Addr: netip.AddrPortFrom(address, uint16(2+n)), Protocol: pb.Protocol(protocol)})
+		name = "port-" + strconv.Itoa(n)
+	}
+	return i
+}
+
+// fieldValues are what differs between the instances of a shape. The addresses are encoded messages.
+type fieldValues struct{ names, addresses []string }
+
+func (v fieldValues) list() []string { return slices.Concat(v.names, v.addresses) }
+
+func (i *Instance) values() fieldValues {
+	v := fieldValues{
+		names:     []string{i.listenerName(), i.Service.Name, i.Service.Namespace},
+		addresses: []string{envoyconf.Deterministic(resources.SocketAddress(i.Listen))},
+	}
+	for _, p := range i.Ports {
+		v.names = append(v.names, i.routeName(p), i.clusterName(p), ir.ServerName(i.Service, p.Name))
+		v.addresses = append(v.addresses, envoyconf.Deterministic(resources.SocketAddress(p.Addr)))
+	}
+	return v
+}
