@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -53,6 +54,9 @@ func benchFleet(ctx context.Context, opt options) ([]measure.Row, error) {
 	if run.Envoy == "" {
 		return nil, errors.New("there is no Envoy: run `make tools`, or set ENVOY_BIN")
 	}
+	if _, err := os.Stat(opt.baseline); opt.baseline != "" && err != nil {
+		return nil, fmt.Errorf("-baseline: %w", err)
+	}
 	if opt.quick {
 		run.Changes, run.Duration, run.Rebalance = 20, opt.round, 0
 	}
@@ -64,7 +68,13 @@ func benchFleet(ctx context.Context, opt options) ([]measure.Row, error) {
 			return nil, err
 		}
 		costs = append(costs, fleetCosts(result))
-		for _, row := range append(fleetFigures(result, run), fleetCosts(result)...) {
+		measured := fleetRows(result, run)
+		if opt.baseline != "" && !opt.gate { // the gate has no rule for these ratios
+			if measured, err = fleetAgainst(ctx, opt.baseline, run, measured); err != nil {
+				return nil, err
+			}
+		}
+		for _, row := range measured {
 			row.Name = fleetRow(run.Services, row.Name)
 			rows = append(rows, row)
 		}
@@ -74,6 +84,45 @@ func benchFleet(ctx context.Context, opt options) ([]measure.Row, error) {
 			if tenth.Ours > 0 {
 				rows = append(rows, measure.Row{Name: "ten times the fleet: " + tenth.Name, Unit: "times", Ours: costs[1][n].Ours / tenth.Ours, Bound: fleetGrowth})
 			}
+		}
+	}
+	return rows, nil
+}
+
+func fleetRows(r *fleet.Result, run fleet.Options) []measure.Row {
+	return append(fleetFigures(r, run), fleetCosts(r)...)
+}
+
+// fleetTargets are the highest shares of the figures of release 0.3.0 that a fleet of 10,000 should need.
+var fleetTargets = map[string]float64{
+	"idle, CPU of all servers":           1.0 / 3,
+	"first load, CPU of all servers":     0.5,
+	"restart of one, CPU of all servers": 0.5,
+	"restart of all, CPU of all servers": 0.5,
+	"first load, memory of a server":     0.6,
+	"1000 changes per second, delay p50": 0.25,
+}
+
+// fleetAgainst repeats a run with an earlier build. It adds those figures to the rows, and a row for each target.
+func fleetAgainst(ctx context.Context, binary string, run fleet.Options, rows []measure.Row) (_ []measure.Row, err error) {
+	if run.Binary, err = filepath.Abs(binary); err != nil {
+		return nil, err
+	}
+	if run.Profile != "" {
+		run.Profile = filepath.Join(run.Profile, "baseline")
+	}
+	fmt.Println("the same fleet with", binary)
+	result, err := fleet.Run(ctx, run)
+	if err != nil {
+		measure.Print(os.Stdout, "bench fleet, without the baseline", rows)
+		return nil, fmt.Errorf("baseline: %w", err)
+	}
+	for n, earlier := range fleetRows(result, run) {
+		ours := rows[n]
+		rows[n] = measure.NewRow(ours.Name, ours.Unit, ours.Ours, earlier.Ours, "baseline", 0, "")
+		rows[n].Count = ours.Count
+		if target, ok := fleetTargets[ours.Name]; ok && earlier.Ours > 0 {
+			rows = append(rows, measure.Row{Name: ours.Name + ", share of the baseline", Unit: "times", Ours: ours.Ours / earlier.Ours, Bound: target})
 		}
 	}
 	return rows, nil
