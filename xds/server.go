@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
@@ -44,8 +45,9 @@ type Server struct {
 	streamLog   *streamLog
 	overloadLog rate.Sometimes
 	// previewing holds a token while a preview runs.
-	previewing chan struct{}
-	control    [2][]byte // encoded field control_plane, for state of the world and delta
+	previewing            chan struct{}
+	publishing, published atomic.Bool
+	control               [2][]byte // encoded field control_plane, for state of the world and delta
 
 	mu      sync.Mutex
 	streams map[*stream]struct{}
@@ -107,8 +109,12 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	return s.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
 		began := time.Now()
+		s.calls.Changed(c)
+		s.publishing.Store(true)
 		s.variants.apply(v, c)
 		s.wakeGateways(c)
+		s.publishing.Store(false)
+		s.published.Store(true)
 		s.reports.Step(v, c)
 		pause(ctx, time.Since(began))
 		return nil

@@ -9,7 +9,6 @@ import (
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
 	"supercluster/xds/callgraph"
-	"supercluster/xds/envoystats"
 	"supercluster/xds/figures"
 )
 
@@ -33,7 +32,7 @@ func (s *Server) followCalls(ctx context.Context, p access.Principal, c *client,
 	case name.Name == "" || !access.Require(ctx, p, assume(name)).Allow:
 		return
 	}
-	proxy.Reported = func(stats []envoystats.Stat, period time.Duration) { s.calls.Add(name, stats, period, time.Now()) }
+	proxy.Follower = s.calls.Reporter(name)
 	proxy.Skipped = func() { s.calls.Skipped(name.Tenant, time.Now()) }
 }
 

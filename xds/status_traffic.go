@@ -17,7 +17,7 @@ import (
 
 // newFigures makes what takes the figures of Envoys.
 func (s *Server) newFigures() *figures.Server {
-	f, err := figures.New(figures.Config{Identify: s.reporter, Healthy: s.healthy, Limits: s.cfg.Figures, Meter: s.cfg.Meter})
+	f, err := figures.New(figures.Config{Identify: s.reporter, Healthy: s.healthy, Busy: s.configuring, Limits: s.cfg.Figures, Meter: s.cfg.Meter})
 	if err != nil {
 		s.log.Warn("xds: cannot create a traffic metric", "error", err)
 	}

@@ -118,3 +118,9 @@ func (s *Server) streamCount() int {
 	defer s.mu.Unlock()
 	return len(s.streams)
 }
+
+// Ready reports whether the server has configuration to serve. It does not wait for the publisher.
+func (s *Server) Ready() bool { return s.published.Load() && s.synced() }
+
+// configuring reports whether the server is publishing a change, or has streams that wait for their first responses.
+func (s *Server) configuring() bool { return s.publishing.Load() || s.admission.Waiting() > 0 }

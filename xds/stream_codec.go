@@ -42,7 +42,7 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	case *deltaRequest:
 		return r.read(data)
 	case *figures.Report:
-		r.Set(data.Materialize())
+		r.Hold(data)
 		return nil
 	default:
 		return c.proto.Unmarshal(data, v)

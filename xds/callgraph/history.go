@@ -45,9 +45,10 @@ type history struct {
 func (h *history) add(t tally, now time.Time) {
 	h.last = now
 	for i, r := range resolutions {
-		list, number, first := h.intervals[i], r.numberAt(now), r.numberAt(now.Add(-r.span))
+		list, number := h.intervals[i], r.numberAt(now)
 		// If the clock has been set back, the calls go into the newest interval.
 		if n := len(list); n == 0 || list[n-1].number < number {
+			first := r.numberAt(now.Add(-r.span))
 			list = append(slices.DeleteFunc(list, func(in interval) bool { return in.number < first }), interval{number: number})
 		}
 		list[len(list)-1].add(t)

@@ -14,20 +14,23 @@ import (
 
 // total counts the calls to a destination for the metrics.
 type total struct {
-	tally
-	last time.Time
+	allowed, denied, audited uint64
+	last                     time.Time
 }
 
-// count adds to the metrics. Destinations beyond the limit share a series with empty labels.
-func (s *Store) count(destination registry.ServiceKey, t tally, now time.Time) {
+func (t *total) add(o *tally, now time.Time) {
+	t.allowed, t.denied, t.audited, t.last = t.allowed+o.allowed, t.denied+o.denied, t.audited+o.audited, now
+}
+
+// totalOf finds or creates a total. Destinations beyond the limit share a series with empty labels.
+func (s *Store) totalOf(destination registry.ServiceKey) *total {
 	if s.totals[destination] == nil && len(s.totals) >= s.cfg.Limits.Named {
 		destination = registry.ServiceKey{}
 	}
 	if s.totals[destination] == nil {
 		s.totals[destination] = &total{}
 	}
-	s.totals[destination].add(t)
-	s.totals[destination].last = now
+	return s.totals[destination]
 }
 
 func (s *Store) measure(m metric.Meter) error {

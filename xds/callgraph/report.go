@@ -3,15 +3,12 @@ package callgraph
 import (
 	"cmp"
 	"math"
-	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
-	"supercluster/registry/valid"
 	"supercluster/registry/workload"
 	"supercluster/xds/envoystats"
-	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 	"supercluster/xds/sidecar"
 )
@@ -37,21 +34,16 @@ type finding struct {
 // Add takes a report of a proxy, whose counters cover a period. The caller must have verified that the
 // proxy may assume the identity.
 func (s *Store) Add(identity workload.Name, stats []envoystats.Stat, period time.Duration, now time.Time) {
-	found := map[edgeKey]finding{}
-	for i := range stats {
-		f := &stats[i]
-		n := f.Counter + f.Gauge + float64(f.Samples)
-		if math.IsNaN(n) || n < 1 || n > maxCount || len(f.Name) > maxStatName {
-			continue
-		}
-		if c, ok := sidecar.ParseCount(f.Name); ok {
-			received(found, identity, c, f, n, period)
-		} else {
-			s.sent(found, identity, f, n)
-		}
-	}
-	for _, line := range s.record(identity, found, now) {
-		s.cfg.Log.Warn(line.message, line.attributes...)
+	r := s.Reporter(identity)
+	r.Resolve(stats)
+	r.Add(stats, period, now)
+}
+
+// Add takes a report with the statistics of the last call of Resolve, whose counters cover a period. It ignores the names.
+func (r *Reporter) Add(stats []envoystats.Stat, period time.Duration, now time.Time) {
+	r.refresh()
+	for _, line := range r.record(stats, period, now) {
+		r.store.cfg.Log.Warn(line.message, line.attributes...)
 	}
 }
 
@@ -63,79 +55,33 @@ func (s *Store) Skipped(tenant string, now time.Time) {
 }
 
 // received notes calls to the reporting sidecar.
-func received(found map[edgeKey]finding, identity workload.Name, c sidecar.Count, stat *envoystats.Stat, n float64, period time.Duration) {
-	if identity.Gateway {
-		return
-	}
-	k := edgeKey{namespace: identity.Namespace, destination: identity.Name, protocol: c.Protocol, encrypted: c.Caller != ""}
-	if k.encrypted {
-		if !wellFormed(c.Caller) {
-			return
-		}
-		k.caller = strings.Clone(c.Caller)
-	}
-	f := found[k]
-	if c.Outcome != sidecar.Allowed {
-		f.rules[sidecar.Denied-c.Outcome] = c.Rule
-	}
-	open := uint32(max(1, math.Round(n*min(1, float64(sidecar.OpenInterval)/float64(period)))))
-	if c.Timed {
+func (f *finding) received(at position, n float64, period time.Duration) {
+	if at.timed {
 		f.responses.count += uint64(n)
-		f.responses.addTimes(stat)
 	}
 	switch {
-	case c.Failed:
+	case at.failed:
 		f.responses.errors += uint64(n)
-	case c.Outcome == sidecar.Denied && c.Open: // it is counted when it ends
-		return
-	case c.Outcome == sidecar.Denied:
+	case at.outcome == sidecar.Denied:
 		f.denied += uint64(n)
-	case c.Open && c.Outcome == sidecar.Audited:
-		f.open, f.openAudited = f.open+open, f.openAudited+open
-	case c.Open:
-		f.open += open
-	case c.Outcome == sidecar.Audited:
+	case at.open:
+		open := uint32(max(1, math.Round(n*min(1, float64(sidecar.OpenInterval)/float64(period)))))
+		if f.open += open; at.outcome == sidecar.Audited {
+			f.openAudited += open
+		}
+	case at.outcome == sidecar.Audited:
 		f.allowed, f.audited = f.allowed+uint64(n), f.audited+uint64(n)
 	default:
 		f.allowed += uint64(n)
 	}
-	found[k] = f
 }
 
-// wellFormed reports whether a text is the ID of a workload. Its parts end up in suggested intentions.
-func wellFormed(id string) bool {
-	domain, n, ok := workload.ParseID(id)
-	for label := range strings.SplitSeq(domain, ".") {
-		ok = ok && valid.Label("caller", label) == nil
-	}
-	for _, label := range [...]string{n.Tenant, n.Namespace, n.Name} {
-		ok = ok && valid.Label("caller", label) == nil
-	}
-	return ok
-}
-
-// sent notes calls of the reporting proxy to a service of its tenant that has no sidecar to count them.
-func (s *Store) sent(found map[edgeKey]finding, identity workload.Name, stat *envoystats.Stat, n float64) {
-	cluster, route, figure, ok := resources.ParseFigure(stat.Name)
-	if !ok || route || s.cfg.Bare == nil || figure > resources.AnswerTime && figure != resources.ActiveRequests {
-		return
-	}
-	tenant, cluster := naming.CutTenant(cluster)
-	name, namespace, port, ok := resources.ParseService(cluster)
-	if !ok || cmp.Or(tenant, identity.Tenant) != identity.Tenant {
-		return
-	}
-	protocol, ok := s.cfg.Bare(registry.ServiceKey{Tenant: identity.Tenant, Namespace: namespace, Name: name}, port)
-	if !ok {
-		return
-	}
-	k := edgeKey{namespace: namespace, destination: name, caller: identity.ID(""), protocol: protocol}
-	f := found[k]
+// sent notes calls of the reporting proxy to a service that has no sidecar to count them.
+func (f *finding) sent(figure resources.Figure, protocol pb.Protocol, n float64) {
 	switch {
 	case figure == resources.ActiveRequests: // includes the connections of a TCP proxy
 		f.open += uint32(n)
-	case figure == resources.AnswerTime:
-		f.responses.addTimes(stat)
+	case figure == resources.AnswerTime: // the counters have the same requests
 	case protocol == pb.Protocol_PROTOCOL_GRPC: // callers report only the HTTP status, which is 200 for a failed call
 		f.allowed += uint64(n)
 	default:
@@ -145,7 +91,39 @@ func (s *Store) sent(found map[edgeKey]finding, identity workload.Name, stat *en
 			f.responses.errors += uint64(n)
 		}
 	}
-	found[k] = f
+}
+
+// find adds up the statistics of a link, and reports whether they count any call. If so, the link has its total and edge.
+func (r *Reporter) find(f *finding, l *link, positions []position, stats []envoystats.Stat, period time.Duration) (found bool) {
+	for _, at := range positions {
+		stat := &stats[at.stat]
+		n := stat.Counter + stat.Gauge + float64(stat.Samples)
+		if math.IsNaN(n) || n < 1 || n > maxCount || at.outcome == sidecar.Denied && at.open { // it is counted when it ends
+			continue
+		}
+		if found = true; l.total == nil || l.sweeps != r.store.sweeps {
+			r.attach(l)
+		}
+		if l.outbound {
+			f.sent(at.figure, l.protocol, n)
+		} else {
+			f.received(at, n, period)
+		}
+		if at.outcome != sidecar.Allowed {
+			f.rules[sidecar.Denied-at.outcome] = r.rules[at.stat]
+		}
+		if l.edge != nil && (at.timed || at.figure == resources.AnswerTime) {
+			f.responses.addTimes(stat)
+		}
+	}
+	return found
+}
+
+// attach looks up where the calls of a link are counted. Only a sweep removes these places, or makes room for others.
+func (r *Reporter) attach(l *link) {
+	s, k, id := r.store, r.keyOf(l), r.identity
+	l.total = s.totalOf(registry.ServiceKey{Tenant: id.Tenant, Namespace: k.namespace, Name: k.destination})
+	l.edge, l.sweeps = s.edgeOf(registry.ServiceKey{Tenant: id.Tenant, Namespace: id.Namespace, Name: id.Short()}, k), s.sweeps
 }
 
 type logLine struct {
@@ -153,29 +131,54 @@ type logLine struct {
 	attributes []any
 }
 
-// record stores the findings of a report, and returns what to log about them.
-func (s *Store) record(identity workload.Name, found map[edgeKey]finding, now time.Time) (lines []logLine) {
-	reporter := registry.ServiceKey{Tenant: identity.Tenant, Namespace: identity.Namespace, Name: identity.Short()}
+// record stores the calls in a report, and returns what to log about them.
+func (r *Reporter) record(stats []envoystats.Stat, period time.Duration, now time.Time) (lines []logLine) {
+	s := r.store
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sweep(now)
-	for k, f := range found {
-		s.count(registry.ServiceKey{Tenant: identity.Tenant, Namespace: k.namespace, Name: k.destination}, f.tally, now)
-		e := s.edgeOf(reporter, k, now)
-		if e == nil {
+	s.reports++
+	dropped, rest := s.dropped, r.positions
+	for i := range r.links {
+		l := &r.links[i]
+		positions := rest[:l.positions]
+		if rest = rest[l.positions:]; l.outbound && !l.bare {
 			continue
 		}
-		e.add(f.tally, now)
-		for i, n := range [...]uint64{f.denied, max(f.audited, uint64(f.openAudited))} {
-			if n == 0 || now.Sub(e.logged[i]) < logEvery || !s.lines.AllowN(now, 1) {
-				continue
-			}
-			e.logged[i] = now
-			lines = append(lines, logLine{[...]string{"mesh: a sidecar denied calls", "mesh: audit: a deny would block calls"}[i], []any{
-				"caller", cmp.Or(k.caller, "(no certificate)"), "tenant", identity.Tenant, "namespace", k.namespace, "destination", k.destination,
-				"intention", f.rules[i], "calls", n,
-			}})
+		var f finding
+		if !r.find(&f, l, positions, stats, period) {
+			continue
 		}
+		l.total.add(&f.tally, now)
+		e := l.edge
+		if e == nil {
+			s.dropped++
+			continue
+		}
+		if e.report == s.reports { // another port of the same service
+			f.open += e.open
+		}
+		e.report, e.open = s.reports, f.open
+		e.add(f.tally, now)
+		lines = r.appendLines(lines, l, &f, now)
+	}
+	if s.dropped > dropped {
+		s.tenantOf(r.identity.Tenant).dropped = now
+	}
+	return lines
+}
+
+func (r *Reporter) appendLines(lines []logLine, l *link, f *finding, now time.Time) []logLine {
+	for i, n := range [...]uint64{f.denied, max(f.audited, uint64(f.openAudited))} {
+		if n == 0 || now.Sub(l.edge.logged[i]) < logEvery || !r.store.lines.AllowN(now, 1) {
+			continue
+		}
+		l.edge.logged[i] = now
+		k := r.keyOf(l)
+		lines = append(lines, logLine{[...]string{"mesh: a sidecar denied calls", "mesh: audit: a deny would block calls"}[i], []any{
+			"caller", cmp.Or(k.caller, "(no certificate)"), "tenant", r.identity.Tenant, "namespace", k.namespace, "destination", k.destination,
+			"intention", f.rules[i], "calls", n,
+		}})
 	}
 	return lines
 }

@@ -2,8 +2,10 @@ package callgraph
 
 import (
 	"cmp"
+	"hash/maphash"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -33,6 +35,9 @@ type Limits struct {
 // sweepEvery is the shortest time between two searches for expired edges.
 const sweepEvery = time.Minute
 
+// stripes is the number of versions of services.
+const stripes = 1 << 14
+
 // edgeKey identifies an edge within the tenant of its destination.
 type edgeKey struct {
 	namespace, destination string
@@ -44,6 +49,9 @@ type edgeKey struct {
 
 type edge struct {
 	history
+	// report is the number of the last report with this edge, and open the calls that it had in progress.
+	report   uint64
+	open     uint32
 	reporter registry.ServiceKey
 	// logged is the time of the last log line about denied calls, and about audited ones.
 	logged [2]time.Time
@@ -60,6 +68,9 @@ type Store struct {
 	cfg     Config
 	started time.Time
 	lines   *rate.Limiter
+	// versions count the changes of services, which share them by their hash.
+	versions [stripes]atomic.Uint32
+	seed     maphash.Seed
 
 	mu       sync.Mutex
 	tenants  map[string]*tenant
@@ -68,6 +79,8 @@ type Store struct {
 	size     int
 	dropped  int64
 	swept    time.Time
+	sweeps   uint32 // changes when a sweep removes an edge or a total
+	reports  uint64
 }
 
 // New creates a Store that observes from now on. An error concerns only the metrics: the Store works.
@@ -76,7 +89,7 @@ func New(cfg Config, now time.Time) (*Store, error) {
 	l.PerService, l.PerTenant, l.All, l.Named = cmp.Or(l.PerService, 2_000), cmp.Or(l.PerTenant, 10_000), cmp.Or(l.All, 20_000), cmp.Or(l.Named, 1_000)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	s := &Store{
-		cfg: cfg, started: now, swept: now, lines: rate.NewLimiter(linesPerSecond, linesAtOnce),
+		cfg: cfg, started: now, swept: now, seed: maphash.MakeSeed(), lines: rate.NewLimiter(linesPerSecond, linesAtOnce),
 		tenants: map[string]*tenant{}, reported: map[registry.ServiceKey]int{}, totals: map[registry.ServiceKey]*total{},
 	}
 	return s, s.measure(cfg.Meter)
@@ -90,14 +103,12 @@ func (s *Store) tenantOf(name string) *tenant {
 }
 
 // edgeOf finds or creates an edge. It returns nil at a limit.
-func (s *Store) edgeOf(reporter registry.ServiceKey, k edgeKey, now time.Time) *edge {
+func (s *Store) edgeOf(reporter registry.ServiceKey, k edgeKey) *edge {
 	t := s.tenantOf(reporter.Tenant)
 	if e := t.edges[k]; e != nil {
 		return e
 	}
 	if l := s.cfg.Limits; s.size >= l.All || len(t.edges) >= l.PerTenant || s.reported[reporter] >= l.PerService {
-		t.dropped = now
-		s.dropped++
 		return nil
 	}
 	e := &edge{reporter: reporter}
@@ -121,6 +132,7 @@ func (s *Store) sweep(now time.Time) {
 			}
 			delete(t.edges, k)
 			s.size--
+			s.sweeps++
 			if s.reported[e.reporter]--; s.reported[e.reporter] == 0 {
 				delete(s.reported, e.reporter)
 			}
@@ -132,6 +144,7 @@ func (s *Store) sweep(now time.Time) {
 	for k, t := range s.totals {
 		if t.last.Before(oldest) {
 			delete(s.totals, k)
+			s.sweeps++
 		}
 	}
 }

@@ -6,7 +6,9 @@ package envoystats
 
 import (
 	"cmp"
+	"hash/maphash"
 	"math"
+	"math/bits"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	metricsv3 "github.com/envoyproxy/go-control-plane/envoy/service/metrics/v3"
@@ -61,7 +63,17 @@ type Decoder struct {
 	stats   []Stat
 	buckets []Bucket
 	err     error
+	named   bool
+	digest  uint64
 }
+
+// Layout identifies the names of the statistics in a report, and their order. It is comparable within one process.
+type Layout struct {
+	stats  int
+	digest uint64
+}
+
+var seed = maphash.MakeSeed()
 
 // Node returns the node in a report, or nil. Only the first report of a stream has one.
 func Node(report []byte) (*corev3.Node, error) {
@@ -77,13 +89,25 @@ func Node(report []byte) (*corev3.Node, error) {
 
 // Decode returns the statistics in a report. It omits families that do not have exactly one metric, which Envoy never sends.
 // The result is valid until the next call, except for the names, which may be kept.
-func (d *Decoder) Decode(report []byte) ([]Stat, error) {
+func (d *Decoder) Decode(report []byte) ([]Stat, error) { return d.decode(report, true) }
+
+// Values is Decode without the names, and does not allocate. Reports with equal layouts have the same names.
+func (d *Decoder) Values(report []byte) ([]Stat, Layout, error) {
+	stats, err := d.decode(report, false)
+	return stats, Layout{len(stats), d.digest}, err
+}
+
+func (d *Decoder) decode(report []byte, named bool) ([]Stat, error) {
 	if cap(d.stats) > maxRetained || cap(d.buckets) > maxRetained {
 		*d = Decoder{}
 	}
 	d.stats, d.buckets, d.err = d.stats[:0], d.buckets[:0], nil
-	for f := (field{rest: report}); d.next(&f); {
-		if f.tag == reportFamily {
+	d.named, d.digest = named, 0
+	for f := (field{rest: report}); len(f.rest) > 0 && d.err == nil; {
+		if family, rest, ok := cut(f.rest, reportFamily); ok {
+			f.rest = rest
+			d.family(family)
+		} else if d.next(&f) && f.tag == reportFamily {
 			d.family(f.bytes)
 		}
 	}
@@ -94,7 +118,11 @@ func (d *Decoder) Decode(report []byte) ([]Stat, error) {
 }
 
 func (d *Decoder) family(encoded []byte) {
-	var name, metric []byte
+	name, metric, ok := cutFamily(encoded)
+	if ok {
+		d.stat(name, metric)
+		return
+	}
 	metrics := 0
 	for f := (field{rest: encoded}); d.next(&f); {
 		switch f.tag {
@@ -105,10 +133,23 @@ func (d *Decoder) family(encoded []byte) {
 			metrics++
 		}
 	}
-	if metrics != 1 {
+	if metrics == 1 {
+		d.stat(name, metric)
+	}
+}
+
+func (d *Decoder) stat(name, metric []byte) {
+	d.stats = append(d.stats, Stat{})
+	s, first := &d.stats[len(d.stats)-1], len(d.buckets)
+	if d.named {
+		s.Name = string(name)
+	} else {
+		const odd = 0x9e3779b97f4a7c15 // multiplying and rotating makes the order matter
+		d.digest = bits.RotateLeft64(d.digest*odd, 29) ^ maphash.Bytes(seed, name)
+	}
+	if metric = leadingValue(metric, s); len(metric) == 0 {
 		return
 	}
-	s, first := Stat{Name: string(name)}, len(d.buckets)
 	for f := (field{rest: metric}); d.next(&f); {
 		switch f.tag {
 		case metricGauge:
@@ -118,13 +159,12 @@ func (d *Decoder) family(encoded []byte) {
 		case metricTime:
 			s.At = int64(f.number)
 		case metricHistogram:
-			d.histogram(f.bytes, &s)
+			d.histogram(f.bytes, s)
 		}
 	}
 	if len(d.buckets) > first {
 		s.Buckets = d.buckets[first:]
 	}
-	d.stats = append(d.stats, s)
 }
 
 func (d *Decoder) number(encoded []byte, value *float64) {
@@ -143,6 +183,7 @@ func (d *Decoder) histogram(encoded []byte, s *Stat) {
 		case histogramBucket:
 			d.bucket(f.bytes)
 		}
+		d.buckets, f.rest = leadingBuckets(d.buckets, f.rest)
 	}
 }
 

@@ -22,6 +22,9 @@ func randomReport(r *rand.Rand) *metricsv3.StreamMetricsMessage {
 		f := &dto.MetricFamily{Name: proto.String(fmt.Sprint(r.Int())), Help: proto.String("unused"), Type: dto.MetricType_GAUGE.Enum()}
 		for range [...]int{0, 1, 1, 1, 1, 2}[r.IntN(6)] {
 			one := &dto.Metric{TimestampMs: proto.Int64(r.Int64() - r.Int64()), Label: []*dto.LabelPair{{Name: proto.String("unused")}}}
+			if r.IntN(4) > 0 { // as from Envoy
+				f.Help, one.Label = nil, nil
+			}
 			switch r.IntN(4) {
 			case 0:
 				one.Counter = &dto.Counter{Value: proto.Float64(r.NormFloat64())}
@@ -32,7 +35,7 @@ func randomReport(r *rand.Rand) *metricsv3.StreamMetricsMessage {
 			default:
 				one.Histogram = &dto.Histogram{SampleCount: proto.Uint64(r.Uint64()), SampleSum: proto.Float64(1)}
 				for range r.IntN(20) {
-					one.Histogram.Bucket = append(one.Histogram.Bucket, &dto.Bucket{UpperBound: proto.Float64(r.Float64()), CumulativeCount: proto.Uint64(r.Uint64())})
+					one.Histogram.Bucket = append(one.Histogram.Bucket, &dto.Bucket{UpperBound: proto.Float64(r.Float64()), CumulativeCount: proto.Uint64(r.Uint64() >> r.IntN(90))})
 				}
 			}
 			f.Metric = append(f.Metric, one)
@@ -64,7 +67,7 @@ func statsOf(m *metricsv3.StreamMetricsMessage) (stats []Stat) {
 func TestDecode_AgreesWithProtobuf(t *testing.T) {
 	var d Decoder
 	rejected := 0
-	for seed := range uint64(300) {
+	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		whole, err := proto.Marshal(randomReport(r))
 		if err != nil {
@@ -97,5 +100,32 @@ func TestDecode_AgreesWithProtobuf(t *testing.T) {
 	}
 	if rejected < 100 {
 		t.Errorf("only %d invalid reports were rejected", rejected)
+	}
+}
+
+func TestValues_LayoutsAreEqualIfTheNamesAre(t *testing.T) {
+	var d Decoder
+	layouts, names := map[string]Layout{}, map[Layout]string{}
+	for seed := range uint64(1000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		m := randomReport(r)
+		for _, f := range m.GetEnvoyMetrics() {
+			f.Name = proto.String([...]string{"", "a", "aa"}[r.IntN(3)])
+		}
+		report, err := proto.Marshal(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, all := statsOf(m), ""
+		for i := range want {
+			all, want[i].Name = all+want[i].Name+",", ""
+		}
+		got, layout, err := d.Values(report)
+		if err != nil || len(got)+len(want) > 0 && !reflect.DeepEqual(got, want) {
+			t.Fatalf("seed %d: got %v, %v, want %v", seed, got, err, want)
+		}
+		if layouts[all], names[layout] = layout, all; len(layouts) != len(names) {
+			t.Fatalf("seed %d: %d lists of names have %d layouts", seed, len(layouts), len(names))
+		}
 	}
 }

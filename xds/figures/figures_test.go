@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -209,7 +210,7 @@ func TestFigures_FullTableIsSearchedOnlyWhenANameCanBeIdle(t *testing.T) {
 	limits := Limits{Named: 2, Idle: time.Hour}.withDefaults()
 	table, start, one := newTable(&limits), time.Unix(1_800_000_000, 0), &counts{answers: [classes]float64{1}}
 	count := func(name string, after time.Duration) bool {
-		table.count(who{name: name}, one, start.Add(after))
+		table.count(&series{who: who{name: name}}, one, start.Add(after))
 		return table.names[who{name: name}] != nil
 	}
 	if !count("a", 0) || !count("b", 10*time.Minute) || count("c", 20*time.Minute) {
@@ -235,11 +236,18 @@ func TestFigures_GaugesNameALimitedNumberOfServices(t *testing.T) {
 	}
 }
 
+// reportOf returns a report that arrived in two frames.
+func reportOf(encoded []byte) *Report {
+	var r Report
+	r.Hold(mem.BufferSlice{mem.SliceBuffer(encoded[:len(encoded)/2]), mem.SliceBuffer(encoded[len(encoded)/2:])})
+	return &r
+}
+
 // addFamilies processes a report of a proxy.
 func (s *Server) addFamilies(t *testing.T, p *proxy, families []*dto.MetricFamily) {
 	t.Helper()
 	report, err := proto.Marshal(&metricsv3.StreamMetricsMessage{EnvoyMetrics: families})
-	if err = errors.Join(err, s.process(p, report)); err != nil {
+	if err = errors.Join(err, s.process(p, reportOf(report))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -257,12 +265,12 @@ func TestFigures_AReportThatWaitsTooLongIsSkipped(t *testing.T) {
 		t.Fatalf("without a free decoder: rows %v, %d calls of Skipped, %d counted", rows, told, s.skipped.Load())
 	}
 	s.limits.Wait = time.Hour
-	s.decoders <- &envoystats.Decoder{}
+	s.decoders <- &decoder{}
 	s.addFamilies(t, p, report)
 	if rows := s.Traffic(pb.TrafficBy_TRAFFIC_BY_SERVICE); len(rows) != 1 || told != 1 {
 		t.Errorf("with a free decoder: rows %v, %d calls of Skipped", rows, told)
 	}
-	if err := s.process(p, []byte{0x12, 9}); !fault.Is(err, fault.Invalid) || len(s.decoders) != 1 {
+	if err := s.process(p, reportOf([]byte{0x12, 9})); !fault.Is(err, fault.Invalid) || len(s.decoders) != 1 {
 		t.Errorf("a truncated report: %v, %d free decoders", err, len(s.decoders))
 	}
 }

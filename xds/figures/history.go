@@ -55,7 +55,8 @@ type history struct {
 	limit, size int        // in points
 	intervals   []interval // in ascending order
 	// floor is the number of the first interval that has lost nothing to the limit.
-	floor int64
+	floor  int64
+	shares []share
 }
 
 func intervalAt(t time.Time) int64 { return t.UnixNano() / int64(historyStep) }
@@ -68,26 +69,47 @@ func window(now time.Time) (first, last int64) {
 	return last - historyLength + 1, last
 }
 
-// add records the counts of the period that ends now. It divides them among the intervals that the
-// period overlaps, so that a rate does not depend on how many reports arrive within an interval.
-func (h *history) add(key historyKey, c *counts, now time.Time, period time.Duration) {
-	if *c == (counts{}) {
-		return
-	}
+// share is the part of a report's period that falls into an interval.
+type share struct {
+	number int64
+	part   float64
+}
+
+// track is a name with the point that it last added to, which saves most lookups.
+type track struct {
+	key    historyKey
+	number int64
+	point  *point
+}
+
+// divide drops the intervals that have expired, and divides the period that ends now among those that it overlaps, so that
+// a rate does not depend on how many reports arrive within an interval. The result is valid until the next call.
+func (h *history) divide(now time.Time, period time.Duration) []share {
 	first, _ := window(now)
 	for len(h.intervals) > 0 && h.intervals[0].number < first {
 		h.dropOldest()
 	}
+	h.shares = h.shares[:0]
 	end := now.UnixNano()
 	for from := end - int64(period); from < end; {
 		number := from / int64(historyStep)
 		to := min((number+1)*int64(historyStep), end)
-		if p := h.pointOf(key, number); p != nil {
-			share := float64(to-from) / float64(period)
-			accumulate(p.answers[:], c.answers[:], share)
-			accumulate(p.times[:], c.times[:], share)
-		}
+		h.shares = append(h.shares, share{number, float64(to-from) / float64(period)})
 		from = to
+	}
+	return h.shares
+}
+
+// add records the counts of a period.
+func (h *history) add(t *track, c *counts, shares []share) {
+	for _, s := range shares {
+		if t.point == nil || t.number != s.number {
+			t.point, t.number = h.pointOf(t.key, s.number), s.number
+		}
+		if t.point != nil {
+			accumulate(t.point.answers[:], c.answers[:], s.part)
+			accumulate(t.point.times[:], c.times[:], s.part)
+		}
 	}
 }
 

@@ -154,7 +154,7 @@ func BenchmarkHistory_10000Services(b *testing.B) {
 		before, h := heap(), history{limit: Limits{}.withDefaults().Points}
 		for n := range historyLength {
 			for _, key := range keys {
-				h.add(key, &counts{answers: [classes]float64{1: 1}}, startOf(1000+n), period)
+				h.add(&track{key: key}, &counts{answers: [classes]float64{1: 1}}, h.divide(startOf(1000+n), period))
 			}
 		}
 		b.ReportMetric(heap()-before, "MB")

@@ -5,86 +5,130 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"supercluster/internal/fault"
 	"supercluster/xds/envoystats"
 )
 
+// decoder has the memory for processing one report.
+type decoder struct {
+	envoystats.Decoder
+	encoded []byte
+}
+
 // newDecoders returns a decoder for each report that may be processed at the same time. Half of the cores are left to Raft and xDS.
-func newDecoders() chan *envoystats.Decoder {
-	decoders := make(chan *envoystats.Decoder, max(1, runtime.GOMAXPROCS(0)/2))
+func newDecoders() chan *decoder {
+	decoders := make(chan *decoder, max(1, runtime.GOMAXPROCS(0)/2))
 	for range cap(decoders) {
-		decoders <- &envoystats.Decoder{}
+		decoders <- &decoder{}
 	}
 	return decoders
 }
 
 // Report is a StreamMetricsMessage that stays encoded, since all of its fields are unknown to an empty message. Any protobuf
-// codec can read it, and one that knows the type can call Set instead.
-type Report struct{ emptypb.Empty }
+// codec can read it, and one that knows the type can call Set or Hold instead.
+type Report struct {
+	emptypb.Empty
+	held mem.BufferSlice
+}
 
 // Set makes an encoded message the content of the report.
 func (r *Report) Set(encoded []byte) { r.ProtoReflect().SetUnknown(encoded) }
 
-func receive(g grpc.ServerStream) ([]byte, error) {
-	var m Report
-	err := g.RecvMsg(&m)
-	return m.ProtoReflect().GetUnknown(), err
+// Hold is Set without a copy. It keeps a reference to the buffers until the report has been processed.
+func (r *Report) Hold(encoded mem.BufferSlice) {
+	encoded.Ref()
+	r.held = append(r.held, encoded...)
+}
+
+// bytes returns the encoded message, for which it may use a buffer.
+func (r *Report) bytes(buffer *[]byte) []byte {
+	switch len(r.held) {
+	case 0:
+		return r.ProtoReflect().GetUnknown()
+	case 1:
+		return r.held[0].ReadOnlyData()
+	}
+	size := r.held.Len()
+	*buffer = slices.Grow((*buffer)[:0], size)[:size]
+	r.held.CopyTo(*buffer)
+	return *buffer
+}
+
+func (r *Report) release() {
+	r.held.Free()
+	*r = Report{}
 }
 
 // take processes the reports of a stream until it ends.
 func (s *Server) take(g grpc.ServerStream) error {
-	reports, ended, returned := make(chan []byte), make(chan error, 1), make(chan struct{})
-	defer close(returned)
-	s.running.Go(func() {
-		for {
-			report, err := receive(g)
-			if err != nil {
-				ended <- err
-				return
-			}
-			select {
-			case reports <- report:
-			case <-returned:
-				return
-			}
-		}
-	})
-	var from *proxy
-	defer func() { s.forget(from) }()
-	pace := rate.NewLimiter(rate.Limit(s.limits.Messages), max(1, int(5*s.limits.Messages)))
-	silent := time.NewTimer(s.limits.Silent)
-	defer silent.Stop()
-	for {
+	aborted := make(chan error, 1)
+	abort := func(code codes.Code, cause error) {
 		select {
-		case <-s.stopping:
-			return errStopping()
-		case <-silent.C:
-			return fault.New(fault.Deadline, "the proxy sent nothing for %s", s.limits.Silent)
-		case err := <-ended:
-			if errors.Is(err, io.EOF) {
-				return nil
-			}
+		case aborted <- cause:
+			interrupt(g, status.New(code, cause.Error()))
+		default:
+		}
+	}
+	defer context.AfterFunc(s.alive, func() { abort(codes.Unavailable, errStopping()) })()
+	silent := time.AfterFunc(s.limits.Silent, func() {
+		abort(codes.DeadlineExceeded, fault.New(fault.Deadline, "the proxy sent nothing for %s", s.limits.Silent))
+	})
+	defer silent.Stop()
+	err := s.receive(g, silent)
+	switch {
+	case len(aborted) > 0:
+		return <-aborted
+	case errors.Is(err, io.EOF):
+		return nil
+	}
+	return err
+}
+
+// interrupt ends a stream whose handler waits for a message. The public API of gRPC would need a second goroutine for
+// each stream. TestFigures_Limits fails if this method goes away.
+func interrupt(g grpc.ServerStream, reason *status.Status) {
+	if t, ok := grpc.ServerTransportStreamFromContext(g.Context()).(interface{ WriteStatus(*status.Status) error }); ok {
+		_ = t.WriteStatus(reason) // an error means that the stream has ended
+	}
+}
+
+func (s *Server) receive(g grpc.ServerStream, silent *time.Timer) (err error) {
+	var from *proxy
+	var report Report
+	defer func() {
+		report.release()
+		s.forget(from)
+	}()
+	pace := rate.NewLimiter(rate.Limit(s.limits.Messages), max(1, int(5*s.limits.Messages)))
+	for last := (time.Time{}); ; report.release() {
+		if err := g.RecvMsg(&report); err != nil {
 			return err
-		case report := <-reports:
-			if !pace.Allow() {
-				return fault.New(fault.Exhausted, "the proxy sends more than %g messages per second", s.limits.Messages)
-			}
-			var err error
-			if from == nil {
-				if from, err = s.identify(g.Context(), report); err != nil {
-					return err
-				}
-			}
-			if err := s.process(from, report); err != nil {
+		}
+		silent.Reset(s.limits.Silent)
+		now := time.Now()
+		if !pace.AllowN(now, 1) {
+			return fault.New(fault.Exhausted, "the proxy sends more than %g messages per second", s.limits.Messages)
+		}
+		if now.Sub(last) > 2*maxYield { // more frequent messages would accumulate
+			s.priority.yield()
+		}
+		if last = now; from == nil {
+			if from, err = s.identify(g.Context(), report.bytes(new([]byte))); err != nil {
 				return err
 			}
-			silent.Reset(s.limits.Silent)
+		}
+		if err := s.process(from, &report); err != nil {
+			return err
 		}
 	}
 }
@@ -101,28 +145,61 @@ func (s *Server) identify(ctx context.Context, report []byte) (*proxy, error) {
 	return s.join(who), nil
 }
 
-// process adds a report when a decoder is free. It drops one that waits too long, since the later reports of every proxy
-// would otherwise accumulate in memory.
-func (s *Server) process(from *proxy, report []byte) error {
+// process adds a report. It parses the names of the statistics only if they differ from those of the previous one.
+func (s *Server) process(from *proxy, report *Report) error {
+	d := s.awaitDecoder(from)
+	if d == nil {
+		return nil
+	}
+	defer func() { s.decoders <- d }()
+	encoded := report.bytes(&d.encoded)
+	stats, layout, err := d.Values(encoded)
+	named := layout != from.layout || from.Reported != nil
+	if err == nil && named {
+		stats, err = d.Decode(encoded)
+	}
+	if err != nil {
+		return undecodable(err)
+	}
+	if named {
+		from.layout, from.index = layout, indexOf(stats)
+		if len(encoded) > maxIndexed {
+			defer from.dropIndex()
+		}
+	}
+	now := time.Now()
+	s.add(from, stats, now)
+	if from.Follower != nil {
+		if named {
+			from.Follower.Resolve(stats)
+		}
+		from.Follower.Add(stats, from.period, now)
+	}
+	if from.Reported != nil {
+		from.Reported(stats, from.period)
+	}
+	return nil
+}
+
+// awaitDecoder returns nil for a report that waits too long, since the later reports of every proxy would otherwise
+// accumulate in memory.
+func (s *Server) awaitDecoder(from *proxy) *decoder {
+	select {
+	case d := <-s.decoders:
+		return d
+	default:
+	}
 	late := time.NewTimer(s.limits.Wait)
 	defer late.Stop()
 	select {
-	case decoder := <-s.decoders:
-		defer func() { s.decoders <- decoder }()
-		stats, err := decoder.Decode(report)
-		if err != nil {
-			return undecodable(err)
-		}
-		s.add(from, stats)
-		if from.Reported != nil {
-			from.Reported(stats, from.period)
-		}
+	case d := <-s.decoders:
+		return d
 	case <-late.C:
 		s.skipped.Add(1)
 		if from.Skipped != nil {
 			from.Skipped()
 		}
-	case <-s.stopping:
+	case <-s.alive.Done():
 	}
 	return nil
 }

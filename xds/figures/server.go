@@ -26,8 +26,18 @@ type Proxy struct {
 	Serves func(tenant string) bool
 	// Reported, if set, also receives each of its messages, with the period that the counters cover. It must not keep the slice.
 	Reported func(stats []envoystats.Stat, period time.Duration)
+	// Follower, if set, receives the same at a lower cost.
+	Follower Follower
 	// Skipped, if set, is called for each message that the server had no time for.
 	Skipped func()
+}
+
+// Follower receives the messages of one proxy. It must not keep the slices.
+type Follower interface {
+	// Resolve is called before Add if the names of the statistics differ from those of the previous message.
+	Resolve(stats []envoystats.Stat)
+	// Add takes the values of a message, whose counters cover a period. The names may be missing.
+	Add(stats []envoystats.Stat, period time.Duration, now time.Time)
 }
 
 // Config configures a Server. Identify is required.
@@ -36,8 +46,10 @@ type Config struct {
 	Identify func(ctx context.Context, n *corev3.Node) (Proxy, error)
 	// Healthy counts the instances of a service that may get requests; nil: nobody knows.
 	Healthy func(tenant, namespace, service string) int
-	Limits  Limits
-	Meter   metric.Meter // nil: none
+	// Busy reports whether the server is sending configuration, which goes before reports; nil: never.
+	Busy   func() bool
+	Limits Limits
+	Meter  metric.Meter // nil: none
 }
 
 // Limits bound what proxies cost. A zero field means its default.
@@ -79,10 +91,11 @@ type Server struct {
 	cfg    Config
 	limits Limits
 
-	stopping chan struct{}
+	alive    context.Context // until End
 	stop     func()
-	running  sync.WaitGroup // streams and their receiving goroutines
-	decoders chan *envoystats.Decoder
+	running  sync.WaitGroup // streams
+	decoders chan *decoder
+	priority priority
 	skipped  atomic.Int64
 
 	mu      sync.Mutex
@@ -92,8 +105,8 @@ type Server struct {
 
 // New creates a Server. An error is of the metrics alone: without them it works.
 func New(cfg Config) (*Server, error) {
-	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), stopping: make(chan struct{}), decoders: newDecoders()}
-	s.stop = sync.OnceFunc(func() { close(s.stopping) })
+	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), priority: priority{busy: cfg.Busy}, decoders: newDecoders()}
+	s.alive, s.stop = context.WithCancel(context.Background())
 	s.table = newTable(&s.limits)
 	return s, s.measure(cfg.Meter)
 }
@@ -121,10 +134,8 @@ func (s *Server) StreamMetrics(g metricsv3.MetricsService_StreamMetricsServer) e
 func (s *Server) begin() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	select {
-	case <-s.stopping:
+	if s.alive.Err() != nil {
 		return errStopping()
-	default:
 	}
 	if s.streams >= s.limits.Streams {
 		return fault.New(fault.Exhausted, "this server already receives metrics from %d proxies, which is the limit", s.limits.Streams)

@@ -2,9 +2,9 @@ package figures
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"time"
-	"unique"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/envoystats"
@@ -66,21 +66,28 @@ func (c *counts) add(o *counts, times float64) {
 
 // series are the last figures of a service or route on one proxy.
 type series struct {
-	counts
-	who                          who
-	key                          historyKey
+	at    int64
+	track track
+	// named is the entry of who in table.names, or nil, as of a value of table.renamed.
+	named                        *named
+	renamed                      uint64
 	active, connections, ejected float64
-	at                           int64
+	counts
+	who who
 }
 
 // proxy is one that is connected, with what it reported.
 type proxy struct {
 	Proxy
-	key historyKey
+	track track
+	// index is that of reports with this layout. Only the goroutine of the stream uses them.
+	layout envoystats.Layout
+	index  index
 	// at is when it took its last figures, in ms of its own clock, and period the time that they cover.
-	at     int64
-	period time.Duration
-	series map[subject]*series
+	at      int64
+	period  time.Duration
+	series  map[subject]*series
+	current int // the series of the moment at
 	// came is when they arrived. sent are the answers that its clients got, from services or from the proxy itself.
 	came time.Time
 	sent [classes]float64
@@ -98,6 +105,7 @@ type table struct {
 	proxies map[*proxy]struct{}
 	series  int
 	names   map[who]*named
+	renamed uint64 // counts the changes of names
 	// idleAt is the earliest time at which one of the names can be idle.
 	idleAt  time.Time
 	dropped int64 // figures that found no place
@@ -110,7 +118,7 @@ func newTable(l *Limits) table {
 
 func (s *Server) join(who Proxy) *proxy {
 	p := &proxy{Proxy: who, period: period, series: map[subject]*series{}}
-	p.key = keyOf(pb.TrafficBy_TRAFFIC_BY_PROXY, who.Tenant, who.Namespace, who.ID)
+	p.track.key = keyOf(pb.TrafficBy_TRAFFIC_BY_PROXY, who.Tenant, who.Namespace, who.ID)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.table.proxies[p] = struct{}{}
@@ -129,40 +137,63 @@ func (s *Server) forget(p *proxy) {
 }
 
 // add takes one message of a proxy. Several may belong to the same moment.
-func (s *Server) add(p *proxy, stats []envoystats.Stat) {
-	now := time.Now()
+func (s *Server) add(p *proxy, stats []envoystats.Stat, now time.Time) {
+	at, ok := p.index.moment(stats)
+	if !ok {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	t := &s.table
+	t.advance(p, at, now)
+	for _, f := range p.index.sent {
+		p.sent[f.figure-resources.Answers1xx] += amount(stats[f.stat].Counter)
+	}
+	t.renew(p)
 	var own counts // of all services
-	for i := range stats {
-		stat := &stats[i]
-		if class, ok := resources.ParseSent(stat.Name); ok {
-			s.table.advance(p, stat.At, now)
-			p.sent[class-resources.Answers1xx] += amount(stat.Counter)
-			continue
-		}
-		of, route, figure, ok := resources.ParseFigure(stat.Name)
-		if !ok {
-			continue
-		}
-		s.table.advance(p, stat.At, now)
-		x := s.table.seriesOf(p, subject{route, of})
-		if x == nil {
-			s.table.dropped++
+	shares, rest := t.history.divide(now, p.period), p.index.positions
+	for _, source := range p.index.sources {
+		x, positions := source.series, rest[:source.positions]
+		if rest = rest[source.positions:]; x == nil {
+			t.dropped += int64(len(positions))
 			continue
 		}
 		var c counts
-		if x.take(figure, stat, &c); c == (counts{}) {
+		var figures int64
+		for _, f := range positions {
+			if x.take(f.figure, &stats[f.stat], &c) {
+				figures++
+			}
+		}
+		if figures == 0 {
 			continue
 		}
 		x.add(&c, 1)
-		s.table.count(x.who, &c, now)
-		s.table.history.add(x.key, &c, now, p.period)
-		if !route {
+		if !t.count(x, &c, now) {
+			t.dropped += figures
+		}
+		t.history.add(&x.track, &c, shares)
+		if !x.who.route {
 			own.add(&c, 1)
 		}
 	}
-	s.table.history.add(p.key, &own, now, p.period)
+	if own != (counts{}) {
+		t.history.add(&p.track, &own, shares)
+	}
+}
+
+// renew gives the sources of a report their series for the proxy's present moment.
+func (t *table) renew(p *proxy) {
+	for i := range p.index.sources {
+		source := &p.index.sources[i]
+		if source.series == nil {
+			source.series = t.seriesOf(p, source.of.Value())
+		}
+		if x := source.series; x != nil && x.at != p.at {
+			x.at, x.counts, x.active, x.connections, x.ejected = p.at, counts{}, 0, 0, 0
+			p.current++
+		}
+	}
 }
 
 // advance begins the figures of another moment: what was not in the last ones is gone.
@@ -170,46 +201,39 @@ func (t *table) advance(p *proxy, at int64, now time.Time) {
 	if at == p.at {
 		return
 	}
-	for of, x := range p.series {
-		if x.at != p.at {
-			delete(p.series, of)
-			t.series--
-		}
+	if p.current != len(p.series) {
+		t.series -= len(p.series)
+		maps.DeleteFunc(p.series, func(_ subject, x *series) bool { return x.at != p.at })
+		t.series += len(p.series)
 	}
+	p.current = 0
 	if took := time.Duration(at-p.at) * time.Millisecond; p.at != 0 && took > 0 && took <= maxPeriod {
 		p.period = max(took, time.Second)
 	}
 	p.at, p.came, p.sent = at, now, [classes]float64{}
 }
 
-// seriesOf gives the figures of a service or route for the proxy's present moment; nil: there are too many, or it is neither.
+// seriesOf finds or creates the series of a service or route; nil: there are too many, or it is neither.
 func (t *table) seriesOf(p *proxy, of subject) *series {
-	x := p.series[of]
-	switch {
-	case x == nil:
-		if len(p.series) >= t.limits.PerProxy || t.series >= t.limits.All {
-			return nil
-		}
-		// Thousands of proxies report the same names, each in a message of its own.
-		of.name = unique.Make(of.name).Value()
-		w, ok := p.whoIs(of)
-		if !ok {
-			return nil
-		}
-		x = &series{who: w, key: w.key(), at: p.at}
-		p.series[of] = x
-		t.series++
-	case x.at != p.at:
-		*x = series{who: x.who, key: x.key, at: p.at}
+	if x := p.series[of]; x != nil || len(p.series) >= t.limits.PerProxy || t.series >= t.limits.All {
+		return x
 	}
+	w, ok := p.whoIs(of)
+	if !ok {
+		return nil
+	}
+	x := &series{who: w, track: track{key: w.key()}, at: p.at}
+	p.series[of] = x
+	p.current++
+	t.series++
 	return x
 }
 
-// take reads a figure: gauges into the series, what is counted into c.
-func (x *series) take(f resources.Figure, m *envoystats.Stat, c *counts) {
+// take reads a figure: gauges into the series, what is counted into c. It reports whether it added to c.
+func (x *series) take(f resources.Figure, m *envoystats.Stat, c *counts) bool {
 	switch f {
 	case resources.AnswerTime:
-		c.spread(m)
+		return c.spread(m)
 	case resources.ActiveRequests:
 		x.active = amount(m.Gauge)
 	case resources.ActiveConnections:
@@ -217,13 +241,18 @@ func (x *series) take(f resources.Figure, m *envoystats.Stat, c *counts) {
 	case resources.Ejected:
 		x.ejected = amount(m.Gauge)
 	default:
-		c.answers[f-resources.Answers1xx] = amount(m.Counter)
+		n := amount(m.Counter)
+		c.answers[f-resources.Answers1xx] += n
+		return n > 0
 	}
+	return false
 }
+
+// most is more than any proxy can have counted.
+const most = 1e12
 
 // amount keeps what no proxy can have counted out of the sums.
 func amount(v float64) float64 {
-	const most = 1e12
 	if math.IsNaN(v) || v < 0 || v > most {
 		return 0
 	}
@@ -231,33 +260,43 @@ func amount(v float64) float64 {
 }
 
 // spread takes a histogram, whose buckets count all below their bounds. Bounds that differ from ours fall into the next bucket.
-func (c *counts) spread(h *envoystats.Stat) {
-	var below float64
+// It reports whether the histogram has samples.
+func (c *counts) spread(h *envoystats.Stat) bool {
+	var below uint64
 	at := 0
 	for _, b := range h.Buckets {
+		if b.Count <= below || b.Count > most {
+			continue
+		}
 		for at < len(resources.FigureBounds) && resources.FigureBounds[at] < b.Bound {
 			at++
 		}
-		n := amount(float64(b.Count))
-		c.times[at] += max(0, n-below)
-		below = max(n, below)
+		c.times[at] += float64(b.Count - below)
+		below = b.Count
 	}
-	c.times[buckets-1] += max(0, amount(float64(h.Samples))-below)
+	if h.Samples > below && h.Samples <= most {
+		c.times[buckets-1] += float64(h.Samples - below)
+		return true
+	}
+	return below > 0
 }
 
-// count adds to what metrics say.
-func (t *table) count(w who, c *counts, now time.Time) {
-	x := t.names[w]
-	if x == nil {
-		if len(t.names) >= t.limits.Named && !t.tidy(now) {
-			t.dropped++
-			return
-		}
-		x = &named{}
-		t.names[w] = x
+// count adds to what metrics say. It returns false if they have no place for the name.
+func (t *table) count(x *series, c *counts, now time.Time) bool {
+	if x.renamed != t.renamed {
+		x.named, x.renamed = t.names[x.who], t.renamed
 	}
-	x.last = now
-	x.add(c, 1)
+	if x.named == nil {
+		if len(t.names) >= t.limits.Named && !t.tidy(now) {
+			return false
+		}
+		x.named = &named{}
+		t.names[x.who] = x.named
+		t.renamed++
+	}
+	x.named.last = now
+	x.named.add(c, 1)
+	return true
 }
 
 // tidy removes the names that got no requests for long; false: there is none. In a large mesh most figures find no
