@@ -131,7 +131,8 @@ func (p *pacedCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.
 		c.yield()
 		c.done = true
 	}()
-	return p.TransportCredentials.ServerHandshake(c)
+	secure, info, err := p.TransportCredentials.ServerHandshake(c)
+	return poolReads(secure, raw), info, err
 }
 
 func (p *pacedCredentials) Clone() credentials.TransportCredentials {

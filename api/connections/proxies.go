@@ -35,6 +35,7 @@ type Table struct {
 	rejected   atomic.Uint64
 	byAddress  sync.Map // net.Addr of the client to *conn
 	handshakes handshakes
+	ready      func() bool // nil: always
 
 	mu      sync.Mutex
 	proxies map[*conn]struct{}

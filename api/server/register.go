@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"slices"
 	"strings"
 	"time"
@@ -168,7 +169,9 @@ func transportOptions() []grpc.ServerOption {
 func (s *Server) serverOptions() []grpc.ServerOption {
 	opts := transportOptions()
 	if s.cfg.TLS != nil {
-		opts = append(opts, authn.ServerOptions(s.connections.PaceHandshakes(credentials.NewTLS(s.cfg.TLS), handshakeTimeout), s.public, s.failures, s.auditTap)...)
+		// Small first records help browsers. A gRPC client needs the whole message, and each record costs a system call.
+		config := adjustedTLS(s.connections.TLS(s.cfg.TLS), func(c *tls.Config) { c.DynamicRecordSizingDisabled = true })
+		opts = append(opts, authn.ServerOptions(s.connections.PaceHandshakes(credentials.NewTLS(config), handshakeTimeout), s.public, s.failures, s.auditTap)...)
 	}
 	opts = append(opts, s.cfg.ServerOptions...)
 	if s.cfg.TLS != nil {

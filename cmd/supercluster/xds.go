@@ -30,6 +30,7 @@ func (p *process) makeXDS() error {
 		cfg.Nodes = p.region
 	}
 	p.xds = xds.New(cfg)
+	p.connections.RejectProxiesUntil(p.xds.Ready)
 	p.region.Handle(noderpc.StreamShare, p.xds.HandleLoad)
 	return nil
 }

@@ -302,6 +302,10 @@ func serverCluster(servers []string, tls *TLS, token *Token) (object, error) {
 	return cluster, nil
 }
 
+// ProxyALPN is a protocol that proxies offer and servers never select. It lets a server tell a proxy from an API client
+// before the expensive part of a TLS handshake.
+const ProxyALPN = "supercluster-proxy"
+
 // upstreamTLS returns the configuration of TLS to the servers. Their certificate must be valid for one of the
 // listed hosts.
 func upstreamTLS(addresses []address, tls *TLS) object {
@@ -321,7 +325,7 @@ func upstreamTLS(addresses []address, tls *TLS) object {
 	context := object{
 		"@type": "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext",
 		"common_tls_context": object{
-			"alpn_protocols": []any{"h2"},
+			"alpn_protocols": []any{"h2", ProxyALPN},
 			// The servers accept only TLS 1.3. As a client, Envoy offers at most 1.2 by default.
 			"tls_params": object{"tls_maximum_protocol_version": "TLSv1_3"},
 			"validation_context": object{

@@ -98,6 +98,7 @@ static_resources:
         common_tls_context:
           alpn_protocols:
           - h2
+          - supercluster-proxy
           tls_certificates:
           - certificate_chain:
               filename: client.pem

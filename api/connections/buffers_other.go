@@ -1,0 +1,7 @@
+//go:build !unix || go1.27
+
+package connections
+
+import "net"
+
+func poolReads(secure, _ net.Conn) net.Conn { return secure }
