@@ -27,6 +27,8 @@ const (
 	// maxConnecting bounds the TLS handshakes in progress. Real sidecars each have a processor, whereas one process
 	// that begins thousands finishes none before the servers' timeout.
 	maxConnecting = 256
+	// proxyALPN is offered in addition to h2 if the bootstrap has it.
+	proxyALPN = "supercluster-proxy"
 )
 
 // upstreams returns the values of --upstream for services, on the given local ports.
@@ -89,6 +91,10 @@ func (f *fleet) template(ctx context.Context) (sidecar.Config, error) {
 		UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: 40}},
 	}
 	cfg.TLS = &tls.Config{RootCAs: f.region.ca.Pool(), NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS13, CurvePreferences: []tls.CurveID{tls.X25519}}
+	if strings.Contains(string(text), proxyALPN) {
+		cfg.TLS.NextProtos = append(cfg.TLS.NextProtos, proxyALPN)
+	}
+	cfg.ReportsLoad = strings.Contains(string(text), "load_stats_config")
 	return cfg, nil
 }
 
@@ -98,7 +104,7 @@ func (f *fleet) newSidecars(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	reports, err := newReports(f.mesh)
+	reports, err := newReports(f.mesh, template.ReportsLoad) // the same release added both
 	if err != nil {
 		return err
 	}

@@ -13,13 +13,16 @@ import (
 	"os"
 	"time"
 
+	lrsv3 "github.com/envoyproxy/go-control-plane/envoy/service/load_stats/v3"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+	"google.golang.org/protobuf/proto"
 )
 
 const (
 	adsMethod     = "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources"
 	metricsMethod = "/envoy.service.metrics.v3.MetricsService/StreamMetrics"
+	loadMethod    = "/envoy.service.load_stats.v3.LoadReportingService/StreamLoadStats"
 
 	pingInterval   = 10 * time.Second
 	reportInterval = 5 * time.Second
@@ -50,8 +53,8 @@ type conn struct {
 	out     bytes.Buffer
 	frames  *http2.Framer
 
-	ads, metrics call
-	nextID       uint32
+	ads, metrics, load call
+	nextID             uint32
 	// streamWindow is the server's initial window of a stream, and connWindow what is left of that of the connection.
 	streamWindow, connWindow int
 	// received is the incomplete rest of the ADS responses, and unconfirmed what no window update has covered yet.
@@ -131,7 +134,7 @@ func (c *conn) request(message []byte) { c.ads.queue(message) }
 
 // flush sends what flow control allows.
 func (c *conn) flush() error {
-	for _, s := range [...]*call{&c.ads, &c.metrics} {
+	for _, s := range [...]*call{&c.ads, &c.metrics, &c.load} {
 		for {
 			n := min(len(s.queued), maxFrame, c.streamWindow-s.used, c.connWindow)
 			if n <= 0 {
@@ -176,7 +179,7 @@ func (c *conn) tick(now time.Time) error {
 	}
 	if !now.Before(c.nextReport) {
 		c.nextReport = now.Add(reportInterval)
-		if err := c.report(); err != nil {
+		if err := errors.Join(c.report(), c.openLoad()); err != nil {
 			return err
 		}
 	}
@@ -200,6 +203,17 @@ func (c *conn) report() error {
 	c.reports++
 	c.cfg.Counters.Reports.Add(1)
 	return nil
+}
+
+// openLoad opens the stream for load reports unless it is open. Envoy also tries that every 5 seconds.
+func (c *conn) openLoad() error {
+	if !c.cfg.ReportsLoad || c.load.id != 0 {
+		return nil
+	}
+	first, err := proto.Marshal(&lrsv3.LoadStatsRequest{Node: c.cfg.Node})
+	err = errors.Join(err, c.start(&c.load, loadMethod))
+	c.load.queue(first)
+	return err
 }
 
 // receive returns the next response on the ADS stream.
@@ -288,6 +302,8 @@ func (c *conn) ended(id uint32, reason string) error {
 		return fmt.Errorf("%s ended the stream: %s", c.address, reason)
 	case c.metrics.id:
 		c.metrics = call{}
+	case c.load.id:
+		c.load = call{}
 	}
 	return nil
 }

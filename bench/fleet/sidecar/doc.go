@@ -9,9 +9,10 @@
 //   - When a stream ends, it waits for a random time below a doubling limit, connects to the next server, and repeats
 //     its subscriptions with initial_resource_versions.
 //   - It pings the server every 10 seconds, and reports statistics every 5 seconds on a second stream.
+//   - It keeps a third stream open for load reports, if its bootstrap has them.
 //
 // Unlike Envoy, it accepts every resource that it can decode, never requests one on demand, does not time out pings or
-// initial fetches, and opens both streams on the same connection.
+// initial fetches, and opens all streams on the same connection.
 //
 // Sidecars share a Decoder and Counters. Both, and the methods of a Sidecar, are safe for concurrent use.
 package sidecar
