@@ -80,6 +80,8 @@ func (cfg *Config) fits(t *roster.Token) error {
 			WithHint("copy the identity files from a node of the region")
 	case t.Node != cfg.Node:
 		return fault.New(fault.Conflict, "the token is for node %s, but this is node %s", t.Node, cfg.Node).WithHint("set node: %s, or create another token", t.Node)
+	case t.AsReplica && !cfg.Replica:
+		return fault.New(fault.Conflict, "the token is for a replica").WithHint("set role: replica, or create another token")
 	case t.Standby && !cfg.Standby:
 		return fault.New(fault.Conflict, "the token is for a standby").WithHint("set role: standby, or create another token")
 	case t.KeyID != "" && t.KeyID != cfg.KeyID:

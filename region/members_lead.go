@@ -19,6 +19,8 @@ const (
 	upToDateWithin = 500 * time.Millisecond
 	// reportWithin is how long a member has for its report.
 	reportWithin = time.Second
+	// rolesEvery is how often the leader checks whether a standby has been restarted as a replica, or the reverse.
+	rolesEvery = 30 * time.Second
 )
 
 // draft is the roster while the leader decides on it.
@@ -95,11 +97,14 @@ func (m *Members) lead(ctx context.Context, p *parts) {
 	tick := time.NewTicker(rosterEvery)
 	defer tick.Stop()
 	began, failed := time.Now(), false
-	for lifecycle.Await(ctx, tick.C) {
-		if !m.hasWork(p.folder.Roster()) {
+	for checked := began; lifecycle.Await(ctx, tick.C); {
+		if list := p.folder.Roster(); !m.hasWork(list) && (time.Since(checked) < rolesEvery || len(list.Voters()) == len(list.Members)) {
 			continue
 		}
 		step, err := m.step(ctx, p, began)
+		if step.Action == "" {
+			checked = time.Now()
+		}
 		if err != nil && !failed && ctx.Err() == nil {
 			m.r.log.Warn("membership change failed; retrying", "error", err)
 		}
@@ -117,7 +122,7 @@ func (m *Members) lead(ctx context.Context, p *parts) {
 
 // hasWork reports whether a member joins or leaves, or a standby may have to take over.
 func (m *Members) hasWork(list *roster.Roster) bool {
-	return list.Changing() || slices.ContainsFunc(list.Members, func(s roster.Member) bool { return s.Role == roster.Standby }) &&
+	return list.Changing() || slices.ContainsFunc(list.Members, func(s roster.Member) bool { return s.Shown() == roster.Standby }) &&
 		slices.ContainsFunc(list.Voters(), func(v roster.Member) bool { return !m.r.hears(v.Name) })
 }
 
@@ -194,7 +199,7 @@ func (m *Members) tellReport(ctx context.Context, _ string, payload []byte) ([]b
 	}
 	ctx, cancel := context.WithTimeout(ctx, upToDateWithin)
 	defer cancel()
-	report := roster.Report{Answers: true, Received: p.node.Received(), TakeOverNanos: int64(m.r.cfg.TakeOverAfter)}
+	report := roster.Report{Answers: true, Received: p.node.Received(), TakeOverNanos: int64(m.r.cfg.TakeOverAfter), AsReplica: m.r.cfg.Replica}
 	if _, once := p.node.Age(); once && p.node.Linearize(ctx) == nil {
 		report.UpToDate = m.adoptStored(p)
 	}

@@ -31,7 +31,7 @@ func (r *Region) measure(m metric.Meter) error {
 	reserve := gauge(4, "disk.reserve", "By", "Bytes that must stay free on the data disk. Below this, the region rejects writes that add data.")
 	level := gauge(5, "feature_level", "", "Feature level of the region. It increases when every node supports a higher level and never decreases.")
 	version := gauge(6, "version_level", "", "Highest feature level that this node's version supports. The region's level is lower until all nodes are upgraded.")
-	members := gauge(7, "members", "", "Members of the region by role: voter, joining, standby, leaving.")
+	members := gauge(7, "members", "", "Members of the region by role: voter, joining, standby, replica, leaving.")
 	for _, err := range errs {
 		if err != nil {
 			return fault.Wrap(fault.Internal, err, "cannot create the region metrics")

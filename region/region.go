@@ -71,6 +71,8 @@ type Config struct {
 	// Standby has this node join without a vote. As a standby it takes the place of a voter that has been dead for TakeOverAfter; 0: never.
 	Standby       bool
 	TakeOverAfter time.Duration
+	// Replica makes a standby a replica, which never takes over and never delays writes.
+	Replica bool
 	// ManualFinish keeps the feature level from rising by itself.
 	ManualFinish bool
 	// Bootstrap allows the first start, on an empty folder.

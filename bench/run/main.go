@@ -58,6 +58,7 @@ func benchmarks() []benchmark {
 		{"registry", "lookups, registrations, DNS and blocking queries with 64 connections, against Consul", benchRegistry, registryRules},
 		{"xds", "the first load, memory, and an endpoint change until every client has it, against go-control-plane", benchXDS, xdsRules},
 		{"fleet", "three servers with a mesh of simulated sidecars and real Envoys, at a tenth and at full size", benchFleet, fleetRules},
+		{"replicas", "the CPU time of the leader of three voters, with each number of replicas", benchReplicas, replicaRules},
 		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement; its CPU time for a route change", benchEnvoy, envoyRules},
 		{"traffic", "requests through Envoy as we configure it, against the same job written by hand", benchTraffic, trafficRules},
 		{"features", "a proxy's CPU time per request: against the baselines, and with each feature against none", benchFeatures, featureRules},

@@ -124,6 +124,9 @@ func (p *process) memberConfig() region.Config {
 	if cfg.Standby {
 		cfg.TakeOverAfter = c.Standby.After
 	}
+	if roster.Role(c.Role) == roster.Replica {
+		cfg.Standby, cfg.Replica = true, true
+	}
 	if key := p.keys.load().Key; key != nil {
 		cfg.KeyID = key.ID()
 	}

@@ -74,8 +74,8 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 		all = append(all, fmt.Sprintf("the region had the nodes %s and now has only %s: a node restored with a different member list forms a second region",
 			strings.Join(before, ", "), strings.Join(now, ", ")))
 	}
-	if roster.Role(c.Role) == roster.Standby {
-		all = append(all, "role: standby has no effect on a restore: every restored member is a voter; add a standby afterwards with `supercluster members add`")
+	if role := roster.Role(c.Role); role == roster.Standby || role == roster.Replica {
+		all = append(all, "role: "+c.Role+" has no effect on a restore: every restored member is a voter; add a "+c.Role+" afterwards with `supercluster members add`")
 	}
 	if grantsAccess {
 		all = append(all, fmt.Sprintf("tokens, roles and bindings are restored as of %s, so any that were revoked or removed later are valid again; "+

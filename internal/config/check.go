@@ -227,7 +227,7 @@ func (c *checker) rest() {
 		key, value string
 		allowed    []string
 	}{
-		{"role", s.Role, []string{"voter", "standby"}},
+		{"role", s.Role, []string{"voter", "standby", "replica"}},
 		{"upgrade.finish", s.Upgrade.Finish, []string{"auto", "manual"}},
 		{"log.level", s.Log.Level, []string{"debug", "info", "warn", "error"}},
 		{"log.format", s.Log.Format, []string{"text", "json"}},
@@ -238,6 +238,9 @@ func (c *checker) rest() {
 	}
 	if after := s.Standby.After; after != 0 && after < 5*time.Second {
 		c.problem("standby.after", "%v is less than 5s, so a node could be replaced during a restart; 0s disables replacement", after)
+	}
+	if after := s.Standby.After; s.Role == "replica" && after != 0 && after != Default().Standby.After {
+		c.problem("standby.after", "does not apply to a replica, which never replaces a voter; remove it, or set role: standby")
 	}
 	if s.DNS.TTL < 0 || s.DNS.TTL > time.Hour {
 		c.problem("dns.ttl", "%v is not between 0s and 1h", s.DNS.TTL)

@@ -80,7 +80,7 @@ func identityFields() []Field {
 			Doc: "Founding nodes of the region, including this node, each with its Raft host:port. After the first start, they are used to discover the current members. Repeat the flag for each node: NAME=HOST:PORT.",
 			set: setMembers, get: getMembers,
 		},
-		text("role", "role", "Role that this node joins with: voter or standby. A standby replicates all data but does not vote until it replaces a dead voter.", func(s *Server) *string { return &s.Role }),
+		text("role", "role", "Role that this node joins with: voter, standby or replica. A standby replicates all data but does not vote until it replaces a dead voter. A replica serves clients and proxies like a standby, but never replaces a voter.", func(s *Server) *string { return &s.Role }),
 		duration("standby.after", "standby-after", "How long a voter must be dead before this standby replaces it, at least 5s; 0s disables replacement.", func(s *Server) *time.Duration { return &s.Standby.After }),
 		text("upgrade.finish", "upgrade-finish", "When the feature level is raised: auto (as soon as every node supports it) or manual (by an operator; until then, nodes can be downgraded).", func(s *Server) *string { return &s.Upgrade.Finish }),
 	}

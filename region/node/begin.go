@@ -50,8 +50,8 @@ func (f *Folder) mayBegin(ctx context.Context, cfg FolderConfig) error {
 		return err
 	}
 	if cfg.Standby {
-		return fault.New(fault.Conflict, "data directory %s is empty, and a standby cannot bootstrap a region", cfg.Dir).
-			WithHint("create a token with `supercluster members add %s --role standby`, then run `supercluster join`", cfg.Node)
+		return fault.New(fault.Conflict, "data directory %s is empty, and a replica or a standby cannot bootstrap a region", cfg.Dir).
+			WithHint("create a token with `supercluster members add %s --role standby` or `--role replica`, then run `supercluster join`", cfg.Node)
 	}
 	if !cfg.Bootstrap && !cfg.Dev {
 		return fault.New(fault.Conflict, "data directory %s is empty", cfg.Dir).

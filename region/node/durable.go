@@ -108,6 +108,7 @@ type guardedFactory struct {
 func (f guardedFactory) Create(cfg config.NodeHostConfig, batch raftio.MessageHandler, store raftio.ChunkHandler) raftio.ITransport {
 	checked := func(b pb.MessageBatch) {
 		if f.n.incoming.admit(&b) {
+			b.Requests = f.n.backlog.shed(b.Requests)
 			batch(b)
 		}
 	}
@@ -150,6 +151,7 @@ func (c guardedConnection) SendMessageBatch(batch pb.MessageBatch) error {
 	if batch.Requests = c.n.tan.durable.filter(batch.Requests); len(batch.Requests) == 0 {
 		return nil
 	}
+	c.n.backlog.hide(batch.Requests, c.n.cfg.Folder)
 	if sent := c.n.cfg.Tuning.Sent; sent != nil {
 		sent(batch.Requests)
 	}

@@ -49,6 +49,7 @@ type Node struct {
 	host     *dragonboat.NodeHost
 	tan      *tanLog
 	incoming incoming
+	backlog  backlog
 	running  chan struct{} // closed when the replica was started
 
 	hostMu   sync.RWMutex // held for reading by useHost

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"os"
 	"time"
 
@@ -53,6 +54,7 @@ func refuseForeignSettings() error {
 type Tuning struct {
 	SnapshotEvery uint64
 	LogTail       uint64
+	LogMemory     uint64
 	MaxGroups     int // of writes in flight
 	// FS is the file system of the log.
 	FS config.IFS
@@ -104,7 +106,7 @@ func (n *Node) groupConfig() config.Config {
 		HeartbeatRTT:        heartbeatTicks,
 		SnapshotEntries:     snapshotEvery,
 		CompactionOverhead:  logTail,
-		MaxInMemLogSize:     maxLogMemory,
+		MaxInMemLogSize:     cmp.Or(n.cfg.Tuning.LogMemory, maxLogMemory),
 		// Also after its promotion: Dragonboat panics when it replays the entry that added it otherwise.
 		IsNonVoting: n.cfg.Folder.self().Joined(),
 	}

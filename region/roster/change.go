@@ -59,7 +59,7 @@ func (r *Roster) mayJoin(o Offer, reports Reports) error {
 	other := r.replacement()
 	switch {
 	case o.Standby:
-		return fault.New(fault.Invalid, "a standby cannot join with a token that replaces a voter").WithHint("remove `role: standby` from the configuration")
+		return fault.New(fault.Invalid, "a standby cannot join with a token that replaces a voter").WithHint("remove `role: standby` or `role: replica` from the configuration")
 	case other != nil && (other.Name != o.Node || other.Replaces != o.Replaces):
 		return fault.New(fault.Conflict, "node %s is being replaced, and only one node can be replaced at a time", other.ReplacesName).
 			WithHint("try again when `supercluster members` shows %s as a voter, or cancel that replacement with `supercluster members remove %[1]s`", other.Name)

@@ -8,11 +8,13 @@ import (
 // Role is what a member does in its region.
 type Role string
 
-// The roles. Leaving is only shown: a member keeps its role until it is gone.
+// The roles. Leaving is only shown: a member keeps its role until it is gone. So is Replica, which is stored as a
+// standby for the sake of earlier versions.
 const (
 	Voter   Role = "voter"
 	Joining Role = "joining"
 	Standby Role = "standby"
+	Replica Role = "replica"
 	Leaving Role = "leaving"
 )
 
@@ -34,6 +36,8 @@ type Member struct {
 	Claim string `json:"claim,omitempty"`
 	// AsStandby: once it has caught up it becomes a standby, not a voter.
 	AsStandby bool `json:"as_standby,omitempty"`
+	// AsReplica is set for a standby that has reported the role replica.
+	AsReplica bool `json:"as_replica,omitempty"`
 	// Replaces and ReplacesName are of the voter whose place it takes, or took.
 	Replaces     uint64 `json:"replaces,omitempty"`
 	ReplacesName string `json:"replaces_name,omitempty"`
@@ -54,6 +58,9 @@ func (m Member) Host() string {
 func (m Member) Shown() Role {
 	if m.Leaving {
 		return Leaving
+	}
+	if m.Role == Standby && m.AsReplica {
+		return Replica
 	}
 	return m.Role
 }

@@ -91,6 +91,28 @@ func TestStandby_OnlyWhenAskedAndDue(t *testing.T) {
 	works(t, r, g, reports, "remove 3", "promote 4")
 }
 
+func TestReplica_FollowsItsConfigurationAndNeverTakesOver(t *testing.T) {
+	r, g := founders(3)
+	_, err := r.Admit(Offer{Node: "n4", Standby: true}, "a:1", "claim", nil)
+	says(t, err, "")
+	reports := up(1, 2, 4)
+	reports[3] = Report{SilentNanos: 10}
+	works(t, r, g, reports, "add 4")
+	for _, c := range []struct {
+		report Report
+		want   Role
+	}{
+		{Report{Answers: true, UpToDate: true, AsReplica: true, TakeOverNanos: 1}, Replica},
+		{Report{}, Replica},
+		{Report{Answers: true, UpToDate: true}, Standby},
+	} {
+		reports[4] = c.report
+		if works(t, r, g, reports); r.Named("n4").Shown() != c.want {
+			t.Errorf("after %+v: %+v, want a %s", c.report, r.Named("n4"), c.want)
+		}
+	}
+}
+
 func TestParseToken_Cut(t *testing.T) {
 	text := (&Token{RegionID: strings.Repeat("ab", 16), Ask: map[string]string{"n1": "a:1"}, Secret: "s"}).Encode()
 	if got, err := ParseToken(text + "\n"); err != nil || got.Secret != "s" {

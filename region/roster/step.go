@@ -20,6 +20,8 @@ type Report struct {
 	Received uint64 `json:"received,omitempty"`
 	// TakeOverNanos is how long a voter must be silent until this standby takes its place; 0: never.
 	TakeOverNanos int64 `json:"take_over_nanos,omitempty"`
+	// AsReplica is set if its configuration has the role replica.
+	AsReplica bool `json:"as_replica,omitempty"`
 	// SilentNanos is how long the leader has not heard it.
 	SilentNanos int64 `json:"-"`
 }
@@ -83,11 +85,14 @@ func (r *Roster) stepOf(m *Member, g Group, reports Reports) Step {
 	case m.Role == Voter:
 	case !slices.Contains(g.NonVoters, m.Replica):
 		return Step{Add, *m}
+	case m.Role == Standby && reports[m.Replica].Answers && m.AsReplica != reports[m.Replica].AsReplica:
+		m.AsReplica = !m.AsReplica
+		return Step{Record, *m}
 	case !reports[m.Replica].mayVote():
 	case m.Role == Standby:
 		return r.takeOver(m, reports)
 	case m.AsStandby:
-		m.Role, m.AsStandby = Standby, false
+		m.Role, m.AsStandby, m.AsReplica = Standby, false, reports[m.Replica].AsReplica
 		return Step{Record, *m}
 	case r.Replica(m.Replaces) != nil:
 		// The dead voter goes first: with both, the majority would depend on the new one.
@@ -106,7 +111,7 @@ func (r *Roster) stepOf(m *Member, g Group, reports Reports) Step {
 // takeOver makes a standby the replacement of a voter that has been silent for long enough.
 func (r *Roster) takeOver(standby *Member, reports Reports) Step {
 	after := reports[standby.Replica].TakeOverNanos
-	if after <= 0 || r.replacement() != nil {
+	if after <= 0 || standby.AsReplica || r.replacement() != nil {
 		return Step{}
 	}
 	for _, v := range r.Voters() {

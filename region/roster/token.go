@@ -36,6 +36,8 @@ type Token struct {
 	// Ask has the Raft addresses of the members by name.
 	Ask    map[string]string `json:"ask"`
 	Secret string            `json:"secret"`
+	// AsReplica makes the joining node check that it has the role replica. To the region, the offer is that of a standby.
+	AsReplica bool `json:"as_replica,omitempty"`
 }
 
 // Encode gives the token as one word.

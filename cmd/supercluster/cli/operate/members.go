@@ -20,8 +20,9 @@ const memberPause = 250 * time.Millisecond
 
 // inviteFlags are the flags of the commands that make a join token.
 type inviteFlags struct {
-	out  string
-	wait time.Duration
+	out     string
+	wait    time.Duration
+	replica bool
 }
 
 func (f *inviteFlags) add(cmd *cobra.Command) {
@@ -35,16 +36,18 @@ func memberAddCommand(a *cli.App) *cobra.Command {
 		Long: `Create a join token for a new node. Pass it to ` + "`supercluster join`" + ` on the new machine within ten minutes.
 The node joins as a non-voter, catches up and is promoted automatically. A token can be used once, and a new token for
 the same name revokes it. See docs/operations/members.md for the full procedure.`,
-		Example: "  supercluster members add n4\n  supercluster members add n5 --role standby --out n5.token",
+		Example: "  supercluster members add n4\n  supercluster members add n5 --role standby --out n5.token\n  supercluster members add r1 --role replica --out r1.token",
 	}
 	var flags inviteFlags
 	flags.add(cmd)
-	role := cmd.Flags().String("role", "voter", "voter, or standby (replicates all data but does not vote)")
+	role := cmd.Flags().String("role", "voter", "voter, standby (does not vote until it replaces a dead voter) or replica (serves clients and proxies without a vote)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if r := roster.Role(*role); r != roster.Voter && r != roster.Standby {
-			return fault.Field("--role", "%q is not one of voter, standby", *role)
+		r := roster.Role(*role)
+		if r != roster.Voter && r != roster.Standby && r != roster.Replica {
+			return fault.Field("--role", "%q is not one of voter, standby, replica", *role)
 		}
-		return inviteMember(a, cmd, &pb.AddMemberRequest{Name: args[0], Standby: roster.Role(*role) == roster.Standby}, flags)
+		flags.replica = r == roster.Replica
+		return inviteMember(a, cmd, &pb.AddMemberRequest{Name: args[0], Standby: r != roster.Voter}, flags)
 	}
 	return cmd
 }
@@ -87,6 +90,14 @@ func inviteMember(a *cli.App, cmd *cobra.Command, req *pb.AddMemberRequest, flag
 	if err != nil {
 		return err
 	}
+	if flags.replica && resp.GetToken() != "" {
+		token, err := roster.ParseToken(resp.GetToken())
+		if err != nil {
+			return err
+		}
+		token.AsReplica = true
+		resp.Token = token.Encode()
+	}
 	how := "TOKEN"
 	if file != nil && resp.GetToken() != "" {
 		if err := file.WriteAs(flags.out, resp.GetToken()+"\n"); err != nil {
@@ -111,12 +122,12 @@ func inviteMember(a *cli.App, cmd *cobra.Command, req *pb.AddMemberRequest, flag
 		return err
 	}
 	return awaitMember(a, cmd, req.GetName(), flags.wait, nil, func(m *pb.Member) bool {
-		return m != nil && m.GetNode().GetReplica() != resp.GetReplacedReplica() && (roleOf(m) == roster.Voter || roleOf(m) == roster.Standby)
+		return m != nil && m.GetNode().GetReplica() != resp.GetReplacedReplica() && roleOf(m) != roster.Joining && roleOf(m) != roster.Leaving
 	})
 }
 
 func memberPromoteCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby to a voter", Example: "  supercluster members promote n4", Args: cli.Args(1, 1)}
+	cmd := &cobra.Command{Use: "promote NODE", Short: "Promote a standby or a replica to a voter", Example: "  supercluster members promote n4", Args: cli.Args(1, 1)}
 	wait := cmd.Flags().Duration("wait", time.Minute, "maximum time to wait for the promotion, which continues if the command exits")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		err := a.Call(cmd, func(ctx context.Context, c *cli.Client) error {

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"supercluster/region/roster"
+)
+
+// backlogValid is how long a report of a full log counts. Dragonboat repeats it after each election timeout.
+const backlogValid = 5 * time.Second
+
+// backlog keeps a slow member with the role replica from delaying writes.
+//
+// Every member tells the leader when its unapplied entries exceed maxLogMemory, and Dragonboat then rejects all proposals.
+// A replica hides that, and bounds its memory by dropping further entries instead. Raft sends them again, or a snapshot.
+type backlog struct {
+	fullAt atomic.Pointer[time.Time]
+}
+
+// hide changes the messages that this node sends.
+func (b *backlog) hide(messages []pb.Message, folder *Folder) {
+	for i := range messages {
+		m := &messages[i]
+		if m.Type != pb.RateLimit {
+			continue
+		}
+		var fullAt *time.Time
+		if self := folder.Roster().Replica(m.From); m.Hint > 0 && self != nil && self.Role == roster.Standby && self.AsReplica {
+			now := time.Now()
+			m.Hint, fullAt = 0, &now
+		}
+		b.fullAt.Store(fullAt)
+	}
+}
+
+// shed filters the messages that this node receives, in place.
+func (b *backlog) shed(messages []pb.Message) []pb.Message {
+	if at := b.fullAt.Load(); at == nil || time.Since(*at) > backlogValid {
+		return messages
+	}
+	return slices.DeleteFunc(messages, func(m pb.Message) bool { return m.Type == pb.Replicate })
+}
