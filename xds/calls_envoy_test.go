@@ -209,7 +209,7 @@ func TestCalls_ReporterNeedsTheIdentity(t *testing.T) {
 	for role, want := range map[access.Role]bool{access.RoleProxy: false, access.RoleReader: false, access.RoleDev: true} {
 		var proxy figures.Proxy
 		m.followCalls(t.Context(), access.Principal{Name: "p", Role: role}, c, &proxy)
-		if got := proxy.Reported != nil; got != want || (proxy.Skipped != nil) != want {
+		if got := proxy.Follower != nil; got != want || (proxy.Skipped != nil) != want {
 			t.Errorf("role %v: the reports count: %t, want %t", role, got, want)
 		}
 	}

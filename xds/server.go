@@ -250,8 +250,9 @@ const (
 	writeBuffer      = 16 << 10
 
 	// The windows are fixed, since to measure them gRPC would answer every acknowledgement of a client with a ping.
-	streamWindow = 256 << 10
-	connWindow   = 1 << 20
+	// It sends an update for each quarter of a window, so smaller ones cost a write for every few reports of statistics.
+	streamWindow = 1 << 20
+	connWindow   = 4 << 20
 )
 
 // ServerOptions returns the options that a gRPC server needs for these streams: a codec that sends pre-encoded bytes
