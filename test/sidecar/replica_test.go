@@ -28,7 +28,7 @@ func followClusters(ctx context.Context, conn *grpc.ClientConn, id string, count
 	if err != nil {
 		return
 	}
-	metadata := &structpb.Struct{Fields: map[string]*structpb.Value{"sc.listen": structpb.NewStringValue("127.0.0.1:8080")}}
+	metadata := &structpb.Struct{Fields: map[string]*structpb.Value{"sc.role": structpb.NewStringValue("edge"), "sc.listen": structpb.NewStringValue("127.0.0.1:8080")}}
 	_ = stream.Send(&discoveryv3.DeltaDiscoveryRequest{TypeUrl: clusters, Node: &corev3.Node{Id: id, UserAgentName: "envoy", Metadata: metadata}})
 	response, err := stream.Recv()
 	if err != nil {
