@@ -42,10 +42,16 @@ func (s *site) reachCurrentLevel() {
 	s.do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}})
 }
 
+// restoreReason returns a reason in the form that region.RestoreBackup gives it.
+func restoreReason(backup state.Reader) string {
+	at, _ := state.PositionsOf(backup)
+	return fmt.Sprintf("restored from a backup of today, revision %d", at.Data)
+}
+
 // startsFromBackup restarts a region as `backup restore` does, cut off from the others.
 func (s *site) startsFromBackup(backup *state.Memory) {
 	s.w.t.Helper()
-	rows, restore := backup.Snapshot(), state.Restore{Reason: "restored", At: time.Now().UnixNano()}
+	rows, restore := backup.Snapshot(), state.Restore{Reason: restoreReason(backup), At: time.Now().UnixNano()}
 	row, _, err := rows.Get(record.FederationKey())
 	if err == nil {
 		row, _, err = restore.Row(record.FederationKey(), row)

@@ -214,7 +214,7 @@ func (d *worldDriver) restart(s *site, a operator.Action) error {
 
 // rowsAfterRestore converts the rows of a backup as `backup restore` does.
 func rowsAfterRestore(backup *state.Memory, index uint64) (*state.Memory, error) {
-	restore := state.Restore{AppliedIndex: index, Reason: "the region was restored from a backup", At: time.Now().UnixNano()}
+	restore := state.Restore{AppliedIndex: index, Reason: restoreReason(backup), At: time.Now().UnixNano()}
 	rows := state.NewMemory()
 	it, err := backup.Scan(nil, []byte{0xff}, false)
 	if err != nil {

@@ -19,11 +19,7 @@ func (f *Healer) readCopy(ctx context.Context, c *record.Channel, u *imports.Upl
 		return head, err
 	}
 	defer s.Close()
-	send := func(m *feed.Message) error {
-		m.Region, m.Channel = f.here.Identity.RegionID, c.ID
-		return s.Send(ctx, link.Message{Type: uint8(m.Type), Body: feed.Append(nil, m)})
-	}
-	if err := send(&feed.Message{Type: feed.TypePull, Pull: &feed.Pull{Credit: 1 << 30, Whole: true}}); err != nil {
+	if err := f.send(ctx, s, c, &feed.Message{Type: feed.TypePull, Pull: &feed.Pull{Credit: 1 << 30, Whole: true}}); err != nil {
 		return head, err
 	}
 	digest := record.Digest{}
@@ -46,16 +42,24 @@ func (f *Healer) readCopy(ctx context.Context, c *record.Channel, u *imports.Upl
 		if key = m.Chunk.To; len(key) == 0 {
 			return f.genuine(c, m.Chunk.Target, digest)
 		}
-		if err := send(&feed.Message{Type: feed.TypeCredit, Credit: uint32(m.Size())}); err != nil {
+		if err := f.send(ctx, s, c, &feed.Message{Type: feed.TypeCredit, Credit: uint32(m.Size())}); err != nil {
 			return head, err
 		}
 	}
+}
+
+func (f *Healer) send(ctx context.Context, s *link.Stream, c *record.Channel, m *feed.Message) error {
+	m.Region, m.Channel = f.here.Identity.RegionID, c.ID
+	return s.Send(ctx, link.Message{Type: uint8(m.Type), Body: feed.Append(nil, m)})
 }
 
 func (f *Healer) receive(ctx context.Context, s *link.Stream) (*feed.Message, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.here.Tuning.HealWithin)
 	defer cancel()
 	raw, err := s.Recv(ctx)
+	for err == nil && raw.Duplicate { // it would pass for the answer to the next pull
+		raw, err = s.Recv(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -67,11 +71,17 @@ func (f *Healer) receive(ctx context.Context, s *link.Stream) (*feed.Message, er
 	return &m, err
 }
 
+// ownHead decodes a head, and reports whether this region has signed it for a channel.
+func (f *Healer) ownHead(c *record.Channel, encoded []byte) (record.FeedHead, bool) {
+	head, err := record.DecodeFeedHead(encoded)
+	return head, err == nil && head.Region == f.here.Identity.RegionID && head.Channel == c.ID &&
+		f.peers.Signed(head.Region, head.Signed(), head.Signature)
+}
+
 // genuine verifies the digest of a complete snapshot with the signed head at its end.
 func (f *Healer) genuine(c *record.Channel, target []byte, digest record.Digest) (record.FeedHead, error) {
-	head, err := record.DecodeFeedHead(target)
-	if err != nil || head.Region != f.here.Identity.RegionID || head.Channel != c.ID ||
-		!f.peers.Signed(head.Region, head.Signed(), head.Signature) || head.Digest != digest {
+	head, signed := f.ownHead(c, target)
+	if !signed || head.Digest != digest {
 		return head, fault.New(fault.Denied, "the data from the peer does not match a head that this region signed with its current feed key")
 	}
 	return head, nil

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
-	"supercluster/region/state"
 )
 
 // The lineage in a region's document states which writes of its earlier incarnations it still has.
@@ -32,7 +33,7 @@ func entryOf(all []*pb.RecoveredIncarnation, incarnation uint64) *pb.RecoveredIn
 func (h *healing) restored() bool { return entryOf(h.Recovered, h.row.Incarnation).GetRevision() > 0 }
 
 // beginLineage notes what the old data contains.
-func (h *healing) beginLineage(r state.Reader, fromBackup bool) error {
+func (h *healing) beginLineage(fromBackup bool) error {
 	doc, _, err := h.f.peers.StoredSelf()
 	if err != nil {
 		return err
@@ -44,14 +45,11 @@ func (h *healing) beginLineage(r state.Reader, fromBackup bool) error {
 	if !fromBackup {
 		return nil
 	}
-	for ; h.StartedData > 0; h.StartedData-- { // other nodes may have written before this one started
-		change, err := state.ChangeAt(r, record.ShardData, h.StartedData)
-		if err != nil {
-			return err
-		}
-		if !change.Imported && change.Writer.Time <= h.row.FencedAt {
-			break
-		}
+	// Other nodes may have written before this one started. In all releases, region.RestoreBackup
+	// ends the reason of the fence with the revision of the backup.
+	_, number, _ := strings.Cut(h.row.Reason, ", revision ")
+	if revision, err := strconv.ParseUint(number, 10, 64); err == nil {
+		h.StartedData = revision
 	}
 	own.Revision = h.StartedData
 	if earlier := entryOf(h.saved.GetRecovered(), own.GetIncarnation()); earlier != nil {

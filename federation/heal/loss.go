@@ -25,6 +25,9 @@ type loss struct {
 	h       *healing
 	channel *record.Channel
 	head    record.FeedHead
+	fork    fork
+	// unpublished has the settings that differ from those at the fork. It is nil if those are unknown.
+	unpublished map[record.Key]bool
 	// selector is the channel's selector in the document that the peer has.
 	selector record.Selector
 	// items are the records that need a write. One without an entry is missing in the copy. For a
@@ -34,6 +37,7 @@ type loss struct {
 	spaces  map[space]*localSpace
 	unknown unknownRecords
 	kept    []string
+	guessed int // the number of verdicts that rest on timestamps
 }
 
 func newLoss(h *healing, c *record.Channel, from *source) *loss {
@@ -81,6 +85,9 @@ func (l *loss) add(chunk *feed.Chunk) error {
 
 func (l *loss) compare(r state.Reader, item record.FeedItem) error {
 	m, err := l.merge(r, item)
+	if m.guessed {
+		l.guessed++
+	}
 	switch {
 	case m.kept:
 		l.kept = append(l.kept, m.key.Name)

@@ -20,6 +20,7 @@ type merged struct {
 	unchanged record.Compare // the condition of ops
 	// kept is set if a newer local change wins, and unplaced if this region cannot write the record.
 	kept, unplaced bool
+	guessed        bool // see verdict
 }
 
 // localSpace is a federated namespace with its numbers in this region.
@@ -49,17 +50,11 @@ func (l *loss) overtaken(k *record.FeedKey) bool {
 }
 
 // keepUnknown sets aside a record of the old data that is about to be replaced, if the copy is from
-// a later incarnation that never had it, or if a wrong clock hides which version is newer.
+// a later incarnation that never had it, or if no revision shows which version is newer.
 func (l *loss) keepUnknown(r state.Reader, m *merged, mine *record.Record) error {
 	h := l.h
-	if mine.ModifyRevision > 0 && mine.Origin == (record.Origin{}) {
-		change, err := state.LastChange(r, mine.Key)
-		if err != nil {
-			return err
-		}
-		if h.undatable(&change, &l.head) {
-			return m.setAside(r, mine)
-		}
+	if m.guessed && mine.ModifyRevision > 0 {
+		return m.setAside(r, mine)
 	}
 	known := entryOf(h.Recovered, h.row.Incarnation).GetChannels()[l.channel.ID]
 	if l.head.Position.Incarnation <= h.row.Incarnation || mine.Origin != (record.Origin{}) || mine.ModifyRevision <= known || mine.ModifyRevision > h.StartedData {
@@ -100,6 +95,12 @@ func (l *loss) merge(r state.Reader, item record.FeedItem) (m merged, err error)
 	return m, err
 }
 
+func (l *loss) decide(r state.Reader, m *merged, k record.Key, theirs uint64) error {
+	v, err := l.changedHere(r, k, theirs)
+	m.kept, m.guessed = v.newer, v.guessed
+	return err
+}
+
 // mergePresent recovers a record of the copy. If the name has a newer local version or another home
 // by now, the record is set aside, because the next incarnation removes it from the peers.
 func (l *loss) mergePresent(r state.Reader, m *merged, in *localSpace, mine *record.Record, encoded []byte) error {
@@ -116,7 +117,7 @@ func (l *loss) mergePresent(r state.Reader, m *merged, in *localSpace, mine *rec
 	case equal && (!home || mine.Origin == record.Origin{}):
 		return nil
 	}
-	if m.kept, err = l.h.changedHere(r, mine.Key, &l.head); err != nil {
+	if err := l.decide(r, m, mine.Key, entry.Revision); err != nil {
 		return err
 	}
 	if home && !m.kept {
@@ -131,7 +132,7 @@ func (l *loss) mergeMissing(r state.Reader, m *merged, in *localSpace, mine *rec
 	if mine.Key.Kind == record.KindSuperseded {
 		return nil // it may be a last copy, which only an operator discards
 	}
-	if m.kept, err = l.h.changedHere(r, mine.Key, &l.head); err != nil || m.kept {
+	if err := l.decide(r, m, mine.Key, 0); err != nil || m.kept {
 		return err
 	}
 	if l.head.Position.Incarnation == l.h.row.Incarnation && l.head.Revision < mine.ModifyRevision && mine.ModifyRevision <= l.h.StartedData {
@@ -147,6 +148,11 @@ func (l *loss) mergeMissing(r state.Reader, m *merged, in *localSpace, mine *rec
 	placed, _, err := state.Get(r, placement, 0)
 	if err != nil {
 		return err
+	}
+	if placed.ModifyRevision <= l.h.StartedSystem {
+		if later, err := l.fork.exportedAfter(r, l.channel.ID, &m.key); err != nil || later {
+			return err // the record entered the channel after the fork, but before this process started
+		}
 	}
 	if placed.ModifyRevision > l.h.StartedSystem && !l.h.sameHomeAtStart(r, &placed) {
 		// The record entered the channel with a placement that the old data did not have.

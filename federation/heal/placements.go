@@ -147,7 +147,7 @@ func (s *lostSetup) recoverPlacement(ctx context.Context, in *localSpace, p *los
 			stored, _, err = state.Get(r, placementKey(space{in.Tenant, in.Namespace}, now.Prefix), 0)
 			op.State, op.Revision = local.PlacementState(p.adoption, p.home == s.f.here.Identity.RegionID), stored.ModifyRevision
 			due = due || regions[now.Home-1].ID == p.home && op.State != now.State&^record.PlacementHandedOver
-			if due && err == nil && op.From == s.f.here.Identity.RegionID && now.Home == state.AliasSelf && handedOver(r, in, ns, p, &stored, op.From) {
+			if due && err == nil && op.From == s.f.here.Identity.RegionID && now.Home == state.AliasSelf && s.handedOver(r, in, ns, p, &stored, op.From) {
 				op.State |= record.PlacementHandedOver
 			}
 		}
@@ -175,17 +175,20 @@ func (s *lostSetup) waitsForSplit(ns *record.FederatedNamespace, prefix string) 
 
 // handedOver reports whether the old data's tenure as the home ended with a planned move, and all of its
 // records were written before that. They are then outdated rather than lost. It is false if a read fails.
-func handedOver(r state.Reader, in *localSpace, ns *record.FederatedNamespace, p *lostPlacement, old *record.Record, self [16]byte) bool {
+func (s *lostSetup) handedOver(r state.Reader, in *localSpace, ns *record.FederatedNamespace, p *lostPlacement, old *record.Record, self [16]byte) bool {
 	tenure, steps := &pb.StoredAdoption{}, p.adoption.GetSteps()
 	handed := proto.Unmarshal(old.Value, tenure) == nil
 	at := slices.IndexFunc(steps, func(step *pb.AdoptionStep) bool { return step.GetTime() == tenure.GetTime() }) + 1
 	if at == len(steps) || at == 0 && tenure.GetTime() != 0 || steps[at].GetKind() != pb.AdoptionStep_KIND_MOVE || !bytes.Equal(steps[at].GetFrom(), self[:]) {
 		return false
 	}
+	through := s.oldData()
 	for _, kind := range record.PlacedKinds() {
 		names := record.Range{Shard: record.ShardData, Tenant: in.tenant, Namespace: in.namespace, Kind: kind, From: p.prefix, To: record.PrefixEnd(p.prefix)}
 		err := state.EachRecord(r, names, 0, func(rec *record.Record) bool {
-			handed = handed && (len(ns.Home(rec.Key.Name).Prefix) > len(p.prefix) || rec.Attributes.Writer.Time < steps[at].GetTime())
+			// The timestamp only adds caution, for a backup of a history that never saw the move.
+			before := rec.ModifyRevision <= through && rec.Attributes.Writer.Time < steps[at].GetTime()
+			handed = handed && (len(ns.Home(rec.Key.Name).Prefix) > len(p.prefix) || before)
 			return handed
 		})
 		handed = handed && err == nil

@@ -104,7 +104,7 @@ func (h *healing) begin(r state.Reader) error {
 		Report: &pb.Healing{At: timestamppb.New(h.f.here.Now()), Revision: at.Data},
 	}
 	// The reason of every fence that a region sets itself starts with these words; see feed.Guard.
-	return h.beginLineage(r, start.fencedAt == h.row.FencedAt && !strings.HasPrefix(h.row.Reason, "a peer has "))
+	return h.beginLineage(start.fencedAt == h.row.FencedAt && !strings.HasPrefix(h.row.Reason, "a peer has "))
 }
 
 // save stores the progress if it has changed. A full disk does not stop the healing, because the
@@ -159,34 +159,4 @@ func (h *healing) blocked(region, command, format string, args ...any) {
 			Summary: "this region stays fenced: " + strings.ToValidUTF8(fmt.Sprintf(format, args...), "\uFFFD"),
 		})
 	}
-}
-
-// changedHere reports whether this region has changed a record since it started from old data, so
-// that the record is newer than a peer's copy with the given head.
-func (h *healing) changedHere(r state.Reader, k record.Key, head *record.FeedHead) (bool, error) {
-	change, err := state.LastChange(r, k)
-	if err != nil || change.Revision == 0 || change.Imported || change.Writer.Recovers() {
-		return false, err
-	}
-	started := h.StartedData
-	switch {
-	case k.Shard == record.ShardSystem && change.Writer.Actor == "federation":
-		return false, nil // derived from the old data, not decided by an operator
-	case k.Shard == record.ShardSystem:
-		started = h.StartedSystem
-	case change.Revision > h.Report.Revision && !k.Kind.Row().Class.Registers():
-		return false, nil // the fence admits only the changes that healing causes
-	case h.undatable(&change, head):
-		return false, nil
-	}
-	// A region that was not restored from a backup may have run and restarted before it noticed.
-	return change.Revision > started || !h.restored() && head.Time > 0 && change.Writer.Time > head.Time, nil
-}
-
-// undatable reports whether a change to the data shard seems newer than a peer's copy only because of
-// a timestamp that must be wrong: the change precedes this process, but is dated after the healing began.
-func (h *healing) undatable(change *state.Change, head *record.FeedHead) bool {
-	beyondCopy := head.Position.Incarnation == h.row.Incarnation && change.Revision > head.Revision
-	return !h.restored() && !beyondCopy && change.Revision <= h.StartedData &&
-		change.Writer.Time > max(head.Time, h.Report.GetAt().AsTime().UnixNano())
 }

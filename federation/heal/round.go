@@ -20,7 +20,7 @@ var (
 // round recovers what the peers offer now, and reports whether nothing can be missing any more.
 // Settings come first, because they determine where the records belong.
 func (h *healing) round(ctx context.Context) (complete bool, err error) {
-	s := h.f.survey(ctx)
+	s := h.f.survey(ctx, !h.restored())
 	h.found, h.contained, h.Report.Unreachable, h.Report.Lost = &pb.Recovery{}, map[uint32]uint64{}, nil, nil
 	channels, err := h.documents(ctx, s.sources)
 	if err != nil {
@@ -81,6 +81,10 @@ func (h *healing) channel(ctx context.Context, c *record.Channel, s *survey) (mo
 		}
 	case newest != nil:
 		h.recovered(&newest.head)
+		if newest.guessed > 0 {
+			h.f.here.Log.Warn("ordered versions by their timestamps, because the peer's log does not reach back to them; "+
+				"review the settings and `supercluster federation superseded`", "channel", c.ID, "class", c.Class.Name(), "records", newest.guessed)
+		}
 	case len(s.sources[c.ID]) == 0 && h.Heads[c.ID] == nil && len(s.responded) == 0:
 		h.Report.Unreachable = append(h.Report.Unreachable, fmt.Sprintf("channel %d: no peer that has the channel was reachable in time", c.ID))
 	}
@@ -116,6 +120,9 @@ func (h *healing) newestCopy(ctx context.Context, c *record.Channel, sources []s
 			return nil, err
 		}
 		l := newLoss(h, c, from)
+		if l.fork, failures[i] = h.findFork(ctx, c, from.u); failures[i] != nil {
+			continue
+		}
 		if l.head, failures[i] = h.f.readCopy(ctx, c, from.u, l.add); failures[i] != nil {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -29,11 +30,14 @@ type lostSetup struct {
 	placements map[space][]lostPlacement
 	tenants    map[string]*pb.Tenant // the local tenants by UID; nil for one that cannot be created
 	incomplete bool
+	keepCosts  bool
+	oldData    func() uint64 // returns healing.oldThrough
 }
 
 // recoverSetup restores the peers, names, tenants, placements and links from a control channel.
 func (h *healing) recoverSetup(ctx context.Context, from *loss, found *survey) error {
 	s := &lostSetup{healing: h, from: from, doc: &pb.Region{}, placements: map[space][]lostPlacement{}, tenants: map[string]*pb.Tenant{}}
+	s.oldData = sync.OnceValue(func() uint64 { return h.oldThrough(ctx, found) })
 	if err := s.load(); err != nil {
 		return err
 	}
@@ -63,6 +67,10 @@ func (s *lostSetup) load() error {
 		for _, t := range all {
 			s.tenants[t.GetUid()] = t
 		}
+		if err := cmp.Or(err, s.findUnpublished(r)); err != nil {
+			return err
+		}
+		s.keepCosts, err = s.costsChangedHere(r)
 		return err
 	})
 }
@@ -72,7 +80,11 @@ func (s *lostSetup) unlessChanged(restore func() error, keys ...record.Key) erro
 	changed := false
 	if err := s.f.here.Read(func(r state.Reader) (err error) {
 		for i := 0; err == nil && !changed && i < len(keys); i++ {
-			changed, err = s.changedHere(r, keys[i], &s.from.head)
+			var v verdict
+			v, err = s.from.changedHere(r, keys[i], 0)
+			if changed = v.newer; v.guessed {
+				s.from.guessed++
+			}
 		}
 		return err
 	}); err != nil || changed {
@@ -133,7 +145,10 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 			doc.Aliases = slices.DeleteFunc(slices.Concat(known, slices.DeleteFunc(doc.Aliases, func(name string) bool {
 				return slices.Contains(known, name)
 			})), func(name string) bool { return name == doc.GetName() })
-			doc.Costs, doc.Drains = s.doc.GetCosts(), s.doc.GetDrains()
+			doc.Drains = s.doc.GetDrains()
+			if !s.keepCosts {
+				doc.Costs = s.doc.GetCosts()
+			}
 			for _, lost := range s.doc.GetMilestones() { // they tell sessions which writes an adoption has set aside
 				same := func(m *pb.RegionMilestone) bool { return m.GetEvent() == lost.GetEvent() }
 				if strings.HasPrefix(lost.GetEvent(), "adoption/") && !slices.ContainsFunc(doc.Milestones, same) {
@@ -232,13 +247,13 @@ func (s *lostSetup) recoverImport(ctx context.Context, have, want *pb.PeerSetup)
 			take.Selector, err = record.DecodeSelectorRow(encoded)
 		}
 		if err == nil {
-			err = s.propose(ctx, record.Op{Type: record.OpTake, Take: take}, settingKey("import/"+want.GetId()))
+			err = s.propose(ctx, record.Op{Type: record.OpTake, Take: take}, importKey(want))
 		}
 	}
 	link := func(remote string, tenant uint32) error {
 		id, _ := peering.ParseID(remote)
 		op := record.Op{Type: record.OpLink, Link: &record.Link{RegionID: peer, Remote: id, Tenant: tenant, Writer: s.writer()}}
-		if err := s.propose(ctx, op, settingKey("link/"+want.GetId()+"/"+remote)); !fault.Is(err, fault.Exists) {
+		if err := s.propose(ctx, op, linkKey(want, remote)); !fault.Is(err, fault.Exists) {
 			return err
 		}
 		return nil // an operator has linked the tenant differently

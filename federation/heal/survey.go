@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -29,8 +30,9 @@ type survey struct {
 	relayed   map[[16]byte]bool // the other regions whose channels they offer
 }
 
-// survey asks all connected peers for their offers.
-func (f *Healer) survey(ctx context.Context) *survey {
+// survey asks all connected peers for their offers. ranUnfenced is set if this region may have signed
+// heads since it started from old data.
+func (f *Healer) survey(ctx context.Context, ranUnfenced bool) *survey {
 	ctx, cancel := context.WithTimeout(ctx, f.here.Tuning.HealWithin/10)
 	defer cancel()
 	links := f.links.Up()
@@ -42,12 +44,18 @@ func (f *Healer) survey(ctx context.Context) *survey {
 			if body, errs[i] = u.Call(ctx, rpc.Offers, nil); errs[i] == nil {
 				offers[i], errs[i] = feed.DecodeOffers(body)
 			}
+			if errs[i] == nil && ranUnfenced {
+				errs[i] = f.replaceEchoes(ctx, u, offers[i])
+			}
 		})
 	}
 	calls.Wait()
 	s := &survey{sources: map[uint32][]source{}, responded: map[[16]byte]bool{}, relayed: map[[16]byte]bool{}}
 	for i, u := range links {
 		s.responded[u.Peer.ID] = errs[i] == nil
+		if errs[i] != nil {
+			continue
+		}
 		for _, o := range offers[i] {
 			switch head, err := record.DecodeFeedHead(o.Head); {
 			case err != nil:
@@ -67,6 +75,50 @@ func (f *Healer) survey(ctx context.Context) *survey {
 		})
 	}
 	return s
+}
+
+// replaceEchoes replaces the offered heads that this region knows by those of the peer's copies. A
+// peer offers the highest head that it has seen. If this region has written more on its old data
+// than it has lost, that can be a new head, which hides that the copy has the lost records.
+func (f *Healer) replaceEchoes(ctx context.Context, u *imports.Uplink, offers []feed.Offer) error {
+	echoes := map[uint32]*feed.Offer{}
+	if err := f.here.Read(func(r state.Reader) error {
+		for i := range offers {
+			head, err := record.DecodeFeedHead(offers[i].Head)
+			if err != nil || head.Region != f.here.Identity.RegionID {
+				continue
+			}
+			if relation, err := state.RelateHead(r, &head); err != nil {
+				return err
+			} else if !relation.Foreign() {
+				echoes[head.Channel] = &offers[i]
+			}
+		}
+		return nil
+	}); err != nil || len(echoes) == 0 {
+		return err
+	}
+	s, err := u.OpenStream(ctx, record.ClassControl, f.here.Tuning.HealWithin)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	for channel := range echoes { // the refusal of a pull from beyond the end has the head of the copy
+		pull := &feed.Pull{Cursor: record.FeedPosition{Incarnation: math.MaxUint64}, Credit: 1}
+		if err := f.send(ctx, s, &record.Channel{ID: channel}, &feed.Message{Type: feed.TypePull, Pull: pull}); err != nil {
+			return err
+		}
+	}
+	for range echoes {
+		m, err := f.receive(ctx, s)
+		if err != nil {
+			return err
+		}
+		if o := echoes[m.Channel]; o != nil && m.Refuse != nil && len(m.Refuse.Head) > 0 {
+			o.Head = m.Refuse.Head
+		}
+	}
+	return nil
 }
 
 // has reports whether a peer offers at least a given head. A nil head counts as offered.
