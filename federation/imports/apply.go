@@ -13,7 +13,7 @@ import (
 func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []*feed.Message) error {
 	messages, received := p.answers(messages), time.Now()
 	for i := 0; i < len(messages); {
-		n := mergeable(messages[i:])
+		n := mergeable(messages[i:], p.pace.entryBytes())
 		m := merge(messages[i : i+n])
 		if m.Refuse != nil {
 			p.waits() // the peer is alive and says why it sends nothing
@@ -49,23 +49,18 @@ func (p *puller) apply(ctx context.Context, importer *feed.Importer, messages []
 	return nil
 }
 
-// An operation larger than bulkBytes is part of catching up. After each one imports pause for twice the time that it took, and busyYield times as long
-// while the store writes tables, within minYield and maxYield, so that local writes are not delayed. While 100,000 records are imported, the
-// p99 of local writes is 5 to 9 ms instead of 75 ms, and the import takes one second longer (ADR 0018).
-const (
-	bulkBytes = feed.MaxBatchBytes / 2
-	busyYield = 3
-	minYield  = 6 * time.Millisecond
-	maxYield  = 50 * time.Millisecond
-)
-
-// yield returns the pause after a bulk operation that took so long.
-func yield(took time.Duration, busy bool) time.Duration {
-	took = max(2*took, minYield)
-	if busy {
-		took *= busyYield
+// yield leaves time for other writes after an import of a backlog.
+func (p *puller) yield(ctx context.Context, op *record.Op, took time.Duration) {
+	own := 1 // a chunk of a snapshot
+	if op.Import != nil {
+		own = len(op.Import.Records)
 	}
-	return min(took, maxYield)
+	if at, err := p.all.here.Positions(); err == nil { // otherwise the next import fails
+		p.pace.imported(at.Data, uint64(own), time.Now())
+	}
+	if pause := p.pace.pause(took, p.all.here.Store.Busy()); pause >= time.Millisecond {
+		lifecycle.Sleep(ctx, pause)
+	}
 }
 
 // propose has the region apply an operation, and then updates position and age of the channel. A head without records is written to the log only now
@@ -79,7 +74,7 @@ func (p *puller) propose(ctx context.Context, op *record.Op, m *feed.Message) er
 			return err
 		}
 		if bulk {
-			lifecycle.Sleep(ctx, yield(time.Since(began), p.all.here.Store.Busy()))
+			p.yield(ctx, op, time.Since(began))
 		}
 		p.all.metrics.imported(op)
 	}

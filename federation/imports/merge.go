@@ -2,15 +2,15 @@ package imports
 
 import "supercluster/federation/feed"
 
-// mergeable returns how many messages at the front can be merged: batches with records that together fit into one log entry; at least 1.
-func mergeable(messages []*feed.Message) int {
+// mergeable returns how many messages at the front can be merged: batches with records that together have at most limit bytes; at least 1.
+func mergeable(messages []*feed.Message, limit int) int {
 	n, size := 0, 0
 	for ; n < len(messages); n++ {
 		b := messages[n].Batch
 		if b == nil || len(b.Records) == 0 || len(b.Document) > 0 {
 			break
 		}
-		if size += messages[n].Size(); n > 0 && size > feed.MaxBatchBytes {
+		if size += messages[n].Size(); n > 0 && size > limit {
 			break
 		}
 	}

@@ -30,6 +30,7 @@ type puller struct {
 	opened bool
 	answer int64 // the newest stamp that the peer has returned
 	credit allowance
+	pace   pace
 
 	mu     sync.Mutex
 	queue  []*feed.Message

@@ -52,7 +52,7 @@ func (l *Link) dialOther(ctx context.Context, address string) (next *Conn, at st
 		if other == address {
 			continue
 		}
-		next, _, err := l.attempt(ctx, other)
+		next, _, err := l.attempt(ctx, other, l.cfg.DialTimeout)
 		if err != nil {
 			continue
 		}
@@ -90,7 +90,7 @@ func (l *Link) preferredAddress(address string) string {
 // dialPreferred connects to the preferred server. It returns nil if that fails, or if the server is no longer preferred by
 // then.
 func (l *Link) dialPreferred(ctx context.Context, address string) *Conn {
-	next, _, err := l.attempt(ctx, address)
+	next, _, err := l.attempt(ctx, address, l.cfg.DialTimeout)
 	l.mu.Lock()
 	l.preferAfter = time.Now().Add(preferredRetry)
 	preferred := l.preferred == address

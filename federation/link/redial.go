@@ -73,6 +73,8 @@ type Link struct {
 	retry  chan struct{} // ends a pause
 	redial chan struct{} // ends a pause, or cancels and repeats an attempt
 
+	pace dialPace // only Run uses it
+
 	mu            sync.Mutex
 	status        Status
 	conn          *Conn   // the main connection; nil if there is none
@@ -111,6 +113,7 @@ func (l *Link) Run(ctx context.Context) error {
 	backoff := retry.Backoff{First: l.cfg.BackoffMin, Max: l.cfg.BackoffMax}
 	for ctx.Err() == nil {
 		var err error
+		round := time.Now()
 		conn, address := l.takeReplacement()
 		if conn == nil {
 			conn, address, err = l.dialAny(ctx)
@@ -125,6 +128,8 @@ func (l *Link) Run(ctx context.Context) error {
 			if time.Since(began) > l.cfg.BackoffMax {
 				backoff.Reset()
 			}
+			l.pace.disconnected(time.Now())
+			round = time.Now()
 		}
 		if ctx.Err() != nil {
 			break
@@ -135,6 +140,8 @@ func (l *Link) Run(ctx context.Context) error {
 		pause := backoff.Next()
 		if l.failed(err) {
 			pause = l.cfg.RefusedWait
+		} else if l.pace.skipsPause(round, time.Now()) {
+			continue
 		}
 		timer := time.NewTimer(time.Duration((1 + l.cfg.Jitter()) / 2 * float64(pause)))
 		select {
@@ -175,10 +182,11 @@ func (l *Link) dialAny(ctx context.Context) (*Conn, string, error) {
 		l.firstAddress = 0 // the peer has moved
 	}
 	l.tried = addresses
+	timeout := l.pace.timeout(time.Now(), l.cfg.DialTimeout)
 	var failure error = fault.New(fault.Unavailable, "the peer has no address").WithHint("set the addresses of the peer")
 	for i := range addresses {
 		at := (l.firstAddress + i) % len(addresses)
-		conn, err := l.dial(ctx, addresses[at], addresses)
+		conn, err := l.dial(ctx, addresses[at], addresses, timeout)
 		if err == nil {
 			l.firstAddress = at
 			return conn, addresses[at], nil
@@ -196,9 +204,13 @@ func (l *Link) dialAny(ctx context.Context) (*Conn, string, error) {
 var errMoved = errors.New("the addresses of the peer have changed")
 
 // dial dials one of some addresses. It returns errMoved if Redial is called after they have changed.
-func (l *Link) dial(ctx context.Context, address string, of []string) (*Conn, error) {
+func (l *Link) dial(ctx context.Context, address string, of []string, timeout time.Duration) (*Conn, error) {
 	for {
-		conn, again, err := l.attempt(ctx, address)
+		began := time.Now()
+		conn, again, err := l.attempt(ctx, address, timeout)
+		if err == nil {
+			l.pace.handshake = time.Since(began)
+		}
 		if !again || err == nil {
 			return conn, err
 		}
@@ -210,11 +222,11 @@ func (l *Link) dial(ctx context.Context, address string, of []string) (*Conn, er
 }
 
 // attempt dials once. again reports that Redial cancelled the attempt.
-func (l *Link) attempt(ctx context.Context, address string) (conn *Conn, again bool, err error) {
+func (l *Link) attempt(ctx context.Context, address string, timeout time.Duration) (conn *Conn, again bool, err error) {
 	l.mu.Lock()
 	l.status.Attempts++
 	l.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.DialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	redialed := make(chan bool, 1)
 	go func() {
 		select {

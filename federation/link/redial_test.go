@@ -73,16 +73,41 @@ func TestLink_BlackHole(t *testing.T) {
 		took := k.waitFor(Connecting, 13*time.Second)
 		t.Logf("a black hole was noticed after %v", took)
 		time.Sleep(time.Minute)
-		if s := k.link.Status(); s.Attempts < 5 || s.Attempts > 20 || !fault.Is(s.Err, fault.Unavailable) || s.Address != "" {
+		if s := k.link.Status(); s.Attempts < 30 || s.Attempts > 60 || !fault.Is(s.Err, fault.Unavailable) || s.Address != "" {
 			t.Errorf("after a minute in the dark: %+v", s)
 		}
 		k.router.set(func(r *router) { r.black = false })
-		// In the worst case an attempt (5 s) has just begun and the longest pause (5 s) follows.
-		t.Logf("connected %v after the path healed", k.waitFor(Up, 11*time.Second))
+		k.waitFor(Up, 3*time.Second)
 		if s := k.link.Status(); s.Attempts != 0 || s.Err == nil {
 			t.Errorf("after healing: %+v", s)
 		}
 	})
+}
+
+// A link returns soon after a partition without help from probes, and backs off if the peer stays away.
+func TestLink_ReturnsAfterAPartition(t *testing.T) {
+	for away := 20 * time.Second; away < 30*time.Second; away += 2300 * time.Millisecond {
+		bubble.Test(t, func(t *testing.T) {
+			k := startLink(t, func(*network, *Config, *LinkConfig) {})
+			defer k.stop()
+			k.waitFor(Up, time.Second)
+			k.router.set(func(r *router) { r.black = true })
+			time.Sleep(away)
+			k.router.set(func(r *router) { r.black = false })
+			k.waitFor(Up, 700*time.Millisecond)
+		})
+	}
+	const full = 5 * time.Second
+	lost, pace := time.Now(), dialPace{handshake: 600 * time.Millisecond}
+	pace.disconnected(lost)
+	for _, c := range []struct{ after, want time.Duration }{
+		{0, full}, {full, 1200 * time.Millisecond}, {patientEvery, full}, {patientEvery + full, 1200 * time.Millisecond}, {eagerFor, full}, {eagerFor + full, full},
+	} {
+		now := lost.Add(c.after)
+		if got := pace.timeout(now, full); got != c.want || pace.skipsPause(now.Add(-got), now) != (c.after < eagerFor) || pace.skipsPause(now, now) {
+			t.Errorf("after %v: the timeout is %v, want %v, or the pause is wrong", c.after, got, c.want)
+		}
+	}
 }
 
 // attempts returns at which times a link asks for addresses if there are none.
