@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -24,9 +25,8 @@ const (
 	beforeFor  = 8 * time.Second       // how long local puts are measured before
 	inOneTxn   = 128                   // keys
 	bulk       = 8                     // writers of the keys
+	patience   = 2 * time.Minute       // ends a run that hangs
 	lookEvery  = 50 * time.Millisecond // whether a region has caught up
-	equalIn    = 10 * time.Second      // after healing
-	slower     = 3                     // times, the p99 of local puts meanwhile
 )
 
 // cutting is the second part: regions of one server.
@@ -49,27 +49,41 @@ func (r *runner) cutting(ctx context.Context) error {
 	if err := f.Join(starting); err != nil {
 		return err
 	}
-	stop := probe(ctx, f)
+	stop := probe(ctx, f.Regions)
 	drive.Pause(ctx, beforeFor)
-	before, err := stop()
+	idle, err := stop()
 	if err != nil {
 		return err
 	}
-	if err := r.cutOff(ctx, w, f); err != nil {
+	base, err := r.cutOff(ctx, w, f)
+	if err != nil {
 		return err
 	}
-	stop = probe(ctx, f)
+	return r.catchUp(ctx, w, f, base, idle)
+}
+
+// catchUp ends the partition, and judges how the regions catch up.
+func (r *runner) catchUp(ctx context.Context, w *wan.WAN, f *fleet.Fleet, base baseline, idle []puts) error {
+	source := f.Regions[0]
+	want, err := positions(ctx, source, source)
+	if err != nil {
+		return err
+	}
+	stop := probe(ctx, f.Regions)
 	healed := time.Now()
 	for _, other := range sites()[1:] {
 		w.Change("dc1", other, func(l *wan.Line) { l.Cut = false })
 	}
-	problems := make([]error, len(f.Regions))
-	took := make([]time.Duration, len(f.Regions))
+	results := make([]catchUp, len(f.Regions))
 	var all sync.WaitGroup
-	for i, region := range f.Regions {
+	for i, region := range f.Regions[1:] {
 		all.Go(func() {
-			problems[i] = equalWith(ctx, region, f.Regions[0], r.keys, time.Minute)
-			took[i] = time.Since(healed)
+			c := &results[i+1]
+			c.err = wait.Poll(ctx, patience, lookEvery, func() error { return readFirstKey(ctx, region) })
+			if c.first = time.Since(healed); c.err == nil {
+				c.err = wait.Poll(ctx, patience, lookEvery, func() error { return caughtUp(ctx, region, source, want) })
+			}
+			c.last = time.Since(healed)
 		})
 	}
 	all.Wait()
@@ -77,33 +91,56 @@ func (r *runner) cutting(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	problems, took := make([]error, len(f.Regions)), make([]time.Duration, len(f.Regions))
 	for i, region := range f.Regions {
+		all.Go(func() {
+			problems[i] = hasKeys(ctx, region, r.keys)
+			took[i] = time.Since(healed)
+		})
+	}
+	all.Wait()
+	for i, region := range f.Regions {
+		if results[i].idle, results[i].during = idle[i], during[i]; region != source {
+			r.judgeCatchUp(region.Name, base, results[i])
+		}
+		r.judgePuts(region.Name, base, results[i])
 		if problems[i] != nil {
 			fmt.Print(region.Standing(ctx), region.Servers[0].Tail(), "\n")
 		}
-		r.Check(problems[i] == nil && took[i] <= equalIn, "%s is equal by digest %v after healing (at most %v)%s", region.Name, took[i].Round(time.Millisecond), equalIn, tally.Because(problems[i]))
-		b, d := before[i], during[i]
-		r.Check(d.p99 <= slower*b.p99, "%s: local puts meanwhile p99 %v (%d), before %v (%d): %.1f times (at most %d)",
-			region.Name, d.p99.Round(10*time.Microsecond), d.n, b.p99.Round(10*time.Microsecond), b.n, float64(d.p99)/float64(b.p99), slower)
+		r.Check(problems[i] == nil, "%s is equal by digest %v after healing%s", region.Name, round(took[i]), tally.Because(problems[i]))
 	}
 	return nil
 }
 
 // cutOff cuts the first region off, sees that it is, and changes keys there.
-func (r *runner) cutOff(ctx context.Context, w *wan.WAN, f *fleet.Fleet) error {
+func (r *runner) cutOff(ctx context.Context, w *wan.WAN, f *fleet.Fleet) (base baseline, err error) {
 	begin := time.Now()
+	if err := f.Regions[1].Equal(ctx, patience); err != nil {
+		return base, err
+	}
+	base.check, begin = time.Since(begin), time.Now()
 	for _, other := range sites()[1:] {
 		w.Change("dc1", other, func(l *wan.Line) { l.Cut = true })
 	}
-	if err := write(ctx, f.Regions[0], r.keys); err != nil {
-		return err
+	stop := probe(ctx, f.Regions[:1])
+	err = write(ctx, f.Regions[0], r.keys)
+	base.writes = time.Since(begin)
+	loaded, probeErr := stop()
+	if err := errors.Join(err, probeErr); err != nil {
+		return base, err
 	}
-	fmt.Printf("     %d keys of dc1 changed in %v while it is cut off\n", r.keys, time.Since(begin).Round(time.Millisecond))
+	base.puts = loaded[0]
+	fmt.Printf("     %d keys of dc1 changed in %v while it is cut off; local puts meanwhile %v\n", r.keys, round(base.writes), base.puts)
 	drive.Pause(ctx, r.cut-time.Since(begin))
 	dropped := w.Stats("dc1", "dc2").CutOff + w.Stats("dc2", "dc1").CutOff
-	_, err := pb.NewConfigServiceClient(f.Regions[1].Conns[0]).GetConfig(ctx, &pb.GetConfigRequest{Name: keyName(0)})
+	err = readFirstKey(ctx, f.Regions[1])
 	r.Check(dropped > 0 && status.Code(err) == codes.NotFound, "the cut took effect: %d packets dropped, nothing came in %v", dropped, time.Since(begin).Round(time.Millisecond))
-	return nil
+	return base, nil
+}
+
+func readFirstKey(ctx context.Context, r *fleet.Region) error {
+	_, err := pb.NewConfigServiceClient(r.Conns[0]).GetConfig(ctx, &pb.GetConfigRequest{Name: keyName(0)})
+	return err
 }
 
 func keyName(i int) string { return fmt.Sprintf("dc1/keys/%06d", i) }
@@ -133,24 +170,15 @@ func write(ctx context.Context, r *fleet.Region, keys int) error {
 	return nil
 }
 
-// equalWith waits until a region has all that its source had when it was asked first, counts the keys, and asks whether it is equal.
-// It counts once: that reads every key, and so takes from what is measured.
-func equalWith(ctx context.Context, r, source *fleet.Region, keys int, within time.Duration) error {
-	deadline := time.Now().Add(within)
-	want, err := positions(ctx, source, source)
-	if err != nil {
-		return err
-	}
-	if err := wait.Poll(ctx, time.Until(deadline), lookEvery, func() error { return caughtUp(ctx, r, source, want) }); err != nil {
-		return fmt.Errorf("after %v %w", within, err)
-	}
+// hasKeys counts the keys of a region, and verifies its digests. Both read every key.
+func hasKeys(ctx context.Context, r *fleet.Region, keys int) error {
 	answer, err := pb.NewConfigServiceClient(r.Conns[0]).ListConfigs(ctx, &pb.ListConfigsRequest{
 		Prefix: "dc1/keys/", CountOnly: true, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
 	})
 	if err != nil || answer.GetCount() != uint64(keys) {
 		return fmt.Errorf("%d of %d keys, %v", answer.GetCount(), keys, err)
 	}
-	return r.Equal(ctx, time.Until(deadline))
+	return r.Equal(ctx, patience)
 }
 
 // caughtUp says what a region lacks of the channels of another one; nil: nothing.
@@ -187,17 +215,17 @@ func positions(ctx context.Context, r, source *fleet.Region) (map[string]uint64,
 
 // puts is what local puts took.
 type puts struct {
-	n   int
-	p99 time.Duration
+	n        int
+	p90, p99 time.Duration
 }
 
 // probe puts in every region, from intended starts, until the function that it gives is called.
-func probe(ctx context.Context, f *fleet.Fleet) (stop func() ([]puts, error)) {
+func probe(ctx context.Context, regions []*fleet.Region) (stop func() ([]puts, error)) {
 	ctx, cancel := context.WithCancel(ctx)
-	took := make([][]time.Duration, len(f.Regions))
-	failed := make([]error, len(f.Regions))
+	took := make([][]time.Duration, len(regions))
+	failed := make([]error, len(regions))
 	var all sync.WaitGroup
-	for i, r := range f.Regions {
+	for i, r := range regions {
 		all.Go(func() {
 			begin := time.Now()
 			var under sync.WaitGroup // puts do not wait for each other
@@ -232,7 +260,7 @@ func probe(ctx context.Context, f *fleet.Fleet) (stop func() ([]puts, error)) {
 			slices.Sort(took[i])
 			one := puts{n: len(took[i])}
 			if one.n > 0 {
-				one.p99 = took[i][one.n*99/100]
+				one.p90, one.p99 = took[i][one.n*9/10], took[i][one.n*99/100]
 			}
 			out = append(out, one)
 		}

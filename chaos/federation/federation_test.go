@@ -31,6 +31,25 @@ func TestMovingHome(t *testing.T) {
 	}
 }
 
+// The verdict on a catch-up does not depend on the speed of the machine, and each bound can fail.
+func TestCatchUpBounds(t *testing.T) {
+	for _, ms := range []time.Duration{time.Millisecond / 10, 10 * time.Millisecond} {
+		base := baseline{check: 200 * ms, writes: 1800 * ms, puts: puts{p90: 20 * ms}}
+		for i, c := range []catchUp{
+			{first: 800 * ms, last: 3600 * ms, during: puts{p90: 20 * ms}},
+			{first: 2500 * ms, last: 3600 * ms},
+			{first: 800 * ms, last: 5500 * ms},
+			{during: puts{p90: 75 * ms}},
+		} {
+			r := &runner{}
+			r.judgeCatchUp("dc2", base, c)
+			if r.judgePuts("dc2", base, c); (r.Failed() > 0) != (i > 0) {
+				t.Errorf("%d checks failed for %+v", r.Failed(), c)
+			}
+		}
+	}
+}
+
 // The judge sees what the run is about: a lost entry, one applied twice, and a version seen twice by a watch.
 func TestSame(t *testing.T) {
 	a := map[string]entry{"x": {"1", 1}, "y": {"2", 3}}

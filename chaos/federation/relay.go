@@ -17,7 +17,7 @@ import (
 const (
 	relayDelay  = 20 * time.Millisecond // one way, of every line
 	changeEvery = 20 * time.Millisecond
-	takeoverIn  = 6 * time.Second // the 3 s stated in docs/reference/federation.md, doubled for a busy machine
+	relayAfter  = 3 * time.Second // the timer that docs/reference/federation.md states
 	steadyFor   = 8 * time.Second // a relay that took a channel over keeps it for so long, and who was killed is pulled from again
 	relayKey    = "dc1/relay"
 )
@@ -71,6 +71,12 @@ func (r *runner) relaying(ctx context.Context) error {
 // takeovers cuts the line, then kills whoever relays.
 func (r *runner) takeovers(ctx context.Context, w *wan.WAN, f *fleet.Fleet, t *takeover) error {
 	drive.Pause(ctx, steadyFor)
+	usual, err := t.next(ctx, func() error { return nil })
+	if err != nil {
+		return err
+	}
+	// Detecting the failure takes the server's timer, and the rest depends on the machine.
+	takeoverIn := round(2 * (relayAfter + usual))
 	took, err := t.next(ctx, func() error {
 		w.Change("dc1", "dc3", func(l *wan.Line) { l.Cut = true })
 		return nil

@@ -1,0 +1,55 @@
+package federation
+
+import (
+	"fmt"
+	"time"
+
+	"supercluster/chaos/tally"
+)
+
+// The bounds of the catch-up are multiples of what the same run has measured.
+const (
+	// resumeChecks bounds the time until the first key arrives, in checks of an equal region. A check
+	// takes two round trips. Resuming takes four, after the next attempt to connect.
+	resumeChecks = 8
+	// The other keys may take transferWrites times as long as writing them, and rampChecks checks,
+	// during which the congestion window grows.
+	transferWrites = 2
+	rampChecks     = 2
+	// slowerPuts bounds the latency of local puts, relative to those in dc1 while its keys were written.
+	slowerPuts = 2
+)
+
+// baseline is what the machine does without a backlog.
+type baseline struct {
+	check  time.Duration // verifying a region that is equal to its sources
+	writes time.Duration // writing the keys
+	puts   puts          // in dc1, during the writes
+}
+
+// catchUp is how one region has caught up. The times count from the end of the partition.
+type catchUp struct {
+	first, last  time.Duration // until these keys had arrived
+	idle, during puts
+	err          error
+}
+
+func (r *runner) judgeCatchUp(region string, b baseline, c catchUp) {
+	r.Check(c.err == nil, "%s has all keys %v after healing: %.1f times the time of the writes%s",
+		region, round(c.last), c.last.Seconds()/b.writes.Seconds(), tally.Because(c.err))
+	r.Check(c.first <= resumeChecks*b.check, "%s: the first key arrives after %v (at most %d checks of %v)", region, round(c.first), resumeChecks, round(b.check))
+	limit := transferWrites*b.writes + rampChecks*b.check
+	r.Check(c.last-c.first <= limit, "%s: the others take %v (at most %v: %d times the writes, and %d checks)",
+		region, round(c.last-c.first), round(limit), transferWrites, rampChecks)
+}
+
+func (r *runner) judgePuts(region string, b baseline, c catchUp) {
+	r.Check(c.during.p90 <= slowerPuts*b.puts.p90, "%s: local puts meanwhile %v, before %v: the p90 is %.1f times that during the writes (at most %d)",
+		region, c.during, c.idle, c.during.p90.Seconds()/b.puts.p90.Seconds(), slowerPuts)
+}
+
+func (p puts) String() string {
+	return fmt.Sprintf("p90 %v, p99 %v (%d)", round(p.p90), round(p.p99), p.n)
+}
+
+func round(d time.Duration) time.Duration { return d.Round(100 * time.Microsecond) }
