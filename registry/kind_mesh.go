@@ -88,6 +88,11 @@ func (i *packedIntention) target() TargetKey {
 
 func (i *packedIntention) targetIndex() string { return i.text[:i.sourceAt] }
 
+// IntentionNamed finds an intention by its name.
+func IntentionNamed(v *View, in NamespaceKey, name string) (*IntentionView, bool) {
+	return findPolicy[*IntentionView](v, record.KindIntention, in.Tenant, in.Namespace, name)
+}
+
 // MaxIntentions is the maximum number of intentions with one destination.
 const MaxIntentions = 1000
 
@@ -139,7 +144,7 @@ func intentionPolicies(v *View, in NamespaceKey, name string) (all []*PolicyView
 		for i := range v.Intentions(in) {
 			add(i)
 		}
-	} else if i, ok := findPolicy[*IntentionView](v, record.KindIntention, in.Tenant, in.Namespace, name); ok {
+	} else if i, ok := IntentionNamed(v, in, name); ok {
 		add(i)
 	}
 	return all

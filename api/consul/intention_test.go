@@ -237,3 +237,13 @@ func TestIntention_PermissionsKeepTheirOrder(t *testing.T) {
 		t.Fatalf("only %d lists were accepted", accepted)
 	}
 }
+
+func TestIntention_IndexIgnoresOtherWrites(t *testing.T) {
+	c := newClient(t)
+	c.putIntention(&pb.Intention{Name: "plain", Source: "web", Destination: "db", Action: pb.IntentionAction_INTENTION_ACTION_ALLOW})
+	before := c.get(intentionsPath).index()
+	c.catalogNative("other", "one", "10.0.0.1")
+	if after := c.get(intentionsPath).index(); after != before {
+		t.Errorf("a registration moved the index from %d to %d", before, after)
+	}
+}

@@ -153,16 +153,11 @@ func tcpBehindSidecars(s *registry.ServiceView) (Upstream, bool) {
 
 // intentionReconnects warns if an allow is withdrawn from a service that denies some callers.
 func intentionReconnects(before, after *registry.View, changed registry.Ref) []string {
-	if before.WrittenAt(changed) == 0 {
+	stored, ok := registry.IntentionNamed(before, changed.NamespaceKey, changed.Name)
+	if !ok {
 		return nil
 	}
-	var old *pb.Intention
-	for i := range before.Intentions(changed.NamespaceKey) {
-		if i.Message.GetName() == changed.Name {
-			old = i.Message
-			break
-		}
-	}
+	old := stored.Message
 	s, ok := after.Service(changed.Service(old.GetDestination()))
 	if !ok || old.GetAction() != intention.Allow || len(old.GetHttp()) > 0 {
 		return nil

@@ -116,7 +116,7 @@ func (t *Intentions) current(ns registry.NamespaceKey) (*registry.View, *state, 
 	defer t.mu.Unlock()
 	v := t.cfg.Views.View()
 	s := recordsOf(v, ns)
-	if old := t.states[ns]; old != nil && old.policy == s.policy && slices.Equal(old.records, s.records) {
+	if old := t.states[ns]; old != nil && old.policy == s.policy && slices.EqualFunc(old.records, s.records, sameVersion) {
 		return v, old, t.changed
 	}
 	if len(t.states) >= maxStates {

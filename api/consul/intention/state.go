@@ -41,6 +41,10 @@ func recordsOf(v *registry.View, ns registry.NamespaceKey) *state {
 	return s
 }
 
+func sameVersion(a, b *registry.IntentionView) bool {
+	return a.Meta == b.Meta && a.Origin == b.Origin && a.Message.GetName() == b.Message.GetName()
+}
+
 func defaultAction(p *registry.PolicyView) pb.IntentionAction {
 	return p.Policy.(*pb.MeshPolicy).GetDefaultAction()
 }
