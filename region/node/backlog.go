@@ -29,12 +29,18 @@ func (b *backlog) hide(messages []pb.Message, folder *Folder) {
 			continue
 		}
 		var fullAt *time.Time
-		if self := folder.Roster().Replica(m.From); m.Hint > 0 && self != nil && self.Role == roster.Standby && self.AsReplica {
+		if m.Hint > 0 && mayLag(folder.Roster().Replica(m.From)) {
 			now := time.Now()
 			m.Hint, fullAt = 0, &now
 		}
 		b.fullAt.Store(fullAt)
 	}
+}
+
+// mayLag reports whether a member is a replica or may become one. The roster distinguishes a replica from a standby only
+// after it has caught up.
+func mayLag(m *roster.Member) bool {
+	return m != nil && (m.Role == roster.Standby && m.AsReplica || m.Role == roster.Joining && m.AsStandby)
 }
 
 // shed filters the messages that this node receives, in place.
