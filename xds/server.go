@@ -250,8 +250,9 @@ const (
 	writeBuffer      = 16 << 10
 
 	// The windows are fixed, since to measure them gRPC would answer every acknowledgement of a client with a ping.
-	// It sends an update for each quarter of a window, so smaller ones cost a write for every few reports of statistics.
-	streamWindow = 1 << 20
+	// It sends an update for each quarter of a window, so a large connWindow saves writes. streamWindow bounds the unread
+	// data of every API stream.
+	streamWindow = 256 << 10
 	connWindow   = 4 << 20
 )
 
