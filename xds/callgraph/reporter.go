@@ -78,8 +78,8 @@ func (s *Store) stripeOf(k registry.ServiceKey) uint16 {
 	return uint16(maphash.Comparable(s.seed, k) % stripes)
 }
 
-// Resolve parses the names of the statistics that the following calls of Add have.
-func (r *Reporter) Resolve(stats []envoystats.Stat) {
+// Resolve parses the names of the statistics that the following calls of Add have. It returns the size of what it keeps.
+func (r *Reporter) Resolve(stats []envoystats.Stat) (entries int) {
 	type key struct {
 		peer
 		protocol pb.Protocol
@@ -94,10 +94,15 @@ func (r *Reporter) Resolve(stats []envoystats.Stat) {
 		at := position{stat: int32(i)}
 		p, protocol, ok := r.parse(stats[i].Name, &at)
 		if !ok {
+			delete(r.rules, at.stat)
 			continue
+		}
+		if r.rules[at.stat] != "" {
+			entries += envoystats.Entries(stats[i].Name)
 		}
 		n, known := numbers[key{p, protocol}]
 		if !known {
+			entries += envoystats.Entries(stats[i].Name)
 			n = len(r.links)
 			numbers[key{p, protocol}] = n
 			r.links = append(r.links, link{peer: unique.Make(p), protocol: protocol, outbound: p.service != "", stripe: r.store.stripeOf(r.serviceOf(p))})
@@ -110,6 +115,7 @@ func (r *Reporter) Resolve(stats []envoystats.Stat) {
 	for i, f := range all {
 		r.positions[i] = f.position
 	}
+	return entries + len(r.positions)/envoystats.PositionsPerEntry
 }
 
 // parse accepts the names of calls to the proxy, and of its calls to services of its tenant.

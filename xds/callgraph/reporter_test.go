@@ -93,11 +93,12 @@ type reportStream struct {
 func (reportStream) Context() context.Context { return context.Background() }
 func (s reportStream) RecvMsg(m any) error    { return s.receive(m.(*figures.Report)) }
 
-// It covers a report from the codec to the traffic figures and the service graph.
+// It covers a report from the codec to the traffic figures and the service graph. The index must fit into 100
+// entries, so that the default limit has room for 15,000 such sidecars.
 func TestAllocations_StatisticsReport(t *testing.T) {
 	const warmUp, reports, maxAllocations, maxBytes = 200, 500, 3, 512
 	store := newStore(t, Config{Bare: func(registry.ServiceKey, string) (pb.Protocol, bool) { return pb.Protocol_PROTOCOL_HTTP, true }})
-	server, err := figures.New(figures.Config{Limits: figures.Limits{Messages: 1e6}, Identify: func(context.Context, *corev3.Node) (figures.Proxy, error) {
+	server, err := figures.New(figures.Config{Limits: figures.Limits{Messages: 1e6, Indexed: 100}, Identify: func(context.Context, *corev3.Node) (figures.Proxy, error) {
 		return figures.Proxy{ID: "web-0", Tenant: "acme", Namespace: "shop", Follower: store.Reporter(service("web"))}, nil
 	}})
 	if err != nil {
@@ -125,5 +126,19 @@ func TestAllocations_StatisticsReport(t *testing.T) {
 	t.Logf("a report takes %d allocations and %d bytes", allocations, bytes)
 	if allocations > maxAllocations || bytes > maxBytes {
 		t.Errorf("the ceilings are %d allocations and %d bytes", maxAllocations, maxBytes)
+	}
+}
+
+func TestReporter_CountsWhatItKeeps(t *testing.T) {
+	stats, err := new(envoystats.Decoder).Decode(sidecarReport(t, 5000).Materialize())
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := newStore(t, Config{}).Reporter(service("web"))
+	if entries := r.Resolve(stats); len(r.links) == 0 || entries <= len(r.links) {
+		t.Errorf("%d entries for %d links and %d positions", entries, len(r.links), len(r.positions))
+	}
+	if entries := r.Resolve(nil); entries+cap(r.links)+cap(r.positions)+len(r.rules) != 0 {
+		t.Errorf("%d entries without statistics: %+v", entries, r)
 	}
 }

@@ -73,6 +73,16 @@ type Layout struct {
 	digest uint64
 }
 
+// The size of an index of a layout is measured in entries of roughly equal memory.
+const (
+	// PositionsPerEntry is how many positions of statistics count as one entry.
+	PositionsPerEntry = 16
+	nameBytesPerEntry = 128
+)
+
+// Entries returns how many entries an index is charged for keeping a name, or parts of it.
+func Entries(name string) int { return 1 + len(name)/nameBytesPerEntry }
+
 var seed = maphash.MakeSeed()
 
 // Node returns the node in a report, or nil. Only the first report of a stream has one.
@@ -94,8 +104,11 @@ func (d *Decoder) Decode(report []byte) ([]Stat, error) { return d.decode(report
 // Values is Decode without the names, and does not allocate. Reports with equal layouts have the same names.
 func (d *Decoder) Values(report []byte) ([]Stat, Layout, error) {
 	stats, err := d.decode(report, false)
-	return stats, Layout{len(stats), d.digest}, err
+	return stats, d.Layout(), err
 }
+
+// Layout returns the layout of the last decoded report.
+func (d *Decoder) Layout() Layout { return Layout{len(d.stats), d.digest} }
 
 func (d *Decoder) decode(report []byte, named bool) ([]Stat, error) {
 	if cap(d.stats) > maxRetained || cap(d.buckets) > maxRetained {
@@ -143,10 +156,9 @@ func (d *Decoder) stat(name, metric []byte) {
 	s, first := &d.stats[len(d.stats)-1], len(d.buckets)
 	if d.named {
 		s.Name = string(name)
-	} else {
-		const odd = 0x9e3779b97f4a7c15 // multiplying and rotating makes the order matter
-		d.digest = bits.RotateLeft64(d.digest*odd, 29) ^ maphash.Bytes(seed, name)
 	}
+	const odd = 0x9e3779b97f4a7c15 // multiplying and rotating makes the order matter
+	d.digest = bits.RotateLeft64(d.digest*odd, 29) ^ maphash.Bytes(seed, name)
 	if metric = leadingValue(metric, s); len(metric) == 0 {
 		return
 	}

@@ -33,7 +33,8 @@ type source struct {
 	positions int
 }
 
-func indexOf(stats []envoystats.Stat) (x index) {
+// indexOf also returns the size of the index, including the names that the table will reject.
+func indexOf(stats []envoystats.Stat) (x index, entries int) {
 	type found struct {
 		position
 		source int
@@ -48,6 +49,7 @@ func indexOf(stats []envoystats.Stat) (x index) {
 			if !known {
 				n = len(x.sources)
 				numbers[of], x.sources = n, append(x.sources, source{of: unique.Make(of)})
+				entries += envoystats.Entries(name)
 			}
 			x.sources[n].positions++
 			all = append(all, found{position{int32(i), figure}, n})
@@ -58,7 +60,7 @@ func indexOf(stats []envoystats.Stat) (x index) {
 	for i, f := range all {
 		x.positions[i] = f.position
 	}
-	return x
+	return x, entries + (len(x.sent)+len(x.positions))/envoystats.PositionsPerEntry
 }
 
 // moment returns when the proxy took a report, or false if the report has no figures.
@@ -71,8 +73,18 @@ func (x *index) moment(stats []envoystats.Stat) (int64, bool) {
 	return 0, false
 }
 
-// maxIndexed is the size of the largest report whose index is kept, which bounds the memory of a stream.
-const maxIndexed = 1 << 20
+// reserve replaces a proxy's share of Limits.Indexed. If the entries do not fit, it leaves the proxy none and returns false.
+func (s *Server) reserve(p *proxy, entries int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	others := s.table.indexed - p.indexed
+	fits := others+entries <= s.limits.Indexed
+	if !fits {
+		entries = 0
+	}
+	p.indexed, s.table.indexed = entries, others+entries
+	return fits
+}
 
 func (p *proxy) dropIndex() {
 	p.layout, p.index = envoystats.Layout{}, index{}

@@ -145,34 +145,42 @@ func (s *Server) identify(ctx context.Context, report []byte) (*proxy, error) {
 	return s.join(who), nil
 }
 
-// process adds a report. It parses the names of the statistics only if they differ from those of the previous one.
+// read decodes a report. It omits the names if the proxy has an index of them.
+func (d *decoder) read(from *proxy, report *Report) (_ []envoystats.Stat, named bool, _ error) {
+	encoded := report.bytes(&d.encoded)
+	if from.layout != (envoystats.Layout{}) && from.Reported == nil {
+		if stats, layout, err := d.Values(encoded); err != nil || layout == from.layout {
+			return stats, false, err
+		}
+	}
+	stats, err := d.Decode(encoded)
+	return stats, true, err
+}
+
+// process adds a report. It keeps the index of the names for the next one, if Limits.Indexed has room.
 func (s *Server) process(from *proxy, report *Report) error {
 	d := s.awaitDecoder(from)
 	if d == nil {
 		return nil
 	}
 	defer func() { s.decoders <- d }()
-	encoded := report.bytes(&d.encoded)
-	stats, layout, err := d.Values(encoded)
-	named := layout != from.layout || from.Reported != nil
-	if err == nil && named {
-		stats, err = d.Decode(encoded)
-	}
+	stats, named, err := d.read(from, report)
 	if err != nil {
 		return undecodable(err)
 	}
 	if named {
-		from.layout, from.index = layout, indexOf(stats)
-		if len(encoded) > maxIndexed {
+		x, entries := indexOf(stats)
+		from.layout, from.index = d.Layout(), x
+		if from.Follower != nil {
+			entries += from.Follower.Resolve(stats)
+		}
+		if !s.reserve(from, entries) {
 			defer from.dropIndex()
 		}
 	}
 	now := time.Now()
 	s.add(from, stats, now)
 	if from.Follower != nil {
-		if named {
-			from.Follower.Resolve(stats)
-		}
 		from.Follower.Add(stats, from.period, now)
 	}
 	if from.Reported != nil {

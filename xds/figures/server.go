@@ -35,7 +35,8 @@ type Proxy struct {
 // Follower receives the messages of one proxy. It must not keep the slices.
 type Follower interface {
 	// Resolve is called before Add if the names of the statistics differ from those of the previous message.
-	Resolve(stats []envoystats.Stat)
+	// It returns the size of what it keeps until the next call; see envoystats.Entries.
+	Resolve(stats []envoystats.Stat) (entries int)
 	// Add takes the values of a message, whose counters cover a period. The names may be missing.
 	Add(stats []envoystats.Stat, period time.Duration, now time.Time)
 }
@@ -58,6 +59,7 @@ type Limits struct {
 	Messages float64       // messages a second of one proxy, which sends some every 5 s; default 40
 	PerProxy int           // services and routes of one proxy; default 2,000
 	All      int           // those of all proxies together; default 200,000
+	Indexed  int           // entries kept so that names are parsed only once, 70 to 100 for a sidecar with 20 services; default 1,500,000
 	Named    int           // services and routes that metrics name; default 1,000
 	Silent   time.Duration // how long a proxy may send nothing; default 30 s
 	Idle     time.Duration // how long metrics name what gets no requests; default 1 h
@@ -70,6 +72,7 @@ func (l Limits) withDefaults() Limits {
 	or(&l.Messages, 40)
 	or(&l.PerProxy, 2_000)
 	or(&l.All, 200_000)
+	or(&l.Indexed, 1_500_000)
 	or(&l.Named, 1_000)
 	or(&l.Silent, 30*time.Second)
 	or(&l.Idle, time.Hour)

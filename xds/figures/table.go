@@ -83,6 +83,8 @@ type proxy struct {
 	// index is that of reports with this layout. Only the goroutine of the stream uses them.
 	layout envoystats.Layout
 	index  index
+	// indexed is its share of table.indexed.
+	indexed int
 	// at is when it took its last figures, in ms of its own clock, and period the time that they cover.
 	at      int64
 	period  time.Duration
@@ -104,6 +106,7 @@ type table struct {
 	limits  *Limits
 	proxies map[*proxy]struct{}
 	series  int
+	indexed int // entries in the indexes of all proxies and their followers
 	names   map[who]*named
 	renamed uint64 // counts the changes of names
 	// idleAt is the earliest time at which one of the names can be idle.
@@ -133,6 +136,7 @@ func (s *Server) forget(p *proxy) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.table.series -= len(p.series)
+	s.table.indexed -= p.indexed
 	delete(s.table.proxies, p)
 }
 
