@@ -2,7 +2,7 @@ import type { Page } from "@playwright/test";
 import { confirm, expect, hostile, review, test } from "./fixtures";
 import { freeOffset, Server, uiFlags } from "./server";
 
-// A region without an identity: the voter n1, and the standbys n2 to n4.
+// A region without an identity: the voter n1, the replica n2, and the standbys n3 and n4.
 let nodes: Server[];
 
 function flags(i: number): string[] {
@@ -19,8 +19,9 @@ test.beforeAll(async () => {
   await nodes[0].start(["server", "--bootstrap", ...flags(0)], /ready in/);
   for (const i of [1, 2, 3]) {
     nodes.push(new Server(await freeOffset()));
-    const token = await nodes[0].sh(`supercluster members add n${i + 1} --role standby`);
-    await nodes[i].start(["join", token.trim(), "--role", "standby", ...flags(i)], /ready in/);
+    const role = i === 1 ? "replica" : "standby";
+    const token = await nodes[0].sh(`supercluster members add n${i + 1} --role ${role}`);
+    await nodes[i].start(["join", token.trim(), "--role", role, ...flags(i)], /ready in/);
   }
 });
 test.afterAll(() => Promise.all(nodes.map((node) => node.kill().then(() => node.close()))));
@@ -48,7 +49,9 @@ test("members are promoted and removed, and the commands do the same @long", asy
   await expect(row("n1").getByRole("button")).toHaveCount(0);
   await review(page, "operations-members");
 
+  await expect(row("n2")).toContainText("replica");
   await page.getByRole("button", { name: "Promote n2" }).click();
+  await expect(page.getByRole("dialog")).toContainText("will have 2 voters");
   await confirm(page, "Promote");
   await expect(row("n2")).toContainText("voter");
   await page.getByRole("button", { name: "Promote n3" }).click();

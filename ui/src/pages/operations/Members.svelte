@@ -40,13 +40,17 @@
   }
 </script>
 
-<Card title="Members" description="Voters elect the leader. A standby replicates all data, but does not vote." flush>
+<Card
+  title="Members"
+  description="Voters elect the leader. Standbys and replicas have all data, but do not vote. A replica adds capacity for proxies and reads, and never replaces a failed voter."
+  flush
+>
   <Load query={doctor}>
     {#snippet children({ members })}
       <MemberTable {members}>
         {#snippet actions(member)}
           {@const name = member.node?.name ?? ""}
-          {#if mayChange && member.role === "standby" && member.alive}
+          {#if mayChange && (member.role === "standby" || member.role === "replica") && member.alive}
             <button class="small" aria-label="Promote {name}" onclick={() => promote(name)}>Promote</button>
           {/if}
           {#if mayChange && member.role !== "leaving" && (voters > 1 || !votes(member))}
