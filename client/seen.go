@@ -21,10 +21,12 @@ type sharedRevision struct {
 	received time.Time
 	// reading is closed when the read in flight ends. It is nil if there is none.
 	reading chan struct{}
+	started time.Time
 }
 
 // get calls read, or joins the read in flight. If reuse is set, it can return a recent revision
 // instead, which one caller refreshes early so that the others do not wait. Errors are not shared.
+// Neither is a read that stalls, so that each caller gets its own retries and its own error.
 func (s *sharedRevision) get(ctx context.Context, reuse bool, read func(context.Context) (uint64, error)) (uint64, error) {
 	s.mu.Lock()
 	revision, age, reading := s.revision, time.Since(s.received), s.reading
@@ -33,10 +35,11 @@ func (s *sharedRevision) get(ctx context.Context, reuse bool, read func(context.
 		return revision, nil
 	}
 	if reading == nil {
-		s.reading = make(chan struct{})
+		s.reading, s.started = make(chan struct{}), time.Now()
 		s.mu.Unlock()
 		return s.refresh(ctx, read)
 	}
+	remaining := seenMaxAge - time.Since(s.started)
 	s.mu.Unlock()
 	select {
 	case <-reading:
@@ -46,6 +49,7 @@ func (s *sharedRevision) get(ctx context.Context, reuse bool, read func(context.
 		if revision != 0 {
 			return revision, nil
 		}
+	case <-time.After(remaining):
 	case <-ctx.Done():
 	}
 	return read(ctx)

@@ -44,7 +44,7 @@ func TestSharedRevision(t *testing.T) {
 		canceled, cancel := context.WithCancel(ctx)
 		get(canceled, true, 0, "the write that refreshes")
 		get(ctx, true, 2, "a write during the refresh")
-		<-time.After(seenMaxAge)
+		<-time.After(seenMaxAge - seenRefreshAge)
 		get(ctx, true, 3, "a write that waits for a canceled read")
 		cancel()
 		synctest.Wait()
@@ -62,4 +62,26 @@ func TestRequestIDs_AreUniqueAndOrderedByTime(t *testing.T) {
 		}
 		previous = max(a, b)
 	}
+}
+
+func TestSharedRevision_StalledReadHoldsUpNoOtherWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var s sharedRevision
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		go func() {
+			_, _ = s.get(ctx, false, func(ctx context.Context) (uint64, error) {
+				<-ctx.Done()
+				return 0, ctx.Err()
+			})
+		}()
+		synctest.Wait()
+		start := time.Now()
+		for range 3 {
+			got, err := s.get(t.Context(), false, func(context.Context) (uint64, error) { return 7, nil })
+			if got != 7 || err != nil || time.Since(start) > seenMaxAge {
+				t.Errorf("%d, %v after %s", got, err, time.Since(start))
+			}
+		}
+	})
 }
