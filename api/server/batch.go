@@ -21,5 +21,5 @@ func batchService(s *Server) rpc.Service {
 		}
 		return proto.Marshal(resp.(proto.Message))
 	}
-	return (&batches.Service{Call: call, Stopping: s.stopping}).Describe()
+	return (&batches.Service{Call: call, Stopping: s.stopping, SendTimeout: s.cfg.Limits.SendTimeout}).Describe()
 }

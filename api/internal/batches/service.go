@@ -10,6 +10,7 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -31,6 +32,8 @@ type Service struct {
 	Call func(ctx context.Context, method string, request []byte) ([]byte, error)
 	// Stopping is closed when the node starts to shut down.
 	Stopping <-chan struct{}
+	// SendTimeout is how long results may wait for a client that does not read.
+	SendTimeout time.Duration
 
 	workers atomic.Int64
 }

@@ -45,7 +45,7 @@ type fixture struct {
 
 func setup(t *testing.T) *fixture {
 	f := &fixture{t: t, server: grpc.NewServer(), stopping: make(chan struct{}), release: make(chan struct{})}
-	f.service = &Service{Call: f.call, Stopping: f.stopping}
+	f.service = &Service{Call: f.call, Stopping: f.stopping, SendTimeout: time.Hour}
 	pb.RegisterBatchServiceServer(f.server, f.service)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	f.check(err)

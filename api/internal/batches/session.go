@@ -11,6 +11,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/batch"
@@ -70,7 +71,7 @@ func (s *session) run() (err error) {
 	for closing := false; !closing || !s.close(); {
 		select {
 		case first := <-s.results:
-			if err := s.stream.Send(s.collect(first)); err != nil {
+			if err := s.send(s.collect(first)); err != nil {
 				return err
 			}
 		case err = <-received:
@@ -83,6 +84,22 @@ func (s *session) run() (err error) {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+	return err
+}
+
+// send ends the stream if the client does not read, because its workers count toward the limit of the node.
+func (s *session) send(response *pb.StreamWritesResponse) error {
+	aborted := make(chan error, 1)
+	timer := time.AfterFunc(s.service.SendTimeout, func() {
+		err := fault.New(fault.SlowConsumer, "the client did not read for %s", s.service.SendTimeout).
+			WithHint("writes without a result may have been applied; retry them with the same request IDs")
+		core.CallFrom(s.stream.Context()).Abort(err)
+		aborted <- err
+	})
+	err := s.stream.Send(response)
+	if !timer.Stop() {
+		return <-aborted // Abort must not run after the handler has returned
 	}
 	return err
 }
