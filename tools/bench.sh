@@ -5,15 +5,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=5ca196e
-name=${1:?"which benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation, release, ui or gate"}
+name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation, release, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench
 
 names=("$name") programs=(./run)
 case $name in
-write | read | etcd | client | start) programs+=(./peer/etcd ./peer/echo) ;;
-registry | secrets | mesh | fleet | release) ;;
+write | batch | read | etcd | client | start) programs+=(./peer/etcd ./peer/echo) ;;
+registry | secrets | mesh | fleet | replicas | release) ;;
 *) programs+=(./peer/...) ;;
 esac
 go -C bench build -o ../.tools/bench/ "${programs[@]}"
@@ -38,7 +38,7 @@ case $name in
 traffic) names+=(features) ;;
 guard) names+=(waf) ;;
 gate)
-  names=(release write read etcd xds fleet envoy start federation)
+  names=(release write batch read etcd xds fleet envoy start federation)
   set -- -quick -gate -against etcd -out bench/out/gate "$@"
   ;;
 esac

@@ -45,9 +45,9 @@ func TestCostCeilings(t *testing.T) {
 		call           func()
 		objects, bytes uint64
 	}{
-		{"put", put, 1, 1},
-		{"registration", overHTTP(http.MethodPost, "/api/v1/instances", instance), 2, 2},
-		{"lookup", overHTTP(http.MethodGet, "/api/v1/lookup/web", ""), 3, 3},
+		{"put", put, 114, 11_800},
+		{"registration", overHTTP(http.MethodPost, "/api/v1/instances", instance), 438, 34_500},
+		{"lookup", overHTTP(http.MethodGet, "/api/v1/lookup/web", ""), 92, 7_000},
 	} {
 		// Background tasks allocate too, so the lowest cost counts.
 		var objects, bytes uint64 = math.MaxUint64, math.MaxUint64

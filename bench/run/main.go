@@ -1,4 +1,4 @@
-// Command run measures SuperCluster against its peers: `run write read etcd registry xds fleet envoy traffic features mesh guard waf client secrets start federation release`, or some of them. It
+// Command run measures SuperCluster against its peers: `run NAME...`, with names from benchmarks. It
 // prints a table and writes <out>/<name>.json. Every server, ours and the peers', is a process of its own on loopback; ours
 // and the peer are measured in alternating order in one run; floors are measured beside them.
 //
@@ -75,6 +75,14 @@ func benchmarks() []benchmark {
 	}
 }
 
+func benchmarkNames() string {
+	var all []string
+	for _, b := range benchmarks() {
+		all = append(all, b.name)
+	}
+	return strings.Join(all, ", ")
+}
+
 func main() {
 	opt := options{against: kvBaselines()}
 	flag.Func("against", "write and read: a comma-separated `list` of baselines (default etcd,zookeeper,redis)", func(list string) (err error) {
@@ -125,12 +133,12 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(benchmarks(), func(b benchmark) bool { return b.name == name })
 		if i < 0 {
-			return fmt.Errorf("no benchmark %q; there are write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation and release", name)
+			return fmt.Errorf("no benchmark %q; there are %s", name, benchmarkNames())
 		}
 		chosen = append(chosen, benchmarks()[i])
 	}
 	if len(chosen) == 0 {
-		return errors.New("name a benchmark: write, read, etcd, registry, xds, fleet, envoy, traffic, features, mesh, guard, waf, client, secrets, start, federation or release")
+		return errors.New("name a benchmark: " + benchmarkNames())
 	}
 	var failed error
 	for _, b := range chosen {

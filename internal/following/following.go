@@ -5,8 +5,8 @@ import "context"
 
 type lazyKey struct{}
 
-// Lazy returns a context for a follower that does not act on config entries and keys, the most frequent writes. It
-// still receives their commits in order, but only when other commits arrive or many have accumulated.
+// Lazy returns a context for a follower that does not act on config entries and keys, the most frequent writes. Commits
+// that change nothing else may reach it late or not at all.
 func Lazy(ctx context.Context) context.Context { return context.WithValue(ctx, lazyKey{}, true) }
 
 // IsLazy reports whether a context comes from Lazy.

@@ -25,11 +25,16 @@ func (g *grouper) claimDirect(op *pending, q *queue, now time.Time) bool {
 // proposeDirect proposes the claimed group. If it is not applied promptly, another goroutine takes over, so that the
 // reaper can release the caller.
 func (g *grouper) proposeDirect() {
-	p := g.direct
+	p, slow := g.direct, false
+	defer func() {
+		if !slow {
+			g.endDirect(nil)
+		}
+	}()
 	if !p.encode() {
-		g.endDirect(nil)
 		return
 	}
+	changes := g.leaderChanges.Load()
 	p.begin()
 	// After an error, commit makes the attempt again and handles the result.
 	if _, err := p.propose(); err == nil {
@@ -37,15 +42,15 @@ func (g *grouper) proposeDirect() {
 		p.timer.Stop()
 		if ok && r.kind == replyDone {
 			p.answerEach(r.data)
-			g.endDirect(nil)
 			return
 		}
 		if ok {
 			p.newest = finished(r)
-		} else if time.Since(p.started) < reapEvery {
+		} else if g.leaderChanges.Load() != changes || g.lifetime.Err() != nil {
 			lifecycle.Wake(p.wake) // commit must see it too
 		}
 	}
+	slow = true
 	go func() {
 		back, _ := p.commit(g.lifetime)
 		g.endDirect(back)

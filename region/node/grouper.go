@@ -83,6 +83,8 @@ type grouper struct {
 	running     sync.WaitGroup
 	answers     sync.Pool // empty channels for pending.done
 
+	leaderChanges atomic.Uint64
+
 	mu         sync.Mutex
 	queues     [queueCount]queue
 	sequence   uint64   // of the newest group
@@ -259,6 +261,7 @@ func (g *grouper) awaitInFlight(ctx context.Context) {
 
 // leaderChanged has every proposer look again: those with a group propose it to the new leader.
 func (g *grouper) leaderChanged() {
+	g.leaderChanges.Add(1)
 	if g.leader.known() {
 		g.mu.Lock()
 		g.held = false

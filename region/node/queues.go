@@ -65,7 +65,7 @@ func (g *grouper) hasGroup(q *queue) bool {
 	if q == &g.queues[grouped] && q.busy > 0 {
 		least = g.secondGroup
 	}
-	return q.len() >= least && q.busy < q.limit && g.canPropose() && !g.windowFull()
+	return q.len() >= least && (q.busy == 0 || q.busy < q.limit) && g.canPropose() && !g.windowFull()
 }
 
 // wake wakes one proposer of each queue that has a group for it. That one calls wake again when it has taken its group.

@@ -18,15 +18,15 @@ import (
 // Commits of one shard come in order. Commits of different shards come in the order in which they were made, except
 // while a follower catches up from the transaction log: then the system shard comes first.
 func (s *Store) Follow(ctx context.Context, from record.Positions, idle time.Duration, fn func(commits []record.Commit, at record.Positions) error) error {
-	f := follower{s: s, at: from, limit: firstLogRead, enough: maxReadCommits}
+	f := follower{s: s, at: from, limit: firstLogRead, lazy: following.IsLazy(ctx)}
 	if err := f.checkStart(); err != nil {
 		return err
 	}
 	timer := newIdleTimer(idle)
 	defer timer.stop()
 	wakeUps := &s.ring.changed
-	if following.IsLazy(ctx) {
-		wakeUps, f.enough = &s.ring.notable, 1
+	if f.lazy {
+		wakeUps = &s.ring.notable
 	}
 	for ctx.Err() == nil {
 		changed := wakeUps.wait()
@@ -70,7 +70,7 @@ type follower struct {
 	at     record.Positions
 	batch  uint64 // number of the ring's batch to read next; 0 if unknown
 	behind bool   // there may be more commits without waiting
-	enough int    // for a read of the ring
+	lazy   bool   // see following.Lazy
 	limit  int    // number of commits in the next read of the transaction log
 }
 
@@ -103,7 +103,7 @@ func (f *follower) next() ([]record.Commit, error) {
 	}
 	defer v.release()
 	before := f.at
-	commits, at, batch, covered := f.s.ring.read(f.at, f.batch, f.enough)
+	commits, at, batch, covered := f.s.ring.read(f.at, f.batch, f.lazy)
 	if covered {
 		f.at, f.batch, f.behind = at, batch, at != before
 		return commits, nil

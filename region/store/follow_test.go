@@ -329,7 +329,11 @@ func TestFollow_EndsWithTheStore(t *testing.T) {
 
 func TestFollow_Lazy(t *testing.T) {
 	r := start(t, testConfig(vfs.NewMem()))
-	write := func() { r.must(put("k", fmt.Sprint(r.position().Data+1))) }
+	write := func() {
+		op := put("k", "value")
+		op.Txn.Then[0].Key.Kind = record.KindConfig
+		r.must(op)
+	}
 	asleep := r.ring.notable.wait()
 	awake := func() bool {
 		select {
@@ -347,23 +351,20 @@ func TestFollow_Lazy(t *testing.T) {
 		t.Errorf("lazy followers wake after %d writes, want hundreds", writes)
 	}
 
-	w, done := witness{at: r.position()}, errors.New("done")
-	system, ended := w.at.System, make(chan error)
-	go func() {
-		ended <- r.Follow(following.Lazy(t.Context()), w.at, 0, func(commits []record.Commit, at record.Positions) error {
-			if err := w.take(commits, at); err != nil || at.System == system {
-				return err
-			}
-			return done
-		})
-	}()
+	from, done := r.position(), errors.New("done")
 	write()
 	asleep = r.ring.notable.wait()
-	r.must(createTenant("other"))
-	if !awake() {
+	if r.must(createTenant("other")); !awake() {
 		t.Fatal("a new tenant did not wake lazy followers")
 	}
-	if err := <-ended; !errors.Is(err, done) || w.at != r.position() {
-		t.Errorf("the follower ended at %+v with %v, want %+v", w.at, err, r.position())
+	write()
+	err := r.Follow(following.Lazy(t.Context()), from, 0, func(commits []record.Commit, at record.Positions) error {
+		if len(commits) != 1 || commits[0].Position.Shard != record.ShardSystem || at != r.position() {
+			t.Errorf("got %+v up to %+v, want only the tenant, up to %+v", commits, at, r.position())
+		}
+		return done
+	})
+	if !errors.Is(err, done) {
+		t.Error(err)
 	}
 }

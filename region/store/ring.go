@@ -52,6 +52,8 @@ type batch struct {
 	applied time.Time
 	events  int
 	bytes   int64
+	// onlyValues is set if the commits change nothing but config entries and keys.
+	onlyValues bool
 }
 
 // reset empties the ring. Followers before floor must use the transaction log.
@@ -70,6 +72,7 @@ func (r *ring) wakeAll() {
 
 // add appends a batch and drops the oldest ones while the ring exceeds its limits.
 func (r *ring) add(b batch) {
+	b.onlyValues = onlyValues(b.commits)
 	r.mu.Lock()
 	r.batches = append(r.batches, b)
 	r.events += b.events
@@ -77,7 +80,7 @@ func (r *ring) add(b batch) {
 	for r.events > r.maxEvents || r.bytes > r.maxBytes || r.oldestExpired(b.applied) {
 		r.drop()
 	}
-	if r.unnoticed += b.bytes; r.unnoticed >= lazyBytes || !onlyValues(b.commits) {
+	if r.unnoticed += b.bytes; r.unnoticed >= r.lazyBytes() || !b.onlyValues {
 		r.unnoticed = 0
 		r.notable.signal()
 	}
@@ -86,9 +89,10 @@ func (r *ring) add(b batch) {
 }
 
 // lazyBytes is how far a lazy follower falls behind. It is well within what the ring always keeps.
-const lazyBytes = ringMinEvents * eventOverhead / 4
+func (r *ring) lazyBytes() int64 {
+	return min(int64(min(r.maxEvents, ringMinEvents))*eventOverhead, r.maxBytes) / 4
+}
 
-// onlyValues reports whether commits change nothing but config entries and keys.
 func onlyValues(commits []record.Commit) bool {
 	for i := range commits {
 		for j := range commits[i].Events {
@@ -124,9 +128,9 @@ func (r *ring) drop() {
 }
 
 // read returns the commits after a position and the new position. next is the number of the batch to read, or 0 to
-// search for it. covered is false if the ring does not have everything after the position. It joins batches, which
-// copies them, until it has enough commits.
-func (r *ring) read(at record.Positions, next uint64, enough int) (commits []record.Commit, after record.Positions, following uint64, covered bool) {
+// search for it. covered is false if the ring does not have everything after the position. A lazy read omits
+// the batches that change only values.
+func (r *ring) read(at record.Positions, next uint64, lazy bool) (commits []record.Commit, after record.Positions, following uint64, covered bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	live := r.batches[r.head:]
@@ -138,9 +142,10 @@ func (r *ring) read(at record.Positions, next uint64, enough int) (commits []rec
 	}
 	var taken int64
 	own := false // commits is a copy and not the slice of a batch
-	for i := next - r.first; i < uint64(len(live)) && len(commits) < enough && taken < maxReadBytes; i++ {
+	for i := next - r.first; i < uint64(len(live)) && len(commits) < maxReadCommits && taken < maxReadBytes; i++ {
 		b := &live[i]
 		switch fresh := commitsAfter(b.commits, at); {
+		case lazy && b.onlyValues:
 		case len(commits) == 0:
 			commits = fresh
 		case own:

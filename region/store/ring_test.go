@@ -58,7 +58,7 @@ func TestRing_CursorsMissNothing(t *testing.T) {
 				}
 			default:
 				c := &cursors[rapid.IntRange(0, len(cursors)-1).Draw(t, "cursor")]
-				commits, after, next, covered := r.read(c.at, c.next, maxReadCommits)
+				commits, after, next, covered := r.read(c.at, c.next, false)
 				if covered != c.at.Covers(r.floor) {
 					t.Fatalf("covered = %v at %+v; the ring begins after %+v", covered, c.at, r.floor)
 				}
@@ -82,7 +82,7 @@ func TestRing_CursorsMissNothing(t *testing.T) {
 		}
 		for _, c := range cursors {
 			for {
-				_, after, next, covered := r.read(c.at, c.next, maxReadCommits)
+				_, after, next, covered := r.read(c.at, c.next, false)
 				if !covered || after == c.at {
 					break
 				}
@@ -132,11 +132,11 @@ func TestRing_OneReadIsBounded(t *testing.T) {
 		r.add(b)
 		at = b.end
 	}
-	commits, _, _, _ := r.read(record.Positions{System: 1, Data: 1}, 0, maxReadCommits)
+	commits, _, _, _ := r.read(record.Positions{System: 1, Data: 1}, 0, false)
 	if len(commits) < maxReadCommits || len(commits) > maxReadCommits+100 {
 		t.Errorf("one read gave %d commits; the bound is %d", len(commits), maxReadCommits)
 	}
-	if first, _, _, _ := r.read(record.Positions{System: 1, Data: 9_901}, 0, maxReadCommits); len(first) != 100 || &first[0] != &r.batches[99].commits[0] {
+	if first, _, _, _ := r.read(record.Positions{System: 1, Data: 9_901}, 0, false); len(first) != 100 || &first[0] != &r.batches[99].commits[0] {
 		t.Error("the commits of one batch are copied")
 	}
 }
@@ -162,11 +162,11 @@ func TestRing_DropsOldCommits(t *testing.T) {
 			r.add(b)
 		}
 		oldest := record.Positions{Data: at.Data - uint64(tc.want)}
-		if _, _, _, covered := r.read(oldest, 0, maxReadCommits); !covered {
+		if _, _, _, covered := r.read(oldest, 0, false); !covered {
 			t.Errorf("one commit every %v: the ring lacks some of the last %d", tc.interval, tc.want)
 		}
 		oldest.Data--
-		if _, _, _, covered := r.read(oldest, 0, maxReadCommits); covered {
+		if _, _, _, covered := r.read(oldest, 0, false); covered {
 			t.Errorf("one commit every %v: the ring has more than %d", tc.interval, tc.want)
 		}
 	}
