@@ -149,7 +149,7 @@ func TestRing_DropsOldCommits(t *testing.T) {
 		want     int
 	}{
 		{time.Minute, ringMinEvents},
-		{time.Millisecond, int(ringAge/time.Millisecond) + 1},
+		{ringAge / 4000, 4001},
 		{time.Microsecond, limit},
 	} {
 		r := newRing(limit, 1<<40)
