@@ -79,11 +79,7 @@ type grouper struct {
 	metrics     *metrics
 	leader      *leaderCell
 	proposers   []*proposer // never changes
-	direct      *proposer   // one of proposers, which has no goroutine of its own
-	running     sync.WaitGroup
-	answers     sync.Pool // empty channels for pending.done
-
-	leaderChanges atomic.Uint64
+	answers     sync.Pool   // empty channels for pending.done
 
 	mu         sync.Mutex
 	queues     [queueCount]queue
@@ -93,7 +89,6 @@ type grouper struct {
 	stopping   bool
 	held       bool // see hold
 	reaper     reaper
-	lifetime   context.Context // of run; nil before it
 }
 
 func newGrouper(replica, boot uint64, maxGroups int, log *slog.Logger, m *metrics, leader *leaderCell) *grouper {
@@ -125,15 +120,12 @@ func (g *grouper) propose(ctx context.Context, op record.Op) (record.Result, err
 	if deadline, bounded := ctx.Deadline(); bounded {
 		p.deadline = minTime(answerBy(deadline, now), now.Add(maxTimeout))
 	}
-	direct, err := g.enqueue(p, now)
-	if err != nil {
+	if err := g.enqueue(p, now); err != nil {
 		return record.Result{}, err
 	}
-	if direct {
-		g.proposeDirect()
-	}
-	a := <-p.done         // reap answers when the caller's context or deadline ends: one timer for all callers
-	g.answers.Put(p.done) // the state of p allows only one answer
+	a := <-p.done // reap answers when the caller's context or deadline ends: one timer for all callers
+	// The state of p allows only one answer.
+	g.answers.Put(p.done)
 	return a.result, a.err
 }
 
@@ -158,8 +150,7 @@ func (g *grouper) outcomeUnknown(cause error) error {
 	return fault.Wrap(fault.OutcomeUnknown, cause, "%s", text).WithHint("retry with the same request id")
 }
 
-// enqueue queues an operation, or reports that the caller must call proposeDirect.
-func (g *grouper) enqueue(p *pending, now time.Time) (direct bool, err error) {
+func (g *grouper) enqueue(p *pending, now time.Time) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	ops, bytes := 0, p.size
@@ -169,19 +160,15 @@ func (g *grouper) enqueue(p *pending, now time.Time) (direct bool, err error) {
 	}
 	switch {
 	case g.stopping:
-		return false, errStopping
+		return errStopping
 	case ops >= maxQueuedOps || bytes > maxQueuedBytes:
 		g.metrics.busy()
-		return false, fault.New(fault.Busy, "%d writes are already queued; nothing was changed", ops).WithRetryAfter(100 * time.Millisecond)
+		return fault.New(fault.Busy, "%d writes are already queued; nothing was changed", ops).WithRetryAfter(100 * time.Millisecond)
 	}
+	g.queueOf(&p.op, p.size).push(p)
 	g.reaper.arm(now, minTime(p.deadline, now.Add(reapEvery)))
-	q := g.queueOf(&p.op, p.size)
-	if g.claimDirect(p, q, now) {
-		return true, nil
-	}
-	q.push(p)
 	g.wake()
-	return false, nil
+	return nil
 }
 
 // run puts groups into the log until ctx ends. What is queued then is refused; the outcome of what is in flight is unknown.
@@ -192,15 +179,11 @@ func (g *grouper) run(ctx context.Context, log groupLog) {
 		g.leaderChanged() // proposers that wait for an answer look at ctx
 	})
 	defer stop()
+	var proposers sync.WaitGroup
 	for _, p := range g.proposers {
-		if p != g.direct {
-			g.running.Go(func() { p.run(ctx) })
-		}
+		proposers.Go(func() { p.run(ctx) })
 	}
-	g.mu.Lock()
-	g.lifetime = ctx
-	g.mu.Unlock()
-	g.running.Wait()
+	proposers.Wait()
 	g.refuse()
 }
 
@@ -261,7 +244,6 @@ func (g *grouper) awaitInFlight(ctx context.Context) {
 
 // leaderChanged has every proposer look again: those with a group propose it to the new leader.
 func (g *grouper) leaderChanged() {
-	g.leaderChanges.Add(1)
 	if g.leader.known() {
 		g.mu.Lock()
 		g.held = false
@@ -287,18 +269,12 @@ func (g *grouper) nextGroup(q *queue, ops []*pending) ([]*pending, uint64) {
 		}
 		ops = q.take(ops)
 	}
-	sequence := g.beginGroup(q, ops)
-	g.wake() // for what did not fit
-	return ops, sequence
-}
-
-// beginGroup notes that a group is in flight, and returns its sequence.
-func (g *grouper) beginGroup(q *queue, ops []*pending) uint64 {
 	q.busy++
 	g.sequence++
 	g.inFlight = append(g.inFlight, g.sequence)
 	g.reaper.add(g.sequence, ops)
-	return g.sequence
+	g.wake() // for what did not fit
+	return ops, g.sequence
 }
 
 // windowFull reports whether another group would push the oldest one in flight out of the proposer window in the state: if

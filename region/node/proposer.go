@@ -20,8 +20,6 @@ type proposer struct {
 	command  []byte
 	sequence uint64
 	deadline time.Time
-	started  time.Time
-	timer    *time.Timer
 
 	// A group that gets no answer is proposed again. The newest attempt is awaited by commit, older ones by goroutines
 	// that report to older until ended is closed.
@@ -44,7 +42,6 @@ func (p *proposer) run(ctx context.Context) {
 			p.g.endGroup(p.queue, sequence, nil)
 			continue
 		}
-		p.begin()
 		back, why := p.commit(ctx)
 		p.g.endGroup(p.queue, sequence, back)
 		if back != nil {
@@ -99,35 +96,22 @@ func (p *proposer) tryEncode(ops []*pending) error {
 	return nil
 }
 
-// begin forgets the attempts of the previous group.
-func (p *proposer) begin() {
-	p.newest, p.attempts, p.maybeInLog = nil, 0, false
-	p.older, p.ended, p.started = nil, nil, time.Now()
-	select {
-	case <-p.wake: // it was for the group before
-	default:
-	}
-}
-
-// after starts the timer of the proposer, which the caller must stop.
-func (p *proposer) after(d time.Duration) <-chan time.Time {
-	if p.timer == nil {
-		p.timer = time.NewTimer(d)
-	} else {
-		p.timer.Reset(d)
-	}
-	return p.timer.C
-}
-
 // commit proposes the group until it is answered, or its deadline is over. When no attempt reached the log it gives the
 // operations back, and why, so that they can go with another group.
 func (p *proposer) commit(ctx context.Context) (back []*pending, why refusal) {
+	p.newest, p.attempts, p.maybeInLog = nil, 0, false
+	p.older, p.ended = nil, nil
 	defer func() {
 		if p.ended != nil {
 			close(p.ended)
 		}
 	}()
-	for again, timeouts := p.attempts == 0, 0; ; {
+	select {
+	case <-p.wake: // it was for the group before
+	default:
+	}
+	started := time.Now()
+	for again, timeouts := true, 0; ; {
 		if again {
 			refused, err := p.propose()
 			if err != nil {
@@ -143,6 +127,7 @@ func (p *proposer) commit(ctx context.Context) (back []*pending, why refusal) {
 		r, ok := p.await(retry.Pause(firstRetry, lastRetry, timeouts+1))
 		switch {
 		case ok && r.kind == replyDone:
+			p.g.metrics.group(len(p.ops), time.Since(started))
 			p.answerEach(r.data)
 			return nil, 0
 		case ok:
@@ -212,14 +197,14 @@ func (p *proposer) await(retry time.Duration) (reply, bool) {
 		return r, true
 	default:
 	}
-	timeout := p.after(max(min(retry, time.Until(p.deadline)), 0))
-	defer p.timer.Stop()
+	timer := time.NewTimer(max(min(retry, time.Until(p.deadline)), 0))
+	defer timer.Stop()
 	if p.newest == nil {
 		select {
 		case <-p.wake:
-		case <-timeout:
+		case <-timer.C:
 		}
-	} else if r, ok := p.newest.await(p.wake, timeout); ok {
+	} else if r, ok := p.newest.await(p.wake, timer.C); ok {
 		p.newest = nil
 		return r, true
 	}
@@ -248,7 +233,6 @@ func (p *proposer) pause(ctx context.Context, why refusal) {
 
 // answerEach gives each operation its own result.
 func (p *proposer) answerEach(data []byte) {
-	p.g.metrics.group(len(p.ops), time.Since(p.started))
 	results, err := record.DecodeResults(data)
 	if err == nil && len(results) != len(p.ops) {
 		err = fault.New(fault.Internal, "%d results for %d operations", len(results), len(p.ops))

@@ -31,7 +31,6 @@ type queue struct {
 	fifo
 	ready *sync.Cond // an idle proposer waits here for a group, or for the end
 	busy  int        // proposers with a group in flight
-	limit int        // of busy
 }
 
 // queueOf says where an operation waits.
@@ -46,13 +45,11 @@ func (g *grouper) queueOf(op *record.Op, size int) *queue {
 func (g *grouper) addProposers(maxGroups int) {
 	for i, n := range [queueCount]int{grouped: maxGroups, singles: maxSingles} {
 		q := &g.queues[i]
-		q.ready, q.limit = sync.NewCond(&g.mu), n
+		q.ready = sync.NewCond(&g.mu)
 		for range n {
 			g.proposers = append(g.proposers, &proposer{g: g, queue: q, wake: make(chan struct{}, 1)})
 		}
 	}
-	g.direct = &proposer{g: g, queue: &g.queues[grouped], wake: make(chan struct{}, 1)}
-	g.proposers = append(g.proposers, g.direct)
 }
 
 // canPropose reports whether a new group may be proposed. Without a leader the log would drop it. An operation that is still
@@ -65,7 +62,7 @@ func (g *grouper) hasGroup(q *queue) bool {
 	if q == &g.queues[grouped] && q.busy > 0 {
 		least = g.secondGroup
 	}
-	return q.len() >= least && (q.busy == 0 || q.busy < q.limit) && g.canPropose() && !g.windowFull()
+	return q.len() >= least && g.canPropose() && !g.windowFull()
 }
 
 // wake wakes one proposer of each queue that has a group for it. That one calls wake again when it has taken its group.
