@@ -39,11 +39,10 @@ func adjust(current int) {
 	runtime.AddCleanup(new(*byte), adjust, next)
 }
 
-// percent returns the GOGC at which the goal, live + (live + roots) * GOGC / 100, is near the minimum.
+// percent returns the GOGC at which the goal, live + (live + roots) * GOGC / 100, is twice the live heap or the minimum.
+// By default, each byte of a stack would add one to the goal, and every idle connection has several stacks.
 func percent(live, roots uint64) int {
-	if live >= minimum {
-		return 100
-	}
-	const step = 10
-	return int(max(100, 100*(minimum-live)/max(live+roots, runtimeMinimum)/step*step))
+	const step, lowest = 5, 50
+	garbage := max(2*live, minimum) - live
+	return int(max(lowest, 100*garbage/max(live+roots, runtimeMinimum)/step*step))
 }

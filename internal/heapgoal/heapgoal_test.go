@@ -38,3 +38,11 @@ func TestStart(t *testing.T) {
 		t.Errorf("the goal of %d bytes exceeds the memory limit", got)
 	}
 }
+
+func TestPercent_IgnoresStacksWithinALimit(t *testing.T) {
+	for roots, want := range map[uint64]int{0: 100, minimum / 4: 80, 10 * minimum: 50} {
+		if got := percent(minimum, roots); got != want {
+			t.Errorf("with %d bytes of stacks: got %d, want %d", roots, got, want)
+		}
+	}
+}

@@ -19,7 +19,8 @@ import (
 // Access logs also stay in the listener, so that a proxy which cannot open a log rejects the listener
 // and gets Resource.Plain.
 func SplitFilters(message []byte, generation uint64) (listener []byte, filters map[string]*Resource, err error) {
-	if !bytes.Contains(message, []byte(proto.MessageName(&tcpv3.TcpProxy{}))) {
+	// The short name starts with a rare byte, which makes the search faster than one for the full name.
+	if !bytes.Contains(message, []byte(proto.MessageName(&tcpv3.TcpProxy{}).Name())) {
 		return message, nil, nil
 	}
 	var l listenerv3.Listener
