@@ -21,7 +21,7 @@ var readBuffers = sync.Pool{New: func() any { return new(readBuffer) }}
 //
 // crypto/tls keeps the largest buffer that a connection has needed, and has no API to release it. So this type replaces
 // two of its private fields while they are empty. The build constraint names the versions of Go whose use of them has been
-// checked; see docs/adr/0047-pool-tls-read-buffers.md. Only one goroutine may read at a time, as in gRPC.
+// checked; see docs/adr/0045-pool-tls-read-buffers.md. Only one goroutine may read at a time, as in gRPC.
 type pooledConn struct {
 	*tls.Conn
 	socket syscall.RawConn

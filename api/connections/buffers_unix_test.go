@@ -99,7 +99,7 @@ func TestPooledReads_ConnectionsKeepTheirData(t *testing.T) {
 func TestPooledReads_AnIdleConnectionHasNoBuffer(t *testing.T) {
 	client, server := securePair(t, 0)
 	if _, plain := server.(*tls.Conn); plain {
-		t.Fatal("reads are not pooled with this version of Go: see docs/adr/0047-pool-tls-read-buffers.md")
+		t.Fatal("reads are not pooled with this version of Go: see docs/adr/0045-pool-tls-read-buffers.md")
 	}
 	for range 2 { // a timeout does not harm the connection
 		message := make([]byte, 20<<10)
