@@ -18,6 +18,8 @@ const (
 	rampChecks     = 2
 	// slowerPuts bounds the latency of local puts, relative to those in dc1 while its keys were written.
 	slowerPuts = 2
+	// slowerTail does the same for the p99, which rests on fewer samples than the p90.
+	slowerTail = 3
 )
 
 // baseline is what the machine does without a backlog.
@@ -46,6 +48,8 @@ func (r *runner) judgeCatchUp(region string, b baseline, c catchUp) {
 func (r *runner) judgePuts(region string, b baseline, c catchUp) {
 	r.Check(c.during.p90 <= slowerPuts*b.puts.p90, "%s: local puts meanwhile %v, before %v: the p90 is %.1f times that during the writes (at most %d)",
 		region, c.during, c.idle, c.during.p90.Seconds()/b.puts.p90.Seconds(), slowerPuts)
+	r.Check(c.during.p99 <= slowerTail*b.puts.p99, "%s: their p99 is %.1f times that during the writes (at most %d)",
+		region, c.during.p99.Seconds()/b.puts.p99.Seconds(), slowerTail)
 }
 
 func (p puts) String() string {

@@ -34,12 +34,13 @@ func TestMovingHome(t *testing.T) {
 // The verdict on a catch-up does not depend on the speed of the machine, and each bound can fail.
 func TestCatchUpBounds(t *testing.T) {
 	for _, ms := range []time.Duration{time.Millisecond / 10, 10 * time.Millisecond} {
-		base := baseline{check: 200 * ms, writes: 1800 * ms, puts: puts{p90: 20 * ms}}
+		base := baseline{check: 200 * ms, writes: 1800 * ms, puts: puts{p90: 20 * ms, p99: 30 * ms}}
 		for i, c := range []catchUp{
-			{first: 800 * ms, last: 3600 * ms, during: puts{p90: 20 * ms}},
+			{first: 800 * ms, last: 3600 * ms, during: puts{p90: 20 * ms, p99: 30 * ms}},
 			{first: 2500 * ms, last: 3600 * ms},
 			{first: 800 * ms, last: 5500 * ms},
 			{during: puts{p90: 75 * ms}},
+			{during: puts{p90: 20 * ms, p99: 100 * ms}},
 		} {
 			r := &runner{}
 			r.judgeCatchUp("dc2", base, c)
