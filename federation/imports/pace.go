@@ -20,6 +20,9 @@ const (
 	// busyYield multiplies the pause while the store writes tables.
 	busyYield = 3
 	maxYield  = 50 * time.Millisecond
+	// minBusyYield applies while the store writes tables and there is any other write. A client that
+	// waits for each write completes only one per import, so its rate understates its demand.
+	minBusyYield = 6 * time.Millisecond
 )
 
 // pace measures the other writes between the imports of a backlog.
@@ -48,8 +51,8 @@ func (p *pace) entryBytes() int {
 // local writes cost almost nothing.
 func (p *pace) pause(took time.Duration, busy bool) time.Duration {
 	pause := 2 * float64(took) * p.load * p.load
-	if busy {
-		pause *= busyYield
+	if busy && p.load > 0 {
+		pause = max(pause*busyYield, float64(minBusyYield))
 	}
 	return min(time.Duration(pause), maxYield)
 }

@@ -20,7 +20,8 @@ func TestPace(t *testing.T) {
 		merged      int
 	}{
 		{own, true, 8 * ms, 0, 6},
-		{0, false, 8 * ms, 0, 6}, // the records are not shown here
+		{0, false, 8 * ms, 0, 6},                  // the records are not shown here
+		{own + 1, true, 40 * ms, minBusyYield, 6}, // a starved serial writer
 		{own + 2, false, 8 * ms, ms, 6},
 		{own + 100, false, 8 * ms, 16 * ms, 1},
 		{own + 100, true, 8 * ms, 48 * ms, 1},
