@@ -49,15 +49,21 @@ func (s *site) restartsAndHeals() {
 // those times are still in the future or have passed.
 func TestRestored_ClockWasAhead(t *testing.T) {
 	for name, c := range map[string]struct {
-		ahead  time.Duration
-		backup bool
-	}{"future": {time.Hour, false}, "past": {5 * time.Second, false}, "backup": {time.Hour, true}} {
+		ahead                   time.Duration
+		backup, trimmed, writes bool
+	}{
+		"future": {ahead: time.Hour}, "past": {ahead: 5 * time.Second}, "backup": {ahead: time.Hour, backup: true},
+		"trimmed": {ahead: 5 * time.Second, trimmed: true}, "trimmed and written": {ahead: 5 * time.Second, trimmed: true, writes: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			withRecovery(t, func(t *testing.T, w *world, a, b, _ *site) {
 				a.linksOffBy(0, b, 1)
 				a.linksOffBy(c.ahead, b, 0)
 				a.settles()
 				a.writesOffBy(c.ahead, putOf(config("changed"), "old"), putOf(config("deleted"), "old"), putOf(instance("web/1"), "old"), deletionOf(config("app/a")))
+				if c.trimmed {
+					a.trimsLogsOf(a)
+				}
 				old := a.store.pin()
 				a.linksOffBy(0, b, 1)
 				a.do(writing(putOf(config("changed"), "new"), deletionOf(config("deleted")), putOf(instance("web/1"), "new"), putOf(config("app/a"), "new")))
@@ -66,6 +72,11 @@ func TestRestored_ClockWasAhead(t *testing.T) {
 					a.startsFromBackup(old)
 				} else {
 					a.comesBack(old)
+				}
+				if c.writes {
+					a.awaitsStart()
+					a.put(config("added"), "new")
+					a.setsCost("beta", time.Second)
 				}
 				time.Sleep(5 * time.Second) // virtual
 				a.restartsAndHeals()
@@ -210,5 +221,107 @@ func TestRestored_WriteAfterAMove(t *testing.T) {
 		a.restartsAndHeals()
 		w.allShow(config("app/a"), "first", a)
 		a.listsSuperseded("app/a=new")
+	})
+}
+
+// trimsLogsOf empties the logs that a region has of the channels of a home.
+func (s *site) trimsLogsOf(home *site) {
+	home.settles()
+	for _, class := range []record.Class{record.ClassControl, record.ClassConfig, record.ClassEndpoints} {
+		if through := home.stands(class).Position.Sequence; through > 0 {
+			s.do(record.Op{Type: record.OpTrimFeed, TrimFeed: &record.TrimFeed{RegionID: home.id, Channel: uint32(class), Through: through}})
+		}
+	}
+}
+
+func (s *site) setsCost(peer string, cost time.Duration) {
+	if _, err := s.fed().peers.SetCost(s.w.t.Context(), peer, &cost, offBy(0)); err != nil {
+		s.w.t.Fatal(err)
+	}
+}
+
+// Trimmed logs still show that the old records precede a move, so none is set aside.
+func TestRestored_TrimmedBeforeAMove(t *testing.T) {
+	withMembers(t, func(w *world, a, b, _ *site) {
+		a.put(config("app/a"), "first")
+		a.trimsLogsOf(a)
+		old := a.store.pin()
+		a.put(config("app/a"), "second")
+		a.moves("", b, "")
+		a.settles()
+		a.comesBack(old)
+		a.restartsAndHeals()
+		w.allShow(config("app/a"), "second", a)
+		a.listsSuperseded()
+	})
+}
+
+// A newer copy replaces what a lagging peer has returned, but not the cost that was set here.
+func TestRestored_NewerCopyInALaterRound(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, b, c *site) {
+		old := a.store.pin()
+		a.put(config("revoked"), "key")
+		a.setsCost("beta", time.Second)
+		a.setsCost("gamma", time.Second)
+		a.settles()
+		w.isolate(b, true)
+		a.delete(config("revoked"))
+		a.setsCost("gamma", 2*time.Second)
+		w.converge(15*time.Second, a, c)
+		a.comesBack(old)
+		a.awaitsStart()
+		a.setsCost("beta", 3*time.Second)
+		w.heal(a, b)
+		w.allShow(config("revoked"), "key", a)
+		w.isolate(a, false)
+		a.finishesHealing()
+		if a.has(a, config("revoked"), "key") {
+			t.Error("the deleted record is back")
+		}
+		if costs := a.fed().peers.Costs(); costs[b.id] != 3*time.Second || costs[c.id] != 2*time.Second {
+			t.Errorf("beta costs %v and gamma %v, want 3s and 2s", costs[b.id], costs[c.id])
+		}
+	})
+}
+
+// A link that the disk image had not published yet does not outlive its removal.
+func TestRestored_UnpublishedGrant(t *testing.T) {
+	withRecovery(t, func(t *testing.T, _ *world, a, b, _ *site) {
+		a.linksOffBy(0, b, 0)
+		a.settles()
+		a.linksOffBy(0, b, 1)
+		old := a.store.pin()
+		a.settles()
+		a.linksOffBy(0, b, 0)
+		a.settles()
+		a.comesBack(old)
+		a.restartsAndHeals()
+		if a.isLinkedTo(b) {
+			t.Error("the removed link is back")
+		}
+	})
+}
+
+// If the logs do not overlap, a removal on either side wins, whatever the timestamps are.
+func TestRestored_RemovalWinsAGuess(t *testing.T) {
+	withRecovery(t, func(t *testing.T, _ *world, a, b, c *site) {
+		a.linksOffBy(5*time.Second, b, 1)
+		a.settles()
+		old := a.store.pin()
+		a.linksOffBy(0, b, 0)
+		for i := range 10 { // the peers have the higher revisions
+			a.setsCost("beta", time.Duration(i+1)*time.Millisecond)
+		}
+		b.trimsLogsOf(a)
+		c.trimsLogsOf(a)
+		a.comesBack(old)
+		time.Sleep(5 * time.Second) // virtual
+		if err := a.fed().Admin().RemovePeer(t.Context(), "gamma", offBy(time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+		a.restartsAndHeals()
+		if peers := len(a.status().GetPeers()); peers != 1 || a.isLinkedTo(b) {
+			t.Errorf("%d peers, want 1; the removed link is back: %t", peers, a.isLinkedTo(b))
+		}
 	})
 }

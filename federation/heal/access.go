@@ -42,7 +42,7 @@ func (s *lostSetup) withdrawAccess(ctx context.Context, have, want *pb.PeerSetup
 			link.Remote, _ = peering.ParseID(remote)
 			op = rbac.LinkAccessOp(link, &pb.LinkAccess{})
 		}
-		if err := s.propose(ctx, op, key); err != nil {
+		if err := s.propose(ctx, revokes, op, key); err != nil {
 			return err
 		}
 	}

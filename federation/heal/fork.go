@@ -59,7 +59,7 @@ func (h *healing) findFork(ctx context.Context, c *record.Channel, u *imports.Up
 		if err != nil {
 			return err
 		}
-		return found.readRevisions(r, c.ID)
+		return found.readRevisions(r, c.ID, &own)
 	})
 	return found, err
 }
@@ -86,13 +86,21 @@ func searchLog(first, last uint64, compare func(sequence uint64) (comparison, er
 	return found, nil
 }
 
-func (k *fork) readRevisions(r state.Reader, channel uint32) error {
+// adjacent reports whether both marks are known, and no entry lies between them.
+func (k *fork) adjacent() bool {
+	return k.shared.sequence > 0 && k.own.sequence == k.shared.sequence+1
+}
+
+func (k *fork) readRevisions(r state.Reader, channel uint32, tip *record.FeedState) error {
 	shared, err := logEntry(r, channel, k.shared.sequence)
 	if err != nil {
 		return err
 	}
 	own, err := logEntry(r, channel, k.own.sequence)
 	k.shared.revision, k.own.revision = shared.Revision, own.Revision
+	if k.shared.sequence > 0 && k.shared.sequence == tip.Position.Sequence {
+		k.shared.revision = tip.Revision // the entry itself may be trimmed
+	}
 	if own.Backfill { // it has the revision of the write before it
 		k.own.revision++
 	}
@@ -152,10 +160,22 @@ func (f *Healer) continues(c *record.Channel, at record.FeedPosition, b *feed.Ba
 
 // exportedAfter reports whether a record was last added to a channel after the fork.
 func (k *fork) exportedAfter(r state.Reader, channel uint32, key *record.FeedKey) (bool, error) {
+	sequence, err := exportedAt(r, channel, key)
+	return k.own.sequence > 0 && sequence >= k.own.sequence, err
+}
+
+// exportedBefore reports whether the current version of a record is in the shared part of a channel's log.
+func (k *fork) exportedBefore(r state.Reader, channel uint32, key *record.FeedKey) (bool, error) {
+	sequence, err := exportedAt(r, channel, key)
+	return sequence > 0 && sequence <= k.shared.sequence, err
+}
+
+// exportedAt returns the sequence of a record's last entry, even if that is trimmed, or 0 if the channel lacks the record.
+func exportedAt(r state.Reader, channel uint32, key *record.FeedKey) (uint64, error) {
 	value, found, err := r.Get(record.AppendExportedKey(nil, channel, record.AppendFeedKey(nil, key)))
-	if err != nil || !found || k.own.sequence == 0 {
-		return false, err
+	if err != nil || !found {
+		return 0, err
 	}
 	row, err := record.DecodeExported(value)
-	return row.Sequence >= k.own.sequence, err
+	return row.Sequence, err
 }

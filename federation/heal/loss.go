@@ -26,8 +26,6 @@ type loss struct {
 	channel *record.Channel
 	head    record.FeedHead
 	fork    fork
-	// unpublished has the settings that differ from those at the fork. It is nil if those are unknown.
-	unpublished map[record.Key]bool
 	// selector is the channel's selector in the document that the peer has.
 	selector record.Selector
 	// items are the records that need a write. One without an entry is missing in the copy. For a
@@ -37,7 +35,7 @@ type loss struct {
 	spaces  map[space]*localSpace
 	unknown unknownRecords
 	kept    []string
-	guessed int // the number of verdicts that rest on timestamps
+	guessed int // the number of verdicts that no revision supports
 }
 
 func newLoss(h *healing, c *record.Channel, from *source) *loss {

@@ -95,8 +95,15 @@ func (l *loss) merge(r state.Reader, item record.FeedItem) (m merged, err error)
 	return m, err
 }
 
-func (l *loss) decide(r state.Reader, m *merged, k record.Key, theirs uint64) error {
-	v, err := l.changedHere(r, k, theirs)
+func (l *loss) decide(r state.Reader, m *merged, mine *record.Record, theirs uint64) error {
+	v, err := l.changedHere(r, mine.Key, theirs)
+	if v.guessed && l.fork.shared.revision == 0 { // the shared entry may have been trimmed here
+		var old bool
+		// A deletion leaves no sequence, but one after the fork would not precede the first own entry.
+		if old, err = l.fork.exportedBefore(r, l.channel.ID, &m.key); old || mine.ModifyRevision == 0 && l.fork.adjacent() {
+			v = verdict{}
+		}
+	}
 	m.kept, m.guessed = v.newer, v.guessed
 	return err
 }
@@ -117,7 +124,7 @@ func (l *loss) mergePresent(r state.Reader, m *merged, in *localSpace, mine *rec
 	case equal && (!home || mine.Origin == record.Origin{}):
 		return nil
 	}
-	if err := l.decide(r, m, mine.Key, entry.Revision); err != nil {
+	if err := l.decide(r, m, mine, entry.Revision); err != nil {
 		return err
 	}
 	if home && !m.kept {
@@ -132,7 +139,7 @@ func (l *loss) mergeMissing(r state.Reader, m *merged, in *localSpace, mine *rec
 	if mine.Key.Kind == record.KindSuperseded {
 		return nil // it may be a last copy, which only an operator discards
 	}
-	if err := l.decide(r, m, mine.Key, 0); err != nil || m.kept {
+	if err := l.decide(r, m, mine, 0); err != nil || m.kept {
 		return err
 	}
 	if l.head.Position.Incarnation == l.h.row.Incarnation && l.head.Revision < mine.ModifyRevision && mine.ModifyRevision <= l.h.StartedData {
@@ -149,7 +156,7 @@ func (l *loss) mergeMissing(r state.Reader, m *merged, in *localSpace, mine *rec
 	if err != nil {
 		return err
 	}
-	if placed.ModifyRevision <= l.h.StartedSystem {
+	if placed.ModifyRevision <= l.h.StartedSystem && mine.ModifyRevision <= l.h.StartedData { // not written by an earlier round
 		if later, err := l.fork.exportedAfter(r, l.channel.ID, &m.key); err != nil || later {
 			return err // the record entered the channel after the fork, but before this process started
 		}

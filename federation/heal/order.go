@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/federation/peering"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
@@ -37,9 +36,16 @@ func (l *loss) changedHere(r state.Reader, k record.Key, theirs uint64) (verdict
 	if newer, known := l.order(k, change.Revision, theirs); known {
 		return verdict{newer: newer}, nil
 	}
-	// The logs do not overlap. A write that precedes this process cannot be dated after the healing began.
-	written := change.Writer.Time
-	return verdict{newer: l.head.Time > 0 && written > l.head.Time && written <= l.h.Report.GetAt().AsTime().UnixNano(), guessed: true}, nil
+	return verdict{newer: l.datedLater(k, change.Writer.Time), guessed: true}, nil
+}
+
+// datedLater guesses from its timestamp whether a write is newer than the copy.
+func (l *loss) datedLater(k record.Key, written int64) bool {
+	if k.Shard == record.ShardSystem && l.fork.shared.sequence > 0 {
+		return false // clocks have no effect on settings if the logs overlap
+	}
+	// A write that precedes this process cannot be dated after the healing began.
+	return l.head.Time > 0 && written > l.head.Time && written <= l.h.Report.GetAt().AsTime().UnixNano()
 }
 
 // order places a local revision of a record before or after the start from old data, without clocks.
@@ -57,42 +63,69 @@ func (l *loss) order(k record.Key, revision, theirs uint64) (newer, known bool) 
 		return false, true
 	case l.fork.own.revision > 0 && revision >= l.fork.own.revision:
 		return true, true
-	case l.unpublished != nil:
-		return l.unpublished[k], true
 	case revision > l.head.Revision || theirs > 0 && revision >= theirs:
 		return true, true // a history that contained the change would have a higher revision
 	}
 	return false, false
 }
 
-// findUnpublished notes the settings that differ from the last setup that both logs have. A setting
-// reaches the log only with the next document, so its revision can lie between the two marks of the fork.
-func (s *lostSetup) findUnpublished(r state.Reader) error {
-	shared, err := publishedSetup(r, s.from.channel.ID, s.from.fork.shared.sequence)
-	if err != nil || shared == nil {
-		return err
+// effect is what restoring a setting does to a peer's access. A setting reaches the log only with the
+// next document, so one between the marks of the fork may be old or new. The removal then wins.
+type effect int
+
+const (
+	neutral effect = iota
+	grants
+	revokes
+)
+
+// keeps reports whether the local version of a setting wins.
+func (v verdict) keeps(restoring effect) bool {
+	if v.guessed && restoring != neutral {
+		return restoring == grants
 	}
-	current, err := readSetup(r)
-	changed := map[record.Key]bool{}
-	for _, now := range current.GetPeers() {
-		var was *pb.PeerSetup
-		if at := slices.IndexFunc(shared.GetPeers(), func(p *pb.PeerSetup) bool { return p.GetId() == now.GetId() }); at >= 0 {
-			was = shared.GetPeers()[at]
-		}
-		id, _ := peering.ParseID(now.GetId())
-		for _, k := range peering.SetupKeys(id) {
-			changed[k] = was.GetRemoved() != now.GetRemoved() || !bytes.Equal(was.GetFeedKey(), now.GetFeedKey())
-		}
-		changed[importKey(now)] = !bytes.Equal(was.GetImportSelector(), now.GetImportSelector())
-		for _, links := range []map[string]string{was.GetLinks(), now.GetLinks()} {
-			for remote, uid := range links {
-				changed[linkKey(now, remote)] = was.GetLinks()[remote] != now.GetLinks()[remote]
-				changed[accessKey(s.tenants[uid], now)] = was.GetAcceptsAccess()[uid] != now.GetAcceptsAccess()[uid]
-			}
+	return v.newer
+}
+
+func findPeer(setup *pb.RegionSetup, id string) *pb.PeerSetup {
+	if at := slices.IndexFunc(setup.GetPeers(), func(p *pb.PeerSetup) bool { return p.GetId() == id }); at >= 0 {
+		return setup.GetPeers()[at]
+	}
+	return nil
+}
+
+func (s *lostSetup) peerEffect(want *pb.PeerSetup) effect {
+	switch {
+	case want.GetRemoved():
+		return revokes
+	case findPeer(s.local, want.GetId()).GetRemoved():
+		return grants
+	case bytes.Equal(want.GetFeedKey(), findPeer(s.shared.GetSetup(), want.GetId()).GetFeedKey()):
+		return grants // if the key differs here, it has replaced that of the copy
+	}
+	return neutral
+}
+
+func selectorEffect(have *pb.PeerSetup, want record.Selector) effect {
+	mine, _ := record.DecodeSelectorRow(have.GetImportSelector()) // it fails only if there is none
+	switch {
+	case covers(mine, want):
+		return revokes
+	case covers(want, mine):
+		return grants
+	}
+	return neutral
+}
+
+// covers reports whether a selector picks everything that another one picks.
+func covers(wide, narrow record.Selector) bool {
+	for _, n := range narrow {
+		key := &record.FeedKey{Tenant: n.Tenant, Namespace: n.Namespace, Kind: n.Kind, Name: n.Name}
+		if !slices.ContainsFunc(wide, func(w record.Term) bool { return (n.Exact || !w.Exact) && record.Selector{w}.Picks(key) }) {
+			return len(wide) == 0
 		}
 	}
-	s.from.unpublished = changed
-	return err
+	return len(narrow) > 0 || len(wide) == 0
 }
 
 func importKey(p *pb.PeerSetup) record.Key { return settingKey("import/" + p.GetId()) }
@@ -101,8 +134,25 @@ func linkKey(p *pb.PeerSetup, remote string) record.Key {
 	return settingKey("link/" + p.GetId() + "/" + remote)
 }
 
-// publishedSetup returns the setup that a control channel had at a sequence, or nil.
-func publishedSetup(r state.Reader, channel uint32, sequence uint64) (*pb.RegionSetup, error) {
+// findShared reads the last document that both logs have. If its entry is trimmed, it uses the
+// document's history, which also provides a revision before the fork.
+func (s *lostSetup) findShared(r state.Reader) (err error) {
+	at, key := &s.from.fork, registry.RegionRecordKey(s.f.here.Identity.RegionID)
+	if s.shared, err = publishedDocument(r, s.from.channel.ID, at.shared.sequence); err != nil || s.shared != nil || s.doc.GetName() == "" {
+		return err
+	}
+	versions, err := state.History(r, key, 0)
+	for i := range versions {
+		if revision := versions[i].ModifyRevision; revision <= at.shared.revision || at.adjacent() && revision < at.own.revision {
+			s.shared, at.shared.revision = new(pb.Region), max(at.shared.revision, revision)
+			return proto.Unmarshal(versions[i].Value, s.shared)
+		}
+	}
+	return err
+}
+
+// publishedDocument returns the document that a control channel had at a sequence, or nil.
+func publishedDocument(r state.Reader, channel uint32, sequence uint64) (*pb.Region, error) {
 	for ; sequence > 0; sequence-- {
 		logged, err := logEntry(r, channel, sequence)
 		if err != nil || logged.Sequence == 0 {
@@ -113,45 +163,39 @@ func publishedSetup(r state.Reader, channel uint32, sequence uint64) (*pb.Region
 				doc := new(pb.Region)
 				entry, err := record.DecodeFeedEntry(c.Entry)
 				err = cmp.Or(err, proto.Unmarshal(entry.Value, doc))
-				return doc.GetSetup(), err
+				return doc, err
 			}
 		}
 	}
 	return nil, nil
 }
 
-// costsChangedHere reports whether an operator has changed a cost since the start from old data. The
-// last writer of the document does not show that, because the region also updates it by itself.
-func (s *lostSetup) costsChangedHere(r state.Reader) (bool, error) {
-	key := registry.RegionRecordKey(s.f.here.Identity.RegionID)
-	versions, err := state.History(r, key, 0)
-	for i := 0; i+1 < len(versions); i++ {
-		if newer, _ := s.from.order(key, versions[i].ModifyRevision, 0); !newer {
-			break
-		}
-		now, was := new(pb.Region), new(pb.Region)
-		change, err := state.ChangeAt(r, key.Shard, versions[i].ModifyRevision)
-		if err := cmp.Or(err, proto.Unmarshal(versions[i].Value, now), proto.Unmarshal(versions[i+1].Value, was)); err != nil {
-			return false, err
-		}
-		writer := cmp.Or(change.Writer, versions[i].Attributes.Writer)
-		if !writer.Recovers() && !proto.Equal(&pb.Region{Costs: now.GetCosts()}, &pb.Region{Costs: was.GetCosts()}) {
-			return true, nil
-		}
-	}
-	return false, err
-}
+// forks has the fork of each data channel, by its ID.
+type forks map[uint32]fork
 
-// oldThrough returns a data revision up to which all writes precede the start from old data.
-func (h *healing) oldThrough(ctx context.Context, s *survey) (revision uint64) {
-	if h.restored() {
-		return h.StartedData
-	}
+func (h *healing) findDataForks(ctx context.Context, s *survey) forks {
+	all := forks{}
 	for i := range h.channels {
 		if c := &h.channels[i]; c.Class != record.ClassControl && len(s.sources[c.ID]) > 0 {
-			found, _ := h.findFork(ctx, c, s.sources[c.ID][0].u) // without it, more records are set aside
-			revision = max(revision, found.shared.revision)
+			all[c.ID], _ = h.findFork(ctx, c, s.sources[c.ID][0].u) // without it, more records are set aside
 		}
 	}
-	return revision
+	return all
+}
+
+// inOldData reports whether a placed record certainly precedes the start from old data.
+func (s *lostSetup) inOldData(r state.Reader, all forks, in *localSpace, rec *record.Record) bool {
+	if s.restored() {
+		return rec.ModifyRevision <= s.StartedData
+	}
+	key := &record.FeedKey{Tenant: in.Tenant, Namespace: in.Namespace, Kind: rec.Key.Kind, Name: rec.Key.Name, Regional: rec.Key.Scope == record.ScopeRegion}
+	for channel, at := range all {
+		if rec.ModifyRevision <= at.shared.revision {
+			return true
+		}
+		if before, err := at.exportedBefore(r, channel, key); err == nil && before {
+			return true
+		}
+	}
+	return false
 }

@@ -182,12 +182,12 @@ func (s *lostSetup) handedOver(r state.Reader, in *localSpace, ns *record.Federa
 	if at == len(steps) || at == 0 && tenure.GetTime() != 0 || steps[at].GetKind() != pb.AdoptionStep_KIND_MOVE || !bytes.Equal(steps[at].GetFrom(), self[:]) {
 		return false
 	}
-	through := s.oldData()
+	all := s.dataForks()
 	for _, kind := range record.PlacedKinds() {
 		names := record.Range{Shard: record.ShardData, Tenant: in.tenant, Namespace: in.namespace, Kind: kind, From: p.prefix, To: record.PrefixEnd(p.prefix)}
 		err := state.EachRecord(r, names, 0, func(rec *record.Record) bool {
 			// The timestamp only adds caution, for a backup of a history that never saw the move.
-			before := rec.ModifyRevision <= through && rec.Attributes.Writer.Time < steps[at].GetTime()
+			before := s.inOldData(r, all, in, rec) && rec.Attributes.Writer.Time < steps[at].GetTime()
 			handed = handed && (len(ns.Home(rec.Key.Name).Prefix) > len(p.prefix) || before)
 			return handed
 		})
@@ -214,5 +214,5 @@ func (s *lostSetup) successorsArrived(r state.Reader, in *localSpace, p *lostPla
 
 func (s *lostSetup) place(ctx context.Context, in *localSpace, op record.Place) error {
 	op.Tenant, op.Namespace, op.UID, op.Name, op.Writer = in.tenant, in.namespace, in.Tenant, in.Namespace, s.writer()
-	return s.propose(ctx, record.Op{Type: record.OpPlace, Place: &op}, placementKey(space{in.Tenant, in.Namespace}, op.Prefix))
+	return s.propose(ctx, neutral, record.Op{Type: record.OpPlace, Place: &op}, placementKey(space{in.Tenant, in.Namespace}, op.Prefix))
 }

@@ -82,7 +82,7 @@ func (h *healing) channel(ctx context.Context, c *record.Channel, s *survey) (mo
 	case newest != nil:
 		h.recovered(&newest.head)
 		if newest.guessed > 0 {
-			h.f.here.Log.Warn("ordered versions by their timestamps, because the peer's log does not reach back to them; "+
+			h.f.here.Log.Warn("could not order some versions by their revisions; "+
 				"review the settings and `supercluster federation superseded`", "channel", c.ID, "class", c.Class.Name(), "records", newest.guessed)
 		}
 	case len(s.sources[c.ID]) == 0 && h.Heads[c.ID] == nil && len(s.responded) == 0:

@@ -30,19 +30,20 @@ type lostSetup struct {
 	placements map[space][]lostPlacement
 	tenants    map[string]*pb.Tenant // the local tenants by UID; nil for one that cannot be created
 	incomplete bool
-	keepCosts  bool
-	oldData    func() uint64 // returns healing.oldThrough
+	local      *pb.RegionSetup // the setup here, before this recovery
+	shared     *pb.Region      // the document at the fork; nil if it is unknown
+	dataForks  func() forks
 }
 
 // recoverSetup restores the peers, names, tenants, placements and links from a control channel.
 func (h *healing) recoverSetup(ctx context.Context, from *loss, found *survey) error {
 	s := &lostSetup{healing: h, from: from, doc: &pb.Region{}, placements: map[space][]lostPlacement{}, tenants: map[string]*pb.Tenant{}}
-	s.oldData = sync.OnceValue(func() uint64 { return h.oldThrough(ctx, found) })
+	s.dataForks = sync.OnceValue(func() forks { return h.findDataForks(ctx, found) })
 	if err := s.load(); err != nil {
 		return err
 	}
 	// The steps continue after a failure, so that one setting does not hold back unrelated records.
-	err := cmp.Or(s.recoverPeers(ctx, found), s.recoverNames(ctx), s.mergeSharedTenants(ctx), s.recoverPlacements(ctx), s.recoverImports(ctx))
+	err := cmp.Or(s.recoverPeers(ctx, found), s.recoverNames(ctx), s.mergeDocument(ctx), s.recoverPlacements(ctx), s.recoverImports(ctx))
 	if err == nil && s.incomplete {
 		return errBlocked
 	}
@@ -67,22 +68,22 @@ func (s *lostSetup) load() error {
 		for _, t := range all {
 			s.tenants[t.GetUid()] = t
 		}
-		if err := cmp.Or(err, s.findUnpublished(r)); err != nil {
+		if err := cmp.Or(err, s.findShared(r)); err != nil {
 			return err
 		}
-		s.keepCosts, err = s.costsChangedHere(r)
+		s.local, err = readSetup(r)
 		return err
 	})
 }
 
 // unlessChanged calls restore unless an operator has changed one of some records here.
-func (s *lostSetup) unlessChanged(restore func() error, keys ...record.Key) error {
+func (s *lostSetup) unlessChanged(e effect, restore func() error, keys ...record.Key) error {
 	changed := false
 	if err := s.f.here.Read(func(r state.Reader) (err error) {
 		for i := 0; err == nil && !changed && i < len(keys); i++ {
 			var v verdict
 			v, err = s.from.changedHere(r, keys[i], 0)
-			if changed = v.newer; v.guessed {
+			if changed = v.keeps(e); v.guessed {
 				s.from.guessed++
 			}
 		}
@@ -93,8 +94,8 @@ func (s *lostSetup) unlessChanged(restore func() error, keys ...record.Key) erro
 	return restore()
 }
 
-func (s *lostSetup) propose(ctx context.Context, op record.Op, key record.Key) error {
-	return s.unlessChanged(func() error {
+func (s *lostSetup) propose(ctx context.Context, e effect, op record.Op, key record.Key) error {
+	return s.unlessChanged(e, func() error {
 		_, err := s.f.here.Propose(ctx, op)
 		return err
 	}, key)
@@ -103,7 +104,7 @@ func (s *lostSetup) propose(ctx context.Context, op record.Op, key record.Key) e
 func (s *lostSetup) recoverPeers(ctx context.Context, found *survey) error {
 	for _, p := range s.doc.GetSetup().GetPeers() {
 		id, _ := peering.ParseID(p.GetId())
-		if err := s.unlessChanged(func() error {
+		if err := s.unlessChanged(s.peerEffect(p), func() error {
 			if p.GetRemoved() {
 				delete(s.Asked, p.GetId()) // it has received nothing after this copy
 			}
@@ -136,7 +137,7 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 		return nil
 	}
 	s.inheritLineage(s.doc.GetRecovered())
-	return s.unlessChanged(func() error {
+	return s.unlessChanged(neutral, func() error {
 		_, err := s.f.peers.ChangeSelf(ctx, s.writer(), func(doc *pb.Region) error {
 			known := append(slices.Clone(s.doc.GetAliases()), s.doc.GetName())
 			if slices.Contains(known, doc.GetName()) { // otherwise it was renamed after the copy
@@ -146,9 +147,6 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 				return slices.Contains(known, name)
 			})), func(name string) bool { return name == doc.GetName() })
 			doc.Drains = s.doc.GetDrains()
-			if !s.keepCosts {
-				doc.Costs = s.doc.GetCosts()
-			}
 			for _, lost := range s.doc.GetMilestones() { // they tell sessions which writes an adoption has set aside
 				same := func(m *pb.RegionMilestone) bool { return m.GetEvent() == lost.GetEvent() }
 				if strings.HasPrefix(lost.GetEvent(), "adoption/") && !slices.ContainsFunc(doc.Milestones, same) {
@@ -158,24 +156,27 @@ func (s *lostSetup) recoverNames(ctx context.Context) error {
 			for _, lost := range s.doc.GetSharedTenants() {
 				doc.SharedTenants = append(slices.DeleteFunc(doc.SharedTenants, func(t *pb.SharedTenant) bool { return t.GetUid() == lost.GetUid() }), lost)
 			}
-			return nil
+			return s.mergeCosts(doc)
 		})
 		return err
 	}, registry.RegionRecordKey(s.f.here.Identity.RegionID))
 }
 
-// mergeSharedTenants restores the members if recoverNames has left the document alone because an
+// mergedMessage marks the writes of mergeDocument.
+const mergedMessage = "merged the recovered members and costs with a local change"
+
+// mergeDocument restores the members and costs if recoverNames has left the document alone because an
 // operator has changed it. A mark of removal on either side takes precedence.
-func (s *lostSetup) mergeSharedTenants(ctx context.Context) error {
-	if len(s.doc.GetSharedTenants()) == 0 {
+func (s *lostSetup) mergeDocument(ctx context.Context) error {
+	if s.doc.GetName() == "" {
 		return nil
 	}
 	key, changed := registry.RegionRecordKey(s.f.here.Identity.RegionID), true
-	if err := s.unlessChanged(func() error { changed = false; return nil }, key); err != nil || !changed {
+	if err := s.unlessChanged(neutral, func() error { changed = false; return nil }, key); err != nil || !changed {
 		return err
 	}
 	// With s.writer(), a repeated recoverNames would no longer notice the operator's change.
-	w := record.Writer{Actor: "membership", Message: "merged the recovered members with a local change"}
+	w := record.Writer{Actor: "membership", Message: mergedMessage}
 	_, err := s.f.peers.ChangeSelf(ctx, w, func(doc *pb.Region) error {
 		for _, lost := range s.doc.GetSharedTenants() {
 			at := slices.IndexFunc(doc.SharedTenants, func(t *pb.SharedTenant) bool { return t.GetUid() == lost.GetUid() })
@@ -194,7 +195,7 @@ func (s *lostSetup) mergeSharedTenants(ctx context.Context) error {
 			removed := slices.Concat(doc.SharedTenants[at].GetRemovedPlacements(), lost.GetRemovedPlacements())
 			doc.SharedTenants[at].RemovedPlacements = slices.Compact(slices.Sorted(slices.Values(removed)))
 		}
-		return nil
+		return s.mergeCosts(doc)
 	})
 	return err
 }
@@ -229,8 +230,8 @@ func (s *lostSetup) recoverImports(ctx context.Context) error {
 		return err
 	})
 	for _, want := range s.doc.GetSetup().GetPeers() {
-		if at := slices.IndexFunc(have.GetPeers(), func(p *pb.PeerSetup) bool { return p.GetId() == want.GetId() }); err == nil && at >= 0 {
-			err = s.recoverImport(ctx, have.GetPeers()[at], want)
+		if p := findPeer(have, want.GetId()); err == nil && p != nil {
+			err = s.recoverImport(ctx, p, want)
 		}
 	}
 	return err
@@ -247,13 +248,13 @@ func (s *lostSetup) recoverImport(ctx context.Context, have, want *pb.PeerSetup)
 			take.Selector, err = record.DecodeSelectorRow(encoded)
 		}
 		if err == nil {
-			err = s.propose(ctx, record.Op{Type: record.OpTake, Take: take}, importKey(want))
+			err = s.propose(ctx, selectorEffect(have, take.Selector), record.Op{Type: record.OpTake, Take: take}, importKey(want))
 		}
 	}
-	link := func(remote string, tenant uint32) error {
+	link := func(e effect, remote string, tenant uint32) error {
 		id, _ := peering.ParseID(remote)
 		op := record.Op{Type: record.OpLink, Link: &record.Link{RegionID: peer, Remote: id, Tenant: tenant, Writer: s.writer()}}
-		if err := s.propose(ctx, op, linkKey(want, remote)); !fault.Is(err, fault.Exists) {
+		if err := s.propose(ctx, e, op, linkKey(want, remote)); !fault.Is(err, fault.Exists) {
 			return err
 		}
 		return nil // an operator has linked the tenant differently
@@ -261,7 +262,7 @@ func (s *lostSetup) recoverImport(ctx context.Context, have, want *pb.PeerSetup)
 	for remote, uid := range have.GetLinks() {
 		// A setup without the tenant can come from a region that was started empty by mistake.
 		if err == nil && want.GetLinks()[remote] != uid && s.doc.GetSetup().GetTenants()[uid] != "" {
-			err = link(remote, 0)
+			err = link(revokes, remote, 0)
 		}
 	}
 	for remote, uid := range want.GetLinks() {
@@ -270,7 +271,7 @@ func (s *lostSetup) recoverImport(ctx context.Context, have, want *pb.PeerSetup)
 			t, err = s.tenant(ctx, uid, "")
 		}
 		if t != nil {
-			err = link(remote, t.GetId())
+			err = link(grants, remote, t.GetId())
 		}
 	}
 	return err

@@ -26,8 +26,8 @@ func (g *Registry) Costs() map[[16]byte]time.Duration {
 	return costs
 }
 
-// maxCosts bounds the regions with such a cost.
-const maxCosts = 256
+// MaxCosts bounds the regions with such a cost.
+const MaxCosts = 256
 
 // SetCost sets the cost of a region; nil removes it, so that the measured round trip counts again. It returns all costs that are set.
 func (g *Registry) SetCost(ctx context.Context, name string, cost *time.Duration, w record.Writer) ([]*pb.RegionCost, error) {
@@ -41,8 +41,8 @@ func (g *Registry) SetCost(ctx context.Context, name string, cost *time.Duration
 		if cost != nil {
 			doc.Costs = append(doc.Costs, &pb.RegionCost{Region: text, Cost: durationpb.New(*cost)})
 		}
-		if len(doc.Costs) > maxCosts {
-			return fault.New(fault.TooLarge, "costs are set for %d regions; the limit is %d", len(doc.Costs), maxCosts).
+		if len(doc.Costs) > MaxCosts {
+			return fault.New(fault.TooLarge, "costs are set for %d regions; the limit is %d", len(doc.Costs), MaxCosts).
 				WithHint("remove a cost with `supercluster region cost unset REGION`")
 		}
 		return nil
