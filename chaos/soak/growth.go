@@ -21,7 +21,7 @@ const (
 	// goroutinesPerConnection is the average of a dialed and an accepted extra connection, each with a substream of three classes.
 	goroutinesPerConnection = 17
 	// maxDatabaseBytes is the size of Pebble's cache in region/store, which includes the memtables. They start small and double.
-	maxDatabaseBytes = 48 << 20
+	maxDatabaseBytes = 64 << 20
 	// maxTailBytes is how much of the newest log entries region/schedule has a node keep.
 	maxTailBytes = 64 << 20
 	// heapHeadroom is the factor by which the heap grows between two collections.

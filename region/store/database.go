@@ -21,9 +21,9 @@ import (
 const formatVersion = pebble.FormatTableFormatV6
 
 // Sizes for small machines. A region's rows are small and the caches of this package answer most reads, so Pebble
-// gets little memory. A larger memtable is flushed less often, but each insert and seek misses more CPU caches.
+// gets little memory. Memtables of 64 MiB gave no steady gain in puts, and 8 MiB doubles the number of compactions.
 const (
-	memTableSize = 8 << 20
+	memTableSize = 16 << 20
 	memTableStop = 4
 	// reservedMemTables is the number of memory tables under load: one that fills and one that is flushed. Pebble
 	// deducts them from its block cache, so their size is added to it. Without that, load leaves no room for blocks,
