@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
+	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -81,7 +82,7 @@ func TestRestored_ClockWasAhead(t *testing.T) {
 				time.Sleep(5 * time.Second) // virtual
 				a.restartsAndHeals()
 				for _, k := range []record.Key{config("changed"), config("app/a"), instance("web/1")} {
-					if !a.has(a, k, "new") {
+					if !a.has(a, k, "new") || !wait.Until(time.Minute, 100*time.Millisecond, func() bool { return b.has(a, k, "new") }) {
 						t.Errorf("the last write of %s was lost", k.Name)
 					}
 				}
