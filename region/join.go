@@ -82,6 +82,9 @@ func (cfg *Config) fits(t *roster.Token) error {
 		return fault.New(fault.Conflict, "the token is for node %s, but this is node %s", t.Node, cfg.Node).WithHint("set node: %s, or create another token", t.Node)
 	case t.AsReplica && !cfg.Replica:
 		return fault.New(fault.Conflict, "the token is for a replica").WithHint("set role: replica, or create another token")
+	case cfg.Replica && !t.Standby:
+		return fault.New(fault.Conflict, "the token is for a voter, but this node has the role replica").
+			WithHint("remove `role: replica`, or create a token with `supercluster members add --role replica`")
 	case t.Standby && !cfg.Standby:
 		return fault.New(fault.Conflict, "the token is for a standby").WithHint("set role: standby, or create another token")
 	case t.KeyID != "" && t.KeyID != cfg.KeyID:

@@ -43,7 +43,12 @@ func TestMembers_ReplicaDoesNotDelayWrites(t *testing.T) {
 	}
 	cfg := s.newConfig("n2")
 	cfg.Standby, cfg.Replica = true, true
-	s.must(s.useToken(cfg, s.invite("n2", "")))
+	token := s.invite("n2", "")
+	if err := cfg.fits(token); err == nil || !strings.Contains(err.Error(), "for a voter") {
+		t.Errorf("a replica with the token of a voter: %v", err)
+	}
+	token.Standby = true
+	s.must(s.useToken(cfg, token))
 	s.start("n2")
 	s.settle("n1", "n2:replica")
 	write := func(count int) {

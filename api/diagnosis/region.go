@@ -43,8 +43,11 @@ func (s *Survey) members(c *Check) {
 			c.Add(Warning, "wait for the change to finish before you stop a node: `supercluster members --watch`", "%s is %s: %s", n.Name(), role, n.Member.GetProgress())
 		}
 		if !n.Member.GetAlive() {
-			c.Add(Failed, "start the node and check its Raft port; if its disk is lost: supercluster members replace "+n.Name()+
-				"; if the quorum is lost: supercluster backup create --level local, then restore",
+			ifLost := "replace " + n.Name() + "; if the quorum is lost: supercluster backup create --level local, then restore"
+			if n.Member.GetRole() == "replica" {
+				ifLost = "remove " + n.Name() + ", then add it again"
+			}
+			c.Add(Failed, "start the node and check its Raft port; if its disk is lost: supercluster members "+ifLost,
 				"%s is not responding at %s", n.Name(), n.Member.GetNode().GetRaftAddress())
 		}
 	}
