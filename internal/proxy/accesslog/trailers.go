@@ -1,0 +1,40 @@
+package accesslog
+
+import (
+	"errors"
+	"io"
+
+	"supercluster/internal/proxy/message"
+)
+
+// Watch returns a handler that notes the status in the trailers of gRPC calls. By the time of Request, the
+// trailers may belong to another request.
+func (l *Logs) Watch(h message.Handler) message.Handler {
+	if l == nil {
+		return h
+	}
+	return watcher{h}
+}
+
+type watcher struct{ message.Handler }
+
+func (w watcher) Serve(r *message.Request) *message.Response {
+	res := w.Handler.Serve(r)
+	if res.Body != nil && r.IsGRPC() {
+		res.Body = &callBody{Body: res.Body}
+	}
+	return res
+}
+
+type callBody struct {
+	message.Body
+	status string
+}
+
+func (b *callBody) Next() ([]byte, error) {
+	piece, err := b.Body.Next()
+	if errors.Is(err, io.EOF) {
+		b.status = b.Trailer().Get("grpc-status")
+	}
+	return piece, err
+}

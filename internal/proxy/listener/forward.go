@@ -1,0 +1,141 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"supercluster/internal/lifecycle"
+	"supercluster/internal/proxy/accesslog"
+	"supercluster/internal/proxy/upstream"
+	"supercluster/internal/retry"
+)
+
+func (f *forward) choice(client netip.Addr) *upstream.Choice {
+	const reselect = 3
+	choice := &upstream.Choice{Reselect: reselect}
+	if f.hashSource && client.IsValid() {
+		choice.Hash, choice.Hashed = xxhash.Sum64String(client.String()), true
+	}
+	return choice
+}
+
+// forward connects a client to a backend, which first receives the bytes that were already consumed.
+func (c *conn) forward(client net.Conn, consumed []byte) {
+	f := c.port.current.Load().destination(c.serverName, c.info.Remote.Addr())
+	if f == nil {
+		return
+	}
+	entry := &accesslog.Connection{Conn: &c.info, ServerName: c.serverName, Start: c.start}
+	defer func() { c.settings.logs.Connection(*entry) }()
+	endpoint, backend := c.connect(f, entry)
+	if backend == nil {
+		return
+	}
+	defer endpoint.End(false)
+	defer backend.Close()
+	defer context.AfterFunc(c.ctx, func() { _ = backend.Close() })()
+	backend.Evicted(c.close)
+	idle := watchIdle(f.idle, c.close)
+	defer idle.stop()
+	if len(consumed) > 0 {
+		n, err := backend.Write(consumed)
+		if entry.Received = int64(n); err != nil {
+			return
+		}
+	}
+	var responses sync.WaitGroup
+	responses.Go(func() { entry.Sent = c.relay(client, backend.Conn, idle) })
+	entry.Received += c.relay(backend.Conn, client, idle)
+	responses.Wait()
+}
+
+// connect returns a connection to an endpoint, on which it has called Begin, or nil.
+func (c *conn) connect(f *forward, entry *accesslog.Connection) (*upstream.Endpoint, *upstream.Conn) {
+	choice := f.choice(c.info.Remote.Addr())
+	pause := retry.Backoff{First: f.backoff, Max: 10 * f.backoff}
+	for {
+		cluster := c.port.set.config.Clusters.Get(f.cluster)
+		if cluster == nil {
+			entry.Failure = "NC"
+			return nil, nil
+		}
+		entry.Service = cluster.StatName()
+		endpoint := cluster.Pick(choice)
+		if endpoint == nil {
+			entry.Failure = "UH"
+			return nil, nil
+		}
+		entry.Attempts++
+		entry.Endpoint = endpoint.Address()
+		endpoint.Begin()
+		backend, err := endpoint.Dial(c.ctx, &c.info)
+		if err == nil {
+			endpoint.Responded(http.StatusOK, false)
+			return endpoint, backend
+		}
+		endpoint.End(true)
+		if errors.Is(err, upstream.ErrOverflow) {
+			entry.Failure = "UO"
+			return nil, nil
+		}
+		if c.ctx.Err() == nil {
+			endpoint.Failed()
+		}
+		if entry.Attempts >= f.attempts || !lifecycle.Sleep(c.ctx, retry.Jitter(pause.Next())) {
+			entry.Failure = "UF,URX"
+			return nil, nil
+		}
+		cluster.Stats().Retried()
+		choice.Tried = append(choice.Tried, endpoint)
+	}
+}
+
+// idleWatch notices a time without data, and does not touch its timer for each message. Nil never expires.
+type idleWatch struct {
+	start time.Time
+	last  atomic.Int64 // since start
+	mu    sync.Mutex
+	timer *time.Timer // nil once stopped
+}
+
+func watchIdle(limit time.Duration, expired func()) *idleWatch {
+	if limit <= 0 {
+		return nil
+	}
+	w := &idleWatch{start: time.Now()}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer = time.AfterFunc(limit, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if left := time.Duration(w.last.Load()) + limit - time.Since(w.start); left <= 0 {
+			expired()
+		} else if w.timer != nil {
+			w.timer.Reset(left)
+		}
+	})
+	return w
+}
+
+func (w *idleWatch) touch() {
+	if w != nil {
+		w.last.Store(int64(time.Since(w.start)))
+	}
+}
+
+func (w *idleWatch) stop() {
+	if w != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.timer.Stop()
+		w.timer = nil
+	}
+}

@@ -1,0 +1,177 @@
+// Package proxy is the built-in load balancer. It assembles the packages below it, and serves the admin
+// interface.
+//
+// A proxy that replaces another one lets it go only after all of its own listeners are open. Run leaves no
+// goroutine behind, and several proxies can run concurrently in one process.
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"supercluster/internal/lifecycle"
+	"supercluster/internal/proxy/accesslog"
+	"supercluster/internal/proxy/certs"
+	"supercluster/internal/proxy/config"
+	"supercluster/internal/proxy/listener"
+	"supercluster/internal/proxy/router"
+	"supercluster/internal/proxy/stats"
+	"supercluster/internal/proxy/upstream"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// Config configures a proxy.
+type Config struct {
+	config.Source
+	// Admin is the host and port of the admin interface. If it is empty, there is none.
+	Admin string
+	// DrainTimeout bounds the wait for connections at the end. For MinDrain of that time, the proxy reports
+	// that it is not ready but still accepts connections.
+	DrainTimeout, MinDrain time.Duration
+	Log                    *slog.Logger
+	// Ready, if set, is called once the first configuration is served.
+	Ready func(listeners []listener.Address, admin string)
+	// Force ends a drain at once.
+	Force <-chan struct{}
+	// Reopen makes the proxy reopen its log files.
+	Reopen <-chan struct{}
+}
+
+type engine struct {
+	Config
+	certs     *certs.Store
+	stats     *stats.Registry
+	clusters  *upstream.Set
+	logs      *accesslog.Set
+	listeners *listeners
+	client    *config.Client
+	ready     atomic.Bool
+}
+
+// Run serves until ctx ends or a new process has taken over. It then drains and returns nil.
+func Run(ctx context.Context, c Config) error {
+	e, err := newEngine(c)
+	if err != nil {
+		return err
+	}
+	defer e.listeners.Sockets().Close()
+	admin, err := e.startAdmin()
+	if err != nil {
+		return err
+	}
+	defer admin.stop()
+
+	// The parts outlive ctx, since draining connections still need endpoints and logs.
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	parts, running := errgroup.WithContext(background)
+	configuring, stopConfiguring := context.WithCancel(running)
+	defer stopConfiguring()
+	parts.Go(func() error {
+		return (&lifecycle.Group{Log: e.Log}).Run(running,
+			lifecycle.Part{Name: "certificates", Run: e.certs.Run},
+			lifecycle.Part{Name: "clusters", Run: e.clusters.Run},
+			lifecycle.Part{Name: "access logs", Run: e.logs.Run})
+	})
+	parts.Go(func() error {
+		if err := e.client.Run(configuring); configuring.Err() == nil {
+			return err
+		}
+		return nil
+	})
+	parts.Go(func() error {
+		if lifecycle.Await(running, e.listeners.Sockets().Replaced()) {
+			e.Log.Info("a new process has taken over")
+			stopConfiguring() // the ID and the data directory now belong to that process
+			admin.stop()
+		}
+		return nil
+	})
+	err = e.serve(ctx, running, admin.address())
+	e.drain(running, ctx.Err() != nil && e.ready.Swap(false))
+	stop()
+	return cmp.Or(err, parts.Wait())
+}
+
+func newEngine(c Config) (*engine, error) {
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	level, err := resources.ParseStatsLevel("--stats", c.Bootstrap.Stats, ir.RoleEdge)
+	if err != nil {
+		return nil, err
+	}
+	e := &engine{Config: c, certs: certs.NewStore(), stats: stats.New(level)}
+	e.clusters = upstream.NewSet(e.certs, e.stats, c.Log)
+	e.logs = accesslog.NewSet(e.clusters, c.Log)
+	routes := router.New(e.clusters, e.stats)
+	e.listeners = newListeners(c.Bootstrap.Gateway == "", listener.Config{
+		ID: c.Bootstrap.ID, Certs: e.certs, Clusters: e.clusters, Routes: routes, Stats: e.stats, Logs: e.logs,
+		AllowPaths: c.Bootstrap.AllowPaths, Log: c.Log,
+	})
+	e.client, err = config.New(c.Source, config.Targets{Certs: e.certs, Clusters: e.clusters, Routes: routes, Listeners: e.listeners, Stats: e.stats}, c.Log)
+	return e, err
+}
+
+// serve returns when it is time to drain.
+func (e *engine) serve(ctx, running context.Context, admin string) error {
+	configured, reopen := e.client.Ready(), e.Reopen
+	for {
+		select {
+		case <-configured:
+			configured = nil
+			if err := e.listeners.check(); err != nil {
+				return err
+			}
+			e.ready.Store(true)
+			e.listeners.Sockets().Ready()
+			if e.Ready != nil {
+				e.Ready(e.listeners.Addresses(), admin)
+			}
+		case _, open := <-reopen:
+			if e.logs.Reopen(); !open {
+				reopen = nil
+			}
+		case err := <-e.listeners.fatal:
+			e.ready.Store(false)
+			return err
+		case <-running.Done():
+			e.ready.Store(false)
+			return nil
+		case <-e.listeners.Sockets().Replaced():
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// drain ends the listeners. With announce, they first stay open for MinDrain.
+func (e *engine) drain(ctx context.Context, announce bool) {
+	ctx, cancel := context.WithTimeout(ctx, e.DrainTimeout)
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if announce {
+			select {
+			case <-time.After(e.MinDrain):
+			case <-e.listeners.Sockets().Replaced():
+			case <-ctx.Done():
+			}
+		}
+		if cut := e.listeners.Shutdown(ctx); cut > 0 {
+			e.Log.Warn("closed the connections that remained at the end of the drain", "connections", cut)
+		}
+	}()
+	select {
+	case <-e.Force:
+		cancel()
+		<-done
+	case <-done:
+	}
+}
