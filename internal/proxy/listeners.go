@@ -50,7 +50,7 @@ func (l *listeners) Remove(name string) {
 }
 
 // check returns an error if the proxy must not start with its first configuration.
-func (l *listeners) check() error {
+func (l *listeners) check(withoutCertificate []string) error {
 	const hint = "the running proxy keeps serving; correct the configuration, or stop that proxy first"
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,6 +58,8 @@ func (l *listeners) check() error {
 	case len(l.fatal) > 0:
 		return <-l.fatal
 	case !l.Sockets().TakingOver():
+	case len(withoutCertificate) > 0:
+		return fault.New(fault.Conflict, "cannot take over: listener %s has no usable certificate", withoutCertificate[0]).WithHint(hint)
 	case len(l.closed) > 0:
 		name := slices.Sorted(maps.Keys(l.closed))[0]
 		return fault.Wrap(fault.Conflict, l.closed[name], "cannot take over without listener %s", name).WithHint(hint)

@@ -124,7 +124,7 @@ func (e *engine) serve(ctx, running context.Context, admin string) error {
 		select {
 		case <-configured:
 			configured = nil
-			if err := e.listeners.check(); err != nil {
+			if err := e.listeners.check(e.client.WithoutCertificate()); err != nil {
 				return err
 			}
 			e.ready.Store(true)

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -142,6 +143,17 @@ func TestRun_TakeoverLosesNoRequest(t *testing.T) {
 	}
 	if bystander.ended.Load() || current.ended.Load() {
 		t.Error("a proxy ended without being replaced")
+	}
+}
+
+func TestTakeover_RequiresCertificates(t *testing.T) {
+	at := freeAddress()
+	wait.For(t, patience, "readiness", start(t, Config{}, at).ready.Load)
+	next := newListeners(false, listener.Config{ID: "edge"})
+	defer next.Sockets().Close()
+	defer must(next.Sockets().Listen(at)).Close()
+	if err := next.check([]string{"web"}); err == nil || !strings.Contains(err.Error(), "web has no usable certificate") {
+		t.Errorf("got %v", err)
 	}
 }
 
