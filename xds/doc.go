@@ -53,7 +53,7 @@
 //
 // The canaries of a rollout get their resources from a variant: a further publisher, whose views have the candidates instead of the stable
 // versions. A session moves between variants on its open stream, and is sent what differs.
-// Envoys older than the newest supported version have variants too, one for each resources.Dialect.
+// Envoys older than the newest supported version have variants too, one for each resources.Dialect. So do built-in proxies.
 //
 // New streams are paced (stream_admission.go), an Envoy that reconnects is sent only what it lacks (stream_resume.go), and a
 // server with more than its share of the streams moves some to the others (stream_balance.go).

@@ -38,6 +38,9 @@ func (c *client) listenerSuffix() string {
 func ownListener(v *registry.View, c *client, proxied bool) (*resources.Resource, error) {
 	o := observedIn(v, c.namespace, "", "")
 	o.Source, o.ProxyProtocol, o.NameSuffix = string(c.role), proxied, c.listenerSuffix()
+	if c.dialect.Builtin {
+		return resources.BuiltinListener(c.namespace.Namespace, c.listen, c.hops, o)
+	}
 	return c.dialect.Listener(resources.EnvoyListener(c.role, c.namespace.Namespace, c.listen, c.hops, o))
 }
 

@@ -121,11 +121,13 @@ func (q *tally) count(s *session) *variant {
 	for ref, features := range q.needs.unmet(s) {
 		if n, asked := q.rows[ref]; asked && features.Essential() != 0 {
 			text := strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
-			if features.Essential() != resources.FeaturePaths {
+			if features.builtin != "" {
+				text = features.builtin
+			} else if features.Essential() != resources.FeaturePaths {
 				text = "the proxy runs Envoy " + s.client.version + ": " + text
 			}
 			t := resources.VirtualHost
-			if features&(resources.FeatureLogText|resources.FeatureHTTP3Clients) != 0 {
+			if features.Features&(resources.FeatureLogText|resources.FeatureHTTP3Clients) != 0 {
 				t = resources.Listener
 			}
 			q.lack(n, s, piece{typ: t, why: &rejection{text: text, at: s.started}})

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -24,7 +26,8 @@ func (c *client) tooOld() string {
 }
 
 // OutdatedProxies returns the versions of the connected Envoys that are older than the newest
-// supported one: one entry for each namespace and version, without other fields.
+// supported one: one entry for each namespace and version, without other fields. The built-in proxies of
+// a namespace have an entry with a client instead of a version.
 func (s *Server) OutdatedProxies() (all []*pb.Proxy) {
 	type key struct {
 		in      registry.NamespaceKey
@@ -33,9 +36,13 @@ func (s *Server) OutdatedProxies() (all []*pb.Proxy) {
 	seen := map[key]bool{}
 	for _, st := range s.snapshot() {
 		c := st.session.Load().client
-		if k := (key{c.namespace, c.version}); c.dialect.Minor != 0 && !seen[k] {
+		if k := (key{c.namespace, c.version}); (c.dialect.Minor != 0 || c.dialect.Builtin) && !seen[k] {
 			seen[k] = true
-			all = append(all, &pb.Proxy{Tenant: k.in.Tenant, Namespace: k.in.Namespace, Version: k.version})
+			p := &pb.Proxy{Tenant: k.in.Tenant, Namespace: k.in.Namespace, Version: k.version}
+			if c.dialect.Builtin {
+				p.Client = resources.BuiltinClient
+			}
+			all = append(all, p)
 		}
 	}
 	return all
@@ -47,6 +54,9 @@ func (p *publisher) logMissing(r *resources.Resource) {
 		p.log.Warn("xds: routes or error pages name files that connected proxies do not allow; see `supercluster proxy status`", "resource", r.Name)
 		p.logged |= resources.FeaturePaths
 		p.cache.deniesFiles.Store(true)
+	}
+	if r.Missing&^p.logged&resources.FeatureBuiltin != 0 {
+		p.log.Warn("xds: connected built-in proxies do not support a policy, and return 503; see `supercluster proxy status`", "resource", r.Name)
 	}
 	for text := range (r.Missing &^ p.logged).Requirements() {
 		p.log.Warn("xds: connected proxies are too old for a policy: "+text, "envoy", fmt.Sprintf("1.%d", p.dialect.Minor), "resource", r.Name)
@@ -61,21 +71,28 @@ type needs struct {
 	now      time.Time
 	shapers  map[string]*ir.Shapers // by tenant
 	features map[registry.Ref]resources.Features
-	found    map[audienceKey]map[registry.Ref]resources.Features
-	// transforms are those that featuresOf has seen.
-	transforms map[registry.Ref]*pb.Transform
+	found    map[audienceKey]map[registry.Ref]shortfall
+	// policies are those that featuresOf has seen.
+	policies map[registry.Ref]proto.Message
 }
 
 func newNeeds(v *registry.View, now time.Time) *needs {
 	return &needs{
 		view: v, now: now, shapers: map[string]*ir.Shapers{}, features: map[registry.Ref]resources.Features{},
-		found: map[audienceKey]map[registry.Ref]resources.Features{}, transforms: map[registry.Ref]*pb.Transform{},
+		found: map[audienceKey]map[registry.Ref]shortfall{}, policies: map[registry.Ref]proto.Message{},
 	}
 }
 
+// shortfall is what a proxy lacks of one record.
+type shortfall struct {
+	resources.Features
+	// builtin is the warning for FeatureBuiltin.
+	builtin string
+}
+
 // unmet returns the features that each policy lacks on a proxy. The caller holds placeMu.
-func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
-	if s.client.dialect.Minor == 0 && !s.cache.deniesFiles.Load() {
+func (q *needs) unmet(s *session) map[registry.Ref]shortfall {
+	if s.client.dialect.Minor == 0 && !s.client.dialect.Builtin && !s.cache.deniesFiles.Load() {
 		return nil
 	}
 	s.mu.Lock()
@@ -89,7 +106,7 @@ func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
 		q = newNeeds(s.variant.publisher.latest.Load(), q.now)
 		v = q.view
 	}
-	unmet := map[registry.Ref]resources.Features{}
+	unmet := map[registry.Ref]shortfall{}
 	for _, p := range s.list(inventory.gets, nil) {
 		if p.missing == 0 {
 			continue
@@ -98,15 +115,40 @@ func (q *needs) unmet(s *session) map[registry.Ref]resources.Features {
 			if q.shapers[tenant] == nil {
 				q.shapers[tenant] = ir.NewShapers(v, tenant, q.now)
 			}
-			p.eachShaper(&s.subscriber, q.shapers[tenant], func(ref registry.Ref) {
-				if lacking := (q.featuresOf(ref) | q.deniedFiles(ref, s.client.dialect)) & p.missing; lacking != 0 {
-					unmet[ref] |= lacking
-				}
-			})
+			note := func(ref registry.Ref) { q.note(unmet, ref, p.missing, s.client.dialect) }
+			p.eachShaper(&s.subscriber, q.shapers[tenant], note)
+			if p.missing&resources.FeatureBuiltin != 0 {
+				q.shapers[tenant].Unmatched(s.client.namespace, s.client.gateway, note)
+			}
 		}
 	}
 	q.found[key] = unmet
 	return unmet
+}
+
+// note adds a record to unmet if it uses some of the features that a resource is missing.
+func (q *needs) note(unmet map[registry.Ref]shortfall, ref registry.Ref, missing resources.Features, d resources.Dialect) {
+	found := unmet[ref]
+	found.Features |= (q.featuresOf(ref) | q.deniedFiles(ref, d)) & missing
+	if missing&^found.Features&resources.FeatureBuiltin != 0 {
+		if found.builtin = resources.BuiltinWarning(q.record(ref)); found.builtin != "" {
+			found.Features |= resources.FeatureBuiltin
+		}
+	}
+	if found.Features != 0 {
+		unmet[ref] = found
+	}
+}
+
+// record returns a route, a gateway, or a policy for which featuresOf has been called. Otherwise it returns nil.
+func (q *needs) record(ref registry.Ref) proto.Message {
+	if r, ok := q.view.Route(ref.Tenant, ref.Namespace, ref.Name); ok && ref.Kind == record.KindRoute {
+		return r.Route
+	}
+	if g, ok := q.view.Gateway(registry.GatewayKey{NamespaceKey: ref.NamespaceKey, Name: ref.Name}); ok && ref.Kind == record.KindGateway {
+		return g.Message
+	}
+	return q.policies[ref]
 }
 
 // tenantsOf returns the tenants whose policies shape a resource: the proxy's, and one that it serves.
@@ -132,10 +174,7 @@ func (q *needs) featuresOf(ref registry.Ref) resources.Features {
 				f |= resources.FeatureManyChecks
 			}
 			at := registry.Ref{NamespaceKey: ref.NamespaceKey, Kind: ref.Kind, Name: p.Policy.GetName()}
-			q.features[at] = f
-			if t, ok := p.Policy.(*pb.Transform); ok {
-				q.transforms[at] = t
-			}
+			q.features[at], q.policies[at] = f, p.Policy
 		}
 	}
 	return q.features[ref]
@@ -158,6 +197,9 @@ func (q *needs) warnings(s *session) (all []string) {
 	all = append(all, s.serverWarnings(s.latest.Load())...)
 	unmet := q.unmet(s)
 	for _, ref := range slices.SortedFunc(maps.Keys(unmet), func(a, b registry.Ref) int { return strings.Compare(a.String(), b.String()) }) {
+		if text := unmet[ref].builtin; text != "" {
+			all = append(all, recordTextIn(s.client.namespace, ref)+": "+text)
+		}
 		for text := range unmet[ref].Requirements() {
 			all = append(all, fmt.Sprintf("%s: %s", recordTextIn(s.client.namespace, ref), text))
 		}

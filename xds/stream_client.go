@@ -90,6 +90,9 @@ func (c *client) kindName() string {
 	if c.role == ir.RoleGRPC {
 		return "grpc"
 	}
+	if c.dialect.Builtin {
+		return resources.BuiltinClient
+	}
 	return "envoy"
 }
 
@@ -117,13 +120,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	if p.Role != access.RoleDev {
 		c.principal = p.Name
 	}
-	version := n.GetUserAgentBuildVersion().GetVersion()
-	c.separateHosts = n.GetUserAgentName() == "envoy" &&
-		slices.Compare([]uint32{version.GetMajorNumber(), version.GetMinorNumber()}, separateHosts[:]) >= 0
-	if n.GetUserAgentName() == "envoy" && version.GetMajorNumber() > 0 {
-		c.version = fmt.Sprintf("%d.%d.%d", version.GetMajorNumber(), version.GetMinorNumber(), version.GetPatch())
-		c.dialect = resources.DialectOf(c.version)
-	}
+	c.readEngine(n)
 	if c.role == "" && strings.HasPrefix(strings.ToLower(agent), "grpc") {
 		c.role = ir.RoleGRPC
 	}
@@ -156,6 +153,21 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	default:
 		return nil, fault.Field("node.metadata "+resources.MetadataRole, "%q is not a valid role: use edge, sidecar, mesh-gateway or grpc",
 			truncate(string(c.role), limits.NodeIDBytes)).WithHint("generate a bootstrap with `supercluster proxy bootstrap`")
+	}
+}
+
+// readEngine recognizes a built-in proxy, or the version of an Envoy.
+func (c *client) readEngine(n *corev3.Node) {
+	if c.role == resources.BuiltinRole {
+		c.role, c.separateHosts, c.dialect.Builtin = ir.RoleEdge, true, true
+		return
+	}
+	version := n.GetUserAgentBuildVersion().GetVersion()
+	c.separateHosts = n.GetUserAgentName() == "envoy" &&
+		slices.Compare([]uint32{version.GetMajorNumber(), version.GetMinorNumber()}, separateHosts[:]) >= 0
+	if n.GetUserAgentName() == "envoy" && version.GetMajorNumber() > 0 {
+		c.version = fmt.Sprintf("%d.%d.%d", version.GetMajorNumber(), version.GetMinorNumber(), version.GetPatch())
+		c.dialect = resources.DialectOf(c.version)
 	}
 }
 

@@ -70,6 +70,9 @@ func (s *session) pass(now time.Time) (r *response, again time.Time, idle bool) 
 // due reports what of a subscription may be sent now: clusters first, then endpoints, then what refers to them, and
 // removals when nothing refers to the removed resources. at is when a wait for earlier resources times out.
 func (s *session) due(sub *subscription, now time.Time) (upserts, removals bool, at time.Time) {
+	if clusters := &s.subscriptions[resources.Cluster]; s.client.dialect.Builtin && sub.typ == resources.Listener && clusters.pending && clusters.upserts() {
+		return false, false, time.Time{} // its listeners wait only for the clusters that it has received
+	}
 	if upserts = sub.upserts(); upserts && sub.typ == s.carrier() {
 		upserts, at = s.hostForms.due(sub, &s.acceptance.enforced, &s.loading, now)
 	}
@@ -202,6 +205,9 @@ func (s *session) resendDependents(sub *subscription, sent []*entry) {
 	}
 	if sub.typ == resources.Cluster || sub.typ == resources.Listener {
 		s.resendSecrets(sent)
+	}
+	if s.client.dialect.Builtin && sub.typ != resources.Cluster {
+		return // it keeps its routes and hosts
 	}
 	switch sub.typ {
 	case resources.Cluster:

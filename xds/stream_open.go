@@ -31,7 +31,7 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	}
 	c.returning, c.dialect.Origin = returning, originOf(srv.cfg.Views.View(), n)
 	st.limitScope(&c.scope)
-	c.end, c.dialect.NamedSecrets = st.end, c.gateway != "" && !st.delta
+	c.end, c.dialect.NamedSecrets = st.end, c.dialect.Builtin || c.gateway != "" && !st.delta
 	if st.principal.Identity != nil && c.gateway == "" { // the tables of a gateway have only what it serves
 		c.filter = &namespaceFilter{principal: func() access.Principal { return srv.cfg.Authorize(st.grpc.Context()) }}
 		first := st.principal
@@ -61,7 +61,7 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	}
 	// The time that the client gets to subscribe starts now, since the stream may have waited for its turn.
 	s := newSession(srv.publisher, a, c, st.delta, &srv.limits, control, time.Now())
-	s.filters.enabled = st.delta && c.resumes() && c.role != ir.RoleMeshGateway && (srv.cfg.Level == nil || srv.cfg.Level() >= record.LevelRecovery)
+	s.filters.enabled = st.delta && c.resumes() && !c.dialect.Builtin && c.role != ir.RoleMeshGateway && (srv.cfg.Level == nil || srv.cfg.Level() >= record.LevelRecovery)
 	s.send = st.tryFlush
 	st.session.Store(s)
 	close(st.opened)

@@ -33,8 +33,8 @@ type resumption struct {
 	unconfirmed bool
 }
 
-// resumes reports whether the client is an Envoy that is known to follow the rules above.
-func (c *client) resumes() bool { return c.version != "" && c.dialect.Supported() }
+// resumes reports whether the client is a proxy that is known to follow the rules above.
+func (c *client) resumes() bool { return c.dialect.Builtin || c.version != "" && c.dialect.Supported() }
 
 // resume skips the resources of a wildcard that a reconnecting client has already, and removes those that are gone.
 func (r *resumption) resume(sub *subscription, a *acceptance, filters *filterStream, versions map[string]string, now time.Time) {

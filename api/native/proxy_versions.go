@@ -21,7 +21,7 @@ import (
 // version. Nodes that do not know it answer with all proxies, which then have no version.
 const outdatedQuestion = "outdated"
 
-// outdatedProxies returns the namespaces and versions of this node's older Envoys.
+// outdatedProxies returns the namespaces and versions of this node's older Envoys, and those with built-in proxies.
 func (api *API) outdatedProxies() []*pb.Proxy {
 	lister, ok := api.cfg.Proxies.(interface{ OutdatedProxies() []*pb.Proxy })
 	if !ok {
@@ -52,10 +52,17 @@ func (api *API) versionWarner(ctx context.Context, v *registry.View) func(writte
 			proto.Message
 			GetTenant() string
 		})
-		if used := resources.FeaturesOf(record); ok && used != 0 {
-			return versionWarnings(v, registry.NamespaceOf(record.GetTenant(), "").Tenant, used, outdated())
+		used, unsupported := resources.FeaturesOf(record), resources.BuiltinWarning(record)
+		if !ok || used == 0 && unsupported == "" {
+			return nil
 		}
-		return nil
+		tenant := registry.NamespaceOf(record.GetTenant(), "").Tenant
+		all := versionWarnings(v, tenant, used, outdated())
+		builtin := func(p *pb.Proxy) bool { return p.GetClient() == resources.BuiltinClient && mayConcern(v, tenant, p) }
+		if unsupported != "" && slices.ContainsFunc(outdated(), builtin) {
+			all = append(all, unsupported)
+		}
+		return all
 	}
 }
 

@@ -46,8 +46,8 @@ func (r Route) replacePrefix(path, to string) string {
 
 var substitutionPart = regexp.MustCompile(`\\[0-9\\]|\$`)
 
-// expansion converts a substitution of RE2 to a template of package regexp.
-func expansion(substitution string) string {
+// Expansion converts a substitution of RE2 to a template of package regexp.
+func Expansion(substitution string) string {
 	return substitutionPart.ReplaceAllStringFunc(ASCIIPath(substitution), func(part string) string {
 		switch part {
 		case "$":

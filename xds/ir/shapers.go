@@ -66,6 +66,13 @@ func (s *Shapers) Listener(in registry.NamespaceKey, gateway, name string, visit
 	}
 }
 
+// Unmatched visits the policies for the responses that belong to no route.
+func (s *Shapers) Unmatched(in registry.NamespaceKey, gateway string, visit func(registry.Ref)) {
+	for _, t := range listenerTargets(in, gateway, "") {
+		s.policies(t, []record.Kind{record.KindTransform}, visit)
+	}
+}
+
 // Calls visits what shapes the routes of a gRPC client that names a cluster.
 func (s *Shapers) Calls(name string, visit func(registry.Ref)) {
 	k, ok := s.serviceOf(name)

@@ -25,15 +25,20 @@ func AddsQuery(regex, substitution string) bool {
 
 // substituted returns a path and query after a substitution.
 func substituted(s policy.Substitution, target string) string {
+	re, err := regexp.Compile(s.GetRegex())
+	if err != nil {
+		return target
+	}
+	return Substitute(re, s, target)
+}
+
+// Substitute applies a substitution to a path with its query. re is its compiled expression.
+func Substitute(re *regexp.Regexp, s policy.Substitution, target string) string {
 	regex, substitution := s.GetRegex(), s.GetSubstitution()
 	path, _, _ := strings.Cut(target, "?")
 	query := target[len(path):]
-	re, err := regexp.Compile(regex)
-	if err != nil {
-		return path + query
-	}
 	if !AddsQuery(regex, substitution) {
-		return re.ReplaceAllString(path, expansion(substitution)) + query
+		return re.ReplaceAllString(path, Expansion(substitution)) + query
 	}
 	at := re.FindStringSubmatchIndex(path)
 	if at == nil {
@@ -42,13 +47,13 @@ func substituted(s policy.Substitution, target string) string {
 	inQuery := strings.NewReplacer("&", "%26", "+", "%2B").Replace
 	to, added, _ := strings.Cut(ASCIIPath(substitution), "?")
 	added = substitutionPart.ReplaceAllStringFunc(added, func(part string) string {
-		return inQuery(string(re.ExpandString(nil, expansion(part), path, at)))
+		return inQuery(string(re.ExpandString(nil, Expansion(part), path, at)))
 	})
 	parts := slices.DeleteFunc([]string{added + inQuery(path[at[1]:]), strings.TrimPrefix(query, "?")}, func(s string) bool { return s == "" })
 	if s.GetAppendQuery() {
 		slices.Reverse(parts)
 	}
-	path = path[:at[0]] + string(re.ExpandString(nil, expansion(to), path, at))
+	path = path[:at[0]] + string(re.ExpandString(nil, Expansion(to), path, at))
 	if len(parts) == 0 {
 		return path
 	}

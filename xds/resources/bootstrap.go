@@ -1,12 +1,19 @@
 package resources
 
 import (
+	"cmp"
+	"encoding/json"
+	"maps"
 	"net/netip"
 	"strconv"
 	"strings"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	"google.golang.org/protobuf/types/known/structpb"
+
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
 
@@ -154,4 +161,42 @@ func ParseListen(field, text string) (netip.AddrPort, error) {
 		return netip.AddrPort{}, fault.Field(field, "%q is not an IP address and port", text)
 	}
 	return listen, nil
+}
+
+const (
+	// BuiltinRole is the MetadataRole of a built-in proxy. Servers that only know Envoy reject it.
+	BuiltinRole = "builtin-edge"
+	// BuiltinClient is the `client` of a built-in proxy in the API.
+	BuiltinClient = "builtin"
+	// BuiltinAgent is its node.user_agent_name.
+	BuiltinAgent = "supercluster"
+)
+
+// BuiltinNode returns the message with which a built-in proxy describes itself. Of the token, only its
+// presence matters.
+func BuiltinNode(o EnvoyBootstrapOptions, version string) (*corev3.Node, error) {
+	if o.Role != "" && ir.Role(o.Role) != ir.RoleEdge {
+		return nil, fault.Field("role", "the built-in proxy can only be an edge or a gateway")
+	}
+	metadata, err := o.listeners(ir.RoleEdge)
+	if err != nil {
+		return nil, err
+	}
+	_, err = ParseStatsLevel("stats", o.Stats, ir.RoleEdge)
+	if err := cmp.Or(err, clientInfo{ID: o.ID}.validate(), envoyconf.AllowPaths(metadata, o.AllowPaths)); err != nil {
+		return nil, err
+	}
+	maps.Copy(metadata, clientInfo{Tenant: o.Tenant, Namespace: o.Namespace, Token: o.Token}.metadata(BuiltinRole))
+	if metadata[MetadataLoad] = "true"; o.Stats != "" {
+		metadata[MetadataStats] = o.Stats
+	}
+	text, err := json.Marshal(metadata)
+	if err != nil {
+		return nil, err
+	}
+	n := &corev3.Node{
+		Id: o.ID, Cluster: string(ir.RoleEdge), Locality: &corev3.Locality{Region: o.Region, Zone: o.Zone}, Metadata: &structpb.Struct{},
+		UserAgentName: BuiltinAgent, UserAgentVersionType: &corev3.Node_UserAgentVersion{UserAgentVersion: version},
+	}
+	return n, n.GetMetadata().UnmarshalJSON(text)
 }

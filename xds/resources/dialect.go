@@ -49,6 +49,8 @@ type Dialect struct {
 	Stats StatsLevel
 	// Origin is the ID of the clients' region, if that is a peer of this one.
 	Origin string
+	// Builtin is set for built-in proxies, whose virtual hosts and listeners have no filters.
+	Builtin bool
 }
 
 // DialectOf returns the dialect of a version of Envoy, such as 1.39.3. An unknown version counts as

@@ -26,6 +26,10 @@ func (d Dialect) GatewayListeners(
 ) {
 	g, missing := proto.CloneOf(g), map[string]Features{}
 	g.Listeners = slices.DeleteFunc(g.Listeners, func(l *pb.GatewayListener) bool { return !d.Opens(l) })
+	if d.Builtin {
+		builtinListeners(g, certificate, observed, take)
+		return
+	}
 	for _, l := range g.GetListeners() {
 		if d.before(40) && checksQUICClients(l) {
 			l.Http3, missing[GatewayName(g.GetNamespace(), g.GetName())+l.GetName()] = false, FeatureHTTP3Clients

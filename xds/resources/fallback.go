@@ -141,7 +141,9 @@ func closeRoute(r *routev3.Route) {
 // isBarrier reports whether a route only exists to keep requests from later ones.
 func isBarrier(r *routev3.Route) bool {
 	direct := r.GetDirectResponse()
-	return direct.GetBody().GetInlineString() == closedBody && len(r.GetTypedPerFilterConfig()) == 0 || r.GetName() == "" && direct.GetStatus() == rejectsPaths
+	body := direct.GetBody().GetInlineString()
+	closed := body == closedBody || strings.HasPrefix(body, builtinLacksText)
+	return closed && len(r.GetTypedPerFilterConfig()) == 0 || r.GetName() == "" && direct.GetStatus() == rejectsPaths
 }
 
 func hasExpression(m *routev3.RouteMatch) bool {

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
@@ -37,6 +39,8 @@ const (
 	// FeaturePaths is a file outside the directories that a proxy allows. It depends on no version.
 	FeaturePaths
 	FeatureLowerHost
+	// FeatureBuiltin is any field that the built-in proxy lacks; see BuiltinLacks.
+	FeatureBuiltin
 )
 
 // features has the first version with each feature, and what happens on older ones.
@@ -115,4 +119,121 @@ func FeaturesOf(record proto.Message) Features {
 	default:
 		return 0
 	}
+}
+
+// builtinFields lists the fields that the built-in proxy supports, by message. It lacks every other
+// field of these messages and of the messages in them, so a new field is rejected until it is added here.
+//
+// Services and failover policies are absent because they only shape clusters and endpoints, whose fields
+// the proxy checks itself. The access rules of forwarded connections reach it as ir.Forwarding.
+var builtinFields = map[protoreflect.Name]string{
+	"Route":           "hosts prefix service port whole_segments match backends rewrite redirect answer mirror timeouts priority listeners",
+	"RouteMatch":      "prefix path regex methods headers header_patterns query query_patterns starts_with host_pattern clients except",
+	"RouteExceptions": "paths methods header_patterns host_patterns clients",
+	"Backend":         "service namespace port weight region",
+	"Rewrite":         "prefix path regex substitution host host_template drop_query append_query",
+	"Redirect":        "scheme host port path prefix status drop_query regex substitution url append_query",
+	"Answer":          "status body content_type",
+	"Mirror":          "service namespace port percent keep_host",
+	"Timeouts":        "total idle try",
+
+	"Gateway": "listeners proxies serves",
+	"GatewayListener": "name port protocol address certificates http3 clients redirect_https forward trusted_hops proxy_protocol trusted_networks " +
+		"client_ip_header allow_clients deny_clients normalize_slashes drop_underscore_headers idle_timeout min_tls_version keep_slashes",
+	"ServedHosts":        "tenant namespace hosts scripts access_log",
+	"ServedCertificate":  "certificate key",
+	"ClientCertificates": "ca optional",
+	"Forward":            "hosts service port",
+
+	"Resilience": "balance retry timeouts breaker outliers bounds proxy_check",
+	"Balance":    "policy hash slow_start zone_aware",
+	"Hash":       "header cookie ttl source",
+	"Retry":      "attempts on all_methods budget backoff hedge",
+	"Breaker":    "failures ratio min_requests recovery probe half_open",
+	"Outliers":   "failures ratio min_requests recovery max_ejected ignore_responses",
+	"Bounds":     "connections pending requests",
+	"ProxyCheck": "type path method host headers port expect_status expect_body send interval timeout rise fall close_connections plaintext",
+
+	"Telemetry": "access_log tracing",
+	"AccessLog": "to otlp format fields only",
+	"Collector": "service port",
+	"Logged":    "status slower percent",
+	"Tracing":   "percent", // nothing is traced without a service
+
+	"Access":    "literal_paths",
+	"Fault":     "until",
+	"Limit":     "",
+	"Transform": "",
+	"Waf":       "",
+}
+
+// recordFields are the fields of a record that only servers read.
+const recordFields = "tenant namespace name target locked meta source rollout"
+
+// BuiltinLacks returns the paths of the fields in a record that the built-in proxy does not support, sorted.
+// For an access policy, that holds for routes: forwarded connections are restricted as with Envoy.
+func BuiltinLacks(record proto.Message) []string {
+	if record == nil || !record.ProtoReflect().IsValid() {
+		return nil
+	}
+	if _, listed := builtinFields[proto.MessageName(record).Name()]; !listed {
+		return nil
+	}
+	fields := unlistedFields(record.ProtoReflect(), "")
+	if _, waf := record.(*pb.Waf); waf && len(fields) == 0 {
+		return []string{"mode"} // the defaults inspect requests too
+	}
+	slices.Sort(fields)
+	return slices.Compact(fields)
+}
+
+func unlistedFields(m protoreflect.Message, path string) (all []string) {
+	listed := builtinFields[m.Descriptor().Name()]
+	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch name := string(f.Name()); {
+		case path == "" && hasWord(recordFields, name):
+		case !hasWord(listed, name):
+			all = append(all, path+name)
+		case f.Message() == nil || f.IsMap() || f.Message().FullName().Parent() == "google.protobuf":
+		case f.IsList():
+			for i := range v.List().Len() {
+				all = append(all, unlistedFields(v.List().Get(i).Message(), path+name+".")...)
+			}
+		default:
+			all = append(all, unlistedFields(v.Message(), path+name+".")...)
+		}
+		return true
+	})
+	return all
+}
+
+func hasWord(words, word string) bool {
+	for w := range strings.SplitSeq(words, " ") {
+		if w == word {
+			return true
+		}
+	}
+	return false
+}
+
+const builtinLacksText = "the built-in proxy does not support "
+
+// builtinRefusal returns the body of the 503 response for the first record that the built-in proxy
+// does not support, or "" if it supports all.
+func builtinRefusal(records ...proto.Message) string {
+	for _, r := range records {
+		if fields := BuiltinLacks(r); len(fields) > 0 {
+			return builtinLacksText + strings.ToLower(string(proto.MessageName(r).Name())) + ": " + strings.Join(fields, ", ") + "\n"
+		}
+	}
+	return ""
+}
+
+// BuiltinWarning describes the result of BuiltinLacks and its effect. It returns "" for a supported record.
+func BuiltinWarning(record proto.Message) string {
+	fields := BuiltinLacks(record)
+	if len(fields) == 0 {
+		return ""
+	}
+	return builtinLacksText + "`" + strings.Join(fields, "`, `") + "` for HTTP requests, and returns 503 for the affected routes; serve them with Envoy"
 }

@@ -80,17 +80,22 @@ func announceHTTP3(m *hcmv3.HttpConnectionManager, port uint32) error {
 	return err
 }
 
-// redirectToHTTPS makes a listener send every request to the first https listener of the gateway.
-func (w gatewayListener) redirectToHTTPS(m *hcmv3.HttpConnectionManager) error {
-	to := &routev3.RedirectAction{SchemeRewriteSpecifier: &routev3.RedirectAction_HttpsRedirect{HttpsRedirect: true}}
+// httpsPort returns the port of the gateway's first https listener, or 0 for 443.
+func (w gatewayListener) httpsPort() uint32 {
 	for _, l := range w.gateway.GetListeners() {
 		if l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS {
 			if l.GetPort() != 443 {
-				to.PortRedirect = l.GetPort()
+				return l.GetPort()
 			}
 			break
 		}
 	}
+	return 0
+}
+
+// redirectToHTTPS makes a listener send every request to the first https listener of the gateway.
+func (w gatewayListener) redirectToHTTPS(m *hcmv3.HttpConnectionManager) error {
+	to := &routev3.RedirectAction{SchemeRewriteSpecifier: &routev3.RedirectAction_HttpsRedirect{HttpsRedirect: true}, PortRedirect: w.httpsPort()}
 	entries, err := withoutRoute(&routev3.Route{Match: prefix("/"), Action: &routev3.Route_Redirect{Redirect: to}}, w.observed.Unmatched)
 	m.StripPortMode = &hcmv3.HttpConnectionManager_StripAnyHostPort{StripAnyHostPort: true}
 	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: &routev3.RouteConfiguration{

@@ -59,8 +59,7 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 	if sidecars {
 		retry = meshRetry
 	}
-	h, denied := w.dialect.withContent(h)
-	m, err := virtualHost(h, retry, has)
+	m, denied, err := w.dialect.virtualHost(h, retry, has)
 	if err != nil {
 		return nil, err
 	}
@@ -83,6 +82,16 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 	}
 	r.Missing = missing | denied
 	return r, nil
+}
+
+// virtualHost returns the routes of a host for the dialect's engine, and the features that they lack.
+func (d Dialect) virtualHost(h ir.Host, retry retries, has func(cluster string) bool) (*routev3.VirtualHost, Features, error) {
+	if d.Builtin {
+		return builtinHost(h, retry, has)
+	}
+	h, denied := d.withContent(h)
+	m, err := virtualHost(h, retry, has)
+	return m, denied, err
 }
 
 // Routes returns the route configuration. Its virtual hosts are resources of the same stream.

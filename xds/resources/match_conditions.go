@@ -57,24 +57,30 @@ func onListeners(m *routev3.RouteMatch, names []string) {
 // completeEntries adds to the entries of a route the conditions that all of them share, even those
 // for preflights, and the edits of the route.
 func completeEntries(entries []*routev3.Route, r ir.Route) (all []*routev3.Route, err error) {
-	conditions := sharedConditions(r)
+	conditions := sharedConditions(r, true)
 	for _, entry := range entries {
 		if err := httpfilters.AddEdits(entry, r); err != nil {
 			return nil, err
 		}
-		onListeners(entry.GetMatch(), r.Rule.GetListeners())
-		entry.Match.Headers = slices.Concat(entry.GetMatch().GetHeaders(), conditions, exceptMethods(entry, r))
-		all = append(all, exceptHeaders(entry, r.Rule.GetMatch().GetExcept().GetHeaderPatterns())...)
+		all = append(all, withConditions(entry, r, conditions)...)
 	}
 	return all, nil
 }
 
-func sharedConditions(r ir.Route) (all []*routev3.HeaderMatcher) {
+// withConditions restricts an entry to the listeners, the shared conditions and the exceptions of its route.
+func withConditions(entry *routev3.Route, r ir.Route, conditions []*routev3.HeaderMatcher) []*routev3.Route {
+	onListeners(entry.GetMatch(), r.Rule.GetListeners())
+	entry.Match.Headers = slices.Concat(entry.GetMatch().GetHeaders(), conditions, exceptMethods(entry, r))
+	return exceptHeaders(entry, r.Rule.GetMatch().GetExcept().GetHeaderPatterns())
+}
+
+// sharedConditions returns the header conditions for all entries of a route, optionally with those on clientHeader.
+func sharedConditions(r ir.Route, withClients bool) (all []*routev3.HeaderMatcher) {
 	m := r.Rule.GetMatch()
 	if p := m.GetHostPattern(); p != "" {
 		all = append(all, envoyconf.Header(":authority", envoyconf.Pattern(regexes.Host(p))))
 	}
-	if len(m.GetClients()) > 0 {
+	if withClients && len(m.GetClients()) > 0 {
 		all = append(all, fromClients(r, m.GetClients()))
 	}
 	for _, p := range m.GetExcept().GetPaths() {
@@ -83,7 +89,7 @@ func sharedConditions(r ir.Route) (all []*routev3.HeaderMatcher) {
 	for _, p := range m.GetExcept().GetHostPatterns() {
 		all = append(all, unless(":authority", envoyconf.Pattern(regexes.Host(p))))
 	}
-	if clients := m.GetExcept().GetClients(); len(clients) > 0 {
+	if clients := m.GetExcept().GetClients(); withClients && len(clients) > 0 {
 		all = append(all, unless(clientHeader, envoyconf.Pattern(clientPattern(r, clients))))
 	}
 	return all

@@ -47,11 +47,15 @@ func clientPattern(r ir.Route, clients []string) string {
 }
 
 func addressIn(networks []netip.Prefix) string {
+	return "(?:" + regexes.Networks(networkTexts(networks)) + ")"
+}
+
+func networkTexts(networks []netip.Prefix) []string {
 	texts := make([]string, len(networks))
 	for n, p := range networks {
 		texts[n] = p.String()
 	}
-	return "(?:" + regexes.Networks(texts) + ")"
+	return texts
 }
 
 // fromClients matches the requests of clients in some networks.

@@ -165,10 +165,15 @@ func retryPolicy(on string, tiered bool) (*routev3.RetryPolicy, error) {
 	return p, err
 }
 
+// guardEntries returns the entries that reject requests before any route is tried.
+func guardEntries(host ir.Host) []*routev3.Route {
+	return slices.Concat(reservedNames(host), pathGuard(host), methodGuard(host))
+}
+
 // unmatchedEntries returns the entries before and after the routes of a host. They respond to
 // requests that no route handles, so that a transform for all requests applies to them.
 func unmatchedEntries(host ir.Host) (first, last []*routev3.Route, err error) {
-	guards := slices.Concat(reservedNames(host), pathGuard(host), methodGuard(host))
+	guards := guardEntries(host)
 	if host.Unmatched == nil {
 		return guards, nil, nil
 	}

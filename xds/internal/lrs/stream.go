@@ -18,6 +18,7 @@ import (
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"
+	"supercluster/xds/resources"
 )
 
 const (
@@ -37,7 +38,7 @@ type stream struct {
 	*Server
 	grpc   lrsv3.LoadReportingService_StreamLoadStatsServer
 	client Client
-	envoy  bool
+	envoy  bool // or a built-in proxy, which reports in the same way
 	// expires is that of the last report.
 	expires time.Time
 }
@@ -52,7 +53,8 @@ func (st *stream) serve() error {
 	if st.client, err = st.cfg.Identify(st.grpc.Context(), first.GetNode()); err != nil {
 		return err
 	}
-	st.envoy = first.GetNode().GetUserAgentName() == "envoy"
+	agent := first.GetNode().GetUserAgentName()
+	st.envoy = agent == "envoy" || agent == resources.BuiltinAgent
 	defer st.leave()
 	if st.count(st.client.Tenant, 1) > st.cfg.Streams {
 		return fault.New(fault.Exhausted, "this server already receives load reports from %d clients of the tenant, which is the limit", st.cfg.Streams)

@@ -1,0 +1,85 @@
+package xds
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// settledBuiltin connects a built-in proxy that has acknowledged everything.
+func settledBuiltin(t *testing.T, r *registryOf) *driver {
+	b := newBench(t, r)
+	b.pub.dialect.Builtin = true
+	d := b.connectNode(node(resources.BuiltinRole), true)
+	d.send(cds)
+	d.send(lds)
+	d.send(rds, add(resources.RouteName(ir.RoleEdge, "default")))
+	d.send(vhs)
+	d.settle()
+	return d
+}
+
+func TestBuiltinDialect_ClosesAndNamesWhatItLacks(t *testing.T) {
+	const onBackend = `name: "x" target {kind: SERVICE name: "api"} `
+	for _, c := range []struct{ kind, text, field string }{
+		{"access", onBackend + `allow {clients: "10.0.0.0/8"}`, "allow"},
+		{"waf", onBackend, "mode"},
+		{"limit", onBackend + `rates {requests: 1 per {seconds: 1}}`, "rates"},
+		{"transform", onBackend + `max_body_size: 1000`, "max_body_size"},
+		{"fault", onBackend + fmt.Sprintf(`status: 500 until {seconds: %d}`, time.Now().Unix()+600), "status"},
+		{"route", `name: "x" hosts: "shop.example" prefix: "/files" files {root: "/srv"}`, "files"},
+	} {
+		t.Run(c.kind, func(t *testing.T) {
+			r := newRegistry(t)
+			r.register(t, "web", 1)
+			r.register(t, "api", 2)
+			r.route(t, "other", "other.example", "/", "web")
+			r.resource(t, `route {name: "split" hosts: "shop.example" backends {service: "web" weight: 1} backends {service: "api" weight: 1}}`)
+			d := settledBuiltin(t, r)
+			r.resource(t, "%s {%s}", c.kind, c.text)
+			d.publish()
+			const name = "edge.default.hosts/shop.example"
+			a := d.expectAcked("host [" + name + "]")
+			closed := false
+			for _, entry := range a.bodies[name].(*routev3.VirtualHost).GetRoutes() {
+				if entry.GetRoute() != nil && c.kind != "route" {
+					t.Errorf("an entry still forwards: %v", entry)
+				}
+				body := entry.GetDirectResponse().GetBody().GetInlineString()
+				closed = closed || entry.GetDirectResponse().GetStatus() == 503 && strings.Contains(body, c.kind+": "+c.field)
+			}
+			if _, marks := resources.ParseMarks(a.versions[name]); !closed || marks.Security == 0 {
+				t.Errorf("marks %v, host %v", marks, a.bodies[name])
+			}
+			warnings := strings.Join(newNeeds(r.View(), time.Now()).warnings(d.s), "\n")
+			if want := c.kind + " x: the built-in proxy does not support `" + c.field; !strings.HasPrefix(warnings, want) {
+				t.Errorf("warnings %q, want %q", warnings, want)
+			}
+			if got := d.applied([]*driver{d}, c.kind+" x"); !strings.HasPrefix(got, "0/1") || !strings.Contains(got, c.field) {
+				t.Errorf("traffic status: %s", got)
+			}
+		})
+	}
+}
+
+func TestBuiltinDialect_ChangedListenerSendsNoHosts(t *testing.T) {
+	d := settledBuiltin(t, shop(t))
+	traced := fromText(t, &pb.Resource{}, `telemetry {name: "x" target {kind: TARGET_KIND_NAMESPACE} tracing {service: "web"}}`)
+	if got := d.previewed([]*driver{d}, traced); !strings.Contains(got, "listener 127.0.0.1:10000") {
+		t.Errorf("preview: %s", got)
+	}
+	d.registry.policy(t, traced)
+	d.publish()
+	d.expectAcked("listener [" + edgeListener + "]")
+	d.nothing()
+	if got := newNeeds(d.registry.View(), time.Now()).warnings(d.s); len(got) != 1 || !strings.Contains(got[0], "`tracing.service`") {
+		t.Errorf("warnings: %q", got)
+	}
+}

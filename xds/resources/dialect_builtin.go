@@ -1,0 +1,284 @@
+package resources
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	tcpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/tcp_proxy/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/policy"
+	"supercluster/xds/cidr"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/httpfilters"
+	"supercluster/xds/ir"
+)
+
+// This file builds the virtual hosts and listeners of the built-in proxy; see docs/internals/wire-formats.md.
+
+const (
+	// clientState is the filter state with the address of the client.
+	clientState = "supercluster.client"
+	// builtinRouteName is the filter configuration with a pb.BuiltinRoute.
+	builtinRouteName = "supercluster.route"
+
+	// These are Envoy's defaults.
+	tcpIdleTimeout = time.Hour
+	udpIdleTimeout = time.Minute
+)
+
+// builtinHost is virtualHost for the built-in proxy.
+func builtinHost(host ir.Host, retry retries, has func(cluster string) bool) (_ *routev3.VirtualHost, missing Features, err error) {
+	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: guardEntries(host)}
+	for _, r := range host.Routes {
+		own := retry
+		if r.Backups {
+			if own, err = retry.toBackups(r.Policies.Resilience.GetRetry()); err != nil {
+				return nil, 0, err
+			}
+		}
+		out := route(r, has)
+		if reason := builtinRefusal(recordsOf(r)...); reason != "" {
+			out.Action, out.ResponseHeadersToAdd, missing = answering(envoyconf.StatusUnavailable, reason), nil, FeatureBuiltin
+		} else if err := addBuiltinEdits(out, r.Rule); err != nil {
+			return nil, 0, fmt.Errorf("route %q: %w", r.Name, err)
+		}
+		observeRoute(out, r)
+		out.Tracing = nil // it has no effect unless the listener traces
+		matchClients(out.GetMatch(), r.Rule.GetMatch().GetClients(), false)
+		matchClients(out.GetMatch(), r.Rule.GetMatch().GetExcept().GetClients(), true)
+		conditions := sharedConditions(r, false)
+		for _, entry := range own.entries(out, r) {
+			vh.Routes = append(vh.Routes, withConditions(entry, r, conditions)...)
+		}
+	}
+	if reason := builtinRefusal(host.Unmatched); reason != "" {
+		vh.Routes = append(vh.Routes, &routev3.Route{Match: prefix("/"), Action: answering(envoyconf.StatusUnavailable, reason)})
+		missing = FeatureBuiltin
+	}
+	return vh, missing, nil
+}
+
+// recordsOf returns the rule of a route, and the policies in effect for it and for each backend.
+func recordsOf(r ir.Route) []proto.Message {
+	all := []proto.Message{r.Rule}
+	add := func(p ir.Policies) {
+		for _, level := range p.Access.GetLevels() {
+			all = append(all, level)
+		}
+		for _, level := range p.Limit.GetLevels() {
+			all = append(all, level)
+		}
+		all = append(all, p.WAF, p.Transform, p.Fault, p.Resilience, p.Telemetry)
+	}
+	add(r.Policies)
+	for _, b := range r.Backends {
+		add(b.Policies)
+	}
+	return all
+}
+
+func matchClients(m *routev3.RouteMatch, clients []string, invert bool) {
+	if len(clients) == 0 {
+		return
+	}
+	addresses := &matcherv3.AddressMatcher{InvertMatch: invert}
+	for _, r := range cidrRanges(cidr.Networks(clients)) {
+		addresses.Ranges = append(addresses.Ranges, &xdscorev3.CidrRange{AddressPrefix: r.GetAddressPrefix(), PrefixLen: r.GetPrefixLen()})
+	}
+	m.FilterState = append(m.FilterState, &matcherv3.FilterStateMatcher{
+		Key: clientState, Matcher: &matcherv3.FilterStateMatcher_AddressMatch{AddressMatch: addresses},
+	})
+}
+
+// addBuiltinEdits gives an entry the templates and query changes of its rewrite or redirect.
+func addBuiltinEdits(entry *routev3.Route, rule *pb.Route) error {
+	edits := &pb.BuiltinRoute{}
+	if action, to := entry.GetRoute(), rule.GetRewrite(); action != nil {
+		edits.HostTemplate = to.GetHostTemplate()
+		if edits.Query = querySubstitution(to, to.GetDropQuery()); edits.GetQuery() != nil {
+			action.RegexRewrite = nil
+		} else if to.GetDropQuery() {
+			edits.Query = &pb.Rewrite{DropQuery: true}
+		}
+	}
+	if action, to := entry.GetRedirect(), rule.GetRedirect(); action != nil {
+		if to.GetUrl() != "" {
+			edits.LocationTemplate = ir.LocationTemplate(to.GetUrl())
+		} else if edits.Query = querySubstitution(to, to.GetDropQuery()); edits.GetQuery() != nil {
+			action.PathRewriteSpecifier, action.StripQuery = nil, false
+		}
+	}
+	if proto.Size(edits) == 0 {
+		return nil
+	}
+	packed, err := envoyconf.Pack(edits)
+	entry.TypedPerFilterConfig = httpfilters.Configs{builtinRouteName: packed}
+	return err
+}
+
+// querySubstitution returns nil unless a substitution has a query.
+func querySubstitution(to policy.Substitution, drop bool) *pb.Rewrite {
+	if !ir.AddsQuery(to.GetRegex(), to.GetSubstitution()) {
+		return nil
+	}
+	return &pb.Rewrite{Regex: to.GetRegex(), Substitution: ir.ASCIIPath(to.GetSubstitution()), AppendQuery: to.GetAppendQuery(), DropQuery: drop}
+}
+
+// BuiltinListener returns the listener of a built-in proxy without a gateway.
+func BuiltinListener(namespace string, listen netip.AddrPort, hops uint32, o Observed) (*Resource, error) {
+	return gatewayListener{
+		gateway: &pb.Gateway{Namespace: namespace}, name: ListenerName(ir.RoleEdge, namespace, listen.String(), hops), observed: o,
+		listener: &pb.GatewayListener{
+			Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP, Address: listen.Addr().String(), Port: uint32(listen.Port()), TrustedHops: hops,
+		},
+	}.builtin()
+}
+
+// builtinListeners is GatewayListeners for the built-in proxy.
+func builtinListeners(g *pb.Gateway, certificate func(string) *Resource, observed func(string) Observed, take func(string, *Resource, error)) {
+	for _, l := range g.GetListeners() {
+		w := gatewayListener{gateway: g, listener: l, name: GatewayName(g.GetNamespace(), g.GetName()) + l.GetName(), observed: observed(l.GetName())}
+		var r *Resource
+		err := w.readSecrets(certificate)
+		if err == nil {
+			r, err = w.builtin()
+		}
+		take(w.name, r, err)
+	}
+}
+
+func (w gatewayListener) builtin() (*Resource, error) {
+	settings := proto.CloneOf(w.listener)
+	settings.Certificates, settings.Forward, settings.AllowClients, settings.DenyClients = nil, nil, nil, nil
+	l := &pb.BuiltinListener{Settings: settings, Certificates: make([]string, len(w.secrets)), Unavailable: builtinRefusal(w.records()...)}
+	for n, s := range w.secrets {
+		l.Certificates[n] = s.Name
+	}
+	for _, f := range w.listener.GetForward() {
+		l.Forwards = append(l.Forwards, w.builtinForward(f))
+	}
+	if len(l.GetForwards()) == 0 {
+		l.Clients = builtinClients(ir.Forwarding{}.On(w.listener))
+		if settings.GetRedirectHttps() {
+			l.HttpsPort = w.httpsPort()
+		} else {
+			l.Routes = RouteName(ir.RoleEdge, w.gateway.GetNamespace())
+		}
+	}
+	return w.observed.withPlain(func(o Observed) (*Resource, error) {
+		l.Logs = w.as(o).builtinLogs()
+		return w.encodeBuiltin(l)
+	})
+}
+
+// records returns the parts of the gateway and of policies that are in effect for the listener.
+func (w gatewayListener) records() []proto.Message {
+	g := proto.CloneOf(w.gateway)
+	g.Listeners = []*pb.GatewayListener{w.listener}
+	all, telemetry := []proto.Message{g}, proto.CloneOf(w.observed.Telemetry)
+	if telemetry != nil && len(w.listener.GetForward()) > 0 {
+		telemetry.Tracing = nil // only requests are traced
+	}
+	for _, f := range w.listener.GetForward() {
+		all = append(all, w.observed.Forwarding[f.GetService()].Resilience)
+	}
+	if w.listener.GetRedirectHttps() {
+		all = append(all, w.observed.Unmatched)
+	}
+	return append(all, telemetry)
+}
+
+func (w gatewayListener) isUDP() bool {
+	return w.listener.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_UDP
+}
+
+func (w gatewayListener) builtinForward(f *pb.Forward) *pb.BuiltinForward {
+	policies := w.observed.Forwarding[f.GetService()].On(w.listener)
+	var tcp tcpv3.TcpProxy
+	endureConnections(&tcp, policies.Resilience)
+	idle := cmp.Or(w.listener.GetIdleTimeout(), tcp.GetIdleTimeout())
+	if w.isUDP() && idle.AsDuration() == 0 { // nothing else ends a session
+		idle = durationpb.New(udpIdleTimeout)
+	}
+	return &pb.BuiltinForward{
+		Hosts: f.GetHosts(), Cluster: w.cluster(f), Clients: builtinClients(policies), HashSource: hashesSource(policies.Resilience),
+		Attempts: tcp.GetMaxConnectAttempts().GetValue(), Backoff: tcp.GetBackoffOptions().GetBaseInterval(),
+		IdleTimeout: cmp.Or(idle, durationpb.New(tcpIdleTimeout)),
+	}
+}
+
+func builtinClients(f ir.Forwarding) *pb.BuiltinClients {
+	if !f.Restricted {
+		return nil
+	}
+	return &pb.BuiltinClients{Restricted: true, Allowed: networkTexts(f.Clients), Denied: networkTexts(f.Denied)}
+}
+
+func (w gatewayListener) builtinLogs() []*pb.BuiltinLog {
+	if w.isUDP() {
+		return nil
+	}
+	o := w.observed
+	all := []*pb.BuiltinLog{{Log: o.GetAccessLog(), Tenant: o.Tenant}}
+	if len(w.listener.GetForward()) == 0 {
+		for _, s := range o.Served {
+			all = append(all, &pb.BuiltinLog{Log: s.Log, Tenant: s.Tenant, OnlyTenant: s.Tenant, OnlyNamespace: s.Namespace})
+		}
+	}
+	for _, l := range all {
+		l.Log, l.Source, l.Shared = proto.CloneOf(l.GetLog()), o.Source, o.Shared
+		if to := l.GetLog().GetOtlp(); to != nil {
+			to.Service = envoyconf.EnvoyName(to.GetService())
+		}
+	}
+	return slices.DeleteFunc(all, func(l *pb.BuiltinLog) bool { return proto.Size(l.GetLog()) == 0 })
+}
+
+func (w gatewayListener) encodeBuiltin(l *pb.BuiltinListener) (*Resource, error) {
+	packed, err := envoyconf.Pack(l)
+	if err != nil {
+		return nil, fmt.Errorf("listener %q: %w", w.name, err)
+	}
+	address := w.address()
+	if w.isUDP() {
+		address.GetSocketAddress().Protocol = corev3.SocketAddress_UDP
+	}
+	r, err := encode(Listener, w.name, &listenerv3.Listener{Name: w.name, Address: address, ApiListener: &listenerv3.ApiListener{ApiListener: packed}})
+	if err != nil {
+		return nil, err
+	}
+	marks := Marks{Security: builtinProtection(l)}
+	if isOfGateway(w.name) {
+		marks.Holds = digest([]string{envoyconf.Deterministic(address)})
+	}
+	if r = r.marked(Listener, marks).naming(w.secrets); l.GetUnavailable() != "" {
+		r.Missing = FeatureBuiltin
+	}
+	return r, nil
+}
+
+// builtinProtection returns a hash of what a listener demands of clients, or 0 if it admits all.
+func builtinProtection(l *pb.BuiltinListener) uint64 {
+	s := l.GetSettings()
+	checks := []string{
+		l.GetUnavailable(), envoyconf.Deterministic(l.GetClients()),
+		envoyconf.Deterministic(&pb.GatewayListener{Clients: s.GetClients(), MinTlsVersion: s.GetMinTlsVersion(), TrustedNetworks: s.GetTrustedNetworks()}),
+	}
+	for _, f := range l.GetForwards() {
+		if f.GetClients() != nil {
+			checks = append(checks, envoyconf.Deterministic(&pb.BuiltinForward{Hosts: f.GetHosts(), Clients: f.GetClients()}))
+		}
+	}
+	return digest(slices.DeleteFunc(checks, func(c string) bool { return c == "" }))
+}

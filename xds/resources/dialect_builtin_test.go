@@ -1,0 +1,80 @@
+package resources
+
+import (
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/xds/ir"
+)
+
+func TestBuiltinFields_Exist(t *testing.T) {
+	for name, fields := range builtinFields {
+		m, err := protoregistry.GlobalTypes.FindMessageByName(protoreflect.FullName("supercluster.v1").Append(name))
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		for field := range strings.FieldsSeq(fields) {
+			if m.Descriptor().Fields().ByName(protoreflect.Name(field)) == nil {
+				t.Errorf("%s has no field %s", name, field)
+			}
+		}
+	}
+}
+
+// A new kind of policy must not reach the built-in proxy unchecked.
+func TestBuiltinFields_CoverEveryPolicy(t *testing.T) {
+	checked := recordsOf(ir.Route{Policies: ir.Policies{Access: &pb.AccessLevels{Levels: []*pb.Access{{}}}, Limit: &pb.LimitLevels{Levels: []*pb.Limit{{}}}}})
+	for _, f := range reflect.VisibleFields(reflect.TypeFor[ir.Policies]()) {
+		if !f.Type.Implements(reflect.TypeFor[proto.Message]()) {
+			continue
+		}
+		kind := protoreflect.Name(strings.TrimSuffix(f.Type.Elem().Name(), "Levels"))
+		if _, listed := builtinFields[kind]; !listed || !slices.ContainsFunc(checked, func(m proto.Message) bool { return proto.MessageName(m).Name() == kind }) {
+			t.Errorf("add %s to builtinFields and recordsOf", kind)
+		}
+	}
+}
+
+func TestBuiltinHost_ClientsAndQuery(t *testing.T) {
+	query := &pb.Rewrite{Regex: "^/(.*)", Substitution: `/?p=\1`, AppendQuery: true}
+	rule := &pb.Route{Rewrite: query, Match: &pb.RouteMatch{Clients: []string{"10.0.0.0/8"}, Except: &pb.RouteExceptions{Clients: []string{"10.0.0.1"}}}}
+	host := ir.Host{Routes: []ir.Route{{Prefix: "/", Cluster: "web", Rule: rule, KeepsSlashes: true}}}
+	vh, missing, err := builtinHost(host, retries{}, func(string) bool { return true })
+	if err != nil || missing != 0 || len(vh.GetRoutes()) != 2 {
+		t.Fatal(vh, missing, err)
+	}
+	for _, entry := range vh.GetRoutes() {
+		var edits pb.BuiltinRoute
+		if err := entry.GetTypedPerFilterConfig()[builtinRouteName].UnmarshalTo(&edits); err != nil || !proto.Equal(edits.GetQuery(), query) || entry.GetRoute().GetRegexRewrite() != nil {
+			t.Errorf("rewrite: %v", entry)
+		}
+		if s := entry.GetMatch().GetFilterState(); len(s) != 2 || s[0].GetAddressMatch().GetInvertMatch() || !s[1].GetAddressMatch().GetInvertMatch() {
+			t.Errorf("clients: %v", s)
+		}
+	}
+}
+
+func TestBuiltinListener_StaysUnavailableWithoutLogs(t *testing.T) {
+	o := Observed{Telemetry: &pb.Telemetry{AccessLog: &pb.AccessLog{To: stdout}, Tracing: &pb.Tracing{Service: "collector"}}}
+	r, err := BuiltinListener("default", netip.MustParseAddrPort("127.0.0.1:80"), 0, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for logs, form := range []*Resource{r.Plain, r} {
+		var outer listenerv3.Listener
+		var l pb.BuiltinListener
+		if proto.Unmarshal(form.Message, &outer) != nil || outer.GetApiListener().GetApiListener().UnmarshalTo(&l) != nil ||
+			len(l.GetLogs()) != logs || !strings.Contains(l.GetUnavailable(), "telemetry: tracing.service") || form.Marks.Security == 0 {
+			t.Errorf("with %d logs: %v", logs, &l)
+		}
+	}
+}
