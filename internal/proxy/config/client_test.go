@@ -1,0 +1,65 @@
+package config
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
+
+	"supercluster/xds/resources"
+)
+
+// oldServer runs a server in memory that does not know the role, and returns the tokens that it receives.
+func oldServer(t *testing.T) (dial func(context.Context, string) (net.Conn, error), tokens chan string) {
+	l, tokens := bufconn.Listen(1<<16), make(chan string, 10)
+	s := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+		tokens <- strings.Join(metadata.ValueFromIncomingContext(stream.Context(), "authorization"), "")
+		var first request
+		if err := stream.RecvMsg(&first); err != nil {
+			return err
+		}
+		return status.Errorf(codes.InvalidArgument, "%q is not a valid role", first.GetNode().GetMetadata().GetFields()[resources.MetadataRole].GetStringValue())
+	}))
+	go func() { _ = s.Serve(l) }()
+	t.Cleanup(s.Stop)
+	return func(ctx context.Context, _ string) (net.Conn, error) { return l.DialContext(ctx) }, tokens
+}
+
+func TestClient_RotatesExplainsAndProtectsTheToken(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	dial, tokens := oldServer(t)
+	streams := 0
+	var log bytes.Buffer
+	c, err := New(Source{
+		Bootstrap: resources.EnvoyBootstrapOptions{ID: "edge", Gateway: "edge", Servers: []string{"127.0.0.1:1", "remote.invalid:1"}}, Dial: dial,
+		Token: func() (string, error) {
+			if streams++; streams == 5 {
+				cancel()
+			}
+			return strconv.Itoa(streams), ctx.Err()
+		},
+	}, Targets{}, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Run(ctx); err != nil || len(tokens) != 2 {
+		t.Fatalf("%d of 4 streams had a token, want the 2 on loopback; %v", len(tokens), err)
+	}
+	if first, second := <-tokens, <-tokens; first == second || !strings.HasPrefix(first, "Bearer ") {
+		t.Errorf("tokens %q and %q", first, second)
+	}
+	if strings.Count(log.String(), "too old") != 1 || strings.Count(log.String(), "without TLS") != 1 {
+		t.Errorf("log:\n%s", &log)
+	}
+}
