@@ -36,7 +36,7 @@
         {/await}
       {:else}
         <Empty title="No requests in the last 15 minutes" command={cli("traffic", "top", "--by", by, scopeFlags())}>
-          Charts appear within 20 seconds after an Envoy in this region handles a request.
+          Charts appear within 20 seconds after a proxy in this region handles a request.
         </Empty>
       {/if}
     </div>

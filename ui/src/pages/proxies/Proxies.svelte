@@ -16,7 +16,7 @@
 {#if id}
   <ProxyDetail {id} />
 {:else}
-  <Page title="Proxies" description="The Envoy proxies and gRPC clients of this region, and what they have applied.">
+  <Page title="Proxies" description="The proxies and gRPC clients of this region, and what they have applied.">
     <Tabs {tabs} />
     {#if selectedTab(tabs) === "delivery"}<Delivery />{:else}<ProxyList />{/if}
   </Page>

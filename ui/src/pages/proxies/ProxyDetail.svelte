@@ -51,7 +51,7 @@
           {/if}
         </Card>
       {/each}
-      {#if may("list", "proxy") && (!all.length || here.some(({ client }) => client === "envoy"))}
+      {#if may("list", "proxy") && (!all.length || here.some(({ client }) => client !== "grpc"))}
         <Card title="Traffic" description="Requests to services in the last 15 minutes.">
           <TrafficCharts by="proxy" name={id} />
         </Card>

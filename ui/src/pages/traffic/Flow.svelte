@@ -127,7 +127,7 @@
         <p class="note warning">The rates could not be updated: {byRoute.error.message}.</p>
       {:else if byService.data?.size === 0}
         <p class="note">
-          No Envoy has reported requests. <a href={href(["proxies"])}>Connect a proxy</a> to see rates.
+          No proxy has reported requests. <a href={href(["proxies"])}>Connect a proxy</a> to see rates.
         </p>
       {/if}
       {#if may("list", "gateway") === false}<p class="note">Gateways that you may not list are not shown.</p>{/if}
