@@ -106,7 +106,7 @@ func readDocuments(a *cli.App, files []string) (docs []document.Document, err er
 	if slices.Contains(files, "") {
 		return nil, fault.Field("--file", "is empty").WithHint("use -f FILE, or -f - for standard input")
 	}
-	if files, err = expandDirectories(a, files); err != nil {
+	if files, err = Files(a, files); err != nil {
 		return nil, err
 	}
 	for _, file := range files {

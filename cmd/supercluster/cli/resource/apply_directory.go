@@ -10,8 +10,8 @@ import (
 	"supercluster/internal/fault"
 )
 
-// expandDirectories replaces each directory in a list with the YAML and JSON files in it, sorted by name.
-func expandDirectories(a *cli.App, paths []string) (files []string, err error) {
+// Files replaces each directory in a list with the YAML and JSON files in it, sorted by name.
+func Files(a *cli.App, paths []string) (files []string, err error) {
 	for _, path := range paths {
 		if path == "-" || !isDirectory(path) {
 			files = append(files, path)

@@ -26,14 +26,14 @@ func TestExpandDirectories(t *testing.T) {
 	}
 	var warnings bytes.Buffer
 	app := &cli.App{Err: &warnings}
-	got, err := expandDirectories(app, []string{"-", "d/", "none/a.txt"})
+	got, err := Files(app, []string{"-", "d/", "none/a.txt"})
 	if want := []string{"-", "d/A.YAML", "d/b.yml", "d/c.json", "d/e.yaml", "none/a.txt"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v; want %q", got, err, want)
 	}
 	if want := "warning: the subdirectory d/sub is not read; specify it with another -f\n"; warnings.String() != want {
 		t.Errorf("warnings: %q", warnings.String())
 	}
-	if _, err := expandDirectories(app, []string{"d", "none"}); err == nil || !strings.Contains(err.Error(), "none contains no") {
+	if _, err := Files(app, []string{"d", "none"}); err == nil || !strings.Contains(err.Error(), "none contains no") {
 		t.Errorf("a directory without documents: %v", err)
 	}
 }

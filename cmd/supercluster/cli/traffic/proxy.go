@@ -16,7 +16,7 @@ import (
 
 // ProxyCommand returns the `proxy` command.
 func ProxyCommand(a *cli.App) *cobra.Command {
-	return cli.Group("proxy", "Run, bootstrap and inspect Envoy proxies and gRPC clients that use xDS",
+	return cli.Group("proxy", "Run, bootstrap and inspect proxies and gRPC clients that use xDS",
 		"  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml\n  supercluster proxy status",
 		bootstrapCommand(a), proxyRunCommand(a), proxyListCommand(a), proxyStatusCommand(a))
 }
@@ -168,6 +168,9 @@ func proxyTable(t *cli.Table, all []*pb.Proxy) {
 func proxyText(p *pb.Proxy) string {
 	if p.GetVersion() == "" {
 		return p.GetId()
+	}
+	if p.GetClient() == resources.BuiltinClient {
+		return fmt.Sprintf("%s (built-in proxy %s)", p.GetId(), p.GetVersion())
 	}
 	return fmt.Sprintf("%s (Envoy %s)", p.GetId(), p.GetVersion())
 }

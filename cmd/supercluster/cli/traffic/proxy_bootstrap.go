@@ -181,6 +181,7 @@ func renderBootstrap(a *cli.App, id string, who proxyIdentity, b *bootstrapFlags
 	options := resources.EnvoyBootstrapOptions(b.envoy)
 	options.ID, options.Servers, options.Region = id, r.GetServers(), r.GetRegion()
 	options.Tenant, options.Namespace, options.TLS, options.Token = who.tenant, who.namespace, files, who.token
+	b.resolved = options
 	data, err := resources.EnvoyBootstrap(options)
 	if err == nil && remark != "" {
 		data = append([]byte("# "+remark+"\n"), data...)

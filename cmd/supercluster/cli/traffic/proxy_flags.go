@@ -32,11 +32,13 @@ type bootstrapFlags struct {
 	tokenSecret string
 	// instance is the registration of --instance, once checkSidecar has found it.
 	instance *pb.Instance
+	// resolved is envoy with the settings from the servers and the credential, once renderBootstrap has run.
+	resolved resources.EnvoyBootstrapOptions
 }
 
 func (b *bootstrapFlags) add(f *pflag.FlagSet) {
-	f.StringVar(&b.envoy.Listen, "listen", "", "host:port that Envoy listens on")
-	f.StringVar(&b.envoy.Gateway, "gateway", "", "gateway whose listeners Envoy serves, instead of --listen")
+	f.StringVar(&b.envoy.Listen, "listen", "", "host:port that the proxy listens on")
+	f.StringVar(&b.envoy.Gateway, "gateway", "", "gateway whose listeners the proxy serves, instead of --listen")
 	f.StringVar(&b.envoy.Service, "service", "", "service whose identity the proxy has in the mesh; implies --role sidecar")
 	f.StringVar(&b.envoy.Instance, "instance", "", "instance of --service whose calls the sidecar accepts")
 	f.StringArrayVar(&b.envoy.Upstreams, "upstream", nil, "local TCP port for another service, as SERVICE[.NAMESPACE[.PORTNAME]]=[IP:]PORT; can be repeated")
@@ -73,7 +75,7 @@ func (b *bootstrapFlags) check(cmd *cobra.Command) error {
 		return err
 	}
 	if !b.grpc && b.envoy.Listen == "" && b.envoy.Gateway == "" && b.envoy.Service == "" {
-		hint := "specify the host:port that Envoy listens on, or a gateway with --gateway"
+		hint := "specify the host:port that the proxy listens on, or a gateway with --gateway"
 		if cmd.Flags().Lookup("grpc") != nil {
 			hint += "; for a gRPC client, which needs neither, use --grpc"
 		}

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type proxyRun struct {
 	app    *cli.App
 	id     string
 	config envoy.Config
+	engine engineFlags
 
 	hasMinDrain bool
 }
@@ -39,17 +41,28 @@ const defaultMinDrain = 5 * time.Second
 func proxyRunCommand(a *cli.App) *cobra.Command {
 	r := &proxyRun{app: a}
 	cmd := &cobra.Command{
-		Use: "run ID [-- ENVOY-ARGUMENT...]", Short: "Start Envoy with a generated bootstrap, and drain it on SIGTERM",
-		Long: `Start Envoy with a generated bootstrap, and drain it on SIGTERM. The flags are those of "proxy bootstrap".
+		Use: "run ID [-- ENVOY-ARGUMENT...]", Short: "Run Envoy or the built-in load balancer, and drain it on SIGTERM",
+		Long: `Run Envoy or the built-in load balancer, and drain it on SIGTERM. The flags include those of "proxy bootstrap".
 
-The command waits for the servers, prints a line when Envoy is ready, and exits with Envoy's exit code. The bootstrap,
-the token and the socket of the admin interface are in a directory that only the current user can access. When a token
-file changes, Envoy receives the new token.
+With --engine builtin, this process is the proxy. It can be an edge or a gateway, but not a sidecar. It keeps serving
+while the servers are down, and with --data-dir it can also start without them. A new process with the same ID takes
+over its ports.
 
-On SIGTERM or SIGINT, Envoy closes its ports and finishes its requests and TCP connections, for at most --drain-timeout.
+With --file, the built-in proxy needs no servers. It serves the documents of "apply" from files and runs their health
+checks. It reloads the files when they change or on SIGHUP, and keeps the previous configuration if any document is
+invalid. See docs/getting-started/load-balancer.md.
+
+For Envoy, the command waits for the servers, prints a line when Envoy is ready, and exits with Envoy's exit code.
+The bootstrap, the token and the socket of the admin interface are in a directory that only the current user can access.
+When a token file changes, the proxy receives the new token.
+
+On SIGTERM or SIGINT, the proxy closes its ports and finishes its requests and TCP connections, for at most --drain-timeout.
 A sidecar keeps --listen and --upstream open until it exits, and for at least --min-drain, so that its application can
-make its last calls. A second signal stops Envoy at once.`,
-		Example: `  supercluster proxy run db-1 --service db --instance db-1
+make its last calls. A second signal stops the proxy at once. SIGUSR1 reopens the access logs.`,
+		Example: `  supercluster proxy run lb -f lb.yaml --listen 127.0.0.1:10000
+  supercluster proxy run lb -f /etc/lb/ --gateway edge --check
+  supercluster proxy run edge-1 --engine builtin --gateway edge --data-dir /var/lib/edge-1 --admin 127.0.0.1:9901
+  supercluster proxy run db-1 --service db --instance db-1
   supercluster proxy run web-1 --service web --instance web-1 --listen 127.0.0.1:10000 --upstream db=5432 --token-file web.token
   supercluster proxy run web-1 --service web --listen 127.0.0.1:10000 --uses cart,prices.billing
   supercluster proxy run edge-1 --gateway edge --admin 127.0.0.1:9901 -- --concurrency 4 --log-level info`,
@@ -62,17 +75,24 @@ make its last calls. A second signal stops Envoy at once.`,
 	}
 	f := cmd.Flags()
 	r.add(f)
-	f.Lookup("admin").Usage = "host:port of Envoy's admin interface (default a Unix socket that only the current user can access)"
+	r.engine.add(f)
+	f.Lookup("admin").Usage = "host:port of the admin interface (default none for the built-in proxy, and for Envoy a Unix socket that only the current user can access)"
 	f.StringVar(&r.config.Program, "envoy", "envoy", "path of Envoy, or its name on the PATH")
 	f.DurationVar(&r.config.DrainTimeout, "drain-timeout", 25*time.Second, "how long to wait for requests and connections after a signal; 0 is no wait")
 	f.DurationVar(&r.config.MinDrain, "min-drain", 0, "how long to keep running after a signal even if unused (default 5s for a sidecar with --listen or --upstream)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r.id, r.config.Arguments = args[0], args[1:]
+		if err := r.engine.check(cmd, r.envoy.Role, r.config.Arguments); err != nil {
+			return err
+		}
 		if err := r.check(cmd); err != nil {
 			return err
 		}
 		if r.hasMinDrain = f.Changed("min-drain"); r.hasMinDrain && (r.config.MinDrain < 0 || r.config.MinDrain > r.config.DrainTimeout) {
 			return fault.Field("--min-drain", "must be between 0s and --drain-timeout, which is %v", r.config.DrainTimeout)
+		}
+		if r.engine.name == engineBuiltin {
+			return r.runBuiltin(cmd)
 		}
 		if err := envoy.CheckArguments(r.config.Arguments); err != nil {
 			return err
@@ -90,6 +110,9 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	const exitNotFound = 127
 	c := &r.config
 	if c.Program, err = envoy.Find(c.Program); err != nil {
+		if e, ok := fault.As(err); ok && r.envoy.Role == "edge" {
+			err = e.WithHint("use --engine builtin, which needs no other program; or %s", e.Hint)
+		}
 		return cli.ExitCode{Code: exitNotFound, Err: err}
 	}
 	if c.Dir, err = envoy.NewDir(); err != nil {
@@ -253,7 +276,11 @@ func (r *proxyRun) printReady(listeners []envoy.Listener, admin string) {
 	}
 	slices.Sort(addresses)
 	var t cli.Table
-	t.Note("proxy %s is ready: listening on %s, admin interface at %s", r.id, strings.Join(slices.Compact(addresses), ", "), admin)
-	// Envoy keeps running if nobody reads this; the command reports a write error when it ends.
+	where := cmp.Or(strings.Join(slices.Compact(addresses), ", "), "no address")
+	if admin != "" {
+		where += ", admin interface at " + admin
+	}
+	t.Note("proxy %s is ready: listening on %s", r.id, where)
+	// The proxy keeps running if nobody reads this; the command reports a write error when it ends.
 	_ = r.app.PrintPlain(map[string]any{"id": r.id, "ready": true, "listeners": listeners, "admin": admin}, &t)
 }

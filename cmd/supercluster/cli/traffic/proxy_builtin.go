@@ -1,0 +1,156 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"supercluster/agent/envoy"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
+	"supercluster/internal/heapgoal"
+	"supercluster/internal/lifecycle"
+	"supercluster/internal/proxy"
+	"supercluster/internal/proxy/config"
+	"supercluster/internal/proxy/listener"
+	"supercluster/xds/resources"
+)
+
+const (
+	// savedAfter is how long a proxy with a saved configuration waits for the servers before it starts without them.
+	savedAfter = time.Second
+	// slowStart is when a proxy that is not ready is reported.
+	slowStart = 10 * time.Second
+)
+
+// builtinRun is one invocation of `proxy run` with the built-in engine.
+type builtinRun struct {
+	*proxyRun
+	log      *slog.Logger
+	notifier *lifecycle.Notifier
+	signals  *proxySignals
+	// required is the number of listeners without which the proxy does not start.
+	required int
+}
+
+func (r *proxyRun) runBuiltin(cmd *cobra.Command) error {
+	heapgoal.Start()
+	log := slog.New(slog.NewTextHandler(r.app.Err, &slog.HandlerOptions{Level: r.engine.level}))
+	b := &builtinRun{proxyRun: r, log: log, notifier: lifecycle.NewNotifier(os.Getenv, log), signals: watchSignals()}
+	defer b.signals.stop()
+	if err := b.checkOptions(); err != nil {
+		return err
+	}
+	if len(r.engine.files) > 0 {
+		return b.runFiles(cmd)
+	}
+	b.notifier.Status("starting: waiting for the servers")
+	token, err := r.tokenSource()
+	if err != nil {
+		return err
+	}
+	r.tokenSecret = "memory" // keeps the token out of the options, which are saved
+	if err := b.findServers(cmd.Context(), token != nil); err != nil {
+		return err
+	}
+	return b.serve(cmd.Context(), config.Source{Bootstrap: r.resolved, Token: token, DataDir: r.engine.dataDir})
+}
+
+// findServers resolves the options of the proxy. It waits for a server unless --data-dir has those of an earlier run.
+func (b *builtinRun) findServers(ctx context.Context, hasToken bool) error {
+	saved, ok := config.Saved(b.engine.dataDir)
+	if !ok {
+		_, err := b.awaitBootstrap(ctx)
+		return err
+	}
+	return b.app.Connect(func(c *cli.Client) error {
+		attempt, cancel := context.WithTimeout(ctx, min(savedAfter, b.app.Flags.Timeout))
+		defer cancel()
+		_, err := b.generate(attempt, b.app, c, b.id)
+		if err == nil || ctx.Err() != nil || attempt.Err() == nil && !client.Temporary(err) {
+			return err
+		}
+		b.app.Remark("warning: no server is available; starting from %s", b.engine.dataDir)
+		return b.useSaved(c, saved, hasToken)
+	})
+}
+
+// useSaved takes from the last run only what a server would have supplied. Everything else follows the current flags.
+func (b *builtinRun) useSaved(c *cli.Client, saved resources.EnvoyBootstrapOptions, hasToken bool) error {
+	s, err := b.app.Settings()
+	if err != nil {
+		return err
+	}
+	who := proxyIdentity{tenant: c.Tenant, namespace: c.Namespace}
+	if hasToken {
+		who.token = &resources.Token{Secret: b.tokenSecret}
+	}
+	if c.HasToken && b.tokenFile == "" { // the bindings of the token supplied the defaults
+		who.tenant, who.namespace = cmp.Or(who.tenant, saved.Tenant), cmp.Or(who.namespace, saved.Namespace)
+	}
+	// The region may have moved. Only the first configured server is known to belong to it.
+	if own := s.Servers[0]; !slices.Contains(saved.Servers, own) {
+		saved.Servers = append(saved.Servers, own)
+	}
+	region := &pb.MakeBootstrapResponse{Servers: saved.Servers, Region: saved.Region, Tls: saved.TLS != nil || !s.TLS.Empty()}
+	_, err = renderBootstrap(b.app, b.id, who, &b.bootstrapFlags, region)
+	return err
+}
+
+// serve runs the proxy until it has drained.
+func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
+	const exitInterrupted = 130
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	slow := time.AfterFunc(slowStart, func() {
+		b.app.Remark("warning: not ready after %v; see the log and `supercluster proxy status`", slowStart)
+	})
+	defer slow.Stop()
+	source.Version = b.app.Version
+	var incomplete error
+	err := proxy.Run(ctx, proxy.Config{
+		Source: source, Admin: b.envoy.Admin, DrainTimeout: b.config.DrainTimeout, MinDrain: b.config.MinDrain,
+		Log: b.log, Force: b.signals.force, Reopen: b.signals.reopen,
+		Ready: func(addresses []listener.Address, admin string) {
+			slow.Stop()
+			if incomplete = b.announce(addresses, admin); incomplete != nil {
+				cancel()
+				return
+			}
+			reporting.Go(func() { _ = b.notifier.Run(ctx, func() string { return "serving" }) }) // it logs its errors
+		},
+	})
+	select {
+	case <-b.signals.force:
+		return cli.ExitCode{Code: exitInterrupted, Err: err}
+	default:
+		return cmp.Or(err, incomplete)
+	}
+}
+
+// announce prints the ready line, unless a required listener is not open.
+func (b *builtinRun) announce(addresses []listener.Address, admin string) error {
+	listeners, open := make([]envoy.Listener, len(addresses)), map[string]bool{}
+	for i, a := range addresses {
+		listeners[i], open[a.Name] = envoy.Listener{Name: a.Name, Address: a.Address}, true
+	}
+	if len(open) < b.required {
+		return fault.New(fault.Conflict, "cannot open %s of gateway %q", cli.CountText(b.required-len(open), "listener"), b.envoy.Gateway).
+			WithHint("the log has the reason")
+	}
+	if len(open) == 0 {
+		b.app.Remark("warning: the proxy has no listener yet; check that its gateway exists, and see `supercluster proxy status`")
+	}
+	b.printReady(listeners, admin)
+	return nil
+}

@@ -1,0 +1,72 @@
+package traffic
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/config"
+	"supercluster/internal/fault"
+	"supercluster/xds/ir"
+)
+
+const (
+	engineEnvoy   = "envoy"
+	engineBuiltin = "builtin"
+)
+
+// engineFlags are the flags of `proxy run` that select and configure the built-in proxy.
+type engineFlags struct {
+	name, dataDir, logLevel string
+	files                   []string
+	checkOnly               bool
+	level                   slog.Level
+}
+
+func (e *engineFlags) add(f *pflag.FlagSet) {
+	f.StringVar(&e.name, "engine", "", "envoy, or builtin for the proxy in this binary (default envoy, or builtin with --file)")
+	f.StringArrayVarP(&e.files, "file", "f", nil, "file or directory of documents to serve without servers; can be repeated")
+	f.BoolVar(&e.checkOnly, "check", false, "validate the flags and the documents of --file, and exit")
+	f.StringVar(&e.dataDir, "data-dir", "", "directory in which the built-in proxy saves its configuration, so that it can start while the servers are down")
+	f.StringVar(&e.logLevel, "log-level", "", "log level of the built-in proxy: debug, info, warn or error (default info)")
+}
+
+// check chooses the engine, and rejects the flags and arguments that it cannot honor.
+func (e *engineFlags) check(cmd *cobra.Command, role string, envoyArguments []string) (err error) {
+	if cmd.Flags().Changed("file") {
+		e.name, err = cmp.Or(e.name, engineBuiltin), e.checkFileMode(cmd)
+	} else {
+		e.name, err = cmp.Or(e.name, engineEnvoy), cli.RejectFlags(cmd, "requires --file", "check")
+	}
+	switch {
+	case err != nil:
+		return err
+	case e.name == engineEnvoy:
+		return cli.RejectFlags(cmd, "requires --engine builtin; Envoy's own options go after --", "data-dir", "log-level")
+	case e.name != engineBuiltin:
+		return fault.Field("--engine", "%q is not an engine", e.name).WithHint("use envoy or builtin")
+	case len(envoyArguments) > 0 || cmd.Flags().Changed("envoy"):
+		return fault.New(fault.Invalid, "--envoy and the arguments after -- are only valid for Envoy").WithHint("omit them for the built-in proxy")
+	case cmp.Or(role, string(ir.RoleEdge)) != string(ir.RoleEdge):
+		return fault.Field("--role", "must be edge for the built-in proxy").WithHint("use Envoy for sidecars and mesh gateways")
+	case e.level.UnmarshalText([]byte(cmp.Or(e.logLevel, "info"))) != nil:
+		return fault.Field("--log-level", "%q is not one of debug, info, warn, error", e.logLevel)
+	}
+	e.dataDir, err = config.Path(e.dataDir)
+	return cmp.Or(err, cli.RejectFlags(cmd, "requires Envoy, because the built-in proxy cannot be a sidecar or a mesh gateway",
+		"service", "instance", "upstream", "uses", "services", "sidecar-bind", "app-address", "mesh-gateway"))
+}
+
+func (e *engineFlags) checkFileMode(cmd *cobra.Command) error {
+	if e.name == engineEnvoy {
+		return fault.Field("--file", "requires the built-in proxy").
+			WithHint("omit --engine; for Envoy, start a region with `supercluster dev` and use `supercluster apply`")
+	}
+	forServers := slices.DeleteFunc(cli.ClientFlags(), func(name string) bool { return name == "tenant" || name == "namespace" || name == "output" })
+	forServers = append(forServers, "connect", "proxy-cert", "proxy-key", "proxy-ca", "proxy-token-file", "data-dir")
+	return cli.RejectFlags(cmd, "cannot be used with --file, because the configuration does not come from servers", forServers...)
+}

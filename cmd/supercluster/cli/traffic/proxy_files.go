@@ -1,0 +1,102 @@
+package traffic
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/internal/standalone"
+	"supercluster/internal/fault"
+	"supercluster/internal/proxy/config"
+	"supercluster/registry"
+	"supercluster/registry/rbac"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/resources"
+)
+
+// embeddedOptions returns the options of a proxy whose server is the embedded region.
+func (b *builtinRun) embeddedOptions(in registry.NamespaceKey) resources.EnvoyBootstrapOptions {
+	o := resources.EnvoyBootstrapOptions(b.envoy)
+	o.ID, o.Servers, o.Region, o.Tenant, o.Namespace = b.id, []string{standalone.Address}, standalone.RegionName, in.Tenant, in.Namespace
+	return o
+}
+
+// checkOptions validates the flags by the rules of a bootstrap, without waiting for a server.
+func (b *builtinRun) checkOptions() error {
+	_, err := resources.EnvoyBootstrap(b.embeddedOptions(registry.NamespaceOf("", "")))
+	return err
+}
+
+// runFiles implements --file. It takes no setting from the environment or the current context.
+func (b *builtinRun) runFiles(cmd *cobra.Command) error {
+	in := registry.NamespaceOf(cmd.Flag("tenant").Value.String(), b.app.Flags.Namespace)
+	paths, err := envoyconf.ParseAllowedPaths("--allow-path", b.envoy.AllowPaths)
+	if err = cmp.Or(err, registry.Label("--tenant", in.Tenant), registry.Label("--namespace", in.Namespace)); err != nil {
+		return err
+	}
+	region, report, err := standalone.New(standalone.Config{
+		App: b.app, Paths: b.engine.files, Proxy: standalone.Proxy{ID: b.id, Namespace: in, Gateway: b.envoy.Gateway, Paths: paths},
+		CheckOnly: b.engine.checkOnly, Reload: b.signals.reload, Reloaded: b.reloaded, Log: b.log,
+	})
+	b.warn(report)
+	if b.engine.checkOnly {
+		return cmp.Or(err, b.printCheck(report, err))
+	}
+	if err != nil {
+		return err
+	}
+	b.required = report.Listeners
+	return b.serveRegion(cmd.Context(), region, config.Source{Bootstrap: b.embeddedOptions(in), Dial: region.Dial})
+}
+
+// serveRegion runs the proxy and its region. The region stops last, so health checks continue during the drain.
+func (b *builtinRun) serveRegion(ctx context.Context, region *standalone.Region, source config.Source) (err error) {
+	regionCtx, stopRegion := context.WithCancel(context.WithoutCancel(ctx))
+	ctx, stopProxy := context.WithCancel(ctx)
+	ended := make(chan error, 1)
+	go func() {
+		defer stopProxy()
+		ended <- region.Run(regionCtx)
+	}()
+	select {
+	case <-region.Ready():
+		err = b.serve(ctx, source)
+	case <-ctx.Done():
+	}
+	stopRegion()
+	return cmp.Or(err, <-ended)
+}
+
+func (b *builtinRun) warn(report standalone.Report) {
+	for _, warning := range report.Warnings {
+		b.app.Remark("warning: %s", warning)
+	}
+}
+
+func (b *builtinRun) reloaded(report standalone.Report, err error) {
+	status := "reloaded: " + cli.CountText(report.Documents, "document") + ", " + cli.CountText(report.Changed, "record") + " changed"
+	if b.warn(report); err != nil {
+		cli.Report(b.app.Err, err)
+		status = "not reloaded: the previous configuration is still served"
+	}
+	b.app.Remark("%s", status)
+	b.notifier.Status(status)
+}
+
+// printCheck prints the result of --check. The command also prints the errors on the standard error.
+func (b *builtinRun) printCheck(report standalone.Report, err error) error {
+	var t cli.Table
+	problems := []string{}
+	if e, ok := fault.As(err); ok {
+		problems = e.Lines(rbac.Redact(cli.ErrorText(err)))
+	} else if err != nil {
+		problems = []string{err.Error()}
+	} else {
+		t.Note("the configuration is valid: %s", cli.CountText(report.Documents, "document"))
+	}
+	return b.app.PrintPlain(map[string]any{
+		"valid": err == nil, "documents": report.Documents, "errors": problems, "warnings": append([]string{}, report.Warnings...),
+	}, &t)
+}

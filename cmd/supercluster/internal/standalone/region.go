@@ -1,0 +1,137 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
+
+	"supercluster/api/document"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/health"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/secrets/envelope"
+	"supercluster/xds"
+)
+
+const (
+	// RegionName is the name of the embedded region.
+	RegionName = "local"
+	// Address stands for the region in the proxy's list of servers. Only Dial reaches it.
+	Address = "embedded:1"
+
+	nodeName   = "embedded"
+	pipeBuffer = 256 << 10
+	// retryRejected is when the proxy is asked again to open a port that was in use.
+	retryRejected = 5 * time.Second
+)
+
+// Config configures a Region.
+type Config struct {
+	// App reads the files.
+	App *cli.App
+	// Paths are files and directories, as for `apply`.
+	Paths []string
+	Proxy Proxy
+	// CheckOnly is set if Run will not be called. Paths can then include pipes.
+	CheckOnly bool
+	// Reload makes the region read the files at once.
+	Reload <-chan struct{}
+	// Reloaded is called after each reload. After an error, the previous configuration is still served.
+	Reloaded func(Report, error)
+	Log      *slog.Logger
+}
+
+// Report describes a valid version of the files.
+type Report struct {
+	Documents int
+	Warnings  []string
+	// Listeners is the number of listeners of the proxy's gateway.
+	Listeners int
+	// Changed is the number of records that a reload wrote or deleted.
+	Changed int
+}
+
+// Region serves the documents of some files.
+type Region struct {
+	cfg      Config
+	key      *envelope.Key
+	store    *store
+	xds      *xds.Server
+	listener *bufconn.Listener
+	ready    chan struct{}
+	// read is the state of the files when they were last read, and current their last valid version.
+	read    snapshot
+	current *configuration
+}
+
+// New reads and validates the files. It starts nothing.
+func New(cfg Config) (*Region, Report, error) {
+	key, err := envelope.Parse(envelope.NewKey(randomID))
+	if err != nil {
+		return nil, Report{}, err
+	}
+	r := &Region{
+		cfg: cfg, key: key, store: newStore(), listener: bufconn.Listen(pipeBuffer), ready: make(chan struct{}),
+		read: examine(cfg.Paths), current: &configuration{view: registry.Empty(RegionName)},
+	}
+	if r.current, err = r.load(r.read); err != nil {
+		return nil, Report{}, err
+	}
+	r.xds = xds.New(xds.Config{
+		Views: r.store.served, Region: RegionName, Node: nodeName, Secrets: key, Log: cfg.Log,
+		Limits: xds.Limits{TryAgain: retryRejected},
+		Recent: func(context.Context) record.Positions { return r.store.served.View().At() },
+		Authorize: func(context.Context) access.Principal {
+			return access.Principal{Name: cfg.Proxy.ID, Role: access.RoleDev}
+		},
+	})
+	return r, r.current.Report, nil
+}
+
+func (r *Region) load(files snapshot) (*configuration, error) {
+	if err := files.check(r.cfg.CheckOnly); err != nil {
+		return nil, err
+	}
+	in := r.cfg.Proxy.Namespace
+	docs, err := resource.Read(r.cfg.App, r.cfg.Paths, document.Scope{Tenant: in.Tenant, Namespace: in.Namespace})
+	if err != nil {
+		return nil, err
+	}
+	return compile(docs, r.cfg.Proxy, r.key, r.current)
+}
+
+// Ready is closed when the health checks have their first results, and the proxy can connect.
+func (r *Region) Ready() <-chan struct{} { return r.ready }
+
+// Dial connects to the xDS server.
+func (r *Region) Dial(ctx context.Context, _ string) (net.Conn, error) {
+	return r.listener.DialContext(ctx)
+}
+
+// Run serves the files and follows their changes until ctx ends.
+func (r *Region) Run(ctx context.Context) error {
+	checks := health.New(health.Config{Views: r.store.latest, Propose: r.store.writeHealth, Node: nodeName, Log: r.cfg.Log})
+	server := grpc.NewServer(xds.ServerOptions()...)
+	r.xds.Register(server)
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return checks.Run(ctx) })
+	g.Go(func() error { return r.xds.Run(ctx) })
+	g.Go(func() error {
+		if err := server.Serve(r.listener); !errors.Is(err, grpc.ErrServerStopped) {
+			return err
+		}
+		return nil
+	})
+	r.follow(ctx)
+	server.Stop()
+	return g.Wait()
+}

@@ -1,0 +1,80 @@
+package standalone
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/xds/ir"
+)
+
+// warnings lists what is valid but probably not intended.
+func warnings(v *registry.View, docs []resource.Document, p Proxy) []string {
+	routes, exists := map[registry.NamespaceKey][]*pb.Route{}, map[registry.Ref]bool{}
+	for _, d := range docs {
+		if exists[d.Ref] = true; d.Kind == record.KindRoute {
+			routes[d.NamespaceKey] = append(routes[d.NamespaceKey], d.Resource().GetRoute())
+		}
+	}
+	overlaps := map[registry.NamespaceKey]ir.Overlaps{}
+	for in, all := range routes {
+		overlaps[in] = ir.OverlapsOf(all, slices.Values(all))
+	}
+	served := []registry.NamespaceKey{p.Namespace}
+	if g, ok := v.Gateway(registry.GatewayKey{NamespaceKey: p.Namespace, Name: p.Gateway}); ok {
+		served = append(served, registry.ServedNamespaces(p.Namespace, g.Message)...)
+	}
+	all := []string{}
+	for _, d := range docs {
+		found, in := d.Warnings, d.NamespaceKey
+		switch m := d.Message.(type) {
+		case *pb.Route:
+			o := overlaps[in]
+			found = slices.Concat(found, o.Warnings(m, targets(v, in)), o.Unguarded(v, m), v.NotServed(in, m.GetHosts()))
+			if !slices.Contains(served, in) {
+				found = append(found, fmt.Sprintf("this proxy does not serve namespace %q: use --namespace, or a gateway with `serves`", in.Namespace))
+			}
+		case *pb.Gateway:
+			if p.Gateway == "" {
+				found = append(found, "its listeners and policies are not used with --listen: specify --gateway "+d.Name)
+			}
+		case *pb.TLSCertificate:
+			found = append(found, registry.CertificateWarnings(m, time.Now())...)
+		case registry.TrafficPolicy:
+			found = append(found, ir.PolicyWarnings(m, targets(v, in), func(kind record.Kind, name string) bool {
+				return exists[registry.RefTo(kind, in.Tenant, in.Namespace, name)]
+			})...)
+		}
+		for _, text := range found {
+			if !strings.Contains(text, "gRPC clients") { // none can connect to this region
+				all = append(all, d.Describe(text))
+			}
+		}
+	}
+	return bounded(all)
+}
+
+func targets(v *registry.View, in registry.NamespaceKey) ir.Targets {
+	return func(namespace, name string) ir.Target {
+		s, ok := v.Service(registry.ServiceOf(in.Tenant, cmp.Or(namespace, in.Namespace), name))
+		if !ok {
+			return ir.Target{}
+		}
+		return ir.Target{Known: true, Instances: len(s.Instances), Ports: s.Ports(), Protocol: s.Definition.GetProtocol()}
+	}
+}
+
+// bounded shortens a list of errors or warnings.
+func bounded(lines []string) []string {
+	const limit = 50
+	if more := len(lines) - limit; more > 0 {
+		return append(lines[:limit], fmt.Sprintf("and %d more", more))
+	}
+	return lines
+}

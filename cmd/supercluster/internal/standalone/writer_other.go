@@ -1,0 +1,5 @@
+//go:build !linux
+
+package standalone
+
+func hasWriter(string) bool { return false }
