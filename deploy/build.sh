@@ -55,7 +55,7 @@ packages() {
 	mkdir -p "$stage/doc"
 	cp -r --no-preserve=mode deploy/package "$stage"
 	cp -r --no-preserve=mode --parents README.md CHANGELOG.md SECURITY.md docs deploy/config deploy/grafana \
-		deploy/agent/*.{yaml,tmpl,service} deploy/package/supercluster.service deploy/helm/values.yaml "$stage/doc"
+		deploy/agent/*.{yaml,tmpl,service} deploy/package/*.service deploy/helm/values.yaml "$stage/doc"
 	cp --no-preserve=mode LICENSE "$stage/doc/copyright"
 	for shell in bash fish zsh; do "$work/$host/supercluster" completion $shell >"$stage/completion.$shell"; done
 	"$work/$host/supercluster" manual "$stage/man"

@@ -13,6 +13,8 @@ description: |-
 contents:
   - {src: supercluster, dst: /usr/bin/supercluster, file_info: {mode: 0755}}
   - {src: package/supercluster.service, dst: /usr/lib/systemd/system/supercluster.service}
+  - {src: package/supercluster-proxy@.service, dst: /usr/lib/systemd/system/supercluster-proxy@.service}
+  - {dst: /etc/supercluster-proxy, type: dir, file_info: {mode: 0750, group: supercluster-proxy}}
   - {dst: /etc/supercluster, type: dir, file_info: {mode: 0750, group: supercluster}}
   - {src: doc/deploy/config/one-node.yaml, dst: /etc/supercluster/server.yaml, type: config|noreplace, file_info: {mode: 0640, group: supercluster}}
   - {src: package/environment, dst: /etc/supercluster/environment, type: config|noreplace, file_info: {mode: 0640, group: supercluster}}

@@ -9,5 +9,5 @@ esac
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	# Without a quorum the node does not become ready, and the package manager must not wait for that.
-	systemctl --no-block try-restart supercluster.service || true
+	systemctl --no-block try-restart supercluster.service 'supercluster-proxy@*.service' || true
 fi

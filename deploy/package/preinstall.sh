@@ -1,6 +1,8 @@
 #!/bin/sh
-# The user must exist before the files are unpacked: its group owns the configuration.
+# The users must exist before the files are unpacked: their groups own the configuration.
 set -e
-getent group supercluster >/dev/null || groupadd --system supercluster
-getent passwd supercluster >/dev/null ||
-	useradd --system --gid supercluster --home-dir /var/lib/supercluster --no-create-home --shell /usr/sbin/nologin supercluster
+for name in supercluster supercluster-proxy; do
+	getent group "$name" >/dev/null || groupadd --system "$name"
+	getent passwd "$name" >/dev/null ||
+		useradd --system --gid "$name" --home-dir "/var/lib/$name" --no-create-home --shell /usr/sbin/nologin "$name"
+done
