@@ -22,7 +22,7 @@ const patience = 5 * time.Minute
 
 // defaultPorts are the ports that the quick start uses.
 var defaultPorts = []int{
-	8500, 8502, 8600, 8300, 8303, 8505, 9001, 10000, 9901, 8510, 8512, 8610, 8310, 8313, 8520, 8522, 8620, 8320, 8323,
+	8500, 8502, 8600, 8300, 8303, 8505, 9001, 9002, 10000, 10001, 9901, 8510, 8512, 8610, 8310, 8313, 8520, 8522, 8620, 8320, 8323,
 }
 
 // commands gives the commands of a page's blocks of a kind: `sh quickstart`, `sh regions`.
@@ -58,7 +58,7 @@ func TestQuickStart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
-	run(t, "quickstart", "dev", "127.0.0.1", "hello from web", "edge-1", "xds:///api: 127.0.0.1:8502 says SERVING", "limit")
+	run(t, "quickstart", "dev", "127.0.0.1", "hello from web", "proxy edge-1 is ready", "edge-2", "xds:///api: 127.0.0.1:8502 says SERVING", "limit")
 }
 
 // So do those about several regions, against `supercluster dev --regions 3`.
@@ -77,6 +77,16 @@ func TestAPIGateway(t *testing.T) {
 	script := `export PATH="$PWD/bin:$PWD/.tools/bin:$PATH"; mkdir empty; cd empty` + "\n" + commands(t, "docs/getting-started/api-gateway.md", "gateway")
 	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), fmt.Sprintf(harness, "dev", script),
 		"a wrong key: 401", "the free plan: 200 200 200 429", "an injection: 403", "limit api")
+}
+
+// The load balancer tutorial works without a region.
+func TestLoadBalancer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	script := `set -eu -o pipefail; trap 'kill $(jobs -p)' EXIT; export PATH="$PWD/bin:$PATH"; mkdir empty; cd empty` + "\n" +
+		commands(t, "docs/getting-started/load-balancer.md", "balancer")
+	typed(t, checkout(t, prepared(t, "curl", "python3")), os.Environ(), script, "is valid: 3 documents", "hello from 9001\n", "hello from 9002\n", "pong")
 }
 
 func run(t *testing.T, kind, server string, wants ...string) {
