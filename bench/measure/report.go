@@ -28,12 +28,12 @@ type Row struct {
 	Bound float64 `json:"bound,omitempty"`
 }
 
-// NewRow makes a row; the unit decides which direction is better ("/s" up, everything else down).
+// NewRow makes a row; the unit decides which direction is better ("/s" and "/CPU-s" up, everything else down).
 func NewRow(name, unit string, ours, peer float64, peerName string, floor float64, floorName string) Row {
 	r := Row{Name: name, Unit: unit, Ours: ours, Peer: peer, PeerName: peerName, Floor: floor, FloorName: floorName}
 	switch {
 	case ours <= 0 || peer <= 0:
-	case strings.HasSuffix(unit, "/s"):
+	case strings.HasSuffix(unit, "/s"), strings.HasSuffix(unit, "/CPU-s"):
 		r.Ratio = ours / peer
 	default:
 		r.Ratio = peer / ours

@@ -89,15 +89,29 @@ func (t *routeTable) put(ctx context.Context, name, host, prefix string) error {
 	return err
 }
 
-// measure adds routes up to a size, and returns the median milliseconds of a change for each of routeFollowers.
-func (t *routeTable) measure(ctx context.Context, size, changes int) (medians []float64, err error) {
+// routeHosts returns the hosts of a table with this size.
+func routeHosts(size int) []string {
+	hosts := []string{trafficHost}
+	for n := 1; n < size; n++ {
+		hosts = append(hosts, fmt.Sprintf("route-%d.example", n))
+	}
+	return hosts
+}
+
+// grow adds routes up to a size.
+func (t *routeTable) grow(ctx context.Context, size int) error {
 	puts, putting := errgroup.WithContext(ctx)
 	puts.SetLimit(64)
-	for ; t.size < size; t.size++ {
-		name := fmt.Sprint("route-", t.size)
-		puts.Go(func() error { return t.put(putting, name, name+".example", "/") })
+	for hosts := routeHosts(size); t.size < size; t.size++ {
+		name, host := fmt.Sprint("route-", t.size), hosts[t.size]
+		puts.Go(func() error { return t.put(putting, name, host, "/") })
 	}
-	if err := puts.Wait(); err != nil {
+	return puts.Wait()
+}
+
+// measure adds routes up to a size, and returns the median milliseconds of a change for each of routeFollowers.
+func (t *routeTable) measure(ctx context.Context, size, changes int) (medians []float64, err error) {
+	if err := t.grow(ctx, size); err != nil {
 		return nil, err
 	}
 	ports, err := procs.FreePorts(len(routeFollowers()))
@@ -114,9 +128,14 @@ func (t *routeTable) measure(ctx context.Context, size, changes int) (medians []
 		defer envoy.Stop()
 		envoys = append(envoys, plainTarget(envoy, ports[n]))
 	}
-	used := make([][]float64, len(envoys))
+	return t.medianChange(ctx, envoys, changes)
+}
+
+// medianChange returns the median milliseconds of a change for each proxy.
+func (t *routeTable) medianChange(ctx context.Context, proxies []cpuTarget, changes int) (medians []float64, err error) {
+	used := make([][]float64, len(proxies))
 	for range 1 + changes {
-		one, err := t.change(ctx, envoys)
+		one, err := t.change(ctx, proxies)
 		if err != nil {
 			return nil, err
 		}

@@ -42,7 +42,26 @@ type options struct {
 
 	services  int  // of `fleet`; 0: a tenth and the full size
 	upstreams bool // `fleet` declares services with --upstream
+
+	rows, proxies selection // of `builtin`
 }
+
+// selection is the value of a flag that selects some names. An empty selection has all of them.
+type selection []string
+
+func (s *selection) define(name, usage string, valid []string) {
+	flag.Func(name, usage+strings.Join(valid, ", "), func(list string) error {
+		*s = strings.Split(list, ",")
+		for _, one := range *s {
+			if !slices.Contains(valid, one) {
+				return fmt.Errorf("%q is not one of %s", one, strings.Join(valid, ", "))
+			}
+		}
+		return nil
+	})
+}
+
+func (s *selection) has(name string) bool { return len(*s) == 0 || slices.Contains(*s, name) }
 
 // benchmark is one entry of the list.
 type benchmark struct {
@@ -64,6 +83,7 @@ func benchmarks() []benchmark {
 		{"envoy", "one real Envoy under HTTP load: an endpoint change until its acknowledgement; its CPU time for a route change", benchEnvoy, envoyRules},
 		{"traffic", "requests through Envoy as we configure it, against the same job written by hand", benchTraffic, trafficRules},
 		{"features", "a proxy's CPU time per request: against the baselines, and with each feature against none", benchFeatures, featureRules},
+		{"builtin", "the built-in proxy on one core, against HAProxy, Envoy as we configure it, NGINX and Traefik", benchBuiltin, builtinRules},
 		{"mesh", "requests through two sidecars, against two Envoys with mutual TLS and RBAC written by hand", benchMesh, meshRules},
 		{"guard", "requests with limits and authentication, against none, HAProxy and NGINX", benchGuard, guardRules},
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
@@ -90,10 +110,12 @@ func main() {
 		opt.against, err = parseBaselines(list)
 		return err
 	})
+	opt.rows.define("rows", "builtin: measure only this comma-separated `list` of ", builtinRowKeys())
+	opt.proxies.define("proxies", "builtin: compare only with this comma-separated `list` of ", []string{"haproxy", "envoy", "nginx", "traefik", "none"})
 	flag.StringVar(&opt.binary, "binary", "bin/supercluster", "our server")
 	flag.StringVar(&opt.peers, "peers", ".tools/bench", "folder of the peers' binaries")
 	flag.StringVar(&opt.out, "out", "bench/out", "folder of the result files")
-	flag.DurationVar(&opt.round, "round", 2*time.Second, "length of one load round")
+	flag.DurationVar(&opt.round, "round", 2*time.Second, "length of one load round; builtin uses half of it, in whole seconds")
 	flag.IntVar(&opt.rounds, "rounds", 4, "rounds of each side, in alternating order")
 	flag.BoolVar(&opt.quick, "quick", false, "few sizes and short rounds: to see that it runs, and for -gate")
 	flag.BoolVar(&opt.gate, "gate", false, "fail when a count is wrong, or when a comparison with a baseline is lost in two measurements")
@@ -101,7 +123,7 @@ func main() {
 	flag.BoolVar(&opt.mirror, "mirror", false, "federation with -servers: with make-mirror between etcd of as many servers")
 	flag.BoolVar(&opt.moves, "moves", false, "federation: measure only the pause of a move")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
-	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: write profiles of our server to this folder")
+	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: write profiles of our server to this folder; builtin: of the proxy")
 	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; fleet: repeat the run with it; etcd: also compare native puts with it")
 	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
 	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")

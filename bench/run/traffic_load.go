@@ -45,17 +45,20 @@ func plainBackends(n int) (addresses []string, stop func(), err error) {
 			return nil, nil, err
 		}
 		listeners, addresses = append(listeners, l), append(addresses, l.Addr().String())
-		go func() {
-			for {
-				conn, err := l.Accept()
-				if err != nil {
-					return
-				}
-				go answerAll(conn, small, large)
-			}
-		}()
+		go acceptAll(l, func(conn net.Conn) { answerAll(conn, small, large) })
 	}
 	return addresses, stop, nil
+}
+
+// acceptAll serves each connection in its own goroutine until the listener is closed.
+func acceptAll(l net.Listener, serve func(net.Conn)) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go serve(conn)
+	}
 }
 
 func answerAll(conn net.Conn, small, large []byte) {

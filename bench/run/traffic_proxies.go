@@ -176,6 +176,11 @@ func (s proxySetup) packaged(name string) (string, error) {
 	return path, nil
 }
 
+// haproxyLibraries returns the environment variable with which HAProxy finds its libraries.
+func (s proxySetup) haproxyLibraries() string {
+	return "LD_LIBRARY_PATH=" + filepath.Join(s.opt.peers, "proxies/usr/lib/x86_64-linux-gnu")
+}
+
 func startHAProxy(_ context.Context, s proxySetup) (runningProxy, error) {
 	p, ports, err := s.ports("HAProxy")
 	if err != nil {
@@ -222,8 +227,7 @@ backend web
 	if err != nil {
 		return p, err
 	}
-	libraries := filepath.Join(s.opt.peers, "proxies/usr/lib/x86_64-linux-gnu")
-	p.process, err = s.group.Start("haproxy", "env", "LD_LIBRARY_PATH="+libraries, program, "-db", "-f", path)
+	p.process, err = s.group.Start("haproxy", "env", s.haproxyLibraries(), program, "-db", "-f", path)
 	return p, err
 }
 

@@ -1,0 +1,200 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"supercluster/bench/gate"
+	"supercluster/bench/internal/loadgen"
+	"supercluster/bench/measure"
+)
+
+// perCPUSecond is the unit of requests per second of the proxy's CPU time.
+const perCPUSecond = "req/CPU-s"
+
+// builtinJob is a load. Its key is its name in -rows, and the name of its profiles.
+type builtinJob struct {
+	key, name string
+	load      loadgen.Load
+}
+
+func builtinJobs() []builtinJob {
+	return []builtinJob{
+		{"http", "HTTP/1.1", loadgen.Load{Path: "/", Body: "ok"}},
+		{"tls", "HTTP/1.1 with TLS", loadgen.Load{Path: "/", Body: "ok", TLS: true}},
+		{"http2", "HTTP/2", loadgen.Load{Path: "/", Body: "ok", TLS: true, HTTP2: true}},
+		{"grpc", "gRPC", loadgen.Load{Path: "/bench.Echo/Call", Body: loadgen.Message, TLS: true, HTTP2: true, GRPC: true}},
+		{"tcp", "TCP", loadgen.Load{Path: "/", Body: "ok"}},
+		{"large", "64 KB responses", loadgen.Load{Path: largePath, Body: strings.Repeat("x", largeBody)}},
+	}
+}
+
+func selectedJobs(opt options) []builtinJob {
+	return slices.DeleteFunc(builtinJobs(), func(j builtinJob) bool { return !opt.rows.has(j.key) })
+}
+
+func builtinRowKeys() (keys []string) {
+	for _, job := range builtinJobs() {
+		keys = append(keys, job.key)
+	}
+	return append(keys, "start", "idle", "routes", "change")
+}
+
+func builtinRules(opt options) (rules []gate.Rule) {
+	for _, job := range selectedJobs(opt) {
+		rules = append(rules, some(job.name, perCPUSecond))
+	}
+	return rules
+}
+
+// through returns the load for the listeners and routes of a proxy.
+func (j builtinJob) through(p pinnedProxy) loadgen.Load {
+	l := j.load
+	l.Address, l.Hosts = localAddress(p.config.Plain), p.config.Hosts
+	switch {
+	case l.TLS:
+		l.Address = localAddress(p.config.TLS)
+	case j.key == "tcp":
+		l.Address = localAddress(p.config.TCP)
+	}
+	if l.GRPC {
+		l.Hosts = []string{rpcHost}
+	}
+	return l
+}
+
+// builtinBench collects the results of one run.
+type builtinBench struct {
+	*proxyRig
+	rows []measure.Row
+}
+
+// benchBuiltin compares the built-in proxy with other proxies, which take turns on one core.
+func benchBuiltin(ctx context.Context, opt options) ([]measure.Row, error) {
+	if opt.round = max(time.Second, (opt.round / 2).Round(time.Second)); opt.quick {
+		opt.rounds = 1
+	}
+	files, err := inheritFileLimit()
+	if err != nil {
+		return nil, err
+	}
+	cores, err := loadgen.Pin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var b builtinBench
+	err = withProxyRig(ctx, opt, cores, func(r *proxyRig) error {
+		b.proxyRig = r
+		return errors.Join(b.protocolRates(ctx), b.startTimes(ctx), b.idleMemory(ctx, files), b.manyRoutes(ctx))
+	})
+	if err != nil && len(b.rows) > 0 {
+		measure.Print(os.Stdout, "bench builtin: incomplete results", b.rows)
+	}
+	return b.rows, errors.Join(err, cores.Unpin(context.WithoutCancel(ctx)))
+}
+
+// roundFigures are the figures of each round, by the name of the proxy.
+type roundFigures map[string][]float64
+
+func (f roundFigures) add(p pinnedProxy, figure float64) { f[p.name] = append(f[p.name], figure) }
+
+// compare adds a row with the medians of the first kind and of each other kind.
+func (b *builtinBench) compare(name, unit string, kinds []proxyKind, figures roundFigures) {
+	ours, peers := measure.Median(figures[kinds[0].name]), kinds[1:]
+	if len(peers) == 0 {
+		peers = []proxyKind{{}}
+	}
+	for n, peer := range peers {
+		row := measure.NewRow(name, unit, ours, measure.Median(figures[peer.name]), peer.name, 0, "")
+		if n > 0 {
+			row.Name += ", " + peer.name // the name and the unit identify a row
+		}
+		if strings.HasPrefix(unit, "%") {
+			row.Ratio = 0 // neither direction is better
+		}
+		b.rows = append(b.rows, row)
+	}
+}
+
+// alternating returns the order of all rounds: A B, B A, and so on.
+func alternating[T any](rounds int, sides []T) (order []T) {
+	sides = slices.Clone(sides)
+	for range rounds {
+		order = append(order, sides...)
+		slices.Reverse(sides)
+	}
+	return order
+}
+
+func (b *builtinBench) protocolRates(ctx context.Context) error {
+	jobs := selectedJobs(b.opt)
+	if len(jobs) == 0 {
+		return nil
+	}
+	return b.with(ctx, b.kinds(), func(proxies []pinnedProxy) (err error) {
+		for _, job := range jobs {
+			err = errors.Join(err, b.rates(ctx, job, proxies))
+		}
+		return err
+	})
+}
+
+// rates measures a job through each proxy, and then profiles the first in a round of its own.
+func (b *builtinBench) rates(ctx context.Context, job builtinJob, proxies []pinnedProxy) error {
+	var kinds []proxyKind
+	for _, p := range proxies {
+		if err := job.through(p).Verify(ctx, &tls.Config{RootCAs: b.roots, ServerName: trafficHost, MinVersion: tls.VersionTLS13}); err != nil {
+			return p.failed(job.name, err)
+		}
+		kinds = append(kinds, p.proxyKind)
+	}
+	units := []string{perCPUSecond, "req/s", "us p99", "% proxy CPU", "% load core"}
+	figures := []roundFigures{{}, {}, {}, {}, {}}
+	for _, p := range alternating(b.opt.rounds, proxies) {
+		round, err := b.round(ctx, job, p, b.opt.round)
+		if err != nil {
+			return err
+		}
+		for n, figure := range round {
+			figures[n].add(p, figure)
+		}
+	}
+	for n, unit := range units {
+		b.compare(job.name, unit, kinds, figures[n])
+	}
+	if b.opt.profile == "" {
+		return nil
+	}
+	return writeProfiles(localAddress(proxies[0].config.Admin), filepath.Join(b.opt.profile, "builtin-"+job.key), func(length time.Duration) error {
+		_, err := b.round(ctx, job, proxies[0], length)
+		return err
+	})
+}
+
+// round loads a proxy once, and returns a figure for each of the units in rates.
+func (b *builtinBench) round(ctx context.Context, job builtinJob, p pinnedProxy, length time.Duration) ([]float64, error) {
+	idleBefore, err := b.cores.LoadIdle()
+	if err != nil {
+		return nil, err
+	}
+	generator := loadgen.Generator{Root: filepath.Join(b.opt.peers, "load"), Dir: b.group.Dir}
+	before := preciseCPU(p.process)
+	s, err := generator.Run(ctx, job.through(p), length)
+	if err != nil {
+		return nil, p.failed(job.name, err)
+	}
+	used := preciseCPU(p.process) - before
+	if used <= 0 {
+		return nil, fmt.Errorf("%s: cannot read the CPU time of %s", job.name, p.name)
+	}
+	idle, err := b.cores.LoadIdle()
+	percent := func(d time.Duration) float64 { return 100 * d.Seconds() / s.Elapsed.Seconds() }
+	return []float64{float64(s.Operations) / used.Seconds(), s.PerSecond(), micros(s.P99), percent(used), 100 - percent(idle-idleBefore)}, err
+}
