@@ -105,7 +105,7 @@ func (s *session) types(now time.Time) []*pb.ProxyType {
 			pt.NackTime = timestamppb.New(r.at)
 		}
 		if sub.typ == resources.Secret {
-			s.slots.describe(pt)
+			s.slots.describe(pt, sub)
 		}
 		if sub.typ == resources.Filter {
 			pt.Subscribed = uint32(len(s.filters.subscribed))

@@ -214,8 +214,8 @@ func (st *slotStream) lacks(to []piece) []piece {
 	return to
 }
 
-// describe adds the certificates in slots to the state of the proxy's secrets.
-func (st *slotStream) describe(state *pb.ProxyType) {
+// describe adds the certificates in slots, and the reasons for all rejected secrets, to the state of the proxy's secrets.
+func (st *slotStream) describe(state *pb.ProxyType, sub *subscription) {
 	for listener := range st.sets {
 		state.Subscribed += uint32(len(st.entries(listener)))
 	}
@@ -223,10 +223,16 @@ func (st *slotStream) describe(state *pb.ProxyType) {
 	if state.GetNack() != "" {
 		reasons = append(reasons, state.GetNack())
 	}
-	for _, p := range st.lacks(nil) {
-		if p.why != nil && len(reasons) < namesShown && !slices.Contains(reasons, p.why.text) {
-			reasons = append(reasons, p.why.text)
+	add := func(why *rejection) {
+		if why != nil && len(reasons) < namesShown && !slices.Contains(reasons, why.text) {
+			reasons = append(reasons, why.text)
 		}
+	}
+	for _, p := range st.lacks(nil) {
+		add(p.why)
+	}
+	for _, r := range slices.SortedFunc(maps.Values(sub.rejected), func(a, b rejectedEntry) int { return strings.Compare(a.text, b.text) }) {
+		add(r.rejection)
 	}
 	state.Nack = strings.Join(reasons, "; ")
 }
