@@ -1,0 +1,122 @@
+// Package router decides what the built-in proxy does with a request. It normalizes the request, finds its
+// route, and responds, redirects or forwards as that says.
+//
+// The servers have put the routes in order and resolved their policies. Each virtual host is compiled once and is
+// then immutable, so a change costs as much as its host, and requests take no lock. A route with anything that
+// the router does not know returns 503. A Table and its handlers are safe for concurrent use.
+package router
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
+	"supercluster/internal/proxy/stats"
+	"supercluster/internal/proxy/upstream"
+)
+
+// Table has the virtual hosts of a proxy.
+type Table struct {
+	clusters *upstream.Set
+	stats    *stats.Registry
+	// exact has the hosts by name, and wildcards by what follows the `*`.
+	exact, wildcards sync.Map
+	// untrusted are the headers that clients must not send.
+	untrusted atomic.Pointer[map[string]bool]
+	// unsupported is set while the shared settings have something that the router does not know.
+	unsupported atomic.Bool
+
+	mu    sync.Mutex
+	hosts map[string]*host
+}
+
+// New returns an empty table.
+func New(clusters *upstream.Set, registry *stats.Registry) *Table {
+	t := &Table{clusters: clusters, stats: registry, hosts: map[string]*host{}}
+	t.untrusted.Store(new(map[string]bool))
+	return t
+}
+
+// PutRoutes applies the settings that all hosts share. After an error, all hosts return 503.
+func (t *Table) PutRoutes(m *routev3.RouteConfiguration) error {
+	untrusted := map[string]bool{}
+	for _, name := range m.GetInternalOnlyHeaders() {
+		untrusted[strings.ToLower(name)] = true
+	}
+	t.untrusted.Store(&untrusted)
+	err := implemented.Check(m)
+	t.unsupported.Store(err != nil)
+	return err
+}
+
+// PutHost adds or replaces a virtual host. After an error, the affected routes or the whole host return 503.
+func (t *Table) PutHost(m *routev3.VirtualHost) error {
+	h, err := t.compile(m)
+	if t.replace(m.GetName(), h); err != nil {
+		return fmt.Errorf("host %s: %w", m.GetName(), err)
+	}
+	return nil
+}
+
+// RemoveHost removes a virtual host.
+func (t *Table) RemoveHost(name string) { t.replace(name, nil) }
+
+func (t *Table) replace(name string, h *host) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	old := t.hosts[name]
+	if delete(t.hosts, name); h != nil {
+		t.hosts[name] = h
+		for _, domain := range h.domains {
+			index, key := t.indexOf(domain)
+			index.Store(key, h)
+		}
+	}
+	if old == nil {
+		return
+	}
+	for _, domain := range old.domains {
+		index, key := t.indexOf(domain)
+		index.CompareAndDelete(key, old)
+	}
+	for _, counts := range old.counts {
+		counts.Release()
+	}
+}
+
+func (t *Table) indexOf(domain string) (*sync.Map, string) {
+	key, wild := strings.CutPrefix(strings.ToLower(domain), "*")
+	if wild {
+		return &t.wildcards, key
+	}
+	return &t.exact, key
+}
+
+// hostFor returns the most specific host for a Host header, or nil.
+func (t *Table) hostFor(authority string) *host {
+	const maxName = 253
+	name, _ := splitPort(authority)
+	name = strings.ToLower(name)
+	h, ok := t.exact.Load(name)
+	for at := max(1, len(name)-maxName); !ok && at < len(name); at++ {
+		if name[at] == '.' {
+			h, ok = t.wildcards.Load(name[at:])
+		}
+	}
+	if !ok {
+		h, _ = t.wildcards.Load("")
+	}
+	found, _ := h.(*host)
+	return found
+}
+
+// splitPort splits a Host header. The port includes its colon.
+func splitPort(authority string) (name, port string) {
+	if at := strings.LastIndexByte(authority, ':'); at > strings.LastIndexByte(authority, ']') {
+		return authority[:at], authority[at:]
+	}
+	return authority, ""
+}
