@@ -13,6 +13,8 @@ import (
 	"supercluster/internal/testutil/wait"
 )
 
+func init() { onBothEngines = append(onBothEngines, TestTraffic_KernelDetectsDeadPeers) }
+
 // While a response is awaited, TCP keepalive runs on both connections of Envoy. No other time-out detects a dead
 // client or service.
 func TestTraffic_KernelDetectsDeadPeers(t *testing.T) {

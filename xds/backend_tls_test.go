@@ -104,6 +104,9 @@ func TestEnvoy_BackendTLS(t *testing.T) {
 		if code != tt.status || code == 200 && !strings.Contains(body, tt.text) {
 			t.Errorf("%s: %d %s, want %d and %q", tt.name, code, body, tt.status, tt.text)
 		} else if code == 503 {
+			if !onEnvoy(t) && tt.name != "no-client" && tt.text != "" {
+				tt.text = "bad certificate" // Go has one alert for all reasons
+			}
 			wait.For(t, patience, tt.name+": "+tt.text, func() bool { return strings.Contains(tt.backend.log.String(), tt.text) })
 		}
 	}

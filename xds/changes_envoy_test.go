@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -77,6 +79,9 @@ func TestEnvoy_ChangesFailNoRequest(t *testing.T) {
 	last := ""
 	for range changes {
 		name, change := trafficChange(rnd, plain, uint32(other))
+		for !onEnvoy(t) && !slices.Contains([]string{"route", "gateway", "resilience", "telemetry"}, strings.Fields(name)[0]) {
+			name, change = trafficChange(rnd, plain, uint32(other))
+		}
 		if there[name] && rnd.IntN(3) == 0 && name != "gateway edge" && name != "route shop" {
 			kind, _ := registry.ResourceRef(change)
 			op, err := registry.DeleteResourceOp(r.View(), kind, 0, registry.Write{})

@@ -50,13 +50,13 @@ func TestEnvoy_RoutesAndPolicies(t *testing.T) {
 		{"mirror host", testMirrorHost},
 		{"sticky routes", testStickyRoutes},
 		{"sticky splits", testStickySplits},
-		{"compression", testCompression},
-		{"compressed streams", testCompressedStreams},
-		{"CORS", testCORSEverywhere},
-		{"transforms of a split", testSplitTransforms},
+		{"compression", envoyOnly("transform", testCompression)},
+		{"compressed streams", envoyOnly("transform", testCompressedStreams)},
+		{"CORS", envoyOnly("transform", testCORSEverywhere)},
+		{"transforms of a split", envoyOnly("transform", testSplitTransforms)},
 		{"another namespace", testPoliciesOfABackendsNamespace},
 		{"gateway hash", testGatewayHash},
-		{"gateway headers", testGatewayHeaders},
+		{"gateway headers", envoyOnly("transform", testGatewayHeaders)},
 	} {
 		t.Run(tt.name, func(t *testing.T) { tt.test(t, s) })
 	}

@@ -32,6 +32,9 @@ func TestService_NamedAsTheClusterOfServers(t *testing.T) {
 		answers(t, e, "shop.example", "service")
 		answers(t, e, "other.example", "other")
 	})
+	if !onEnvoy(t) {
+		return
+	}
 	t.Run("sidecar", func(t *testing.T) {
 		o := envoyOptions(t, s.address)
 		o.Role = "sidecar"

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,15 +32,16 @@ func envoyBinary(t testing.TB) string {
 	return need.Program(t, "make tools", procs.FindEnvoy("", ".."), "envoy")
 }
 
-// envoy is a running Envoy.
+// envoy is a running Envoy, or the built-in proxy in its place.
 type envoy struct {
 	t       testing.TB
 	listen  string
 	client  *http.Client
-	process *procs.Process
-}
+	process *procs.Process // nil for the built-in proxy
 
-func (e *envoy) stop() { e.process.Stop() }
+	stop       func()
+	reopenLogs func() error
+}
 
 type syncBuffer = testlog.Buffer
 
@@ -52,7 +54,7 @@ func freePort(t testing.TB) int {
 	return ports[0]
 }
 
-// runEnvoy starts an Envoy with the bootstrap of this product.
+// runEnvoy starts an Envoy with the bootstrap of this product, or the built-in proxy; see onBothEngines.
 func runEnvoy(t testing.TB, servers ...string) *envoy {
 	t.Helper()
 	return runEnvoyWith(t, envoyOptions(t, servers...))
@@ -67,6 +69,9 @@ func envoyOptions(t testing.TB, servers ...string) resources.EnvoyBootstrapOptio
 
 func runEnvoyWith(t testing.TB, o resources.EnvoyBootstrapOptions, args ...string) *envoy {
 	t.Helper()
+	if !onEnvoy(t) && (o.Role == "" || o.Role == "edge") {
+		return runBuiltin(t, o)
+	}
 	config, err := resources.EnvoyBootstrap(o)
 	if err != nil {
 		t.Fatal(err)
@@ -77,9 +82,17 @@ func runEnvoyWith(t testing.TB, o resources.EnvoyBootstrapOptions, args ...strin
 // startEnvoy starts an Envoy with a given bootstrap.
 func startEnvoy(t testing.TB, listen string, bootstrap []byte, args ...string) *envoy {
 	t.Helper()
+	e := clientOf(t, listen)
+	e.process = procs.RunEnvoy(t, envoyBinary(t), bootstrap, args...)
+	e.stop = func() { e.process.Stop() }
+	e.reopenLogs = func() error { return e.process.Cmd.Process.Signal(syscall.SIGUSR1) }
+	return e
+}
+
+func clientOf(t testing.TB, listen string) *envoy {
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 16}}
 	t.Cleanup(client.CloseIdleConnections)
-	return &envoy{t: t, listen: listen, client: client, process: procs.RunEnvoy(t, envoyBinary(t), bootstrap, args...)}
+	return &envoy{t: t, listen: listen, client: client}
 }
 
 // get requests a path of a host from Envoy. Status 0 means no response.

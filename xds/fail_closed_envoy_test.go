@@ -154,7 +154,7 @@ func TestEnvoy_ListenerFailsClosed(t *testing.T) {
 	wait.For(t, patience, "the first response", serves)
 	l.Port = uint32(taken.Addr().(*net.TCPAddr).Port)
 	r.gateway(t, l)
-	wait.For(t, patience, "the rejection", s.isRejected(t, "gateway edge", "cannot bind"))
+	wait.For(t, patience, "the rejection", s.isRejected(t, "gateway edge", byEngine(t, "cannot bind", "cannot listen")))
 	if !serves() {
 		t.Error("a rejection that exposes nothing closes the listener")
 	}

@@ -59,11 +59,16 @@ func gatewayIdentity(t *testing.T) {
 	copied := func() bool {
 		return strings.Contains((&envoy{t: t, listen: admin, client: e.client}).awaitStatus("admin", "/clusters", http.StatusOK), "packets@_udp")
 	}
-	if copied() {
+	if onEnvoy(t) && copied() {
 		t.Error("the cluster of a service outside the mesh was renamed")
 	}
 	m.r.register(t, "packets", packets, withSidecarPort(freePort(t)))
-	wait.For(t, patience, "the gateway has the copy for UDP", copied)
+	if onEnvoy(t) { // the admin interface
+		wait.For(t, patience, "the gateway has the copy for UDP", copied)
+	} else {
+		m.awaitPublished(t)
+		m.acknowledged(t)
+	}
 	echoes(t, "UDP without an identity", dial("udp", udp))
 
 	load := e.press("acme.example", 1)

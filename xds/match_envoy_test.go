@@ -196,7 +196,7 @@ func TestEnvoy_MatchesEveryPrefixThatIsAccepted(t *testing.T) {
 		}
 	}
 	s := start(t, r)
-	for _, role := range []ir.Role{ir.RoleEdge, ir.RoleSidecar} {
+	for _, role := range byEngine(t, []ir.Role{ir.RoleEdge, ir.RoleSidecar}, []ir.Role{ir.RoleEdge}) {
 		t.Run(string(role), func(t *testing.T) {
 			o := envoyOptions(t, s.address)
 			o.Role = string(role)

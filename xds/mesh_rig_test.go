@@ -234,7 +234,7 @@ func (m *meshRig) direct(sidecar *envoy, config *tls.Config) *envoy {
 	dialer := &tls.Dialer{Config: config}
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DialContext: dialer.DialContext}}
 	m.t.Cleanup(client.CloseIdleConnections)
-	return &envoy{t: m.t, listen: sidecar.listen, process: sidecar.process, client: client}
+	return &envoy{t: m.t, listen: sidecar.listen, process: sidecar.process, stop: sidecar.stop, client: client}
 }
 
 // setMode writes the mesh policy of a service in the default namespace.

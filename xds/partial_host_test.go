@@ -116,7 +116,8 @@ func TestEnvoy_RejectedCluster(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
 	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
-	s.cache.publish(s.publisher.tenants["default"].kinds[envoyClients].tenant, batch{puts: []put{{typ: cds, res: badCluster(t, "bad")}}})
+	session := s.snapshot()[0].session.Load()
+	session.cache.publish(session.tenant, batch{puts: []put{{typ: cds, res: badCluster(t, "bad")}}})
 
 	good := runBackend(t, "good")
 	r.register(t, "good", good.port)

@@ -94,6 +94,7 @@ func TestEnvoy_MatchesRequests(t *testing.T) {
 		{"PUT", "/", []string{"x-beta: 1"}, "post"},
 		{"DELETE", "/", nil, "all"},
 		{"GET", "/", []string{"X-BETA: 1"}, "beta"},
+		{"GET", "/", []string{"x-beta: 2", "x-beta: 1"}, "beta"},
 		{"GET", "/", []string{"x-beta: 11"}, "all"},
 		{"GET", "/", []string{"x-canary: "}, "canary"},
 		{"GET", "/", []string{"x-canary: c", "x-beta: 1"}, "beta"},

@@ -68,7 +68,7 @@ func TestEnvoy_RenewedCertificates(t *testing.T) {
 				Certificates: []*pb.ServedCertificate{{Certificate: filepath.Join(dir, "tls.pem"), Key: filepath.Join(dir, "tls.key")}},
 			})
 			s := start(t, r, func(c *Config) {
-				if name == "certbot" {
+				if name == "certbot" && onEnvoy(t) { // the built-in proxy notices it without the server
 					c.Limits.Reread = 200 * time.Millisecond
 				}
 			})

@@ -176,7 +176,7 @@ func TestEnvoy_GatewayChangesKeepConnections(t *testing.T) {
 		b.Clients = &pb.ClientCertificates{Ca: pemOf(ca.Certificate)}
 		r.gateway(t, web, stream, a, b)
 		wait.For(t, patience, "client certificates", func() bool { return !servesTLS(ca, int(b.GetPort()), "shop.example")() })
-		if version == "1.40" {
+		if version == "1.40" || !onEnvoy(t) {
 			wait.For(t, patience, "HTTP/3 with client certificates", s.isApplied(t, "gateway edge"))
 		} else {
 			wait.For(t, patience, "the version that HTTP/3 needs", s.isRejected(t, "gateway edge", "`http3` on a listener with `clients` requires Envoy 1.40"))

@@ -16,7 +16,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -351,13 +350,14 @@ func TestEnvoy_NoCollectorHoldsUpRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	o := runObserved(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: "nobody"}}, Tracing: &pb.Tracing{Service: "nobody"}})
+	tracing := func(to string) *pb.Tracing { return byEngine(t, &pb.Tracing{Service: to}, nil) }
+	o := runObserved(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: "nobody"}}, Tracing: tracing("nobody")})
 	o.client.Timeout = 2 * time.Second
 	for name, port := range map[string]int{"gone": freePort(t), "silent": silent.Addr().(*net.TCPAddr).Port, "wrong": runBackend(t, "x").port} {
 		o.registry.register(t, name, port)
 		o.registry.define(t, &pb.Service{Name: name, Protocol: pb.Protocol_PROTOCOL_GRPC})
 		before := o.listenerVersion()
-		o.registry.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: name}}, Tracing: &pb.Tracing{Service: name}})
+		o.registry.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: name}}, Tracing: tracing(name)})
 		wait.For(t, patience, "the collector "+name, func() bool { return o.listenerVersion() != before })
 		p := o.press("shop.example", 4)
 		wait.For(t, patience, "requests", func() bool { return p.sent.Load() > 2000 })
@@ -378,7 +378,7 @@ func TestEnvoy_ServesWithoutALogThatItCannotWrite(t *testing.T) {
 	if err := o.Applied(t.Context(), status); err != nil || status[0].GetClients() != 1 || status[0].GetApplied() != 0 || len(status[0].GetRejections()) == 0 {
 		t.Errorf("the status of the policy is %v, %v", status[0], err)
 	}
-	if why := o.nacks(); !strings.Contains(why, "unable to open file '"+file+"': No such file or directory") {
+	if why := o.nacks(); !strings.Contains(why, byEngine(t, "unable to open file '"+file+"': No such file or directory", file+": no such file or directory")) {
 		t.Errorf("the status says %q", why)
 	}
 	echoes(t, "tcp", func() (net.Conn, error) { return net.Dial("tcp", o.tcp) })
@@ -401,7 +401,7 @@ func TestEnvoy_ServesWithoutALogThatItCannotWrite(t *testing.T) {
 	broken := proto.CloneOf(policy)
 	broken.AccessLog.To = filepath.Join(dir, "missing", "access.log")
 	o.registry.telemetry(t, broken)
-	wait.For(t, patience, "the log is rejected", func() bool { return strings.Contains(o.nacks(), "unable to open file") })
+	wait.For(t, patience, "the log is rejected", func() bool { return strings.Contains(o.nacks(), byEngine(t, "unable to open file", "cannot open")) })
 	o.client.CloseIdleConnections() // one that is older than the log goes on with the one before
 	o.get("shop.example", "/still")
 	logged(t, file, "/still")
@@ -419,7 +419,7 @@ func TestEnvoy_ServesWithoutALogThatItCannotWrite(t *testing.T) {
 	if err := os.Rename(file, file+".1"); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.process.Cmd.Process.Signal(syscall.SIGUSR1); err != nil {
+	if err := o.reopenLogs(); err != nil {
 		t.Fatal(err)
 	}
 	wait.For(t, patience, "a new file", func() bool {

@@ -28,6 +28,10 @@ import (
 
 // eachEnvoyVersion runs a subtest for each supported version of Envoy, in which runEnvoy starts it.
 func eachEnvoyVersion(t *testing.T, test func(t *testing.T, version string)) {
+	if !onEnvoy(t) {
+		test(t, "")
+		return
+	}
 	for _, version := range []string{"1.38", "1.39", "1.40"} {
 		t.Run(version, func(t *testing.T) {
 			if version != "1.40" {

@@ -1,0 +1,181 @@
+package xds
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"supercluster/internal/proxy"
+	"supercluster/internal/proxy/config"
+	"supercluster/xds/resources"
+)
+
+// onBothEngines are the tests of edges and gateways. Each runs with Envoy under its own name, and with the
+// built-in proxy as a subtest of TestBuiltin. Those that wait longest come first.
+var onBothEngines = []func(*testing.T){
+	// Statistics and rollouts
+	TestEnvoy_Figures,
+	TestEnvoy_ChangesOfAServedTenant,
+	TestSample_HidesProxiesOfOtherTenants,
+
+	// Resilience and regions
+	TestEnvoy_Resilience,
+	TestEnvoy_LimitsTheTimeOfRequests,
+	TestEnvoy_FailsOverBetweenRegions,
+	TestEnvoy_PartlyHealthyTierKeepsItsRequests,
+	TestEnvoy_RetriesInAnotherRegion,
+	TestReach_ClientsFollow,
+	TestTraffic_Retries,
+	TestTraffic_ErrorResponsesDoNotMoveRequests,
+	TestTraffic_UnavailableIsNotRetried,
+
+	// Protocols and slow traffic
+	TestTraffic_AServiceMayReadLate,
+	TestTraffic_EnvoyEndsIdleConnectionsFirst,
+	TestTraffic_SlowRequestsSucceed,
+	TestTraffic_ALongCallRunsOnce,
+	TestTraffic_ALostSYN,
+	TestTraffic_ManyOpenCalls,
+	TestTraffic_WebSocketOverHTTP2,
+	TestTraffic_ReachesTheServiceAsItIs,
+	TestTraffic_BehindALoadBalancer,
+
+	// Gateways and listeners
+	TestEnvoy_Gateway,
+	TestEnvoy_GatewayOfManyTenants,
+	TestEnvoy_GatewayIdentity,
+	TestEnvoy_GatewayChangesKeepConnections,
+	TestEnvoy_EdgeListeners,
+	TestEnvoy_PoliciesOfForwardingListeners,
+	TestEnvoy_ListenerFailsClosed,
+	TestEnvoy_AllowedClientsKeepTheirConnections,
+	TestEnvoy_EachDeniedClientLosesItsHTTPConnection,
+
+	// Certificates
+	TestEnvoy_Certificates,
+	TestEnvoy_RenewedCertificates,
+	TestEnvoy_MissingCertificate,
+	TestEnvoy_WrongCertificateHarmsNoOther,
+	TestEnvoy_CertificatesAfterFailover,
+
+	// Backends
+	TestEnvoy_EdgeBackends,
+	TestEnvoy_BackendTLS,
+	TestEnvoy_FollowsTheRegistry,
+	TestEnvoy_FollowsHealth,
+	TestEnvoy_ResolvesHostNames,
+	TestEnvoy_ProxyProtocolWithoutGateway,
+	TestEnvoy_SocketsOfOtherTenants,
+	TestService_NamedAsTheClusterOfServers,
+
+	// Changes and servers
+	TestEnvoy_ChangesFailNoRequest,
+	TestEnvoy_ChangingHostsFailsNoRequest,
+	TestEnvoy_GracefulLeavesFailNoRequest,
+	TestEnvoy_ChangedClusterGetsItsEndpointsAgain,
+	TestEnvoy_RejectedCluster,
+	TestEnvoy_ServerIsLost,
+	TestEnvoy_RejectedAtTheLimitGoesElsewhere,
+	TestEnvoy_StreamsSpreadWithoutFailedRequests,
+	TestTLS_BootstrapsOfBothClients,
+
+	// Access logs
+	TestEnvoy_LogsRequests,
+	TestEnvoy_ServesWithoutALogThatItCannotWrite,
+	TestEnvoy_NoCollectorHoldsUpRequests,
+
+	// Routes
+	TestEnvoy_RoutesAndPolicies,
+	TestEnvoy_TemplatesAndConditions,
+	TestEnvoy_SharesRequests,
+	TestEnvoy_RewritesRedirectsAndAnswers,
+	TestEnvoy_DecidesAsExplained,
+	TestEnvoy_MatchesRequests,
+	TestEnvoy_MatchesSegmentsAndWiderHosts,
+	TestEnvoy_MatchesWhatClientsSend,
+	TestEnvoy_MatchesEveryPrefixThatIsAccepted,
+	TestEnvoy_Hosts,
+}
+
+// subtestName returns the part of a function's name after the underscore, as in TestBuiltin/Hosts.
+func subtestName(test func(*testing.T)) string {
+	_, name, _ := strings.Cut(runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name(), "_")
+	return name
+}
+
+func TestBuiltin(t *testing.T) {
+	var running errgroup.Group
+	running.SetLimit(6) // the tests mostly wait, and t.Parallel would run only one for each core
+	for _, test := range onBothEngines {
+		running.Go(func() error { t.Run(subtestName(test), test); return nil })
+	}
+	_ = running.Wait()
+}
+
+// A renamed subtest would silently move to another tier.
+func TestEngines_ListedSubtestsExist(t *testing.T) {
+	for _, tier := range []string{"slow", "long", "race"} {
+		list, err := os.ReadFile("../tools/" + tier + "-tests.txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for entry := range strings.FieldsSeq(string(list)) {
+			name, ok := strings.CutPrefix(entry, "TestBuiltin/")
+			if ok && !slices.ContainsFunc(onBothEngines, func(test func(*testing.T)) bool { return subtestName(test) == name }) {
+				t.Errorf("the %s test %s does not exist", tier, entry)
+			}
+		}
+	}
+}
+
+// onEnvoy reports whether the edges and gateways of a test are Envoys. Sidecars always are.
+func onEnvoy(t testing.TB) bool { return !strings.HasPrefix(t.Name(), "TestBuiltin/") }
+
+// byEngine returns the value for the engine of a test.
+func byEngine[T any](t testing.TB, envoy, builtin T) T {
+	if onEnvoy(t) {
+		return envoy
+	}
+	return builtin
+}
+
+// envoyOnly marks a subtest that needs a policy which the built-in proxy lacks.
+func envoyOnly[Rig any](policy string, test func(*testing.T, Rig)) func(*testing.T, Rig) {
+	return func(t *testing.T, rig Rig) {
+		if !onEnvoy(t) {
+			t.Logf("not applicable: the built-in proxy has no %s policies", policy) // a skip would report a missing program
+			return
+		}
+		test(t, rig)
+	}
+}
+
+// runBuiltin runs the built-in proxy in this process until the test ends.
+func runBuiltin(t testing.TB, o resources.EnvoyBootstrapOptions) *envoy {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // later cleanups still need the proxy
+	log, reopen := &syncBuffer{}, make(chan struct{}, 1)
+	var running sync.WaitGroup
+	running.Go(func() {
+		c := proxy.Config{Source: config.Source{Bootstrap: o}, Admin: o.Admin, Reopen: reopen, Log: slog.New(slog.NewTextHandler(log, nil))}
+		if err := proxy.Run(ctx, c); err != nil {
+			t.Errorf("the built-in proxy: %v", err)
+		}
+	})
+	e := clientOf(t, o.Listen)
+	e.stop = func() { cancel(); running.Wait() }
+	e.reopenLogs = func() error { reopen <- struct{}{}; return nil }
+	t.Cleanup(func() {
+		if e.stop(); t.Failed() {
+			t.Logf("the log of the built-in proxy:\n%s", log)
+		}
+	})
+	return e
+}
