@@ -14139,7 +14139,7 @@ components:
                     type: string
                 client:
                     type: string
-                    description: Either `envoy` or `grpc`.
+                    description: One of `envoy`, `builtin` and `grpc`.
                 role:
                     type: string
                     description: One of `edge`, `sidecar`, `mesh-gateway` and `grpc`.

@@ -1583,7 +1583,7 @@ func (x *ProxyType) GetHeldBack() []*TrafficRejection {
 type Proxy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Either `envoy` or `grpc`.
+	// One of `envoy`, `builtin` and `grpc`.
 	Client string `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
 	// One of `edge`, `sidecar`, `mesh-gateway` and `grpc`.
 	Role      string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`

@@ -1,0 +1,61 @@
+// Package httpserver serves the connections of the built-in proxy's clients with HTTP/1, HTTP/2 or HTTP/3, and
+// passes their requests to one message.Handler. A Server is safe for concurrent use.
+package httpserver
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"supercluster/internal/proxy/http1"
+	"supercluster/internal/proxy/message"
+)
+
+// Server serves the connections of one socket.
+type Server struct {
+	settings atomic.Pointer[http1.Settings]
+	draining context.Context
+	drain    context.CancelFunc
+}
+
+// New returns a server, which must be configured before it serves.
+func New() *Server {
+	s := &Server{}
+	s.draining, s.drain = context.WithCancel(context.Background())
+	return s
+}
+
+// Configure sets the handler for the next request of every connection, and the time after which a connection
+// without requests is closed. 0 is never.
+func (s *Server) Configure(h message.Handler, idle time.Duration) {
+	s.settings.Store(&http1.Settings{Handler: h, Idle: idle})
+}
+
+// Drain makes all present and future connections end after their requests. It does not wait.
+func (s *Server) Drain() { s.drain() }
+
+// ServeConn serves a connection with HTTP/1 or HTTP/2, and closes it.
+func (s *Server) ServeConn(c net.Conn, info *message.Conn) {
+	defer c.Close()
+	client := http1.NewClient(c, info, &s.settings)
+	defer context.AfterFunc(s.draining, client.Drain)()
+	if preface := client.Serve(); preface != nil {
+		s.serveHTTP2(&replayed{c, preface}, info)
+	}
+}
+
+// replayed is a connection from which some bytes have been read already.
+type replayed struct {
+	net.Conn
+	read []byte
+}
+
+func (c *replayed) Read(p []byte) (int, error) {
+	if len(c.read) == 0 {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.read)
+	c.read = c.read[n:]
+	return n, nil
+}
