@@ -106,6 +106,7 @@ func newEngine(c Config) (*engine, error) {
 		return nil, err
 	}
 	e := &engine{Config: c, certs: certs.NewStore(), stats: stats.New(level)}
+	e.certs.Log = c.Log
 	e.clusters = upstream.NewSet(e.certs, e.stats, c.Log)
 	e.logs = accesslog.NewSet(e.clusters, c.Log)
 	routes := router.New(e.clusters, e.stats)

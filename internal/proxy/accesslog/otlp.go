@@ -89,7 +89,9 @@ func (c *collector) write(ctx context.Context, batch []byte) error {
 		res, err = conn.RoundTrip(req)
 	}
 	if err != nil {
-		endpoint.Failed()
+		if !upstream.Exhausted(err) {
+			endpoint.Failed()
+		}
 		return err
 	}
 	defer res.Body.Close()

@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/anypb"
 
+	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testca"
 )
 
@@ -69,7 +70,7 @@ func TestPut_KeepsThePreviousSecret(t *testing.T) {
 }
 
 func TestRun_FollowsFiles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s, ca, path := NewStore(), testca.New(), filepath.Join(t.TempDir(), "web")
 		s.Log = slog.New(slog.DiscardHandler)
 		go func() { _ = s.Run(t.Context()) }()

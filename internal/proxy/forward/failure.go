@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"syscall"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	"golang.org/x/net/http2"
@@ -54,7 +53,7 @@ func describe(err error) failure {
 		return failure{status: unavailable, flag: "UH", text: "no healthy upstream"}
 	case errors.Is(err, upstream.ErrShed):
 		return failure{status: unavailable}
-	case errors.Is(err, upstream.ErrOverflow), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+	case errors.Is(err, upstream.ErrOverflow), upstream.Exhausted(err):
 		return failure{status: unavailable, flag: "UO", reason: "overflow"}
 	case errors.Is(err, errSuperseded), errors.Is(err, errNoWebSockets):
 		return failure{status: unavailable, flag: "LR", reason: "local reset"}

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/rawio"
 )
 
 var (
@@ -38,7 +39,7 @@ type Backend struct {
 }
 
 // NewBackend returns the codec of a new connection.
-func NewBackend(conn net.Conn) *Backend { return &Backend{reader: reader{conn: conn}} }
+func NewBackend(conn net.Conn) *Backend { return &Backend{reader: reader{conn: rawio.Direct(conn)}} }
 
 // Send writes a request with a body, which may be nil. It returns ErrUnsent, ErrInterrupted or an error of the body.
 func (b *Backend) Send(r *message.Request, body message.Body) error {

@@ -10,6 +10,7 @@ import (
 
 	"supercluster/internal/proxy/http1"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/rawio"
 )
 
 // Server serves the connections of one socket.
@@ -38,6 +39,7 @@ func (s *Server) Drain() { s.drain() }
 // ServeConn serves a connection with HTTP/1 or HTTP/2, and closes it.
 func (s *Server) ServeConn(c net.Conn, info *message.Conn) {
 	defer c.Close()
+	c = rawio.Direct(c)
 	client := http1.NewClient(c, info, &s.settings)
 	defer context.AfterFunc(s.draining, client.Drain)()
 	if preface := client.Serve(); preface != nil {

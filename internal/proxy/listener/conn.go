@@ -9,6 +9,7 @@ import (
 
 	"supercluster/internal/proxy/httpserver"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/rawio"
 )
 
 var clientKeepalive = net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 10 * time.Second, Count: 6}
@@ -122,7 +123,7 @@ func (c *conn) prepare(raw net.Conn) (net.Conn, []byte) {
 }
 
 func (c *conn) terminateTLS(raw net.Conn) (net.Conn, error) {
-	secure := tls.Server(raw, c.settings.tls.stream)
+	secure := tls.Server(rawio.Direct(raw), c.settings.tls.stream)
 	err := secure.HandshakeContext(context.WithValue(context.Background(), connKey{}, c))
 	state := secure.ConnectionState()
 	c.info.TLS, c.serverName = &state, state.ServerName

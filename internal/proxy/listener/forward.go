@@ -82,7 +82,7 @@ func (c *conn) connect(f *forward, entry *accesslog.Connection) (*upstream.Endpo
 			return endpoint, backend
 		}
 		endpoint.End(true)
-		if errors.Is(err, upstream.ErrOverflow) {
+		if errors.Is(err, upstream.ErrOverflow) || upstream.Exhausted(err) {
 			entry.Failure = "UO"
 			return nil, nil
 		}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"supercluster/internal/proxy/rawio"
 )
 
 const (
@@ -82,7 +84,7 @@ func newReceiver(raw syscall.RawConn) *receiver {
 		if r.buffer == nil {
 			r.buffer = buffers.Get().(*buffer)
 		}
-		if r.n, r.errno = readNow(fd, r.buffer[:]); r.errno == syscall.EAGAIN {
+		if r.n, r.errno = rawio.ReadNow(fd, r.buffer[:]); r.errno == syscall.EAGAIN {
 			r.release()
 		}
 		return r.buffer != nil
@@ -140,7 +142,7 @@ func (r *copier) write(b []byte) bool {
 
 func (r *copier) writePending(fd uintptr) bool {
 	for len(r.pending) > 0 {
-		if n, errno := writeNow(fd, r.pending); errno == 0 {
+		if n, errno := rawio.WriteNow(fd, r.pending); errno == 0 {
 			r.pending = r.pending[n:]
 			r.moved(n)
 		} else if errno != syscall.EINTR {

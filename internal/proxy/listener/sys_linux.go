@@ -1,11 +1,6 @@
 package listener
 
-import (
-	"syscall"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 // offerPrefix selects the abstract namespace, which has the same scope as ports and leaves no files.
 func offerPrefix() string { return "@" }
@@ -16,17 +11,6 @@ func peerUser(fd int) (int, error) {
 		return 0, err
 	}
 	return int(cred.Uid), nil
-}
-
-// readNow and writeNow never block, so they skip the scheduler's bookkeeping for system calls.
-func readNow(fd uintptr, b []byte) (int, syscall.Errno) {
-	n, _, errno := syscall.RawSyscall6(unix.SYS_RECVFROM, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_DONTWAIT, 0, 0)
-	return int(n), errno
-}
-
-func writeNow(fd uintptr, b []byte) (int, syscall.Errno) {
-	n, _, errno := syscall.RawSyscall6(unix.SYS_SENDTO, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), unix.MSG_DONTWAIT|unix.MSG_NOSIGNAL, 0, 0)
-	return int(n), errno
 }
 
 // spliceable returns the number of bytes that splice(2) can take from a socket without waiting.

@@ -10,13 +10,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/protobuf/encoding/protojson"
 
+	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
@@ -112,7 +112,7 @@ func TestPick_LeastRequest(t *testing.T) {
 }
 
 func TestPick_SlowStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const slow = `"balance": {"slow_start": "30s"}`
 		f := start(t)
 		f.put(ir.Cluster{}, slow, undialed(1000, 1))

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -16,6 +15,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry/plan"
 	"supercluster/xds/ir"
@@ -44,7 +44,7 @@ func TestEjection_Criteria(t *testing.T) {
 		{ratio, "25252.", false, false},
 		{ratio, "555.555.", false, false},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			f := start(t)
 			put := func() *Cluster { return f.put(ir.Cluster{Sidecars: c.sidecars}, c.resilience, undialed(1000, 2)) }
 			e := put().endpoints[0]
@@ -68,7 +68,7 @@ func TestEjection_Criteria(t *testing.T) {
 }
 
 func TestEjection_AtMostHalf(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := start(t)
 		for n := 1; n < 6; n++ {
 			c := f.put(ir.Cluster{}, "", undialed(1000*n, n))
@@ -82,7 +82,7 @@ func TestEjection_AtMostHalf(t *testing.T) {
 }
 
 func TestGradualBreaker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := start(t).put(ir.Cluster{}, `"breaker": {"probe": "PROBE_GRADUAL"}`, undialed(1000, 1))
 		expect := func(n, status int, want float64) {
 			t.Helper()

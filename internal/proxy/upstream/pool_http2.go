@@ -1,16 +1,20 @@
 package upstream
 
+//lint:file-ignore SA1019 net/http's own HTTP/2 cannot open WebSockets.
+
 import (
 	"cmp"
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"time"
 
 	"golang.org/x/net/http2"
 
 	"supercluster/internal/proxy/coalesce"
 	"supercluster/internal/proxy/message"
+	"supercluster/xds/envoyconf"
 )
 
 const (
@@ -45,7 +49,12 @@ func (m *multiplexed) drain() {
 }
 
 func newHTTP2(conn net.Conn, idle time.Duration) (*http2.ClientConn, error) {
-	t := &http2.Transport{AllowHTTP: true, DisableCompression: true, IdleConnTimeout: idle, MaxHeaderListSize: maxResponseHeaders}
+	// Clients that stop reading fill their streams' windows, and must not use up that of the shared connection.
+	t, err := http2.ConfigureTransports(&http.Transport{HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: envoyconf.StreamWindow}})
+	if err != nil {
+		return nil, err
+	}
+	t.AllowHTTP, t.DisableCompression, t.IdleConnTimeout, t.MaxHeaderListSize = true, true, idle, maxResponseHeaders
 	return t.NewClientConn(conn)
 }
 

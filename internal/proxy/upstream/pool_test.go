@@ -9,13 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/http2"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry/plan"
 	"supercluster/xds/ir"
@@ -48,7 +48,7 @@ func TestPool_ReusesOnlyQuietConnections(t *testing.T) {
 
 func TestPool_IdleTimeout(t *testing.T) {
 	web := serve(listen(t), echo)
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := start(t).put(ir.Cluster{}, "", web)
 		a, b := must(c.Pick(nil).Connect(t.Context(), nil)), must(c.Pick(nil).Connect(t.Context(), nil))
 		a.Release()

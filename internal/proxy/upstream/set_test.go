@@ -20,6 +20,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/proxy/certs"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testca"
 	"supercluster/registry/plan"
 	"supercluster/xds/ir"
@@ -137,7 +138,7 @@ func named(host string) plan.Endpoint {
 }
 
 func TestDNS(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f, answers := start(t), make(chan any)
 		f.lookup = func(context.Context, dnsConfig, string) (all []netip.Addr, _ error) {
 			answer := <-answers
