@@ -128,6 +128,9 @@ func (e *engine) serve(ctx, running context.Context, admin string) error {
 			if err := e.listeners.check(e.client.WithoutCertificate()); err != nil {
 				return err
 			}
+			if ctx.Err() != nil || running.Err() != nil { // a process that stops must not dismiss its predecessor
+				return nil
+			}
 			e.ready.Store(true)
 			e.listeners.Sockets().Ready()
 			if e.Ready != nil {

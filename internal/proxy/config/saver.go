@@ -125,7 +125,9 @@ func (s *saver) flush() error {
 	case s.file == nil && changes != nil:
 		return s.rewrite()
 	case len(changes) == 0 && !s.behind:
-		return nil
+		if own, _ := s.owner(); own || s.file == nil { // a process that failed to take over may have replaced it
+			return nil
+		}
 	}
 	own, locked := s.owner()
 	if !own && locked {

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,9 +89,18 @@ func (s *state) begin(u *update) {
 	}
 }
 
+// narrowerFirst orders the names of hosts as requests try them.
+func narrowerFirst(a, b string) int {
+	return cmp.Or(strings.Count(a, "*")-strings.Count(b, "*"), len(b)-len(a))
+}
+
 // applyAtOnce applies a response with endpoints, routes, hosts or secrets, which wait for nothing.
 func (s *state) applyAtOnce(u *update) {
 	sub := s.subs[u.typ]
+	if u.typ == resources.VirtualHost { // a wildcard must not serve a host in between that arrives or leaves with it
+		slices.SortStableFunc(u.Resources, func(a, b *resource) int { return narrowerFirst(a.GetName(), b.GetName()) })
+		slices.SortStableFunc(u.RemovedResources, func(a, b string) int { return narrowerFirst(b, a) })
+	}
 	for _, r := range u.GetResources() {
 		if !sub.wildcard && sub.users[r.GetName()] == 0 {
 			continue // it was sent before the server saw the end of the subscription
@@ -97,7 +108,7 @@ func (s *state) applyAtOnce(u *update) {
 		delete(sub.awaited, r.GetName())
 		if err := s.put(u.typ, r); err == nil {
 			s.keep(u.typ, r)
-		} else if s.reject(u, r, err); u.typ == resources.VirtualHost || u.typ == resources.Route {
+		} else if s.reject(u, r, err); u.typ == resources.VirtualHost || u.typ == resources.Route && sub.have[r.GetName()] != nil {
 			// Its routes now return 503. Without a version, the next server replaces or removes it.
 			s.keep(u.typ, &resource{Name: r.GetName(), Resource: r.GetResource()})
 		}
@@ -222,7 +233,8 @@ func (s *state) restore(ctx context.Context, saved resourceSet) {
 	for _, sub := range s.subs {
 		u := &update{response: &response{}, typ: sub.typ}
 		for k, r := range saved {
-			if k.typ == sub.typ && sub.have[k.name] == nil {
+			// Hosts that a server has omitted were deleted, and could shadow the current ones.
+			if k.typ == sub.typ && sub.have[k.name] == nil && (sub.typ != resources.VirtualHost || !sub.delivered) {
 				u.Resources = append(u.Resources, r)
 			}
 		}

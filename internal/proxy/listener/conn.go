@@ -51,7 +51,8 @@ func (c *conn) establish() bool {
 	l := c.port.current.Load()
 	c.port.conns[c] = l
 	c.port.mu.Unlock()
-	return l.admits(c)
+	next, ok := c.port.set.latest.Load(l.name)
+	return l.admits(c) && (!ok || next == l || next.(*settings).admits(c))
 }
 
 // close interrupts the connection from any goroutine.

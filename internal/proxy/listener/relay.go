@@ -46,6 +46,8 @@ func (c *conn) relay(to, from net.Conn, idle *idleWatch) int64 {
 	case errors.Is(err, io.EOF):
 		closeWrite(to)
 	case errors.Is(err, errWrite): // the other direction delivers what that side has sent, and then ends
+		const lastWrites = 30 * time.Second // from may have stopped reading, since nobody reads what it sends
+		_ = from.SetWriteDeadline(time.Now().Add(lastWrites))
 	default:
 		c.close()
 	}

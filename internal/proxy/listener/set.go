@@ -40,6 +40,9 @@ type Address struct{ Name, Address string }
 
 // Set is the listeners of a proxy. It must be ended with Shutdown.
 type Set struct {
+	// latest has the settings of each listener by its name, for ports that the listener has left.
+	latest sync.Map
+
 	config            Config
 	sockets           *Sockets
 	handshake, linger time.Duration
@@ -83,6 +86,12 @@ func (s *Set) Put(name string, l *pb.BuiltinListener) error {
 	defer s.reconcile()
 	if err := implemented.Check(l); err != nil {
 		s.forget(name)
+		for _, p := range s.ports {
+			if p.current.Load().name == name && s.claimant(p) == nil {
+				s.retire(p, true)
+				p.abort()
+			}
+		}
 		return err
 	}
 	next, err := parse(name, l, s.config)
@@ -108,6 +117,7 @@ func (s *Set) Put(name string, l *pb.BuiltinListener) error {
 	s.forget(name)
 	s.version++
 	next.version, s.listeners[name] = s.version, next.hold()
+	s.latest.Store(name, next)
 	return logErr
 }
 
@@ -191,6 +201,7 @@ func (s *Set) Remove(name string) {
 func (s *Set) forget(name string) {
 	if l := s.listeners[name]; l != nil {
 		delete(s.listeners, name)
+		s.latest.Delete(name)
 		l.release()
 	}
 }

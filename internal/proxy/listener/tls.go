@@ -136,11 +136,16 @@ func (t *serverTLS) admits(state *tls.ConnectionState, verifiedBy *serverTLS) bo
 // readHello returns the server name of a ClientHello, and the bytes that it has consumed. As in Envoy, a
 // client that does not speak TLS has no server name.
 func readHello(c net.Conn) (serverName string, consumed []byte, err error) {
-	r := &recorder{Conn: c}
+	r, parsed := &recorder{Conn: c}, false
 	_ = tls.Server(r, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		serverName = hello.ServerName
+		serverName, parsed = hello.ServerName, true
 		return nil, errHelloRead
 	}}).Handshake()
+	// The backend might understand a hello that Go rejects, and serve a host whose restrictions were not applied.
+	const handshakeRecord = "\x16\x03"
+	if !parsed && bytes.HasPrefix(r.seen.Bytes(), []byte(handshakeRecord)) {
+		return "", nil, errNotAdmitted
+	}
 	return serverName, r.seen.Bytes(), r.err
 }
 

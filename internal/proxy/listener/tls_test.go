@@ -3,8 +3,10 @@ package listener
 import (
 	"crypto/tls"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"testing"
 
@@ -104,4 +106,15 @@ func TestHTTPS_EveryVersionAcrossTakeover(t *testing.T) {
 	expect(true)
 	put(next, testca.New())
 	expect(false)
+}
+
+func TestReadHello_RejectsWhatOnlyTheBackendCouldRead(t *testing.T) {
+	for input, want := range map[string]error{"\x16\x03\x01\x00\x05\x01\x00\x00\x01x": errNotAdmitted, "not TLS": nil} {
+		client, server := net.Pipe()
+		go func() { _, _ = io.WriteString(client, input) }()
+		if _, _, err := readHello(server); !errors.Is(err, want) {
+			t.Errorf("%q: %v, want %v", input, err, want)
+		}
+		_ = client.Close()
+	}
 }

@@ -115,6 +115,10 @@ func (e *Endpoint) stopProbe() {
 }
 
 func (e *Endpoint) runProbe(ctx context.Context, p *probe) time.Duration {
+	if !e.cluster.set.secrets.Has(p.target.transport.secrets...) { // which says nothing about the endpoint
+		const secretPoll = 50 * time.Millisecond
+		return secretPoll
+	}
 	err := p.run(ctx, e.cluster)
 	e.cluster.mu.Lock()
 	defer e.cluster.mu.Unlock()

@@ -78,7 +78,7 @@ func awaitChange(ctx context.Context, paths []string, read snapshot, now <-chan 
 		case <-ctx.Done():
 			return nil, false
 		case <-now:
-			return examine(paths), true
+			return examineWritten(ctx, paths), ctx.Err() == nil
 		case <-tick.C:
 		}
 		switch s := examine(paths); {
@@ -88,4 +88,13 @@ func awaitChange(ctx context.Context, paths []string, read snapshot, now <-chan 
 			return s, true
 		}
 	}
+}
+
+// examineWritten is examine once the writers have closed the files. The start of a file could be valid, but lack a restriction.
+func examineWritten(ctx context.Context, paths []string) (s snapshot) {
+	poll(ctx, maxWriterWait, func() bool {
+		s = examine(paths)
+		return !s.beingWritten()
+	})
+	return s
 }

@@ -81,7 +81,7 @@ func New(cfg Config) (*Region, Report, error) {
 	}
 	r := &Region{
 		cfg: cfg, key: key, store: newStore(), listener: bufconn.Listen(pipeBuffer), ready: make(chan struct{}),
-		read: examine(cfg.Paths), current: &configuration{view: registry.Empty(RegionName)},
+		read: examineWritten(context.Background(), cfg.Paths), current: &configuration{view: registry.Empty(RegionName)},
 	}
 	if r.current, err = r.load(r.read); err != nil {
 		return nil, Report{}, err
