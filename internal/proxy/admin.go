@@ -98,8 +98,8 @@ func (e *engine) adminHandler() http.Handler {
 }
 
 func (e *engine) serveReady(w http.ResponseWriter, _ *http.Request) {
-	if !e.ready.Load() {
-		http.Error(w, "not ready: the proxy is starting or draining", http.StatusServiceUnavailable)
+	if e.listeners.Empty() || !e.ready.Load() {
+		http.Error(w, "not ready: the proxy is starting or draining, or has no listener", http.StatusServiceUnavailable)
 		return
 	}
 	_, _ = io.WriteString(w, "LIVE\n") // as Envoy responds

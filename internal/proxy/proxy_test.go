@@ -199,3 +199,17 @@ func TestRun_MinDrainAndForce(t *testing.T) {
 	close(force)
 	p.wantEnd(t, nil)
 }
+
+func TestAdmin_NotReadyWithoutListeners(t *testing.T) {
+	admin := freeAddress()
+	wait.For(t, patience, "the configuration", start(t, Config{Admin: admin}, busyAddress(t)).ready.Load)
+	if got := status(admin + "/ready"); got != http.StatusServiceUnavailable {
+		t.Errorf("got status %d", got)
+	}
+}
+
+func busyAddress(t *testing.T) string {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	t.Cleanup(func() { _ = l.Close() })
+	return l.Addr().String()
+}

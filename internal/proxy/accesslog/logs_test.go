@@ -101,6 +101,7 @@ type call struct {
 func (c call) Serve(*message.Request) *message.Response {
 	return &message.Response{Status: 200, Body: c}
 }
+
 func (c call) Trailer() message.Header { return message.Header{{Name: "grpc-status", Value: c.status}} }
 
 func TestFailuresAfterChangeAndRotation(t *testing.T) {

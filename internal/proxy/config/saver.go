@@ -50,6 +50,8 @@ type saver struct {
 	file   *os.File
 	room   int  // the bytes that may still be appended
 	behind bool // the journal lacks changes, and must be rewritten
+	// deferred is set while the first write waits for another process to exit.
+	deferred bool
 }
 
 func newSaver(dir string, options resources.EnvoyBootstrapOptions, log *slog.Logger) (*saver, error) {
@@ -122,7 +124,11 @@ func (s *saver) flush() error {
 		}
 	}
 	switch {
-	case s.file == nil && changes != nil:
+	case s.file == nil && (changes != nil || s.deferred):
+		if s.deferred = s.ofAnotherProxy(); s.deferred {
+			lifecycle.Wake(s.due)
+			return nil
+		}
 		return s.rewrite()
 	case len(changes) == 0 && !s.behind:
 		if own, _ := s.owner(); own || s.file == nil { // a process that failed to take over may have replaced it
@@ -141,6 +147,16 @@ func (s *saver) flush() error {
 	err = writeSynced(s.file, frame)
 	s.behind = err != nil
 	return err
+}
+
+// ofAnotherProxy reports whether a running process has the journal, and could not start from that of this one.
+// It keeps the journal until it exits, since this process may fail to take over.
+func (s *saver) ofAnotherProxy() bool {
+	if _, locked := s.owner(); !locked || s.deferred {
+		return locked
+	}
+	options, _, err := readJournal(s.path)
+	return err == nil && !sameProxy(options, s.options)
 }
 
 // owner reports whether the journal is this saver's file, and whether any saver has it open.

@@ -110,3 +110,12 @@ func FuzzJournal(f *testing.F) {
 		}
 	})
 }
+
+func TestSaver_KeepsTheJournalOfAnotherRunningProxy(t *testing.T) {
+	dir := t.TempDir()
+	running, mistyped := openSaver(t, dir, "edge"), openSaver(t, dir, "other")
+	save(t, running, "a", 10)
+	requireSaved(t, save(t, mistyped, "b", 10), "a")
+	running.close()
+	requireSaved(t, save(t, mistyped, "c", 10), "b c")
+}

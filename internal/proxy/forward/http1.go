@@ -6,6 +6,7 @@ import (
 
 	"supercluster/internal/proxy/http1"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/rawio"
 )
 
 // maxInterim bounds the interim responses to a request.
@@ -49,6 +50,7 @@ func (a *attempt) forwardsInterim(status int) bool {
 
 func (a *attempt) connect() (err error) {
 	c := a.call
+	rawio.Gather() // before the pool checks that the connection is open
 	conn := a.endpoint.Idle(c.request.Conn)
 	if conn == nil {
 		if conn, err = a.endpoint.Connect(a.context(), c.request.Conn); err != nil {

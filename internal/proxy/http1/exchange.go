@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/rawio"
 )
 
 // exchange is one request of a client and its response.
@@ -38,6 +39,7 @@ func (x *exchange) serve(h message.Handler) bool {
 	}
 	res := h.Serve(r)
 	defer res.Close()
+	rawio.Gather()
 	w := writer{conn: x.client.reader.conn}
 	complete := res.Status != message.StatusGone && x.respond(&w, res) == nil
 	if w.err != nil {

@@ -87,8 +87,13 @@ func TestPartsOfResponseAreNotHeldBack(t *testing.T) {
 		"until closed": {{"\r\n", ""}, {"a", "a"}, {"bc", "bc"}},
 		"sized":        {{"Content-Length: 3\r\n\r\na", "a"}, {"bc", "bc"}},
 		"chunked": {
-			{"Transfer-Encoding: chunked\r\n\r\n3\r\n", ""}, {"a", "a"}, {"bc\r", "bc"}, {"\n1\r\nd\r\n2", "d"}, {"\r\nef\r\n9\r\ng\n", "efg\n"},
-			{"1234567\r\n0\r\nA: b\r\n", "1234567"}, {"\r\n", ""},
+			{"Transfer-Encoding: chunked\r\n\r\n3\r\n", ""},
+			{"a", "a"},
+			{"bc\r", "bc"},
+			{"\n1\r\nd\r\n2", "d"},
+			{"\r\nef\r\n9\r\ng\n", "efg\n"},
+			{"1234567\r\n0\r\nA: b\r\n", "1234567"},
+			{"\r\n", ""},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

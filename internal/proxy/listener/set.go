@@ -261,6 +261,13 @@ func (s *Set) retire(p *port, removed bool) {
 	})
 }
 
+// Empty reports whether the set has no listener, although it has not been shut down.
+func (s *Set) Empty() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.closed && len(s.listeners) == 0
+}
+
 // Addresses returns the open listeners, sorted by the names that Put received.
 func (s *Set) Addresses() (all []Address) {
 	s.mu.Lock()

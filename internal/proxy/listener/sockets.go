@@ -161,7 +161,7 @@ func (s *Sockets) open(at binding) (*socket, error) {
 	}
 	if errors.Is(err, syscall.EADDRINUSE) {
 		return nil, BindError{fault.Wrap(fault.Conflict, err, "cannot listen on %s", at).
-			WithHint("stop the program that uses the address, or choose another; only a proxy with the same name and user can be replaced, by one process at a time")}
+			WithHint("stop the program that uses the address, or choose another; only a proxy with the same name and user can be replaced, by one process at a time, and not while it hangs")}
 	} else if err != nil {
 		return nil, BindError{fault.Wrap(fault.Invalid, err, "cannot listen on %s", at).WithHint("check that the address exists on this machine, and that this user may bind it")}
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"syscall"
 )
@@ -80,3 +81,7 @@ func (t *transfer) send(fd uintptr) bool {
 	}
 	return t.errno != syscall.EAGAIN
 }
+
+// Gather lets the other runnable goroutines prepare their messages before the caller writes its own. Under load,
+// the writes then follow each other closely, which costs less CPU time. Without load, it returns at once.
+func Gather() { runtime.Gosched() }
