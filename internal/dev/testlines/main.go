@@ -137,5 +137,5 @@ func (p *printer) print(text string) {
 	if text != "" && !strings.HasSuffix(text, "\n") {
 		text += "\n"
 	}
-	p.out.WriteString(text) // an error stays in the writer, and Flush gives it
+	_, _ = p.out.WriteString(text) // an error stays in the writer, and Flush gives it
 }

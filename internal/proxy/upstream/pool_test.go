@@ -1,5 +1,7 @@
 package upstream
 
+//lint:file-ignore SA1019 The pool has the connections of x/net; see pool_http2.go.
+
 import (
 	"context"
 	"fmt"
