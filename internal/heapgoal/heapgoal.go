@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 )
 
 // minimum is the size in bytes to which the heap may grow before a collection, however little of it is live.
@@ -25,6 +26,16 @@ func Start() {
 	if os.Getenv("GOGC") == "" {
 		started.Do(func() { adjust(100) })
 	}
+}
+
+// roomy is the goal up to which the heap may grow to four times its live size.
+var roomy atomic.Uint64
+
+// StartForProxy is Start for a process whose live heap is mostly configuration. A large route table then
+// does not make each request pay for more collections.
+func StartForProxy() {
+	roomy.Store(256 << 20)
+	Start()
 }
 
 // adjust sets the percentage for the current live heap, and runs again after the next collection.
@@ -43,6 +54,6 @@ func adjust(current int) {
 // By default, each byte of a stack would add one to the goal, and every idle connection has several stacks.
 func percent(live, roots uint64) int {
 	const step, lowest = 5, 50
-	garbage := max(2*live, minimum) - live
+	garbage := max(2*live, minimum, min(4*live, roomy.Load())) - live
 	return int(max(lowest, 100*garbage/max(live+roots, runtimeMinimum)/step*step))
 }

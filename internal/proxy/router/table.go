@@ -2,7 +2,7 @@
 // route, and responds, redirects or forwards as that says.
 //
 // The servers have put the routes in order and resolved their policies. Each virtual host is compiled once and is
-// then immutable, so a change costs as much as its host, and requests take no lock. A route with anything that
+// then immutable, so a change costs as much as its host, and requests do not wait for it. A route with anything that
 // the router does not know returns 503. A Table and its handlers are safe for concurrent use.
 package router
 
@@ -22,20 +22,21 @@ import (
 type Table struct {
 	clusters *upstream.Set
 	stats    *stats.Registry
-	// exact has the hosts by name, and wildcards by what follows the `*`.
-	exact, wildcards sync.Map
 	// untrusted are the headers that clients must not send.
 	untrusted atomic.Pointer[map[string]bool]
 	// unsupported is set while the shared settings have something that the router does not know.
 	unsupported atomic.Bool
 
-	mu    sync.Mutex
+	// With many hosts, a lookup in a sync.Map costs more than this lock, because it follows more pointers.
+	mu    sync.RWMutex
 	hosts map[string]*host
+	// exact has the hosts by domain, and wildcards by what follows the `*`.
+	exact, wildcards map[string]*host
 }
 
 // New returns an empty table.
 func New(clusters *upstream.Set, registry *stats.Registry) *Table {
-	t := &Table{clusters: clusters, stats: registry, hosts: map[string]*host{}}
+	t := &Table{clusters: clusters, stats: registry, hosts: map[string]*host{}, exact: map[string]*host{}, wildcards: map[string]*host{}}
 	t.untrusted.Store(new(map[string]bool))
 	return t
 }
@@ -72,27 +73,28 @@ func (t *Table) replace(name string, h *host) {
 		t.hosts[name] = h
 		for _, domain := range h.domains {
 			index, key := t.indexOf(domain)
-			index.Store(key, h)
+			index[key] = h
 		}
 	}
 	if old == nil {
 		return
 	}
 	for _, domain := range old.domains {
-		index, key := t.indexOf(domain)
-		index.CompareAndDelete(key, old)
+		if index, key := t.indexOf(domain); index[key] == old {
+			delete(index, key)
+		}
 	}
 	for _, counts := range old.counts {
 		counts.Release()
 	}
 }
 
-func (t *Table) indexOf(domain string) (*sync.Map, string) {
+func (t *Table) indexOf(domain string) (map[string]*host, string) {
 	key, wild := strings.CutPrefix(strings.ToLower(domain), "*")
 	if wild {
-		return &t.wildcards, key
+		return t.wildcards, key
 	}
-	return &t.exact, key
+	return t.exact, key
 }
 
 // hostFor returns the most specific host for a Host header, or nil.
@@ -100,17 +102,18 @@ func (t *Table) hostFor(authority string) *host {
 	const maxName = 253
 	name, _ := splitPort(authority)
 	name = strings.ToLower(name)
-	h, ok := t.exact.Load(name)
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	h, ok := t.exact[name]
 	for at := max(1, len(name)-maxName); !ok && at < len(name); at++ {
 		if name[at] == '.' {
-			h, ok = t.wildcards.Load(name[at:])
+			h, ok = t.wildcards[name[at:]]
 		}
 	}
 	if !ok {
-		h, _ = t.wildcards.Load("")
+		return t.wildcards[""]
 	}
-	found, _ := h.(*host)
-	return found
+	return h
 }
 
 // splitPort splits a Host header. The port includes its colon.

@@ -42,7 +42,7 @@ type builtinRun struct {
 }
 
 func (r *proxyRun) runBuiltin(cmd *cobra.Command) error {
-	heapgoal.Start()
+	heapgoal.StartForProxy()
 	log := slog.New(slog.NewTextHandler(r.app.Err, &slog.HandlerOptions{Level: r.engine.level}))
 	b := &builtinRun{proxyRun: r, log: log, notifier: lifecycle.NewNotifier(os.Getenv, log), signals: watchSignals()}
 	defer b.signals.stop()
