@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"time"
+	"unique"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
@@ -19,7 +20,7 @@ import (
 type forwarding struct {
 	clusters *upstream.Set
 	// Either cluster or split is set.
-	cluster string
+	cluster unique.Handle[string]
 	split   []share
 	// stickySplit makes the hash select the share too.
 	stickySplit bool
@@ -37,9 +38,9 @@ type share struct {
 	upTo    uint64
 }
 
-func (c *compiler) forwarding(m *routev3.RouteAction, edits *pb.BuiltinRoute, matched string) *forwarding {
-	f := &forwarding{
-		clusters: c.clusters, cluster: m.GetCluster(), stickySplit: m.GetWeightedClusters().GetUseHashPolicy().GetValue(), hashes: m.GetHashPolicy(),
+func (c *compiler) forwarding(m *routev3.RouteAction, edits *pb.BuiltinRoute, matched string) forwarding {
+	f := forwarding{
+		clusters: c.clusters, cluster: unique.Make(m.GetCluster()), stickySplit: m.GetWeightedClusters().GetUseHashPolicy().GetValue(), hashes: m.GetHashPolicy(),
 		rewrite: c.rewrite(matched, m.GetPrefixRewrite(), m.GetRegexRewrite(), edits.GetQuery()), host: c.template(edits.GetHostTemplate()),
 		idle: message.DefaultIdleTimeout, policy: c.policy(m),
 	}
@@ -96,7 +97,7 @@ func (f *forwarding) serve(q query) *message.Response {
 
 func (f *forwarding) choose(to forward.Destination) string {
 	if len(f.split) == 0 {
-		return f.cluster
+		return f.cluster.Value()
 	}
 	point := to.Hash
 	if !to.Hashed || !f.stickySplit {

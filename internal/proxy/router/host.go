@@ -39,6 +39,8 @@ type host struct {
 	// removed are the headers that are removed from responses.
 	removed []string
 	counts  []*stats.Requests
+	// few holds the entries of a host with one route. Among many hosts, each separate object is a cache miss.
+	few [2]entry
 }
 
 // entry is a compiled xDS route.
@@ -48,6 +50,8 @@ type entry struct {
 	info   message.RouteInfo
 	// headers replace those of the response.
 	headers message.Header
+	// forwarding holds the usual action, for the same reason as host.few.
+	forwarding forwarding
 }
 
 // action is what an entry does with a request.
@@ -77,7 +81,8 @@ func (c *compiler) fail(err error) { c.err = cmp.Or(c.err, err) }
 
 // compile returns a host that is safe to serve even after an error.
 func (t *Table) compile(m *routev3.VirtualHost) (h *host, err error) {
-	h = &host{domains: m.GetDomains(), removed: m.GetResponseHeadersToRemove(), entries: make([]entry, len(m.GetRoutes()))}
+	h = &host{domains: m.GetDomains(), removed: m.GetResponseHeadersToRemove()}
+	h.entries = append(h.few[:0], make([]entry, len(m.GetRoutes()))...)
 	if err := implemented.Check(withoutRoutes(m)); err != nil {
 		h.entries = []entry{{action: unavailable}}
 		return h, err
@@ -136,7 +141,7 @@ func (c *compiler) entry(e *entry, r *routev3.Route) {
 	}
 	switch direct := r.GetDirectResponse(); {
 	case r.GetRoute() != nil:
-		e.action = c.forwarding(r.GetRoute(), edits, e.start)
+		e.forwarding, e.action = c.forwarding(r.GetRoute(), edits, e.start), &e.forwarding
 	case r.GetRedirect() != nil:
 		e.action = c.redirect(r.GetRedirect(), edits, e.start)
 	case direct.GetStatus() >= http.StatusOK:
