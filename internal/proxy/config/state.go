@@ -108,7 +108,7 @@ func (s *state) applyAtOnce(u *update) {
 		delete(sub.awaited, r.GetName())
 		if err := s.put(u.typ, r); err == nil {
 			s.keep(u.typ, r)
-		} else if s.reject(u, r, err); u.typ == resources.VirtualHost || u.typ == resources.Route && sub.have[r.GetName()] != nil {
+		} else if s.reject(u, r, err); u.typ == resources.VirtualHost || u.typ == resources.Route {
 			// Its routes now return 503. Without a version, the next server replaces or removes it.
 			s.keep(u.typ, &resource{Name: r.GetName(), Resource: r.GetResource()})
 		}

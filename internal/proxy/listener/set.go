@@ -86,12 +86,7 @@ func (s *Set) Put(name string, l *pb.BuiltinListener) error {
 	defer s.reconcile()
 	if err := implemented.Check(l); err != nil {
 		s.forget(name)
-		for _, p := range s.ports {
-			if p.current.Load().name == name && s.claimant(p) == nil {
-				s.retire(p, true)
-				p.abort()
-			}
-		}
+		s.abortPorts(name)
 		return err
 	}
 	next, err := parse(name, l, s.config)
@@ -114,7 +109,9 @@ func (s *Set) Put(name string, l *pb.BuiltinListener) error {
 	if err := s.openPorts(next); err != nil {
 		return err
 	}
-	s.forget(name)
+	if old := s.listeners[name]; old != nil {
+		old.release()
+	}
 	s.version++
 	next.version, s.listeners[name] = s.version, next.hold()
 	s.latest.Store(name, next)
@@ -206,6 +203,20 @@ func (s *Set) forget(name string) {
 	}
 }
 
+// abortPorts closes the ports and the connections of a removed listener without a drain.
+func (s *Set) abortPorts(name string) {
+	for _, p := range s.allPorts() {
+		switch {
+		case p.current.Load().name != name:
+		case s.draining[p]:
+			p.abort()
+		case s.claimant(p) == nil:
+			s.retire(p, true)
+			p.abort()
+		}
+	}
+}
+
 func (s *Set) allPorts() []*port {
 	return slices.AppendSeq(slices.Collect(maps.Values(s.ports)), maps.Keys(s.draining))
 }
@@ -242,6 +253,7 @@ func (s *Set) expire(p *port) {
 		defer s.mu.Unlock()
 		if p.expiry == timer {
 			s.retire(p, true)
+			p.review(s.listeners)
 		}
 	})
 	p.expiry = timer

@@ -142,8 +142,8 @@ func readHello(c net.Conn) (serverName string, consumed []byte, err error) {
 		return nil, errHelloRead
 	}}).Handshake()
 	// The backend might understand a hello that Go rejects, and serve a host whose restrictions were not applied.
-	const handshakeRecord = "\x16\x03"
-	if !parsed && bytes.HasPrefix(r.seen.Bytes(), []byte(handshakeRecord)) {
+	const alertOrHandshake = "\x15\x16"
+	if !parsed && bytes.IndexAny(r.seen.Bytes(), alertOrHandshake) == 0 {
 		return "", nil, errNotAdmitted
 	}
 	return serverName, r.seen.Bytes(), r.err

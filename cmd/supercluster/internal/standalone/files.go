@@ -94,7 +94,7 @@ func awaitChange(ctx context.Context, paths []string, read snapshot, now <-chan 
 func examineWritten(ctx context.Context, paths []string) (s snapshot) {
 	poll(ctx, maxWriterWait, func() bool {
 		s = examine(paths)
-		return !s.beingWritten()
+		return !s.beingWritten() && s.equal(examine(paths))
 	})
 	return s
 }
