@@ -22,7 +22,7 @@ var headlineResults = []struct{ workload, section, pattern, unit string }{
 	{"A write reaches 1,000 clients, 3 nodes", "Client libraries", "\n| 3 | 1,000 | OURS | BASE |", ""},
 	{"Secret reads with the audit log on, 64 clients", "Secrets", "\n| Read | 64 | OURS | BASE |", "/s"},
 	{"HTTP through two sidecars with mutual TLS", "Service mesh", "\n| HTTP | OURS | BASE |", "/s"},
-	{"HTTP through one edge proxy", "Proxy throughput", "\n| HTTP | OURS | * | * | * | BASE |", "/s"},
+	{"HTTP through Envoy as an edge proxy", "Proxy throughput", "\n| HTTP | OURS | * | * | * | BASE |", "/s"},
 	{"A Go program reads a value", "Client libraries", "Redis `GET` BASE...\n| Go handle | OURS |", ""},
 }
 
