@@ -13,6 +13,7 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/internal/loadgen"
+	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 )
 
@@ -172,7 +173,7 @@ func (b *builtinBench) rates(ctx context.Context, job builtinJob, proxies []pinn
 	if b.opt.profile == "" {
 		return nil
 	}
-	return writeProfiles(localAddress(proxies[0].config.Admin), filepath.Join(b.opt.profile, "builtin-"+job.key), func(length time.Duration) error {
+	return profile.UnderLoad(localAddress(proxies[0].config.Admin), filepath.Join(b.opt.profile, "builtin-"+job.key), func(length time.Duration) error {
 		_, err := b.round(ctx, job, proxies[0], length)
 		return err
 	})

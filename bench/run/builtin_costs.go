@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/internal/lifecycle"
 )
@@ -53,7 +54,7 @@ func (b *builtinBench) idleMemory(ctx context.Context, fileLimit uint64) error {
 			if after.add(p, float64(p.process.RSS())/1e6); b.opt.profile == "" || p.name != b.kinds()[0].name {
 				return nil
 			}
-			return saveProfile(localAddress(p.config.Admin), heapProfile, filepath.Join(b.opt.profile, "builtin-idle.heap"))
+			return profile.Save(localAddress(p.config.Admin), profile.Heap, filepath.Join(b.opt.profile, "builtin-idle.heap"))
 		})
 		if p.kill(); err != nil {
 			return p.failed(name, err)

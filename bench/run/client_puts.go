@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/gate"
+	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/client"
 	"supercluster/internal/testutil/procs"
@@ -101,7 +102,7 @@ func benchClientPuts(ctx context.Context, opt options) ([]measure.Row, error) {
 	if err != nil || opt.profile == "" {
 		return rows, err
 	}
-	return rows, writeProfiles(s.admin, filepath.Join(opt.profile, clientPutsRow), func(length time.Duration) error {
+	return rows, profile.UnderLoad(s.admin, filepath.Join(opt.profile, clientPutsRow), func(length time.Duration) error {
 		_, err := writers[0].load(length)
 		return err
 	})

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/bench/internal/profile"
+	"supercluster/bench/internal/wanecho"
 	"supercluster/bench/measure"
 	"supercluster/chaos/fleet"
 	"supercluster/chaos/wan"
@@ -110,7 +112,7 @@ type fedStage struct {
 	nodes  int
 	lines  *wan.WAN
 	fleet  *fleet.Fleet
-	echoes *echoes
+	echoes *wanecho.Servers
 	length time.Duration // of one load
 	phase  int
 }
@@ -141,10 +143,10 @@ func federationStage(ctx context.Context, opt options, nodes int, rates []int) (
 		return nil, err
 	}
 	fmt.Printf("three regions of %d: started in %v, joined in %v\n", nodes, started.Sub(begin).Round(time.Millisecond), time.Since(started).Round(time.Millisecond))
-	if s.echoes, err = newEchoes(s.lines); err != nil {
+	if s.echoes, err = wanecho.New(s.lines, sitesOf(), echoPort); err != nil {
 		return nil, err
 	}
-	defer s.echoes.close()
+	defer s.echoes.Close()
 	idle, err := s.idle(ctx)
 	if err != nil {
 		return nil, err
@@ -181,7 +183,7 @@ func (s *fedStage) profile(ctx context.Context, rate int) error {
 		admin := r.Listen[slices.Index(r.GRPC, r.Leader)]["admin"]
 		path := filepath.Join(s.opt.profile, fmt.Sprintf("federation-%d-%d-%s.pprof", s.nodes, rate, r.Name))
 		seconds := int(s.length.Seconds()) + 2 // the load first opens its watches
-		return s.lines.Inside(r.Name, func() error { return saveProfile(admin, fmt.Sprintf("profile?seconds=%d", seconds), path) })
+		return s.lines.Inside(r.Name, func() error { return profile.Save(admin, fmt.Sprintf("profile?seconds=%d", seconds), path) })
 	})
 }
 

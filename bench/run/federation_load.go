@@ -196,7 +196,7 @@ func (s *fedStage) run(ctx context.Context, rate int, all []*fedWriter, watches 
 	source := all[0].region
 	own := watches[slices.IndexFunc(watches, func(w *fedWatch) bool { return w.region == source })]
 	r := &fedResult{source: source, changes: map[string]time.Time{}, seen: map[string]map[string]time.Time{}, cpu: map[string]time.Duration{}, bytes: map[[2]string]int64{}}
-	stopEcho := s.echoes.start(source)
+	stopEcho := s.echoes.Start(source)
 	before, begin := s.usage(), time.Now()
 	acked, flips, err := s.write(ctx, rate, all, r)
 	r.took = time.Since(begin)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/bench/unary"
 	"supercluster/internal/testutil/procs"
@@ -277,7 +278,7 @@ func (s *stage) compare(ctx context.Context, opt options, op operation, nodes, c
 	if opt.profile == "" {
 		return rows, nil
 	}
-	return rows, writeProfiles(s.admin, filepath.Join(opt.profile, op.row(nodes, clients)), func(length time.Duration) error {
+	return rows, profile.UnderLoad(s.admin, filepath.Join(opt.profile, op.row(nodes, clients)), func(length time.Duration) error {
 		x, _ := s.ours.randomLoad(ctx, op, clients, length)
 		return x.LastError
 	})

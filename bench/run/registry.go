@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"supercluster/bench/gate"
+	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/internal/testutil/procs"
 )
@@ -223,7 +224,7 @@ func (p *catalogPair) load(s *catalogServer, job catalogJob, length time.Duratio
 
 // profile writes a CPU profile and a heap profile of our server under a job, in a round that is not measured.
 func (p *catalogPair) profile(path catalogPath) error {
-	return writeProfiles(p.sides[0].admin, filepath.Join(p.opt.profile, filepath.Base(path.row(p.nodes))), func(length time.Duration) error {
+	return profile.UnderLoad(p.sides[0].admin, filepath.Join(p.opt.profile, filepath.Base(path.row(p.nodes))), func(length time.Duration) error {
 		_, err := p.load(p.sides[0], path.jobs[0], length)
 		return err
 	})

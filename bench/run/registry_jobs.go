@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"supercluster/bench/internal/httpconn"
 )
 
 const (
@@ -24,13 +26,13 @@ const (
 // service, and a function that closes the connection.
 type catalogJob func(s *catalogServer) (request func(service int) error, done func(), err error)
 
-func overHTTP(request func(c *httpConn, service int) error) catalogJob {
+func overHTTP(request func(c *httpconn.Conn, service int) error) catalogJob {
 	return func(s *catalogServer) (func(int) error, func(), error) {
-		c, err := dialHTTP(s.http)
+		c, err := httpconn.Dial(s.http)
 		if err != nil {
 			return nil, nil, err
 		}
-		return func(service int) error { return request(c, service) }, c.close, nil
+		return func(service int) error { return request(c, service) }, c.Close, nil
 	}
 }
 
@@ -39,8 +41,8 @@ func serviceName(service int) string { return "service-" + strconv.Itoa(service)
 // readInstances gets a path that ends in a service. The response must have marker once for each instance.
 func readInstances(prefix, query, marker string) catalogJob {
 	each := []byte(marker)
-	return overHTTP(func(c *httpConn, service int) error {
-		body, err := c.do(http.MethodGet, prefix+serviceName(service)+query, "")
+	return overHTTP(func(c *httpconn.Conn, service int) error {
+		body, err := c.Do(http.MethodGet, prefix+serviceName(service)+query, "")
 		if n := bytes.Count(body, each); err == nil && n != instancesPerService {
 			err = fmt.Errorf("%s%s returned %d instances", prefix, serviceName(service), n)
 		}
@@ -52,13 +54,13 @@ func readInstances(prefix, query, marker string) catalogJob {
 var registrations atomic.Int64
 
 // registerInCatalog registers an instance with one passing check. The instances of a service are on different nodes.
-func registerInCatalog(c *httpConn, service, instance int) error {
+func registerInCatalog(c *httpconn.Conn, service, instance int) error {
 	return registerAtPort(c, service, instance, 10_000+service)
 }
 
-func registerAtPort(c *httpConn, service, instance, port int) error {
+func registerAtPort(c *httpconn.Conn, service, instance, port int) error {
 	node := (service*instancesPerService + instance) % catalogNodes
-	_, err := c.do(http.MethodPut, "/v1/catalog/register", fmt.Sprintf(
+	_, err := c.Do(http.MethodPut, "/v1/catalog/register", fmt.Sprintf(
 		`{"Node":"node-%[1]d","Address":"10.0.0.%[1]d","Service":{"ID":%[2]q,"Service":%[2]q,"Tags":["v1"],"Port":%[3]d,"Meta":{"build":"%[4]d"}},`+
 			`"Check":{"CheckID":"service:%[2]s","Name":"alive","Status":"passing","ServiceID":%[2]q}}`,
 		node+1, serviceName(service), port, registrations.Add(1)))
@@ -66,13 +68,13 @@ func registerAtPort(c *httpConn, service, instance, port int) error {
 }
 
 var (
-	catalogRegistration = overHTTP(func(c *httpConn, service int) error {
+	catalogRegistration = overHTTP(func(c *httpconn.Conn, service int) error {
 		return registerInCatalog(c, service, rand.IntN(instancesPerService))
 	})
 	// nativeRegistration replaces the same instances as catalogRegistration, each with one check.
-	nativeRegistration = overHTTP(func(c *httpConn, service int) error {
+	nativeRegistration = overHTTP(func(c *httpconn.Conn, service int) error {
 		node := (service*instancesPerService+rand.IntN(instancesPerService))%catalogNodes + 1
-		_, err := c.do(http.MethodPost, "/api/v1/instances", fmt.Sprintf(
+		_, err := c.Do(http.MethodPost, "/api/v1/instances", fmt.Sprintf(
 			`{"instance":{"service":%[2]q,"id":"%[2]s@node-%[1]d","address":"10.0.0.%[1]d","port":%[3]d,"tags":["v1"],"metadata":{"build":"%[4]d"},`+
 				`"checks":[{"id":"alive","type":"CHECK_TYPE_EXTERNAL"}]}}`,
 			node, serviceName(service), 10_000+service, registrations.Add(1)))

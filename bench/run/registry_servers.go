@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/bench/internal/httpconn"
 	"supercluster/internal/testutil/procs"
 )
 
@@ -37,11 +38,11 @@ func cpuOf(processes []*procs.Process) (total time.Duration) {
 // fill registers every instance of a number of services.
 func (s *catalogServer) fill(services int) error {
 	return concurrently(catalogConnections, func(first int) error {
-		c, err := dialHTTP(s.http)
+		c, err := httpconn.Dial(s.http)
 		if err != nil {
 			return err
 		}
-		defer c.close()
+		defer c.Close()
 		for i := first; i < services*instancesPerService && err == nil; i += catalogConnections {
 			err = registerInCatalog(c, i/instancesPerService, i%instancesPerService)
 		}
@@ -103,12 +104,12 @@ func startConsul(ctx context.Context, group *procs.Group, nodes int) (*catalogSe
 		s.members = append(s.members, p)
 	}
 	return s, procs.WaitUntil(ctx, "Consul's leader", func(context.Context) bool {
-		c, err := dialHTTP(at(0, consulHTTP))
+		c, err := httpconn.Dial(at(0, consulHTTP))
 		if err != nil {
 			return false
 		}
-		defer c.close()
-		leader, err := c.do(http.MethodGet, "/v1/status/leader", "")
+		defer c.Close()
+		leader, err := c.Do(http.MethodGet, "/v1/status/leader", "")
 		for n := range nodes {
 			if err == nil && strings.Contains(string(leader), `"`+at(n, consulRPC)+`"`) {
 				s.process, s.http, s.dns = s.members[n], at(n, consulHTTP), at(n, consulDNS)

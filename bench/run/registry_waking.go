@@ -5,19 +5,21 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"supercluster/bench/internal/httpconn"
 )
 
 // compareWaking measures the time from the start of a registration until the last of many blocking
 // queries for its service has received the change.
 func (p *catalogPair) compareWaking(waiters int) error {
-	var conns [2][]*httpConn
+	var conns [2][]*httpconn.Conn
 	for side, s := range p.sides {
 		for range waiters + 1 {
-			c, err := dialHTTP(s.http)
+			c, err := httpconn.Dial(s.http)
 			if err != nil {
 				return err
 			}
-			defer c.close()
+			defer c.Close()
 			conns[side] = append(conns[side], c)
 		}
 	}
@@ -31,13 +33,13 @@ func (p *catalogPair) compareWaking(waiters int) error {
 	return err
 }
 
-func wake(s *catalogServer, writer *httpConn, waiters []*httpConn) (time.Duration, error) {
+func wake(s *catalogServer, writer *httpconn.Conn, waiters []*httpconn.Conn) (time.Duration, error) {
 	path := "/v1/health/service/" + serviceName(0)
-	if _, err := writer.do(http.MethodGet, path, ""); err != nil {
+	if _, err := writer.Do(http.MethodGet, path, ""); err != nil {
 		return 0, err
 	}
 	for _, c := range waiters {
-		if err := c.send(http.MethodGet, fmt.Sprintf("%s?index=%d&wait=1m", path, writer.index), ""); err != nil {
+		if err := c.Send(http.MethodGet, fmt.Sprintf("%s?index=%d&wait=1m", path, writer.Index), ""); err != nil {
 			return 0, err
 		}
 	}
@@ -48,7 +50,7 @@ func wake(s *catalogServer, writer *httpConn, waiters []*httpConn) (time.Duratio
 		return 0, err
 	}
 	for _, c := range waiters {
-		body, err := c.receive()
+		body, err := c.Receive()
 		if err != nil {
 			return 0, err
 		}

@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/bench/internal/httpconn"
+	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
 	"supercluster/internal/testutil/procs"
 )
@@ -70,7 +72,7 @@ func busyMemory(ctx context.Context, opt options, services int) ([]measure.Row, 
 	}
 	took := time.Since(began)
 	if opt.profile != "" {
-		err = saveProfile(s.admin, heapProfile, filepath.Join(opt.profile, "start.heap"))
+		err = profile.Save(s.admin, profile.Heap, filepath.Join(opt.profile, "start.heap"))
 	}
 	const mib = 1 << 20
 	return []measure.Row{
@@ -113,7 +115,7 @@ func (s *busyServer) run(ctx context.Context, length time.Duration) error {
 }
 
 // movingRegistration changes the port of an instance, so that subscribers and proxies are told.
-var movingRegistration = overHTTP(func(c *httpConn, service int) error {
+var movingRegistration = overHTTP(func(c *httpconn.Conn, service int) error {
 	return registerAtPort(c, service, rand.IntN(instancesPerService), 20_000+rand.IntN(10_000))
 })
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/bench/internal/httpconn"
 	"supercluster/bench/measure"
 )
 
@@ -111,12 +112,12 @@ func (x *xdsServer) awaitIdle(ctx context.Context) {
 
 // debugPage returns a page of the server's net/http/pprof.
 func (x *xdsServer) debugPage(path string) ([]byte, error) {
-	c, err := dialHTTP(x.admin)
+	c, err := httpconn.Dial(x.admin)
 	if err != nil {
 		return nil, err
 	}
-	defer c.close()
-	return c.do(http.MethodGet, "/debug/pprof/"+path, "")
+	defer c.Close()
+	return c.Do(http.MethodGet, "/debug/pprof/"+path, "")
 }
 
 // liveBytes returns the size of the server's heap and goroutine stacks after garbage collection.

@@ -1,4 +1,5 @@
-package main
+// Package wanecho measures round-trip times between the sites of a simulated WAN with UDP echoes.
+package wanecho
 
 import (
 	"encoding/binary"
@@ -13,8 +14,8 @@ import (
 
 const echoEvery = 40 * time.Millisecond
 
-// echoes are UDP servers, one in each site, that send back what they get: what the lines themselves take.
-type echoes struct {
+// Servers are UDP servers, one in each site, that send back what they get: what the lines themselves take.
+type Servers struct {
 	sites map[string]*echoEnd
 	all   sync.WaitGroup
 }
@@ -27,10 +28,11 @@ type echoEnd struct {
 	trips map[string][]time.Duration // by the address that answered
 }
 
-func newEchoes(w *wan.WAN) (*echoes, error) {
-	e := &echoes{sites: map[string]*echoEnd{}}
-	for _, site := range sitesOf() {
-		listen, public, err := w.UDPAddress(site, echoPort)
+// New starts a server on the given port in each site.
+func New(w *wan.WAN, sites []string, port int) (*Servers, error) {
+	e := &Servers{sites: map[string]*echoEnd{}}
+	for _, site := range sites {
+		listen, public, err := w.UDPAddress(site, port)
 		if err != nil {
 			return nil, err
 		}
@@ -76,8 +78,8 @@ func (e *echoEnd) serve() {
 	}
 }
 
-// start asks from a site until the function that it gives is called, which answers the round trips by site, sorted.
-func (e *echoes) start(from string) (stop func() map[string][]time.Duration) {
+// Start asks from a site until the function that it gives is called, which answers the round trips by site, sorted.
+func (e *Servers) Start(from string) (stop func() map[string][]time.Duration) {
 	source := e.sites[from]
 	source.mu.Lock()
 	source.trips = map[string][]time.Duration{}
@@ -116,7 +118,8 @@ func (e *echoes) start(from string) (stop func() map[string][]time.Duration) {
 	}
 }
 
-func (e *echoes) close() {
+// Close stops the servers and waits for them.
+func (e *Servers) Close() {
 	for _, end := range e.sites {
 		_ = end.conn.Close()
 	}

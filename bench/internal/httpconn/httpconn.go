@@ -1,4 +1,5 @@
-package main
+// Package httpconn sends HTTP/1.1 requests over one connection at a low CPU cost.
+package httpconn
 
 import (
 	"bufio"
@@ -12,38 +13,41 @@ import (
 	"time"
 )
 
-// httpConn is a minimal HTTP/1.1 client. It shares the processors with the servers, so it must cost
+// Conn is a minimal HTTP/1.1 client. It shares the processors with the servers, so it must cost
 // much less than they do.
-type httpConn struct {
+type Conn struct {
 	conn      net.Conn
 	in        *bufio.Reader
 	out, body []byte
-	// index is the X-Consul-Index of the last response.
-	index uint64
+	// Index is the X-Consul-Index of the last response.
+	Index uint64
 }
 
 // connectionLife bounds all requests on one connection, so that a stalled server fails the benchmark.
 const connectionLife = 5 * time.Minute
 
-func dialHTTP(address string) (*httpConn, error) {
+// Dial connects to a TCP address.
+func Dial(address string) (*Conn, error) {
 	conn, err := net.DialTimeout("tcp", address, 10*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	return &httpConn{conn: conn, in: bufio.NewReaderSize(conn, 32<<10)}, conn.SetDeadline(time.Now().Add(connectionLife))
+	return &Conn{conn: conn, in: bufio.NewReaderSize(conn, 32<<10)}, conn.SetDeadline(time.Now().Add(connectionLife))
 }
 
-func (c *httpConn) close() { _ = c.conn.Close() }
+// Close closes the connection.
+func (c *Conn) Close() { _ = c.conn.Close() }
 
-// do sends a request and returns the body of its response, which is valid until the next request.
-func (c *httpConn) do(method, path, body string) ([]byte, error) {
-	if err := c.send(method, path, body); err != nil {
+// Do sends a request and returns the body of its response, which is valid until the next request.
+func (c *Conn) Do(method, path, body string) ([]byte, error) {
+	if err := c.Send(method, path, body); err != nil {
 		return nil, err
 	}
-	return c.receive()
+	return c.Receive()
 }
 
-func (c *httpConn) send(method, path, body string) error {
+// Send writes a request without waiting for its response.
+func (c *Conn) Send(method, path, body string) error {
 	c.out = append(append(append(append(c.out[:0], method...), ' '), path...), " HTTP/1.1\r\nHost: localhost\r\n"...)
 	if body != "" {
 		c.out = fmt.Appendf(c.out, "Content-Type: application/json\r\nContent-Length: %d\r\n", len(body))
@@ -53,8 +57,8 @@ func (c *httpConn) send(method, path, body string) error {
 	return err
 }
 
-// receive reads a response. Every status other than 200 is an error.
-func (c *httpConn) receive() ([]byte, error) {
+// Receive reads a response. Every status other than 200 is an error.
+func (c *Conn) Receive() ([]byte, error) {
 	line, err := c.in.ReadSlice('\n')
 	if err != nil {
 		return nil, err
@@ -74,7 +78,7 @@ func (c *httpConn) receive() ([]byte, error) {
 }
 
 // readHeader returns the length of the body, or -1 if it is chunked.
-func (c *httpConn) readHeader() (length int, err error) {
+func (c *Conn) readHeader() (length int, err error) {
 	length = -1
 	for err == nil {
 		var line []byte
@@ -84,13 +88,13 @@ func (c *httpConn) readHeader() (length int, err error) {
 		if value, ok := bytes.CutPrefix(line, []byte("Content-Length: ")); ok {
 			length, err = strconv.Atoi(string(bytes.TrimSpace(value)))
 		} else if value, ok := bytes.CutPrefix(line, []byte("X-Consul-Index: ")); ok {
-			c.index, err = strconv.ParseUint(string(bytes.TrimSpace(value)), 10, 64)
+			c.Index, err = strconv.ParseUint(string(bytes.TrimSpace(value)), 10, 64)
 		}
 	}
 	return length, err
 }
 
-func (c *httpConn) readBody(length int) error {
+func (c *Conn) readBody(length int) error {
 	if length >= 0 {
 		c.body = slices.Grow(c.body[:0], length)[:length]
 		_, err := io.ReadFull(c.in, c.body)
