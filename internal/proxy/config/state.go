@@ -1,11 +1,9 @@
 package config
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -89,17 +87,11 @@ func (s *state) begin(u *update) {
 	}
 }
 
-// narrowerFirst orders the names of hosts as requests try them.
-func narrowerFirst(a, b string) int {
-	return cmp.Or(strings.Count(a, "*")-strings.Count(b, "*"), len(b)-len(a))
-}
-
 // applyAtOnce applies a response with endpoints, routes, hosts or secrets, which wait for nothing.
 func (s *state) applyAtOnce(u *update) {
 	sub := s.subs[u.typ]
-	if u.typ == resources.VirtualHost { // a wildcard must not serve a host in between that arrives or leaves with it
-		slices.SortStableFunc(u.Resources, func(a, b *resource) int { return narrowerFirst(a.GetName(), b.GetName()) })
-		slices.SortStableFunc(u.RemovedResources, func(a, b string) int { return narrowerFirst(b, a) })
+	if u.typ == resources.VirtualHost {
+		defer s.to.Routes.Stage()()
 	}
 	for _, r := range u.GetResources() {
 		if !sub.wildcard && sub.users[r.GetName()] == 0 {

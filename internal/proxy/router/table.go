@@ -32,6 +32,8 @@ type Table struct {
 	hosts map[string]*host
 	// exact has the hosts by domain, and wildcards by what follows the `*`.
 	exact, wildcards map[string]*host
+	// staged has the changes since Stage, with nil for a removal. It is nil otherwise.
+	staged map[string]*host
 }
 
 // New returns an empty table.
@@ -65,9 +67,33 @@ func (t *Table) PutHost(m *routev3.VirtualHost) error {
 // RemoveHost removes a virtual host.
 func (t *Table) RemoveHost(name string) { t.replace(name, nil) }
 
+// Stage holds back the changes of hosts until commit is called, so that a request sees all of them or none.
+// Otherwise a wildcard could serve a protected host that arrives with it.
+func (t *Table) Stage() (commit func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.staged = map[string]*host{}
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		for name, h := range t.staged {
+			t.apply(name, h)
+		}
+		t.staged = nil
+	}
+}
+
 func (t *Table) replace(name string, h *host) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.staged != nil {
+		t.staged[name] = h
+	} else {
+		t.apply(name, h)
+	}
+}
+
+func (t *Table) apply(name string, h *host) {
 	old := t.hosts[name]
 	if delete(t.hosts, name); h != nil {
 		t.hosts[name] = h
