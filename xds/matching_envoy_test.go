@@ -16,7 +16,7 @@ import (
 func TestEnvoy_DecidesAsExplained(t *testing.T) {
 	envoyBinary(t)
 	r := newRegistry(t)
-	r.routing(t, "ready", &pb.Route{Hosts: []string{"ready.example"}, Answer: &pb.Answer{Status: 200, Body: "0"}})
+	r.routing(t, "ready", &pb.Route{Hosts: []string{"ready.example"}, Answer: &pb.Answer{Status: 200, Body: "no round yet"}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
 	const seed, rounds, requests = 7, 8, 150

@@ -11,8 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"supercluster/agent/consul"
 	"supercluster/auth"
+	"supercluster/internal/proxy/stats"
 	"supercluster/internal/telemetry"
 )
 
@@ -71,6 +74,11 @@ func TestMetrics(t *testing.T) {
 	}
 	for _, i := range tel.Instruments() {
 		known[i.Name] = true
+	}
+	ofProxy := make(chan *prometheus.Desc, 100) // likewise
+	new(stats.Registry).Describe(ofProxy)
+	for len(ofProxy) > 0 {
+		known[metricName.FindString((<-ofProxy).String())] = true
 	}
 	found := 0
 	for _, path := range documents(t) {
