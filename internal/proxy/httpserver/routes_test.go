@@ -117,3 +117,13 @@ func TestRouteIndexEqualsLinearScan(t *testing.T) {
 		}
 	}
 }
+
+func TestStagedHostsWaitForTheCommit(t *testing.T) {
+	p := start(t, h1, h1)
+	p.strictBackend()
+	commit := p.table.Stage()
+	check(t, p.table.PutHost(p.host(`routes { match { prefix: "/" } direct_response { status: 403 } }`)))
+	equal(t, "status before", p.send(p.get("/")).StatusCode, 200)
+	commit()
+	equal(t, "status after", p.send(p.get("/")).StatusCode, 403)
+}

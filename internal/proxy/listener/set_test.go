@@ -218,3 +218,24 @@ func TestSet_MovesBetweenOverlappingAddresses(t *testing.T) {
 	}
 	f.wantClosed(c)
 }
+
+func TestSet_RestrictionsReachThePortThatAListenerLeft(t *testing.T) {
+	f := newFixture(t)
+	f.linger = time.Hour
+	f.backend("echo", echo)
+	left := f.put("l", freeAddress(), "TCP", toEcho)
+	f.put("l", freeAddress(), "TCP", `forwards{cluster:"echo" clients{restricted:true}}`)
+	if ping(f.dial("tcp", left)) == nil {
+		t.Error("a client that is no longer admitted was served")
+	}
+}
+
+func TestSet_UnknownFieldClosesConnections(t *testing.T) {
+	f := newFixture(t)
+	f.backend("echo", echo)
+	at := f.put("l", freeAddress(), "TCP", toEcho)
+	c := f.dial("tcp", at)
+	f.check(ping(c))
+	_ = f.Put("l", listenerAt(at, `TCP deny_clients:"127.0.0.1"`, toEcho))
+	f.wantClosed(c)
+}
