@@ -2,7 +2,7 @@
 //
 // fasthttp parses request lines, status lines and headers, and net/http decodes chunks. This package owns the
 // connections, because fasthttp's server and client neither stream in both directions nor notice a client that
-// leaves. It rejects what other parsers could read differently, and writes all framing anew, so a backend sees
+// leaves. It rejects what other parsers could read differently, and writes its own framing, so a backend sees
 // the same boundaries between requests as the proxy.
 //
 // One goroutine at a time may read from a connection, and one may write to it.
