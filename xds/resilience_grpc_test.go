@@ -58,6 +58,7 @@ func TestGRPC_Resilience(t *testing.T) {
 		for _, answer := range answers {
 			r.register(t, name, serveCalls(t, answer))
 		}
+		s.awaitPublished(t)
 		return grpcClient(t, name, s.address)
 	}
 
@@ -157,6 +158,7 @@ func TestGRPC_Resilience(t *testing.T) {
 		ports[zone] = serveCalls(t, good)
 		r.register(t, "zones", ports[zone], func(in *pb.Instance) { in.Zone = zone })
 	}
+	s.awaitPublished(t)
 	c = grpcClientWith(t, "zones", resources.GRPCBootstrapOptions{ID: "near", Servers: []string{s.address}, Region: "dc1", Zone: "b"})
 	for range 10 {
 		if port, err := call(c); err != nil || port != ports["b"] {
