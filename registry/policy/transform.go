@@ -50,6 +50,9 @@ func NormalizeTransform(m *pb.Transform) error {
 	if err := normalContent(field, m, begins); err != nil {
 		return err
 	}
+	if err := checkSpool(field, m); err != nil {
+		return err
+	}
 	return checkLua(field+".lua", m.GetLua())
 }
 

@@ -26,6 +26,21 @@ const (
 // MaxBufferedBody is the size in bytes up to which `forward_body: buffer` keeps a body in memory.
 const MaxBufferedBody = 64 << 20
 
+// DefaultSpooledBody is the largest body that `forward_body: spool` accepts without max_body_size, which can
+// raise the limit up to MaxSpooledBody.
+const (
+	DefaultSpooledBody = 1 << 30
+	MaxSpooledBody     = 4 << 30
+)
+
+func checkSpool(field string, m *pb.Transform) error {
+	if m.GetForwardBody() == pb.BodyForwarding_BODY_FORWARDING_SPOOL && m.GetMaxBodySize() > MaxSpooledBody {
+		return fault.Field(field+".max_body_size", "is above %d GiB, the limit of `forward_body: spool`", MaxSpooledBody>>30).
+			WithHint("lower it, or use `forward_body: stream`")
+	}
+	return nil
+}
+
 // HasContentSettings reports whether a transform sets max_body_size, cache or error_pages.
 func HasContentSettings(m *pb.Transform) bool {
 	return m.MaxBodySize != nil || m.GetCache() != nil || len(m.GetErrorPages()) > 0

@@ -41,6 +41,8 @@ func TestTransform_SaysWhatToDo(t *testing.T) {
 		{`{"request": {"body": {"drop": ["a\\b"]}}}`, `use \\ for a literal backslash`},
 		{`{"request": {"body": {"drop": ["a\\\\b", "a\\.b", "ü\n\"'"], "rename": {"a.b": "c.d"}, "pick": {"x": "y"}}}}`, ""},
 		{`{"request": {"body": {"rename": {"a": ""}}}}`, "the new name is empty"},
+		{`{"forward_body": "BODY_FORWARDING_SPOOL", "max_body_size": 4294967296}`, ""},
+		{`{"forward_body": "BODY_FORWARDING_SPOOL", "max_body_size": 4294967297}`, "use `forward_body: stream`"},
 		{`{"cors": {"origins": ["a.example"]}}`, "such as https://a.example"},
 		{`{"cors": {"origins": ["https://a.example/"]}}`, "cannot have a path: use https://a.example"},
 		{`{"cors": {"origins": ["https://a.*.example"]}}`, "use a host"},
