@@ -89,6 +89,9 @@ func testContent(t *testing.T, version string) {
 		})
 	}
 	requireNoNacks(t, s.server)
+	if !onEnvoy(t) {
+		return
+	}
 	if log := e.process.Output(); strings.Contains(log, "[error][lua]") {
 		t.Errorf("a script failed:\n%s", log)
 	}

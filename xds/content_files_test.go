@@ -179,7 +179,7 @@ func testFilePolicies(t *testing.T, s *contentSite) {
 	s.sync(t)
 	s.expect(t, "GET /closed/a.txt", "403*")
 	s.awaitStatus("shop.example", "/asked/a.txt", 401)
-	s.expect(t, "GET /scripted", "400")
+	s.expect(t, "GET /scripted", byEngine(t, "400", "503*")) // the built-in proxy runs no Lua
 	s.expect(t, "GET /closed/none", "403*")
 	s.expect(t, "GET /limited/open/", "200 open")
 	s.expect(t, "GET /limited/open/", "429*")
@@ -216,7 +216,7 @@ func testFilesOverHTTP3(t *testing.T, s *contentSite) {
 			t.Errorf("%s: status %d, %d bytes, %v, %v", c.name, res.StatusCode, len(body), res.Header, err)
 		}
 	}
-	for path, want := range map[string]string{"/quic/small.txt": "200", "/quic/large.txt": "307"} {
+	for path, want := range map[string]string{"/quic/small.txt": "200", "/quic/large.txt": byEngine(t, "307", "200")} {
 		if got := s.endInData(t, "GET", path, 0); got != want {
 			t.Errorf("%s with a late end: status %s", path, got)
 		}

@@ -21,6 +21,12 @@ const (
 	locationHeader = policy.ScratchHeaderPrefix + "location-" // followed by the number of the redirect, from 1
 )
 
+// The defaults of an error page.
+const (
+	defaultPageType     = "text/html"
+	defaultPageRedirect = 302
+)
+
 // errorFactsOf returns the filter that describes each response for the error pages and the limits of a route.
 func errorFactsOf(p ir.Policies) (proto.Message, error) {
 	pages := p.Transform.GetErrorPages()
@@ -45,11 +51,11 @@ func errorsContext(pages []*pb.ErrorPage, keepAnswer bool) (settings map[string]
 		switch {
 		case p.GetRedirect() != "":
 			redirects++
-			page["redirect"], status = redirects, cmp.Or(status, 302)
+			page["redirect"], status = redirects, cmp.Or(status, defaultPageRedirect)
 		case p.GetFile() != "":
-			page["file"], page["type"] = p.GetFile(), cmp.Or(p.GetContentType(), "text/html")
+			page["file"], page["type"] = p.GetFile(), cmp.Or(p.GetContentType(), defaultPageType)
 		default:
-			page["body"], page["type"] = p.GetBody(), cmp.Or(p.GetContentType(), "text/html")
+			page["body"], page["type"] = p.GetBody(), cmp.Or(p.GetContentType(), defaultPageType)
 		}
 		if status != 0 {
 			page["status"] = strconv.Itoa(int(status))

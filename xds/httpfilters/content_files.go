@@ -61,13 +61,7 @@ func filesContext(c *ir.Content) map[string]any {
 		context["index"] = contextList(c.Index)
 	}
 	if len(c.Guarded.Index) > 0 {
-		guarded := map[string]any{}
-		for _, path := range c.Guarded.Index {
-			if decoded, err := url.PathUnescape(path); err == nil {
-				guarded[strings.ToValidUTF8(decoded, "")] = true
-			}
-		}
-		context["guarded"] = guarded
+		context["guarded"] = contextSet(guardedIndex(c))
 	}
 	if len(f.GetSuffixes()) > 0 {
 		context["suffixes"] = suffixesContext(c)
@@ -80,22 +74,36 @@ func filesContext(c *ir.Content) map[string]any {
 	return context
 }
 
-// suffixesContext lists the suffixes, each with the decoded starts of the paths that it must not produce.
+// suffixesContext lists the suffixes, each with its guardedStarts.
 func suffixesContext(c *ir.Content) (list []any) {
 	for _, suffix := range c.Files.GetSuffixes() {
-		var guarded []any
-		for _, start := range c.Guarded.Suffixed[suffix] {
-			decoded, err := url.PathUnescape(start)
-			if err != nil || !utf8.ValidString(decoded) {
-				decoded, _, _ = strings.Cut(start, "%")
-			}
-			guarded = append(guarded, decoded)
-		}
 		entry := map[string]any{"text": suffix}
-		if len(guarded) > 0 {
-			entry["guarded"] = guarded
+		if guarded := guardedStarts(c, suffix); len(guarded) > 0 {
+			entry["guarded"] = contextList(guarded)
 		}
 		list = append(list, entry)
 	}
 	return list
+}
+
+// guardedIndex returns the decoded paths of the guarded index files.
+func guardedIndex(c *ir.Content) (paths []string) {
+	for _, path := range c.Guarded.Index {
+		if decoded, err := url.PathUnescape(path); err == nil {
+			paths = append(paths, strings.ToValidUTF8(decoded, ""))
+		}
+	}
+	return paths
+}
+
+// guardedStarts returns the decoded starts of the paths that a suffix must not produce.
+func guardedStarts(c *ir.Content, suffix string) (starts []string) {
+	for _, start := range c.Guarded.Suffixed[suffix] {
+		decoded, err := url.PathUnescape(start)
+		if err != nil || !utf8.ValidString(decoded) {
+			decoded, _, _ = strings.Cut(start, "%")
+		}
+		starts = append(starts, decoded)
+	}
+	return starts
 }
