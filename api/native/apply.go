@@ -10,12 +10,17 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/internal/applyset"
 	"supercluster/api/status"
 	"supercluster/federation"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
+
+func (api *API) applySets() *applyset.Service {
+	return &applyset.Service{Core: api.core, Region: api.cfg.Region, Views: api.cfg.Views}
+}
 
 func (r resourceService) ApplyResources(ctx context.Context, req *pb.ApplyResourcesRequest) (*pb.ApplyResourcesResponse, error) {
 	items, err := registry.ItemsOf(req.GetDocuments())

@@ -159,6 +159,11 @@ func (r resourceService) delete(ctx context.Context, ref registry.Ref, expect ui
 	if _, err := r.api.placing(ctx, ref, nil, force); err != nil {
 		return nil, err
 	}
+	if ref.Kind == record.KindTenant && expect == 0 {
+		if err := r.api.applySets().ClearTenant(ctx, ref); err != nil {
+			return nil, err
+		}
+	}
 	res, err := r.api.core.Writes.Delete(ctx, c, ref, expect, o)
 	if err != nil {
 		return nil, notFederated(err, ref)

@@ -25,7 +25,7 @@ func (api *API) Services() []rpc.Service {
 	}
 	providers := &discovery.Service{Core: api.core, Views: api.cfg.Views, Runner: api.cfg.Discovery}
 	all = append(all, providers.Describe(), api.overrideService(), api.readinessService(), api.moveService().Describe())
-	all = append(all, api.timelineService())
+	all = append(all, api.timelineService(), api.applySets().Describe())
 	all = append(all, (&drains.Service{Drains: api.cfg.Drains, Views: api.cfg.Views, AskLeader: api.askLeader}).Describe())
 	return append(all, api.cfg.Keys.Services()...)
 }

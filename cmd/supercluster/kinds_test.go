@@ -185,7 +185,7 @@ func cmdExamples(ts *testscript.TestScript, _ bool, _ []string) {
 		return ts.ReadFile("stdout")
 	}
 	kinds := registry.DocumentKinds(record.Kind.Name)
-	apply := []string{"apply", "--at-once", "--diff"}
+	apply := []string{"apply", "--at-once", "--diff", "--set", "examples"}
 	for _, kind := range kinds {
 		ts.Check(os.WriteFile(ts.MkAbs(kind+".yaml"), []byte(localExample(ts, kind)), 0o600))
 		apply = append(apply, "-f", kind+".yaml")

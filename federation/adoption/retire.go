@@ -181,8 +181,8 @@ func secretStatus(rec *record.Record) *pb.SecretStatus {
 
 // derived are the kinds whose records are a part of others, or follow from them.
 var derived = []record.Kind{
-	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindSecretValue, record.KindSecretReplica,
-	record.KindAccessReplica, record.KindReplicaDigest, record.KindCertificateReplica,
+	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindSecretValue, record.KindSecretReplica, record.KindApplySet,
+	record.KindAccessReplica, record.KindReplicaDigest, record.KindCertificateReplica, record.KindACMEChallenge,
 }
 
 // existsOnlyHere reports whether the other regions lack a record, or stop showing it when this region leaves.

@@ -88,8 +88,8 @@ func Things() []Thing {
 var ungrantable = []Thing{
 	KindEvents, KindSelf, record.KindNode, record.KindInvitation, record.KindSetting, record.KindMember, record.KindAuditHead,
 	record.KindCheck, record.KindCheckStatus, record.KindSummary, record.KindRollout, record.KindSuperseded, record.KindDropped,
-	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica, record.KindSession, record.KindOverride,
-	record.KindAccessReplica, record.KindReplicaDigest, record.KindCertificateReplica,
+	record.KindAuthority, record.KindSecretValue, record.KindSecretReplica, record.KindSession, record.KindOverride, record.KindApplySet,
+	record.KindAccessReplica, record.KindReplicaDigest, record.KindCertificateReplica, record.KindACMEChallenge,
 }
 
 var grantable = slices.DeleteFunc(Things(), func(t Thing) bool { return slices.Contains(ungrantable, t) })

@@ -42,6 +42,7 @@ func rpcs(t *testing.T) []string {
 var servicesFiles = []string{
 	"api/native/services.go", "api/native/federation.go", "api/kv/rows.go", "api/discovery/service.go",
 	"api/internal/past/service.go", "api/internal/batches/service.go",
+	"api/internal/applyset/service.go",
 	"api/internal/drains/service.go", "api/internal/move/service.go", "api/internal/override/service.go", "api/internal/regionloss/service.go",
 }
 

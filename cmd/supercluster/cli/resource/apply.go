@@ -55,9 +55,16 @@ Every document is validated against the other documents and against the server b
 in one transaction per home. If they do not fit in one transaction, policies are written before the routes that they
 protect.
 
+--set records the documents as members of a set, which is identified by its name, --tenant and --namespace. With
+--prune, members that the files no longer contain are deleted once all documents are written, routes before their
+policies. Tenants, placements, secrets with values and namespaces that are not empty are kept. A file without documents
+is an error. See docs/guides/pruning.md.
+
 The fields of each kind are documented in docs/reference/kinds. --schema prints them as a JSON Schema for editors.`,
 		Example: `  supercluster apply -f shop.yaml --dry-run --diff
   supercluster apply -f gateway/
+  supercluster apply -f gateway/ --set gateway --prune --dry-run
+  supercluster apply -f gateway/ --set gateway --prune
   printf 'kind: route\nname: shop\nhosts: [shop.example]\nservice: web\n' | supercluster apply -f -
   supercluster apply --schema > apply.schema.json`,
 		Args: cli.Args(0, 0),
@@ -67,12 +74,17 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 	changes := cmd.Flags().Bool("diff", false, "show each document's changes before writing; with --dry-run, also show the affected proxies")
 	atOnce := cmd.Flags().Bool("at-once", false, "apply policies to all proxies immediately, even if they specify a rollout")
 	schema := cmd.Flags().Bool("schema", false, "print the JSON Schema of the documents and exit, without contacting a server")
+	set := cmd.Flags().String("set", "", "record the documents as members of the set with this name")
+	prune := cmd.Flags().Bool("prune", false, "delete the members of --set that the files no longer contain")
 	message := cli.MessageFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *schema {
 			return printApplySchema(a, cmd)
 		}
-		docs, err := readDocuments(a, *files)
+		if err := checkSetFlags(cmd, *set, *prune); err != nil {
+			return err
+		}
+		docs, err := readDocuments(a, *files, *prune)
 		if err != nil {
 			return err
 		}
@@ -83,7 +95,11 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 			}
 			c.UseRequestID(cmd)
 			c.AtOnce = *atOnce
-			run := &applyRun{a: a, c: c, dry: *dry, diff: *changes, message: *message}
+			run := &applyRun{a: a, c: c, dry: *dry, diff: *changes, message: *message, prune: *prune}
+			if *set != "" {
+				run.set = newApplySet(a, c, *set)
+				run.message = run.set.tag(*message)
+			}
 			return run.apply(cmd.Context(), all)
 		})
 	}
@@ -92,14 +108,15 @@ The fields of each kind are documented in docs/reference/kinds. --schema prints 
 
 // printApplySchema implements `apply --schema`.
 func printApplySchema(a *cli.App, cmd *cobra.Command) error {
-	if err := cli.RejectFlags(cmd, "cannot be used with --schema", "file", "dry-run", "diff", "at-once", "message"); err != nil {
+	if err := cli.RejectFlags(cmd, "cannot be used with --schema", "file", "dry-run", "diff", "at-once", "message", "set", "prune"); err != nil {
 		return err
 	}
 	return a.PrintJSON([]byte(strings.TrimSpace(applyschema.JSON)))
 }
 
-// readDocuments reads the documents of all files.
-func readDocuments(a *cli.App, files []string) (docs []document.Document, err error) {
+// readDocuments reads the documents of all files. With prune, each file must have one: an empty file is
+// often the output of a generator that failed.
+func readDocuments(a *cli.App, files []string, prune bool) (docs []document.Document, err error) {
 	if len(files) == 0 {
 		return nil, fault.Field("--file", "is required").WithHint("use -f FILE, or -f - for standard input")
 	}
@@ -118,11 +135,16 @@ func readDocuments(a *cli.App, files []string) (docs []document.Document, err er
 		if err != nil {
 			return nil, err
 		}
-		if len(more) == 0 && len(files) > 1 {
+		if len(more) == 0 && len(files) > 1 && !prune {
 			a.Remark("warning: %s contains no documents", file)
 		}
+		before := len(docs)
 		for _, d := range more {
 			docs = append(docs, d.Expand(func(line int, reason string) { a.Remark("%s:%d: %s", file, line, reason) })...)
+		}
+		if prune && len(docs) == before {
+			return nil, fault.New(fault.Invalid, "%s contains no documents, and --prune rejects empty input", file).
+				WithHint("remove the file if it is meant to be empty; use `supercluster delete` for the last members of a set")
 		}
 	}
 	return docs, nil

@@ -27,6 +27,11 @@ type applyRun struct {
 	results []applyResult
 	// position finds the last document of a kind and name in all; comesLater fills it.
 	position map[[2]string]int
+	// set is nil without --set.
+	set   *applySet
+	prune bool
+	// forwarded has the writes that pruning must wait for, by region, tenant and namespace.
+	forwarded map[[3]string]forwardedWrite
 }
 
 // applyResult is what -o json and yaml print for a document.
@@ -35,8 +40,9 @@ type applyResult struct {
 	Tenant    string `json:"tenant,omitempty"`
 	Namespace string `json:"namespace,omitempty"`
 	Name      string `json:"name"`
-	// Result is written, exists, rolling-out or dry-run.
+	// Result is written, exists, rolling-out or dry-run, or one of the results of pruning.
 	Result   string   `json:"result"`
+	Reason   string   `json:"reason,omitempty"`
 	Region   string   `json:"region,omitempty"`
 	Revision uint64   `json:"revision,omitempty,string"`
 	Warnings []string `json:"warnings,omitempty"`
@@ -80,7 +86,11 @@ func (r *applyRun) apply(ctx context.Context, all []applied) (err error) {
 			showAffected(ctx, r.a, r.c, all)
 		}
 	}
-	err = r.run(ctx, steps)
+	if r.set != nil {
+		err = r.runSet(ctx, steps)
+	} else {
+		err = r.run(ctx, steps)
+	}
 	if r.a.Flags.Output != cli.OutputTable && len(r.results) > 0 {
 		err = cmp.Or(err, r.a.PrintPlain(r.results, nil))
 	}
@@ -116,7 +126,10 @@ func (r *applyRun) distinct(all []applied) ([]applied, error) {
 
 // run makes the writes. A placement changes homes, so the documents after it are planned again.
 func (r *applyRun) run(ctx context.Context, steps []applyStep) error {
-	placed := false
+	placed, write := false, r.write
+	if r.set != nil {
+		write = r.writeMembers
+	}
 	for _, step := range steps {
 		first := step.documents[0]
 		switch {
@@ -131,7 +144,7 @@ func (r *applyRun) run(ctx context.Context, steps []applyStep) error {
 			}
 			return r.run(ctx, rest)
 		default:
-			if err := r.write(ctx, step); err != nil {
+			if err := write(ctx, step); err != nil {
 				return err
 			}
 		}
@@ -258,6 +271,7 @@ func (r *applyRun) readAtSession(ctx context.Context, ref registry.Ref, session 
 // report prints what became of a document.
 func (r *applyRun) report(x *applied, result string, h *pb.WriteHeader) {
 	kind, ref := x.kind.Name(), x.item().Ref
+	r.noteForwarded(ref, h)
 	r.results = append(r.results, applyResult{
 		Kind: kind, Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Result: result,
 		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings, Diff: x.diff,

@@ -25,7 +25,7 @@ func (d Document) Describe(text string) string {
 // Read reads files and directories as `apply` does, without a server. It returns one document for each record, in
 // write order.
 func Read(a *cli.App, paths []string, scope document.Scope) ([]Document, error) {
-	parsed, err := readDocuments(a, paths)
+	parsed, err := readDocuments(a, paths, false)
 	if err != nil {
 		return nil, err
 	}

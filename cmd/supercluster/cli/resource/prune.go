@@ -1,0 +1,201 @@
+package resource
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// The results for members that the files no longer contain.
+const (
+	resultDeleted     = "deleted"
+	resultWouldDelete = "would-delete"
+	resultKept        = "kept"     // it stays in the set, so the next run considers it again
+	resultReleased    = "released" // it belongs to someone else, and leaves the set
+	resultAbsent      = "absent"   // it was already deleted
+)
+
+// pruner deletes the members of a set that the files no longer contain. It uses the ordinary calls, so
+// permissions, forwarding and the audit log apply as they do to `delete`.
+type pruner struct {
+	r         *applyRun
+	documents map[registry.Ref]bool
+	// rolling is true if a document is not in effect yet.
+	rolling bool
+	// exposed are the obsolete routes, gateways and instances that were not deleted.
+	exposed []*candidate
+	// obsolete is sorted by comparePruning.
+	obsolete []registry.Ref
+}
+
+// comparePruning orders deletions: routes, then gateways, then the rest in reverse write order. A proxy
+// that lost its gateway first would serve the routes without the gateway's policies.
+func comparePruning(a, b registry.Ref) int {
+	first := []record.Kind{record.KindGateway, record.KindRoute}
+	return cmp.Or(cmp.Compare(slices.Index(first, b.Kind), slices.Index(first, a.Kind)), registry.CompareDocuments(b.Kind, a.Kind),
+		cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+}
+
+// prune stops at the first error, because later members may protect the one that failed.
+func (p *pruner) prune(ctx context.Context, obsolete []registry.Ref) error {
+	slices.SortFunc(obsolete, comparePruning)
+	p.rolling = slices.ContainsFunc(p.r.results, func(x applyResult) bool { return x.Result == resultRolling })
+	p.obsolete = obsolete
+	var leaving []registry.Ref
+	for i, ref := range obsolete {
+		var err error
+		if i == 0 || ref.Kind != obsolete[i-1].Kind {
+			err = p.awaitForwarded(ctx)
+		}
+		x := &candidate{Item: registry.Item{Ref: ref}}
+		if err == nil {
+			err = p.pruneOne(ctx, x)
+		}
+		if err != nil {
+			return addHint(err, fmt.Sprintf("pruning stopped at %s, with %d of %d obsolete resources left", p.title(ref), len(obsolete)-i, len(obsolete)))
+		}
+		if x.result != resultKept {
+			leaving = append(leaving, ref)
+		}
+	}
+	if p.r.dry {
+		return nil
+	}
+	slices.Reverse(leaving) // a released policy must leave no later than its route
+	return p.r.set.update(ctx, releaseMembers, leaving)
+}
+
+func (p *pruner) pruneOne(ctx context.Context, x *candidate) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.r.a.Flags.Timeout)
+	defer cancel()
+	if err := p.identify(ctx, x); err != nil {
+		return err
+	}
+	if err := p.followTarget(ctx, x); err != nil {
+		return err
+	}
+	if x.result == "" {
+		if x.reason, err = p.reasonToKeep(ctx, x); err != nil {
+			return err
+		}
+	}
+	var header *pb.WriteHeader
+	switch {
+	case x.result != "":
+	case x.reason != "":
+		x.result = resultKept
+	case p.r.dry && x.Kind == record.KindNamespace:
+		x.decide(resultWouldDelete, "only if it is empty by then")
+	case p.r.dry:
+		x.result = resultWouldDelete
+	default:
+		x.result = resultDeleted
+		if header, err = p.delete(ctx, x); x.Kind == record.KindNamespace && fault.Is(err, fault.Conflict) {
+			x.decide(resultKept, "it is not empty")
+		} else if err != nil {
+			return err
+		}
+	}
+	if (x.result == resultKept || x.result == resultReleased) && (x.Kind.Row().Effect == record.Exposes || x.Kind == record.KindInstance) {
+		p.exposed = append(p.exposed, x)
+	}
+	p.report(x, header)
+	return nil
+}
+
+func (p *pruner) isObsolete(ref registry.Ref) bool {
+	_, found := slices.BinarySearchFunc(p.obsolete, ref, comparePruning)
+	return found
+}
+
+// leftBehindWarning matches the warning about a policy whose target was deleted.
+var leftBehindWarning = regexp.MustCompile(`^([a-z]+) "([^"]+)" has no effect`)
+
+func (p *pruner) delete(ctx context.Context, x *candidate) (_ *pb.WriteHeader, err error) {
+	c := p.r.c
+	req := &pb.DeleteResourceRequest{Kind: x.Kind.Name(), Tenant: x.Tenant, Namespace: x.Namespace, Name: x.Name}
+	if registry.TraitsOf(x.Kind).ConditionalDelete {
+		req.ExpectRevision = x.revision
+	}
+	if req.Options, err = c.PartOptions(ctx, p.r.message, req); err != nil {
+		return nil, err
+	}
+	if in, ok := x.Message.(*pb.Instance); ok {
+		resp, err := c.Registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{
+			Tenant: x.Tenant, Namespace: x.Namespace, Service: in.GetService(), Id: in.GetId(), Options: req.GetOptions(),
+		})
+		return resp.GetHeader(), err
+	}
+	resp, err := c.Resources.DeleteResource(ctx, req)
+	x.warnings = slices.DeleteFunc(resp.GetWarnings(), func(w string) bool {
+		m := leftBehindWarning.FindStringSubmatch(w)
+		return m != nil && p.isObsolete(registry.Ref{NamespaceKey: x.NamespaceKey, Kind: record.KindNamed(m[1]), Name: m[2]})
+	})
+	return resp.GetHeader(), err
+}
+
+// forwardedWrite is the last write of a run to a namespace in another region.
+type forwardedWrite struct {
+	ref     registry.Ref
+	session string
+}
+
+func (r *applyRun) noteForwarded(ref registry.Ref, h *pb.WriteHeader) {
+	if !r.prune || !h.GetForwarded() || h.GetSessionToken() == "" {
+		return
+	}
+	if r.forwarded == nil {
+		r.forwarded = map[[3]string]forwardedWrite{}
+	}
+	r.forwarded[[3]string{h.GetRegion(), ref.Tenant, ref.Namespace}] = forwardedWrite{ref, h.GetSessionToken()}
+}
+
+// awaitForwarded waits until this region has imported the changes so far, so that its proxies see them in order.
+func (p *pruner) awaitForwarded(ctx context.Context) error {
+	for _, w := range p.r.forwarded {
+		ctx, cancel := context.WithTimeout(ctx, p.r.a.Flags.Timeout)
+		err := p.r.readAtSession(ctx, w.ref, w.session)
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
+	clear(p.r.forwarded)
+	return nil
+}
+
+func (p *pruner) report(x *candidate, h *pb.WriteHeader) {
+	p.r.noteForwarded(x.Ref, h)
+	p.r.results = append(p.r.results, applyResult{
+		Kind: x.Kind.Name(), Tenant: x.Tenant, Namespace: x.Namespace, Name: x.Name, Result: x.result, Reason: x.reason,
+		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings,
+	})
+	p.r.a.Warn(x.Kind.Name(), x.Name, x.warnings)
+	text := x.result
+	switch {
+	case x.result == resultAbsent:
+		text = "is already deleted"
+	case x.result == resultWouldDelete:
+		text = "would be deleted"
+	case p.r.dry:
+		text = "would be " + text
+	}
+	p.r.a.Say("%s %s", p.title(x.Ref), strings.TrimSuffix(text+": "+x.reason, ": "))
+}
+
+// title names a resource, and its tenant and namespace unless they are those of the set.
+func (p *pruner) title(ref registry.Ref) string {
+	title, set := ref.Kind.Name()+" "+ref.Name, p.r.set.name
+	if ref != registry.RefTo(ref.Kind, set.GetTenant(), set.GetNamespace(), ref.Name) {
+		title += " in " + strings.TrimSuffix(ref.Tenant+"/"+ref.Namespace, "/")
+	}
+	return title
+}

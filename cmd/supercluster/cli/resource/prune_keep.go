@@ -1,0 +1,107 @@
+package resource
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// reasonToKeep explains why a resource that the set wrote must stay, or returns the empty string.
+func (p *pruner) reasonToKeep(ctx context.Context, x *candidate) (string, error) {
+	if permissionDependsOnContent(x) && writtenBy(x.stored) != p.r.set.path() {
+		return "it was changed outside the set; review it, and use `supercluster delete`", nil
+	}
+	switch m := x.Message.(type) {
+	case *pb.Tenant:
+		return "its tokens, roles and keys would be lost; use `supercluster tenant delete`", nil
+	case *pb.Placement:
+		return "it decides the home of other records; use `supercluster delete placement`", nil
+	case *pb.Secret:
+		if m.GetStatus().GetVersion() != 0 {
+			return "its values would be destroyed; use `supercluster delete secret`", nil
+		}
+	case *pb.Namespace:
+		return p.reasonToKeepNamespace(ctx, registry.NamespaceOf(x.Tenant, x.Name))
+	case registry.TrafficPolicy, *pb.Intention:
+		if p.rolling {
+			return "a policy that may replace it is still rolling out; apply again afterwards", nil
+		}
+	}
+	return "", nil
+}
+
+// permissionDependsOnContent reports whether a change may have put a resource beyond the permissions of
+// the caller who added it to the set.
+func permissionDependsOnContent(x *candidate) bool {
+	switch m := x.Message.(type) {
+	case *pb.Role, *pb.Binding, *pb.Discovery:
+		return true
+	case registry.TrafficPolicy:
+		return m.GetTarget().GetKind() == pb.TargetKind_TARGET_KIND_TENANT
+	default:
+		return false
+	}
+}
+
+func (p *pruner) reasonToKeepNamespace(ctx context.Context, in registry.NamespaceKey) (string, error) {
+	if in.Namespace == registry.DefaultNamespace {
+		return "it can only be deleted with its tenant", nil
+	}
+	for ref := range p.documents {
+		if ref.NamespaceKey == in {
+			return "the files have documents in it", nil
+		}
+	}
+	placement, err := p.current(ctx, registry.Ref{NamespaceKey: in, Kind: record.KindPlacement, Name: "/"})
+	switch {
+	case placement != nil:
+		return "it is federated", nil
+	case fault.Is(err, fault.Denied):
+		return "it may be federated, and you may not read its placement", nil
+	default:
+		return "", err
+	}
+}
+
+// exposingTargets has the kind of resource behind each target that admits requests.
+var exposingTargets = map[pb.TargetKind]record.Kind{
+	pb.TargetKind_TARGET_KIND_ROUTE:    record.KindRoute,
+	pb.TargetKind_TARGET_KIND_GATEWAY:  record.KindGateway,
+	pb.TargetKind_TARGET_KIND_LISTENER: record.KindGateway,
+}
+
+// followTarget keeps or releases a policy together with a former member that it may protect.
+func (p *pruner) followTarget(ctx context.Context, x *candidate) error {
+	policy, isPolicy := x.Message.(registry.TrafficPolicy)
+	if x.result != "" || !isPolicy && x.Kind != record.KindIntention {
+		return nil
+	}
+	for _, other := range p.exposed {
+		if x.result != resultReleased && registry.Protects(x.Item, other.Item) {
+			x.decide(other.result, "it may protect "+p.title(other.Ref)+", which was not deleted")
+		}
+	}
+	if x.result != "" || !isPolicy {
+		return nil
+	}
+	// A target that has moved to another set is no longer listed as a member.
+	name, _, _ := strings.Cut(policy.GetTarget().GetName(), "/")
+	target := registry.Ref{NamespaceKey: x.NamespaceKey, Kind: exposingTargets[policy.GetTarget().GetKind()], Name: name}
+	if target.Kind == 0 || p.isObsolete(target) || p.documents[target] {
+		return nil
+	}
+	versions, err := p.history(ctx, target)
+	if fault.Is(err, fault.Denied) {
+		x.decide(resultKept, "you may not read "+p.title(target)+", which it may protect")
+		return nil
+	}
+	if slices.ContainsFunc(versions, func(v *pb.ResourceVersion) bool { return writtenBy(v.GetResource()) == p.r.set.path() }) && !versions[0].GetDeleted() {
+		x.decide(resultReleased, "it protects "+p.title(target)+", which has left the set")
+	}
+	return err
+}

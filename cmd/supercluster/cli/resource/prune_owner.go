@@ -1,0 +1,150 @@
+package resource
+
+import (
+	"context"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/fault"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// candidate is a member of a set that the files no longer contain.
+type candidate struct {
+	registry.Item
+	// stored is the current version. It is nil for an instance, and if there is none.
+	stored   *pb.Resource
+	revision uint64
+	// result is empty as long as nothing prevents the deletion.
+	result, reason string
+	warnings       []string
+}
+
+func (x *candidate) decide(result, reason string) { x.result, x.reason = result, reason }
+
+const (
+	reasonRecreated = "it was deleted and created again outside the set"
+	reasonUnknown   = "there is no record that the set wrote it"
+)
+
+// identify reads a candidate, and gives it a result unless it is the record that the set wrote.
+func (p *pruner) identify(ctx context.Context, x *candidate) error {
+	if err := p.load(ctx, x); err != nil {
+		return err
+	}
+	// This follows the read: a run that starts later changes the revision, which fails the deletion.
+	state, err := p.r.set.get(ctx, memberOf(x.Ref))
+	switch instance := x.Kind == record.KindInstance; {
+	case err != nil:
+		return err
+	case x.stored == nil && !state.GetExists():
+		x.result = resultAbsent
+	case x.stored == nil && !instance:
+		return fault.New(fault.Conflict, "%s was not found in its home, but this region has it", x.Ref).WithHint("run the command again when the regions agree")
+	case !state.GetMember():
+		x.decide(resultReleased, "another set has taken it over")
+	case x.stored.GetCertificate().GetOrigin() != "" || x.stored.GetSecret().GetStatus().GetHomeId() != "":
+		x.decide(resultReleased, "it is now a copy from another region")
+	case writtenBy(x.stored) == p.r.set.path():
+	case !instance:
+		return p.identifyByHistory(ctx, x, state)
+	case !state.GetConfirmed():
+		x.decide(resultKept, reasonUnknown)
+	case !state.GetOriginal():
+		x.decide(resultReleased, reasonRecreated)
+	}
+	return nil
+}
+
+// identifyByHistory is identify for a resource whose last version is not from the set.
+func (p *pruner) identifyByHistory(ctx context.Context, x *candidate, state *pb.GetApplySetResponse) error {
+	versions, err := p.history(ctx, x.Ref)
+	if err != nil {
+		return err
+	}
+	rollout, err := p.rollout(ctx, x.Ref)
+	if err != nil {
+		return err
+	}
+	// Any other write ends a rollout, so its candidate is the newest version.
+	for _, v := range append([]*pb.ResourceVersion{{Resource: rollout}}, versions...) {
+		switch set := writtenBy(v.GetResource()); {
+		case v.GetDeleted():
+			x.decide(resultReleased, reasonRecreated)
+			return nil
+		case set == p.r.set.path():
+			return nil
+		case set != "":
+			x.decide(resultReleased, "it was written by set "+set)
+			return nil
+		}
+	}
+	switch {
+	case x.Kind.Numbered() || !state.GetConfirmed(): // apply leaves an existing tenant or namespace as it is
+		x.decide(resultReleased, reasonUnknown)
+	case !state.GetOriginal():
+		x.decide(resultKept, reasonUnknown)
+	}
+	return nil
+}
+
+// load reads the current version of a candidate, or else the first version of a policy that is rolling out.
+func (p *pruner) load(ctx context.Context, x *candidate) (err error) {
+	if x.Kind == record.KindInstance {
+		service, id, _ := strings.Cut(x.Name, "/")
+		x.Message = &pb.Instance{Service: service, Id: id}
+		return nil
+	}
+	if x.stored, err = p.current(ctx, x.Ref); err == nil && x.stored == nil {
+		x.stored, err = p.rollout(ctx, x.Ref)
+	}
+	if x.stored != nil {
+		_, x.Message, _, x.revision = Unwrap(x.stored)
+	}
+	return err
+}
+
+// current returns a resource, or nil if there is none.
+func (p *pruner) current(ctx context.Context, ref registry.Ref) (*pb.Resource, error) {
+	resp, err := p.r.c.Resources.GetResource(ctx, &pb.GetResourceRequest{
+		Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: readLatest(ref.Kind),
+	})
+	return resp.GetResource(), unlessNotFound(err)
+}
+
+func (p *pruner) history(ctx context.Context, ref registry.Ref) ([]*pb.ResourceVersion, error) {
+	versions, _, err := cli.ListAll(ctx, p.r.c.Resources.ListResourceHistory, &pb.ListResourceHistoryRequest{
+		Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: readLatest(ref.Kind), PageSize: cli.PageSize,
+	}, (*pb.ListResourceHistoryResponse).GetVersions)
+	return versions, unlessNotFound(err)
+}
+
+// rollout returns the candidate of a policy's last rollout, or nil if there is none.
+func (p *pruner) rollout(ctx context.Context, ref registry.Ref) (*pb.Resource, error) {
+	if !registry.IsTrafficKind(ref.Kind) {
+		return nil, nil
+	}
+	resp, err := p.r.c.Rollouts.ListRollouts(ctx, &pb.ListRolloutsRequest{
+		Kind: ref.Kind.Name(), Tenant: ref.Tenant, Namespace: ref.Namespace, Name: ref.Name, Read: readLatest(ref.Kind),
+	})
+	if len(resp.GetRollouts()) == 0 {
+		return nil, unlessNotFound(err)
+	}
+	return resp.GetRollouts()[0].GetCandidate(), nil
+}
+
+func readLatest(kind record.Kind) *pb.ReadOptions {
+	if row := kind.Row(); row.Scope == record.ScopePlaced && row.Class != record.NeverLeaves {
+		return &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_HOME}
+	}
+	return &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LINEARIZABLE}
+}
+
+func unlessNotFound(err error) error {
+	if fault.Is(err, fault.NotFound) {
+		return nil
+	}
+	return err
+}
