@@ -65,6 +65,18 @@ groups:
         annotations:
           summary: "The new certificate files of {{ $labels.instance }} cannot be loaded; the previous certificate remains in use"
           runbook: docs/operations/runbook.md#certificate-expiring-or-rejected
+      - alert: GatewayCertificateExpires
+        expr: max by (job, tenant, namespace, name) (supercluster_gateway_certificate_expiry_seconds and supercluster_gateway_certificate_expiring == 1)
+        for: 5m
+        annotations:
+          summary: "Certificate {{ $labels.tenant }}/{{ $labels.namespace }}/{{ $labels.name }} of {{ $labels.job }} expires at {{ $value | humanizeTimestamp }}"
+          runbook: docs/operations/runbook.md#gateway-certificate-expiring-or-not-renewed
+      - alert: CertificateOrderFailing
+        expr: max by (job, tenant, namespace, name) (supercluster_gateway_certificate_failing) == 1
+        for: 1h
+        annotations:
+          summary: "{{ $labels.job }} cannot obtain a certificate with ACME; `supercluster certificate status {{ $labels.name }} -t {{ $labels.tenant }} -n {{ $labels.namespace }}` shows the last error"
+          runbook: docs/operations/runbook.md#gateway-certificate-expiring-or-not-renewed
       - alert: MeshCertificatesFailing
         expr: increase(supercluster_mesh_certificates_total{outcome="failed"}[5m]) > 0
         for: 5m

@@ -62,6 +62,7 @@ func (s *Survey) members(c *Check) {
 func (s *Survey) certificates(c *Check) {
 	s.skipSilent(c)
 	s.workloadCA(c)
+	s.gatewayCertificates(c)
 	var ends []time.Time
 	for _, n := range s.Nodes {
 		for _, cert := range n.Status.GetCertificates() {
@@ -86,6 +87,21 @@ func (s *Survey) certificates(c *Check) {
 		return
 	}
 	c.Pass("the earliest expiry is %s", slices.MinFunc(ends, time.Time.Compare).Format(time.DateOnly))
+}
+
+// gatewayCertificates reports only numbers, because the caller may not be allowed to list certificates.
+func (s *Survey) gatewayCertificates(c *Check) {
+	const advice = "run `supercluster certificate status` in their namespaces, which are the labels of the metric "
+	var expiring, failing float64
+	for _, n := range s.Nodes {
+		expiring, failing = max(expiring, n.total(gatewayExpiring)), max(failing, n.total(gatewayFailing))
+	}
+	if expiring > 0 {
+		c.Add(Warning, advice+gatewayExpiring, "gateway certificates that have expired or expire soon: %.0f", expiring)
+	}
+	if failing > 0 {
+		c.Add(Warning, advice+gatewayFailing, "gateway certificates that ACME has not issued or renewed: %.0f", failing)
+	}
 }
 
 func (s *Survey) peers(c *Check) {

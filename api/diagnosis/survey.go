@@ -66,6 +66,8 @@ const (
 	discoveryFailing    = "supercluster_discovery_failing"
 	discoveryHeld       = "supercluster_discovery_held_instances"
 	overridesActive     = "supercluster_overrides_active"
+	gatewayExpiring     = "supercluster_gateway_certificate_expiring"
+	gatewayFailing      = "supercluster_gateway_certificate_failing"
 	meshRotationWait    = "supercluster_mesh_ca_rotation_wait_seconds"
 	meshUnconfirmed     = "supercluster_mesh_ca_unconfirmed"
 	meshRejectedPeers   = "supercluster_mesh_ca_rejected_peers"
@@ -74,6 +76,7 @@ const (
 var gauges = []string{
 	diskFree, diskReserve, maxFiles, openFiles, rbacInitialized, administratorExpiry, rotationFailing,
 	meshRotationWait, meshUnconfirmed, meshRejectedPeers, discoveryFailing, discoveryHeld, overridesActive,
+	gatewayExpiring, gatewayFailing,
 }
 
 // gauge finds the first sample of a metric.

@@ -12,8 +12,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/certstatus"
 	"supercluster/internal/fault"
 	"supercluster/internal/tlsfiles"
+	"supercluster/registry"
 )
 
 // loadTLS reads the certificate of this node. One that no other node could accept is refused, now and when its files change.
@@ -132,5 +134,12 @@ func (p *process) measureCertificates() error {
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return fault.Wrap(fault.Internal, err, "cannot create the certificate metrics")
 	}
-	return nil
+	return certstatus.Measure(m, func() *registry.View {
+		select {
+		case <-p.serving:
+			return p.live.View()
+		default:
+			return registry.Empty("")
+		}
+	})
 }

@@ -34,7 +34,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		Registry: []*cobra.Command{
 			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a), catalog.TimelineCommand(a), discovery.Command(a),
 			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),
-			traffic.RolloutCommand(a), traffic.ConsumerCommand(a),
+			traffic.RolloutCommand(a), traffic.ConsumerCommand(a), resource.CertificateCommand(a),
 			mesh.Command(a), mesh.IntentionCommand(a),
 			wafCommand(a), authCommand(a),
 		},

@@ -102,6 +102,26 @@ test("backups show their schedules and problems, and a reader can change nothing
   expect(await dev.sh("find . -type d -name '*.scbackup'")).toBe("");
 });
 
+test("the last ACME error of a certificate is shown as text", async ({ page, dev }) => {
+  const inDays = (n: number) => new Date(Date.now() + n * 86_400_000).toISOString();
+  const last_error = "urn:ietf:params:acme:error:unauthorized: invalid response from shop.example: <h1>Not Found</h1>";
+  const resources = [
+    { name: "new", status: { state: "ACME_STATE_ORDERING" } },
+    { name: "short", expires: inDays(5), status: { state: "ACME_STATE_ISSUED", renew_at: inDays(3) } },
+    { name: "shop", expires: inDays(9), status: { state: "ACME_STATE_FAILED", last_error, next_attempt: inDays(1) } },
+  ].map((one) => ({
+    certificate: { ...one, names: [`${one.name}.example`], acme: { hosts: [`${one.name}.example`] } },
+  }));
+  await page.route("**/api/v1/resources/certificate?*", (route) => route.fulfill({ json: { resources } }));
+  await page.goto(dev.url("operations?tab=certificates"));
+  await expect(page.getByRole("table", { name: "Gateway certificates" }).locator("tbody tr")).toHaveText([
+    /new\.example.*not issued.*Ordering/,
+    /valid.*Automatic, in 3 days/,
+    /expires soon.*failed.*<h1>Not Found<\/h1>/,
+  ]);
+  await review(page, "operations-acme");
+});
+
 test("certificates are listed with their expiry @long", async ({ page, dev }) => {
   await dev.sh(`supercluster namespace create expiry
     supercluster tls ca --out expiry

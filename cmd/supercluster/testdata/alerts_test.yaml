@@ -145,6 +145,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="CertificateExpires"}', value: 2}
           - {labels: '{alertname="CertificateRefused"}', value: 1}
+  - name: the orders of one gateway certificate fail until it is about to expire, and another recovers
+    interval: 1m
+    input_series:
+      - {series: 'supercluster_gateway_certificate_expiry_seconds{job="dc1",instance="n1",tenant="shop",namespace="default",name="a"}', values: '900000x90'}
+      - {series: 'supercluster_gateway_certificate_expiry_seconds{job="dc1",instance="n2",tenant="shop",namespace="default",name="a"}', values: '900000x90'}
+      - {series: 'supercluster_gateway_certificate_expiring{job="dc1",instance="n1",tenant="shop",namespace="default",name="a"}', values: '0x69 1x20'}
+      - {series: 'supercluster_gateway_certificate_expiring{job="dc1",instance="n2",tenant="shop",namespace="default",name="a"}', values: '0x69 1x20'}
+      - {series: 'supercluster_gateway_certificate_failing{job="dc1",instance="n1",tenant="shop",namespace="default",name="a"}', values: '1x90'}
+      - {series: 'supercluster_gateway_certificate_failing{job="dc1",instance="n2",tenant="shop",namespace="default",name="a"}', values: '1x90'}
+      - {series: 'supercluster_gateway_certificate_failing{job="dc1",instance="n1",tenant="shop",namespace="default",name="b"}', values: '1x20 0x69'}
+    promql_expr_test:
+      - {eval_time: 59m, expr: *firing}
+      - eval_time: 80m
+        expr: *firing
+        exp_samples:
+          - {labels: '{alertname="CertificateOrderFailing"}', value: 1}
+          - {labels: '{alertname="GatewayCertificateExpires"}', value: 1}
   - name: the workload CA has trouble
     interval: 1m
     input_series:

@@ -2,12 +2,14 @@
   import { maySome } from "../../api/access.svelte";
   import { listOf, noneTitle } from "../../api/lists";
   import { query } from "../../api/query.svelte";
+  import Badge from "../../components/Badge.svelte";
   import Card from "../../components/Card.svelte";
   import Empty from "../../components/Empty.svelte";
   import Limited from "../../components/Limited.svelte";
   import Load from "../../components/Load.svelte";
   import Name from "../../components/Name.svelte";
   import Table from "../../components/Table.svelte";
+  import Time from "../../components/Time.svelte";
   import StaleCopies from "../../editor/StaleCopies.svelte";
   import { href, inScope, scope } from "../../shell/router.svelte";
   import Expiry from "./Expiry.svelte";
@@ -30,14 +32,35 @@
     {#snippet children(all)}
       <Table
         label="Gateway certificates"
-        columns={["Name", "Valid for", "State", "Expires"]}
+        columns={["Name", "Valid for", "State", "Expires", "Renewal"]}
         rows={all.toSorted((a, b) => (a.expires ?? "").localeCompare(b.expires ?? ""))}
         key={({ name }) => name}
       >
-        {#snippet cells({ name, names, expires = "" })}
+        {#snippet cells({ name, names, expires = "", acme, status, origin })}
+          {@const onSchedule = !status?.last_error && Date.parse(status?.renew_at ?? "") > Date.now()}
           <td><a href={href(["resources", kind, name])}><Name value={name} /></a></td>
-          <td><Name value={names.join(", ")} /></td>
-          <Expiry {expires} soon={Date.parse(expires) - Date.now() < soon} />
+          <td><Name value={(expires ? names : (acme?.hosts ?? [])).join(", ")} /></td>
+          {#if expires}
+            <Expiry {expires} soon={!onSchedule && Date.parse(expires) - Date.now() < soon} />
+          {:else}
+            <td><Badge tone="warning">not issued</Badge></td>
+            <td></td>
+          {/if}
+          <td class="renewal">
+            {#if origin}
+              By region <Name value={origin} />
+            {:else if !acme}
+              Manual
+            {:else if status?.state === "ACME_STATE_FAILED"}
+              <Badge tone="bad">failed</Badge>
+              {#if status.next_attempt}Retry <Time value={status.next_attempt} />{/if}
+            {:else if status?.state === "ACME_STATE_ISSUED"}
+              Automatic, <Time value={status.renew_at} />
+            {:else}
+              {status?.state === "ACME_STATE_ORDERING" ? "Ordering" : "Pending"}
+            {/if}
+            {#if status?.last_error}<div><small class="muted"><Name value={status.last_error} /></small></div>{/if}
+          </td>
         {/snippet}
         {#snippet empty()}
           <Empty title={noneTitle("certificate", "certificates")}>
@@ -48,3 +71,9 @@
     {/snippet}
   </Load>
 </Card>
+
+<style>
+  .renewal {
+    width: 35%;
+  }
+</style>

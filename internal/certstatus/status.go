@@ -1,0 +1,54 @@
+// Package certstatus assesses the stored certificates of gateways, so that the CLI, the metrics and
+// `doctor` agree on which need attention. It keeps no state, and is safe for concurrent use.
+package certstatus
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+)
+
+// Validity says whether clients accept the dates of a certificate.
+type Validity string
+
+// The validities.
+const (
+	Valid     Validity = "valid"
+	Expiring  Validity = "expiring"
+	Expired   Validity = "expired"
+	NotIssued Validity = "not-issued"
+)
+
+const maxNotice = 14 * 24 * time.Hour
+
+// ValidityOf assesses a certificate. It is expiring in the last fifth of its lifetime, but for at most
+// 14 days, so a short-lived certificate that is renewed on time never is.
+func ValidityOf(c *pb.TLSCertificate, now time.Time) Validity {
+	switch left := c.GetExpires().AsTime().Sub(now); {
+	case c.GetExpires() == nil:
+		return NotIssued
+	case left <= 0:
+		return Expired
+	case left < maxNotice && left < notice(c):
+		return Expiring
+	default:
+		return Valid
+	}
+}
+
+func notice(c *pb.TLSCertificate) time.Duration {
+	if block, _ := pem.Decode([]byte(c.GetChain())); block != nil {
+		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return leaf.NotAfter.Sub(leaf.NotBefore) / 5
+		}
+	}
+	return maxNotice
+}
+
+// failing reports whether a certificate with ACME has not been issued, or its last order failed. It
+// stays true during a retry.
+func failing(c *pb.TLSCertificate) bool {
+	return c.GetStatus().GetLastError() != "" || c.GetAcme() != nil && c.GetExpires() == nil
+}
