@@ -14,7 +14,7 @@ const (
 	closeLag = 20 * time.Millisecond
 )
 
-// share is the connections that one node has for a key.
+// share is the connections that one node has for a key, or the tokens that one proxy has leased.
 type share struct {
 	open  uint32
 	until time.Duration

@@ -20,7 +20,7 @@ import (
 // maxCharges is more than the limits that policies can put on one request.
 const maxCharges = 512
 
-// Register adds the services that Envoy asks: its rate limit service, and ext_proc for connections.
+// Register adds the services that proxies ask: Envoy's rate limit service, and ext_proc for connections.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	rates := rlsv3.RateLimitService_ServiceDesc
 	rates.HandlerType = (*any)(nil)
@@ -34,6 +34,9 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 			var call pb.RateCall
 			if err := proto.Unmarshal(raw.ProtoReflect().GetUnknown(), &call); err != nil {
 				return nil, fault.Wrap(fault.Invalid, err, "cannot decode the request")
+			}
+			if call.GetTokens() != nil {
+				return s.grantTokens(ctx, call.GetTokens())
 			}
 			return s.shouldRateLimit(ctx, &call)
 		},

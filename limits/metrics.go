@@ -30,25 +30,39 @@ func (s *Service) measure(m metric.Meter) error {
 	return errors.Join(errs[:]...)
 }
 
+// The values of the attribute result.
+const (
+	resultAdmitted = "admitted"
+	resultRefused  = "refused"
+	resultFailed   = "failed"
+)
+
 // count counts a request once for each policy of some limits.
 func (m *metrics) count(all []charge, admitted bool, err error) {
-	result := "refused"
+	result := resultRefused
 	if err != nil {
-		result = "failed"
+		result = resultFailed
 	} else if admitted {
-		result = "admitted"
+		result = resultAdmitted
 	}
 	var last [3]string // the rates of a policy follow each other
 	for _, x := range all {
-		policy, unit := [3]string{x.rule.Tenant, x.rule.Namespace, x.rule.Policy}, "connections"
-		if policy == last {
-			continue
+		if policy := [3]string{x.rule.Tenant, x.rule.Namespace, x.rule.Policy}; policy != last {
+			last = policy
+			m.add(x.table, result, 1)
 		}
-		if last = policy; x.rule.IsRate() {
-			unit = "requests"
-		}
-		m.decisions.Add(context.Background(), 1, metric.WithAttributes(
-			attribute.String("namespace", policy[1]), attribute.String("policy", policy[2]), attribute.String("result", result),
-			attribute.String("tenant", policy[0]), attribute.String("unit", unit)))
 	}
+}
+
+func (m *metrics) add(t *table, result string, requests uint32) {
+	if requests == 0 {
+		return
+	}
+	unit := "connections"
+	if t.rule.IsRate() {
+		unit = "requests"
+	}
+	m.decisions.Add(context.Background(), int64(requests), metric.WithAttributes(
+		attribute.String("namespace", t.rule.Namespace), attribute.String("policy", t.rule.Policy), attribute.String("result", result),
+		attribute.String("tenant", t.rule.Tenant), attribute.String("unit", unit)))
 }

@@ -122,7 +122,7 @@ func (s *Service) grant(from string, t *table, k key, a *pb.CounterAsk) *pb.Coun
 	g := &pb.CounterGrant{}
 	if a.GetNeed()+a.GetReturned() > 0 {
 		c.bucket.Set(r, now, c.bucket.Level(r, now)+float64(a.GetReturned()))
-		g.Granted, g.Leased = c.bucket.Take(r, now, a.GetNeed(), a.GetLease())
+		g.Granted, g.Leased = c.bucket.Overdraw(r, now, a.GetNeed(), a.GetLease(), a.GetOverdraft())
 		c.epoch, c.copied = s.epoch, 0
 	}
 	g.Level = c.bucket.Level(r, now)

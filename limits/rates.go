@@ -88,7 +88,8 @@ func (s *Service) askOwner(x charge, c *counter, now time.Duration, answer chan<
 	a.Need = x.cost
 	if leases {
 		if now-max(c.asked, c.quiet) < busyWithin {
-			a.Lease = min(2*c.lease+x.cost, x.rule.MaxLease(len(nodes)))
+			budget := x.rule.MaxLease(len(nodes))
+			a.Lease = min(2*c.lease+x.cost, budget-min(budget, c.shared(now)))
 		}
 		c.lease, c.leasing, c.asked = a.GetLease(), true, now
 	}
@@ -118,7 +119,7 @@ func (c *counter) surrender(t *table, now time.Duration) *pb.CounterAsk {
 
 func (c *counter) verdict(x charge, admitted bool, now time.Duration) verdict {
 	v := verdict{admitted: admitted, limit: x.rule.Burst, wait: c.bucket.Until(&x.rule, now, x.cost-min(x.cost, c.held))}
-	if v.remaining = min(x.rule.Burst, uint32(c.bucket.Level(&x.rule, now))+c.held); !admitted {
+	if v.remaining = min(x.rule.Burst, uint32(max(0, c.bucket.Level(&x.rule, now)))+c.held); !admitted {
 		v.remaining = min(v.remaining, x.cost-1)
 	}
 	return v

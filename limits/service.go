@@ -2,7 +2,7 @@
 //
 // Each key has an owner, chosen by rendezvous hashing among the nodes that are connected. The owner has the key's token bucket. Other
 // nodes lease tokens from it and keep a copy of its level, from which the next owner goes on. Connections are counted where their streams end,
-// and added up by the owner.
+// and added up by the owner. Built-in proxies lease tokens too, out of the allowance of the node that they ask.
 //
 // Invariants, while the nodes agree on who is connected:
 //

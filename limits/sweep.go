@@ -105,7 +105,7 @@ func (w *sweeper) rate(t *table, k key, c *counter, now time.Duration) (keep boo
 		w.copy(owner, t, k, c, now)
 		w.copy(next, t, k, c, now)
 	}
-	return !idle || fills > 0
+	return c.shared(now) > 0 || !idle || fills > 0
 }
 
 // copy sends the level of a bucket to a node that it is not from.

@@ -1,8 +1,7 @@
 package limits
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,10 +27,9 @@ type key [16]byte
 func keyOf(parts ...[]byte) key {
 	all := make([]byte, 0, 256)
 	for _, p := range parts {
-		all = append(binary.AppendUvarint(all, uint64(len(p))), p...)
+		all = rule.AppendPart(all, p)
 	}
-	sum := sha256.Sum256(all)
-	return key(sum[:16])
+	return rule.Hash(all)
 }
 
 // table is the counters of one rule.
@@ -61,7 +59,8 @@ type counter struct {
 	refused uint32
 	quiet   time.Duration
 
-	// open are the connections at this node. The owner has those of all nodes in shares.
+	// open are the connections at this node. The owner has those of all nodes in shares. For a rate, shares are the leases of
+	// the proxies that ask this node.
 	open   uint32
 	shares map[string]share
 }
@@ -116,7 +115,7 @@ func (s *Service) counterOf(t *table, k key) *counter {
 // evict forgets a key with a nearly full bucket. Keys that are made up and used once go first, so they free nobody who is at the limit.
 func (s *Service) evict(t *table) {
 	var fullest key
-	most, seen, now := -1.0, 0, s.now()
+	most, seen, now := math.Inf(-1), 0, s.now()
 	for k, c := range t.counters { // from a random place
 		if level := c.bucket.Level(&t.rule, now); level > most {
 			fullest, most = k, level

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -47,6 +48,11 @@ func TestForwardingSettings_RequireLevel7(t *testing.T) {
 		ResourceOf(record.KindTransform, &pb.Transform{Name: "a", Target: all, ForwardBody: pb.BodyForwarding_BODY_FORWARDING_BUFFER}),
 		ResourceOf(record.KindResilience, &pb.Resilience{Name: "a", Target: all, Outliers: &pb.Outliers{IgnoreResponses: new(true)}}),
 		ResourceOf(record.KindGateway, &pb.Gateway{Name: "a", Listeners: []*pb.GatewayListener{{Name: "a", Port: 80, NormalizeSlashes: true, KeepSlashes: true}}}),
+		ResourceOf(record.KindGateway, &pb.Gateway{Name: "a", Listeners: []*pb.GatewayListener{{Name: "a", Port: 80, MaxConnections: 1}}}),
+		ResourceOf(record.KindResilience, &pb.Resilience{Name: "a", Target: all, Bounds: &pb.Bounds{PerInstance: new(uint32(1))}}),
+		ResourceOf(record.KindResilience, &pb.Resilience{Name: "a", Target: all, Bounds: &pb.Bounds{QueueTimeout: &durationpb.Duration{}}}),
+		ResourceOf(record.KindLimit, &pb.Limit{Name: "a", Target: all, Rates: []*pb.Rate{{Requests: 1, Delay: &durationpb.Duration{Seconds: 1}}}}),
+		ResourceOf(record.KindLimit, &pb.Limit{Name: "a", Target: all, Scope: pb.LimitScope_LIMIT_SCOPE_GLOBAL, Connections: &pb.ConnectionLimit{Max: 1, Queue: 1}}),
 		ResourceOf(record.KindConsumer, &pb.Consumer{Name: "a", PasswordHash: "$apr1$abcdefgh$abcdefghijklmnopqrstuv"}),
 		ResourceOf(record.KindService, &pb.Service{Name: "a", PrivateConnections: true}),
 		ResourceOf(record.KindRoute, &pb.Route{Name: "a", Hosts: []string{"a"}, Service: "a", Rewrite: &pb.Rewrite{Regex: "^/$", Substitution: "/?a", AppendQuery: true}}),

@@ -135,7 +135,7 @@ func TestEnvoy_Limits(t *testing.T) {
 				{"/web1", "a: b", 10},
 				{"/all", "a: b", 3},
 				{"/split", "a: b", 3},
-				{"/own", "a: b", map[string]int{"local": 3, "global": 10}[name]}, // Envoy asks no server about what it answers itself
+				{"/own", "a: b", map[string]int{"local": 3, "global": byEngine(t, 10, 3)}[name]}, // Envoy asks no server about what it answers itself
 				{"/key", "x-key: ann", 2},
 				{"/key", "x-key: bob", 2},
 				{"/key", "a: b", 2},

@@ -14,7 +14,7 @@ type Bucket struct {
 
 // Level returns the tokens that it has.
 func (b *Bucket) Level(r *Rule, now time.Duration) float64 {
-	refilled := float64(max(0, now-b.at)) * float64(r.Requests) / float64(r.Per)
+	refilled := r.Refill(max(0, now-b.at))
 	return float64(r.Burst) - max(0, b.used-refilled)
 }
 
@@ -25,11 +25,17 @@ func (b *Bucket) Set(r *Rule, now time.Duration, level float64) {
 
 // Take takes need tokens or none, and with them up to lease more.
 func (b *Bucket) Take(r *Rule, now time.Duration, need, lease uint32) (granted bool, leased uint32) {
+	return b.Overdraw(r, now, need, lease, 0)
+}
+
+// Overdraw is like Take, but need may leave the level as far as overdraft below zero. The request must then wait
+// until the level would be zero again.
+func (b *Bucket) Overdraw(r *Rule, now time.Duration, need, lease uint32, overdraft float64) (granted bool, leased uint32) {
 	left := b.Level(r, now) - float64(need)
-	if left < 0 {
+	if left < -overdraft {
 		return false, 0
 	}
-	leased = min(lease, uint32(left))
+	leased = min(lease, uint32(max(0, left)))
 	b.Set(r, now, left-float64(leased))
 	return true, leased
 }

@@ -79,5 +79,16 @@ func (r *Rule) MaxLease(nodes int) uint32 {
 	if nodes < 2 {
 		return 0
 	}
-	return min(r.Requests/100, r.Burst/2) / uint32(nodes)
+	return r.Leasable() / uint32(nodes)
 }
+
+// Leasable is how many tokens of a key all nodes and proxies together may hold.
+func (r *Rule) Leasable() uint32 { return min(r.Requests/100, r.Burst/2) }
+
+// Refill returns the tokens that a bucket gains in some time.
+func (r *Rule) Refill(d time.Duration) float64 {
+	return float64(d) * float64(r.Requests) / float64(r.Per)
+}
+
+// MaxOverdraft is the overdraft for the longest delay that a policy can have.
+func (r *Rule) MaxOverdraft() float64 { return r.Refill(time.Hour) }

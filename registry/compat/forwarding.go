@@ -14,7 +14,9 @@ import (
 func HasLevel7Forwarding(m proto.Message) bool {
 	switch m := m.(type) {
 	case *pb.Gateway:
-		return slices.ContainsFunc(m.GetListeners(), (*pb.GatewayListener).GetKeepSlashes)
+		return slices.ContainsFunc(m.GetListeners(), func(l *pb.GatewayListener) bool { return l.GetKeepSlashes() || l.GetMaxConnections() > 0 })
+	case *pb.Limit:
+		return m.GetConnections().GetQueue() > 0 || slices.ContainsFunc(m.GetRates(), func(r *pb.Rate) bool { return r.GetDelay() != nil })
 	case *pb.Route:
 		return m.GetRewrite().GetAppendQuery() || m.GetRedirect().GetAppendQuery()
 	case *pb.Access:
@@ -22,7 +24,7 @@ func HasLevel7Forwarding(m proto.Message) bool {
 	case *pb.Consumer:
 		return apr1.IsHash(m.GetPasswordHash())
 	case *pb.Resilience:
-		return m.GetOutliers().GetIgnoreResponses()
+		return m.GetOutliers().GetIgnoreResponses() || m.GetBounds().GetPerInstance() > 0 || m.GetBounds().GetQueueTimeout() != nil
 	case *pb.Transform:
 		return m.GetForwardBody() != 0 || len(policy.OriginalHeaders(m)) > 0
 	}

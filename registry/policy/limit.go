@@ -31,6 +31,8 @@ const RateStep = 100 * time.Millisecond
 const (
 	maxRates = 8
 	maxPer   = 31 * 24 * time.Hour
+	// maxWait bounds the delay of a rate and the timeout of a queue.
+	maxWait = time.Hour
 )
 
 // NormalizeLimit validates the settings of a limit policy and fills in their defaults.
@@ -72,11 +74,18 @@ func normalRates(m *pb.Limit, global bool) error {
 		if burst := cmp.Or(r.GetBurst(), r.GetRequests()); m.GetCost() > burst {
 			return fault.Field("limit.cost", "%d exceeds the burst of %d that %s allows", m.GetCost(), burst, at)
 		}
-		if first := slices.IndexFunc(m.GetRates()[:i], func(o *pb.Rate) bool { return proto.Equal(o, r) }); first >= 0 {
+		if first := slices.IndexFunc(m.GetRates()[:i], func(o *pb.Rate) bool { return sameBucket(o, r) }); first >= 0 {
 			return fault.Field(at, "is a duplicate of %s", valid.Indexed(field, first))
 		}
 	}
 	return nil
+}
+
+// sameBucket reports whether two rates differ at most in their delay, which does not give them separate buckets.
+func sameBucket(a, b *pb.Rate) bool {
+	a = proto.CloneOf(a)
+	a.Delay = b.GetDelay()
+	return proto.Equal(a, b)
 }
 
 func normalRate(field string, r *pb.Rate, global bool) error {
@@ -96,12 +105,22 @@ func normalRate(field string, r *pb.Rate, global bool) error {
 	if !global && (len(r.GetPlans()) > 0 || slices.ContainsFunc(r.GetKey(), identifies)) {
 		return fault.Field(field, "depends on the caller's identity, but local rates are counted before authentication").WithHint("set scope: global")
 	}
-	return nil
+	if r.GetDelay() == nil {
+		return nil
+	}
+	return valid.Duration(field+".delay", &r.Delay, 0, time.Millisecond, maxWait)
 }
 
 func normalConnections(c *pb.ConnectionLimit) error {
 	if c != nil && c.GetMax() == 0 {
 		return fault.Field("limit.connections.max", "is missing")
+	}
+	if c.GetQueue() > 0 {
+		if err := valid.Duration("limit.connections.queue_timeout", &c.QueueTimeout, time.Minute, time.Millisecond, maxWait); err != nil {
+			return err
+		}
+	} else if c.GetQueueTimeout() != nil {
+		return fault.Field("limit.connections.queue_timeout", "has no effect without a queue").WithHint("set queue to the number of requests that may wait")
 	}
 	return normalKey("limit.connections.key", c.GetKey(), KeyTenant, KeyRoute, KeyClient, KeyConsumer)
 }

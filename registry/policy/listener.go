@@ -63,6 +63,7 @@ func fitsProtocol(field string, l *pb.GatewayListener) error {
 		{"client_ip_header", l.GetClientIpHeader() != "", is(http, https), "client_ip_header requires protocol http or https"},
 		{"allow_clients", len(l.GetAllowClients()) > 0, !is(udp), "use an access policy with `clients` for the service"},
 		{"deny_clients", len(l.GetDenyClients()) > 0, !is(udp), "use an access policy with `clients` for the service"},
+		{"max_connections", l.GetMaxConnections() != 0, !is(udp), "use a resilience policy with `bounds.connections` for the service"},
 		{"keep_slashes", l.GetKeepSlashes(), l.GetNormalizeSlashes(), "keep_slashes requires normalize_slashes"},
 		{"normalize_slashes", l.GetNormalizeSlashes(), is(http, https), "normalize_slashes requires protocol http or https"},
 		{"drop_underscore_headers", l.GetDropUnderscoreHeaders(), is(http, https), "drop_underscore_headers requires protocol http or https"},

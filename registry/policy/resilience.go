@@ -36,6 +36,11 @@ func NormalizeResilience(m *pb.Resilience) error {
 	if err := normalTimeouts("resilience.timeouts", m.GetTimeouts()); err != nil {
 		return err
 	}
+	if b := m.GetBounds(); b.GetQueueTimeout().AsDuration() != 0 { // 0s disables the queue of a more general policy
+		if err := valid.Duration("resilience.bounds.queue_timeout", &b.QueueTimeout, 0, time.Millisecond, maxWait); err != nil {
+			return err
+		}
+	}
 	if err := normalRetry(m.GetRetry(), m.GetTimeouts()); err != nil {
 		return err
 	}

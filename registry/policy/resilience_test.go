@@ -40,6 +40,8 @@ func TestPutResilience(t *testing.T) {
 		{"a time of no cookie", service, &pb.Resilience{Balance: &pb.Balance{Hash: &pb.Hash{Source: true, Ttl: second}}}, ".balance.hash.ttl", "requires cookie"},
 		{"hedging without a time", service, &pb.Resilience{Retry: &pb.Retry{Hedge: true}}, ".timeouts.try", "hedging starts"},
 		{"never, on an answer", service, &pb.Resilience{Retry: &pb.Retry{Attempts: proto.Uint32(0), On: unavailable}}, ".retry.attempts", "remove either attempts"},
+		{"a negative queue timeout", service, &pb.Resilience{Bounds: &pb.Bounds{QueueTimeout: durationpb.New(-1)}}, ".bounds.queue_timeout", "below the minimum of 1ms"},
+		{"a disabled queue", service, &pb.Resilience{Bounds: &pb.Bounds{QueueTimeout: durationpb.New(0)}}, "", ""},
 		{"a short backoff", service, &pb.Resilience{Retry: &pb.Retry{Backoff: durationpb.New(1)}}, ".retry.backoff", "below the minimum of 1ms"},
 		{"an attempt exceeds the total timeout", service, &pb.Resilience{Timeouts: &pb.Timeouts{Total: second, Try: durationpb.New(time.Minute)}}, ".timeouts.try", "exceeds the total timeout"},
 		{"retries of a route", route, &pb.Resilience{Retry: &pb.Retry{On: unavailable}, Balance: &pb.Balance{Hash: user}}, "", ""},

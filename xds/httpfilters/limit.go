@@ -7,6 +7,7 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	metadatav3 "github.com/envoyproxy/go-control-plane/envoy/type/metadata/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -17,7 +18,10 @@ import (
 )
 
 // noValue stands for a part of a key that a request lacks.
-const noValue = "-"
+const noValue = rule.NoValue
+
+// clientEntry is the name that Envoy gives the client's network in a descriptor.
+const clientEntry = "masked_remote_address"
 
 // rate is one rate of a policy, for the requests of a route.
 type rate struct {
@@ -25,6 +29,8 @@ type rate struct {
 	key  []string
 	cost uint32
 	who  identity
+	// delay applies only to the built-in proxy.
+	delay *durationpb.Duration
 }
 
 // IsGlobal reports whether all proxies share the counters of a limit.
@@ -41,7 +47,7 @@ func ratesIn(of ir.Policies, global bool) []rate {
 		for _, r := range p.GetRates() {
 			x := ruleOf(all, p, cmp.Or(r.GetBurst(), r.GetRequests()), r.GetKey())
 			x.Requests, x.Per, x.Plans = r.GetRequests(), r.GetPer().AsDuration(), r.GetPlans()
-			rates = append(rates, rate{x, r.GetKey(), min(merging.CostIn(all, p), x.Burst), countedBy(of, p)})
+			rates = append(rates, rate{x, r.GetKey(), min(merging.CostIn(all, p), x.Burst), countedBy(of, p), r.GetDelay()})
 		}
 	}
 	return rates
@@ -75,7 +81,7 @@ func (r rate) keyForms() [][]keyPart {
 	for _, word := range r.key {
 		switch _, name, _ := strings.Cut(word, ":"); strings.TrimSuffix(word, name) {
 		case registry.KeyClient: // one machine usually has a whole /64
-			always = append(always, keyPart{"masked_remote_address", &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_MaskedRemoteAddress_{
+			always = append(always, keyPart{clientEntry, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_MaskedRemoteAddress_{
 				MaskedRemoteAddress: &routev3.RateLimit_Action_MaskedRemoteAddress{V6PrefixMaskLen: wrapperspb.UInt32(64)},
 			}}})
 		case registry.KeyConsumer:
@@ -95,7 +101,7 @@ func (r rate) keyForms() [][]keyPart {
 	if len(headers) == 0 {
 		return [][]keyPart{always}
 	}
-	lacking := keyPart{"header_match", &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_HeaderValueMatch_{
+	lacking := keyPart{rule.HeadersEntry, &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_HeaderValueMatch_{
 		HeaderValueMatch: &routev3.RateLimit_Action_HeaderValueMatch{DescriptorValue: noValue, ExpectMatch: wrapperspb.Bool(false), Headers: present},
 	}}}
 	return [][]keyPart{slices.Concat(always, headers), append(always, lacking)}

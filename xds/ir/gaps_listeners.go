@@ -103,6 +103,8 @@ func forRequestsOnly(p *pb.Resilience, udp bool) (fields []string) {
 		{p.GetBreaker().GetProbe() != 0, "breaker.probe"},
 		{udp && p.GetOutliers().GetFailures()+p.GetOutliers().GetRatio() > 0, "outliers"},
 		{udp && p.GetBounds().GetPending() != 0, "bounds.pending"},
+		{udp && p.GetBounds().GetPerInstance() != 0, "bounds.per_instance"},
+		{udp && p.GetBounds().GetQueueTimeout().AsDuration() > 0, "bounds.queue_timeout"},
 		{udp && p.GetProxyCheck().GetCloseConnections(), "proxy_check.close_connections"},
 		{p.GetBounds().GetRequests() != 0, "bounds.requests"},
 	} {

@@ -93,6 +93,8 @@ func ignoredResilience(p *pb.Resilience) []string {
 		{countsInRow(p.GetOutliers()), "outliers.failures: they support only a ratio"},
 		{p.GetBounds().GetConnections() != 0, "bounds.connections"},
 		{p.GetBounds().GetPending() != 0, "bounds.pending"},
+		{p.GetBounds().GetPerInstance() != 0, "bounds.per_instance"},
+		{p.GetBounds().GetQueueTimeout().AsDuration() > 0, "bounds.queue_timeout"},
 		{ProxyCheckOf(p) != nil, "proxy_check"},
 	} {
 		if part.there {

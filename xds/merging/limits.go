@@ -60,7 +60,7 @@ func costBy(all *pb.LimitLevels, counts func(*pb.Limit) bool) uint32 {
 func LimitWarnings(p *pb.Limit) []string {
 	for _, r := range p.GetRates() {
 		if r.GetPer().AsDuration() > time.Minute && p.GetScope() != pb.LimitScope_LIMIT_SCOPE_GLOBAL {
-			return []string{"a proxy resets its counters whenever one of its routes changes, so a local rate with a period longer than 1m may allow too many requests: set scope: global"}
+			return []string{"a proxy resets its counters when it restarts, and Envoy whenever one of its routes changes, so a local rate with a period longer than 1m may allow too many requests: set scope: global"}
 		}
 	}
 	return nil

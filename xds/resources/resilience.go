@@ -16,6 +16,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -45,12 +46,31 @@ func endure(m *clusterv3.Cluster, p *pb.Resilience) {
 	limits.MaxConnections = bounded(bounds.GetConnections(), limits.GetMaxConnections())
 	limits.MaxPendingRequests = bounded(bounds.GetPending(), limits.GetMaxPendingRequests())
 	limits.MaxRequests = bounded(bounds.GetRequests(), limits.GetMaxRequests())
+	m.Metadata = builtinBounds(bounds)
 	if budget := p.GetRetry().GetBudget(); budget > 0 {
 		limits.RetryBudget = &clusterv3.CircuitBreakers_Thresholds_RetryBudget{BudgetPercent: &typev3.Percent{Value: float64(budget)}}
 	}
 	if d := ejection(p); d != nil {
 		m.OutlierDetection = d
 	}
+}
+
+// The namespace and keys of the cluster metadata with the bounds that only the built-in proxy has. Envoy ignores it.
+const (
+	BoundsMetadata    = "supercluster.bounds"
+	BoundsPerInstance = "per_instance"
+	BoundsQueueMillis = "queue_timeout_ms"
+)
+
+func builtinBounds(b *pb.Bounds) *corev3.Metadata {
+	timeout := b.GetQueueTimeout().AsDuration()
+	if b.GetPerInstance() == 0 && timeout == 0 {
+		return nil
+	}
+	return &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{BoundsMetadata: {Fields: map[string]*structpb.Value{
+		BoundsPerInstance: structpb.NewNumberValue(float64(b.GetPerInstance())),
+		BoundsQueueMillis: structpb.NewNumberValue(float64(timeout.Milliseconds())),
+	}}}}
 }
 
 func bounded(bound uint32, usual *wrapperspb.UInt32Value) *wrapperspb.UInt32Value {

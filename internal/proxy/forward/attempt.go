@@ -20,11 +20,14 @@ type attempt struct {
 	message.Body
 	call     *call
 	earlier  *attempt
-	cursor   *cursor
+	cursor   requestBody
+	span     *span
 	response message.Response
 	err      error
 	// sent is set once the backend may have processed the request.
 	sent bool
+	// queued is set if it has waited for room in the cluster.
+	queued bool
 	// retrying is set while it counts toward the cluster's limit of retries.
 	retrying bool
 	// complete is set once the whole response has been read, and broken if that has failed.
@@ -50,7 +53,7 @@ func (a *attempt) send() {
 	if a.err = a.pick(); a.err != nil {
 		return
 	}
-	if c.cluster.HTTP2() {
+	if a.beginSpan(); c.cluster.HTTP2() {
 		a.err = a.sendHTTP2()
 	} else {
 		a.err = a.sendHTTP1()
@@ -67,6 +70,7 @@ func (a *attempt) send() {
 	case a.err == nil:
 		a.complete = a.response.Body == nil
 		a.endpoint.Responded(outcome(&a.response), a.response.Header.Get(resources.FailureHeader) != "")
+	case a.queued && errors.Is(a.err, message.ErrTimeout): // the endpoint had only a part of the time
 	case describe(a.err).ofBackend:
 		a.endpoint.Failed()
 	}
@@ -82,17 +86,21 @@ func (a *attempt) pick() error {
 	if a.earlier != nil && a.earlier.endpoint != nil {
 		c.choice.Tried = append(c.choice.Tried, a.earlier.endpoint)
 	}
-	endpoint := c.cluster.Pick(&c.choice)
+	c.choice.Optional = a.earlier != nil && a.earlier.waiting // a hedge would only lengthen the queue
+	endpoint, waiter, err := c.cluster.Admit(&c.choice)
+	if a.queued = waiter != nil; a.queued {
+		c.mu.Unlock()
+		endpoint, err = waiter.Wait(a.context())
+		c.mu.Lock()
+	}
 	if endpoint == nil {
-		return errNoEndpoint
+		return cmp.Or(a.cause, err, errNoEndpoint)
 	}
-	if err := c.cluster.Begin(); err != nil {
-		return err
-	}
-	endpoint.Begin()
 	a.endpoint, a.waiting = endpoint, true
-	a.startTimer()
-	return nil
+	if a.cause == nil {
+		a.startTimer()
+	}
+	return a.cause
 }
 
 // startTimer requires the lock of the call.
@@ -133,7 +141,7 @@ func (a *attempt) stop(cause error) {
 	}
 }
 
-// context returns a context that ends with the attempt. An attempt calls it at most once.
+// context returns a context that ends with the attempt. It replaces the previous one.
 func (a *attempt) context() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	a.call.mu.Lock()
@@ -199,6 +207,6 @@ func (a *attempt) close() {
 		c.request.Failure = describe(io.ErrUnexpectedEOF).flag
 		a.endpoint.Failed()
 	}
-	a.endpoint.End(a.err != nil || a.broken || a.response.Status >= http.StatusInternalServerError)
-	c.cluster.End()
+	a.endSpan()
+	a.endpoint.Leave(false, a.err != nil || a.broken || a.response.Status >= http.StatusInternalServerError)
 }

@@ -70,12 +70,15 @@ func (c *conn) end() {
 	p.mu.Lock()
 	delete(p.conns, c)
 	p.mu.Unlock()
+	p.signalRoom()
 	c.settings.counts.AddConnections(-1)
 	c.settings.release()
 	c.info.Closed()
 }
 
 func (p *port) accept(raw net.Conn) {
+	p.awaitRoom() // the limit may have been lowered during Accept
+	defer p.awaitRoom()
 	if !p.set.reserve(&p.set.connections, p.current.Load()) {
 		_ = raw.Close()
 		return

@@ -20,7 +20,7 @@ import (
 
 func (f *forward) choice(client netip.Addr) *upstream.Choice {
 	const reselect = 3
-	choice := &upstream.Choice{Reselect: reselect}
+	choice := &upstream.Choice{Reselect: reselect, Session: true}
 	if f.hashSource && client.IsValid() {
 		choice.Hash, choice.Hashed = xxhash.Sum64String(client.String()), true
 	}
@@ -35,18 +35,19 @@ func (c *conn) forward(client net.Conn, consumed []byte) {
 	}
 	entry := &accesslog.Connection{Conn: &c.info, ServerName: c.serverName, Start: c.start}
 	defer func() { c.settings.logs.Connection(*entry) }()
-	endpoint, backend := c.connect(f, entry)
+	early := &earlyData{client: client, bytes: consumed}
+	endpoint, backend := c.connect(f, entry, early)
 	if backend == nil {
 		return
 	}
-	defer endpoint.End(false)
+	defer endpoint.Leave(true, false)
 	defer backend.Close()
 	defer context.AfterFunc(c.ctx, func() { _ = backend.Close() })()
 	backend.Evicted(c.close)
 	idle := watchIdle(f.idle, c.close)
 	defer idle.stop()
-	if len(consumed) > 0 {
-		n, err := backend.Write(consumed)
+	if len(early.bytes) > 0 {
+		n, err := backend.Write(early.bytes)
 		if entry.Received = int64(n); err != nil {
 			return
 		}
@@ -57,8 +58,8 @@ func (c *conn) forward(client net.Conn, consumed []byte) {
 	responses.Wait()
 }
 
-// connect returns a connection to an endpoint, on which it has called Begin, or nil.
-func (c *conn) connect(f *forward, entry *accesslog.Connection) (*upstream.Endpoint, *upstream.Conn) {
+// connect returns a connection to an endpoint, on which the caller must call Leave, or nil.
+func (c *conn) connect(f *forward, entry *accesslog.Connection, early *earlyData) (*upstream.Endpoint, *upstream.Conn) {
 	choice := f.choice(c.info.Remote.Addr())
 	pause := retry.Backoff{First: f.backoff, Max: 10 * f.backoff}
 	for {
@@ -68,20 +69,19 @@ func (c *conn) connect(f *forward, entry *accesslog.Connection) (*upstream.Endpo
 			return nil, nil
 		}
 		entry.Service = cluster.StatName()
-		endpoint := cluster.Pick(choice)
+		endpoint, err := c.admit(cluster, choice, early)
 		if endpoint == nil {
-			entry.Failure = "UH"
+			entry.Failure = admissionFlag(err)
 			return nil, nil
 		}
 		entry.Attempts++
 		entry.Endpoint = endpoint.Address()
-		endpoint.Begin()
 		backend, err := endpoint.Dial(c.ctx, &c.info)
 		if err == nil {
 			endpoint.Responded(http.StatusOK, false)
 			return endpoint, backend
 		}
-		endpoint.End(true)
+		endpoint.Leave(true, true)
 		if errors.Is(err, upstream.ErrOverflow) || upstream.Exhausted(err) {
 			entry.Failure = "UO"
 			return nil, nil
@@ -96,6 +96,17 @@ func (c *conn) connect(f *forward, entry *accesslog.Connection) (*upstream.Endpo
 		cluster.Stats().Retried()
 		choice.Tried = append(choice.Tried, endpoint)
 	}
+}
+
+// admissionFlag returns the response flag for a connection that got no endpoint.
+func admissionFlag(err error) string {
+	switch {
+	case err == nil:
+		return "UH"
+	case errors.Is(err, upstream.ErrOverflow):
+		return "UO"
+	}
+	return "DC"
 }
 
 // idleWatch notices a time without data, and does not touch its timer for each message. Nil never expires.

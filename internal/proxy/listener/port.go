@@ -31,6 +31,7 @@ type port struct {
 	tasks                sync.WaitGroup // the loop that accepts, and each connection
 	closeTransport       func() error   // set by that loop for QUIC
 	done                 chan struct{}
+	room                 chan struct{} // see awaitRoom
 
 	mu     sync.Mutex
 	server *httpserver.Server  // nil unless the protocol is HTTP
@@ -38,7 +39,7 @@ type port struct {
 }
 
 func startPort(s *Set, at binding, k *socket, l *settings) *port {
-	p := &port{set: s, at: at, socket: k, conns: map[*conn]*settings{}, done: make(chan struct{})}
+	p := &port{set: s, at: at, socket: k, conns: map[*conn]*settings{}, done: make(chan struct{}), room: make(chan struct{}, 1)}
 	p.alive, p.abort = context.WithCancel(context.Background())
 	p.accepting, p.stopAccepting = context.WithCancel(p.alive)
 	p.configure(l)
@@ -91,6 +92,7 @@ func (p *port) configure(l *settings) {
 	if previous != nil {
 		previous.release()
 	}
+	p.signalRoom()
 }
 
 // review closes the connections that are no longer admitted. Those whose requests reach the port's current

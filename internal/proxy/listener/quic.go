@@ -45,6 +45,7 @@ func (p *port) serveQUIC() {
 	for err == nil {
 		var q *quic.Conn
 		if q, err = l.Accept(context.Background()); err == nil {
+			p.awaitRoom()
 			go p.track(quicCloser{q}).serveQUIC(q)
 		}
 	}

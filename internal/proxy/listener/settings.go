@@ -34,7 +34,7 @@ const (
 
 var implemented = known.Fields{
 	"supercluster.v1.GatewayListener": "name port protocol address http3 clients redirect_https trusted_hops proxy_protocol trusted_networks " +
-		"client_ip_header normalize_slashes drop_underscore_headers idle_timeout min_tls_version keep_slashes",
+		"client_ip_header normalize_slashes drop_underscore_headers idle_timeout min_tls_version keep_slashes max_connections",
 	"supercluster.v1.ClientCertificates": "ca optional",
 }
 
@@ -52,6 +52,8 @@ type settings struct {
 	tls      *serverTLS
 	idle     time.Duration // for HTTP
 	handler  message.Handler
+
+	maxConnections int // of each socket; 0 is no limit
 
 	users  atomic.Int64 // of counts and logs: the set, ports and connections
 	counts *stats.Listener
@@ -86,7 +88,7 @@ func parse(name string, l *pb.BuiltinListener, c Config) (*settings, error) {
 	g := l.GetSettings()
 	s := &settings{
 		name: name, source: l, protocol: cmp.Or(g.GetProtocol(), protocolHTTP), proxied: g.GetProxyProtocol(),
-		idle: durationOr(g.GetIdleTimeout(), 10*time.Minute), forwards: map[string]*forward{},
+		idle: durationOr(g.GetIdleTimeout(), 10*time.Minute), forwards: map[string]*forward{}, maxConnections: int(g.GetMaxConnections()),
 	}
 	if s.protocol < protocolHTTP || s.protocol > protocolUDP {
 		return nil, fault.Field("protocol", "%v is not supported", s.protocol).WithHint("upgrade the proxy")

@@ -22,6 +22,8 @@ type Choice struct {
 	// TriesPerPriority is the number of attempts after which the tried priorities are skipped; 0 for never. As in
 	// Envoy, it does not apply to consistent hashing.
 	TriesPerPriority int
+	// Session is set for a TCP session, and Optional for an attempt that must not wait in the queue.
+	Session, Optional bool
 }
 
 // balancer chooses among the endpoints of a cluster as they were at one moment.
@@ -40,14 +42,13 @@ type level struct {
 	groups []*group         // otherwise: one, or one for each locality
 	shares []float64
 	turns  schedule // of the groups
+
+	members []candidate // only with a limit for each endpoint
 }
 
 // Pick returns the endpoint for an attempt, or nil if none is healthy. choice may be nil.
 func (c *Cluster) Pick(choice *Choice) *Endpoint {
-	b := c.balancer.Load()
-	if b == nil {
-		b = c.rebuild()
-	}
+	b := c.currentBalancer()
 	if choice == nil {
 		choice = &Choice{}
 	}
@@ -66,6 +67,13 @@ func (c *Cluster) Pick(choice *Choice) *Endpoint {
 			return e
 		}
 	}
+}
+
+func (c *Cluster) currentBalancer() *balancer {
+	if b := c.balancer.Load(); b != nil {
+		return b
+	}
+	return c.rebuild()
 }
 
 // rebuild runs on demand, so that a cluster without requests needs no tables, and a burst of changes builds one.
@@ -93,7 +101,11 @@ func (c *Cluster) rebuild() *balancer {
 	}
 	b.distribute()
 	for p, tier := range tiers {
-		if l := &b.levels[p]; b.hashes {
+		l := &b.levels[p]
+		if cfg.queue.perInstance > 0 {
+			l.members = eligible(cfg, tier, l.panics)
+		}
+		if b.hashes {
 			l.table = lazyTable(cfg, tier, l.panics)
 		} else {
 			l.fill(cfg, tier, factor)

@@ -1,7 +1,9 @@
 package upstream
 
 import (
+	"cmp"
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -33,12 +35,15 @@ type Cluster struct {
 
 	requests, retries, pending, connections atomic.Int64
 	dropped                                 atomic.Uint64
+	sessions                                atomic.Int64 // of TCP, from Admit
+	queue                                   queue
 
 	mu            sync.Mutex
 	wanted        *assignment // nil until EDS delivers it
 	names         map[string]*hostName
-	current       assignment  // with host names resolved
-	endpoints     []*Endpoint // in the order of the assignment
+	current       assignment               // with host names resolved
+	endpoints     []*Endpoint              // in the order of the assignment
+	departed      map[string]*atomic.Int64 // Endpoint.active of removed addresses that still have requests
 	ejected       int64
 	reported      time.Duration // the time of the last load report
 	warm, removed bool
@@ -63,7 +68,7 @@ func (c *Cluster) Stats() *stats.Service { return c.stats }
 
 // Begin admits one attempt, or returns ErrOverflow or ErrShed. After nil, the caller must call End.
 func (c *Cluster) Begin() error {
-	if s := c.shedder.Load(); s != nil && rand.Float64() < s.probability(c.set.tasks.now()) {
+	if c.sheds() {
 		return ErrShed
 	}
 	if !acquire(&c.requests, c.config.Load().maxRequests) {
@@ -71,6 +76,11 @@ func (c *Cluster) Begin() error {
 		return ErrOverflow
 	}
 	return nil
+}
+
+func (c *Cluster) sheds() bool {
+	s := c.shedder.Load()
+	return s != nil && rand.Float64() < s.probability(c.set.tasks.now())
 }
 
 // End ends an attempt.
@@ -125,7 +135,7 @@ func (c *Cluster) reconcile() {
 		m := &c.current.members[n]
 		e, found := previous[m.address]
 		if !found {
-			e = &Endpoint{cluster: c, address: m.address}
+			e = &Endpoint{cluster: c, address: m.address, active: cmp.Or(c.departed[m.address], new(atomic.Int64))}
 		} else if e == nil { // several host names have this address
 			continue
 		}
@@ -133,11 +143,22 @@ func (c *Cluster) reconcile() {
 		e.update(m)
 		c.endpoints = append(c.endpoints, e)
 	}
-	c.balancer.Store(nil)
+	c.changed()
+	maps.DeleteFunc(c.departed, func(_ string, active *atomic.Int64) bool { return active.Load() == 0 })
 	for _, e := range previous {
 		if e != nil {
-			e.remove()
+			c.depart(e)
 		}
+	}
+}
+
+// depart removes an endpoint. If its address returns, the requests that are still in flight count toward its limit.
+func (c *Cluster) depart(e *Endpoint) {
+	if e.remove(); e.active.Load() > 0 {
+		if c.departed == nil {
+			c.departed = map[string]*atomic.Int64{}
+		}
+		c.departed[e.address] = e.active
 	}
 }
 

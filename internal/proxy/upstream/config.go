@@ -25,6 +25,7 @@ type config struct {
 
 	maxConnections, maxPending, maxRequests, maxRetries int64
 	retryPercent                                        float64 // negative without a budget
+	queue                                               queueConfig
 
 	outliers      outlierConfig
 	sidecarErrors bool // only the responses that a sidecar marks count as failures
@@ -54,7 +55,7 @@ func parseCluster(m *clusterv3.Cluster, secrets *certs.Store) (*config, error) {
 	_, cfg.secrets = Needs(m)
 	return cfg, cmp.Or(
 		cfg.parseDiscovery(m), cfg.parseBalancing(m), cfg.parseBounds(m.GetCircuitBreakers()), cfg.parseOutliers(m.GetOutlierDetection()),
-		cfg.parseSockets(m), cfg.parseHTTP(m), cfg.parseTransports(m, secrets), cfg.parseCheck(m),
+		cfg.parseSockets(m), cfg.parseHTTP(m), cfg.parseTransports(m, secrets), cfg.parseCheck(m), cfg.parseQueue(m),
 	)
 }
 

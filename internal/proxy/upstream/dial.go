@@ -110,8 +110,11 @@ func proxyHeader(version byte, client *message.Conn, conn net.Conn) *proxyproto.
 
 // open makes a connection for traffic. The caller has added it to Cluster.connections, which an error undoes.
 func (e *Endpoint) open(ctx context.Context, t *target, client *message.Conn) (*Conn, error) {
-	c := e.cluster
-	ctx, cancel := context.WithTimeout(ctx, c.config.Load().connectTimeout)
+	c, cfg := e.cluster, e.cluster.config.Load()
+	if cfg.queue.timeout > 0 && c.connections.Load() > cfg.maxConnections {
+		c.closeIdle()
+	}
+	ctx, cancel := context.WithTimeout(ctx, cfg.connectTimeout)
 	defer cancel()
 	conn, err := c.dial(ctx, t, client)
 	if err != nil {
@@ -132,7 +135,9 @@ func (e *Endpoint) Dial(ctx context.Context, client *message.Conn) (*Conn, error
 		return nil, ErrOverflow
 	}
 	defer c.pending.Add(-1)
-	if !acquire(&c.connections, cfg.maxConnections) {
+	if cfg.queue.timeout > 0 { // Admit has applied the limit
+		c.connections.Add(1)
+	} else if !acquire(&c.connections, cfg.maxConnections) {
 		return nil, ErrOverflow
 	}
 	evictions := e.sessions.evictions.Load()

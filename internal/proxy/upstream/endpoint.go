@@ -16,7 +16,7 @@ type Endpoint struct {
 	sessions         sessions
 	outlier          outlier
 
-	active                    atomic.Int64
+	active                    *atomic.Int64
 	issued, succeeded, failed atomic.Uint64 // since the last load report
 
 	// Cluster.mu guards the rest.
@@ -49,6 +49,7 @@ func (e *Endpoint) End(failed bool) {
 		e.succeeded.Add(1)
 	}
 	e.cluster.stats.AddActive(-1)
+	e.cluster.dispatch()
 }
 
 // update requires Cluster.mu, like the other methods below.
@@ -83,7 +84,7 @@ func (e *Endpoint) updateHealth() {
 	}
 	e.up = up
 	if healthy := up && !e.outlier.ejected; e.healthy.Load() != healthy {
-		e.cluster.balancer.Store(nil)
+		e.cluster.changed()
 		if e.healthy.Store(healthy); !healthy {
 			e.replacePool(*e.pool.Load().target)
 		}

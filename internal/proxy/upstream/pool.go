@@ -116,10 +116,11 @@ func (e *Endpoint) Connect(ctx context.Context, client *message.Conn) (*Conn, er
 }
 
 // grow reserves a connection, and requires p.mu. As in Envoy, an empty pool may exceed the cluster's limit, since
-// the other endpoints could starve it. So a request only ever waits for a connection of its own pool.
+// the other endpoints could starve it. So a request only ever waits for a connection of its own pool. With a queue,
+// Admit has already limited the HTTP/1 connections in use, and Endpoint.open closes an idle one.
 func (p *pool) grow() bool {
 	c := p.endpoint.cluster
-	if p.open == 0 {
+	if p.open == 0 || c.config.Load().queue.timeout > 0 && !p.target.options.http2 {
 		c.connections.Add(1)
 	} else if !acquire(&c.connections, c.config.Load().maxConnections) {
 		return false

@@ -95,6 +95,7 @@ func (p *pool) awaitStream(ctx context.Context, client *message.Conn) (*http2.Cl
 		return nil, ErrOverflow
 	}
 	defer c.pending.Add(-1)
+	began, timeout := time.Now(), c.config.Load().queue.timeout
 	p.mu.Lock()
 	if p.turn == nil {
 		p.turn = make(chan struct{}, 1)
@@ -124,6 +125,8 @@ func (p *pool) awaitStream(ctx context.Context, client *message.Conn) (*http2.Cl
 			return nil, *failure
 		case replaced:
 			return nil, nil
+		case timeout > 0 && time.Since(began) >= timeout:
+			return nil, ErrOverflow
 		}
 		time.Sleep(streamPoll)
 	}

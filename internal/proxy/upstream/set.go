@@ -6,7 +6,7 @@
 // checks or host names has no goroutine and no timer.
 //
 // Everything is safe for concurrent use, except that a Conn has one user at a time. Locks are taken in the order
-// Set, Cluster, pool.
+// Set, queue, Cluster, pool.
 package upstream
 
 import (

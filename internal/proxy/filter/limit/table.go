@@ -1,0 +1,130 @@
+package limit
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/limits/rule"
+)
+
+const (
+	maxRuleKeys = 100_000
+	// From maxKeys in all tables, only those with fewer than minRuleKeys grow.
+	maxKeys     = 500_000
+	minRuleKeys = 100
+	// evictAmong is the number of keys of which the least used one makes room.
+	evictAmong = 8
+	// sweepPart keys are visited before requests get the table's lock again.
+	sweepPart = 256
+)
+
+// use is what the tokens of a table stand for.
+type use uint8
+
+const (
+	localRate use = iota
+	globalRate
+	upload
+	download
+)
+
+type tableID struct {
+	use  use
+	host string // only for a local rate
+	text string // of the rule
+}
+
+// table is the counters of one rule.
+type table struct {
+	tableID
+	set   *Set
+	rule  rule.Rule
+	users int // guarded by Set.mu
+
+	mu        sync.Mutex
+	counters  map[uint64]*counter // nil once no route uses it
+	vacancies int                 // of all counters
+}
+
+// counter is the state of one key. The lock of its table guards it.
+type counter struct {
+	// bucket is a copy of the servers' bucket for a global rate.
+	bucket    rule.Bucket
+	lease     *lease // nil until a global rate asks the servers
+	vacancies []vacancy
+}
+
+// counter returns the counter of a key, and adds it if necessary. It requires t.mu.
+func (t *table) counter(id uint64, now time.Duration) *counter {
+	if c := t.counters[id]; c != nil {
+		return c
+	}
+	if n := len(t.counters); n >= maxRuleKeys || n >= minRuleKeys && t.set.keys.Load() >= maxKeys {
+		t.evict(now)
+	}
+	c := &counter{}
+	if t.counters != nil {
+		t.counters[id] = c
+		t.set.keys.Add(1)
+	}
+	return c
+}
+
+// evict forgets a key with a nearly full bucket, so that a flood of new keys does not free a client at its limit.
+func (t *table) evict(now time.Duration) {
+	var fullest uint64
+	most, seen := math.Inf(-1), 0
+	for id, c := range t.counters { // from a random place
+		if level := c.bucket.Level(&t.rule, now); level > most {
+			fullest, most = id, level
+		}
+		if seen++; seen == evictAmong {
+			break
+		}
+	}
+	t.forget(fullest)
+}
+
+func (t *table) forget(id uint64) {
+	t.expireVacancies(t.counters[id], math.MaxInt64)
+	delete(t.counters, id)
+	t.set.keys.Add(-1)
+}
+
+func (t *table) retire() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.set.keys.Add(-int64(len(t.counters)))
+	t.counters = nil
+}
+
+// sweep forgets the keys that have no state worth keeping. It returns the messages that end their leases.
+func (t *table) sweep() (asks []*pb.TokenAsk) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n, now := 0, t.set.now()
+	for id, c := range t.counters {
+		if t.counters == nil {
+			break
+		}
+		t.expireVacancies(c, now)
+		if l := c.lease; l != nil && l.renewal == nil && now >= l.asked+leaseLife {
+			if c.lease = nil; l.held > 0 || l.admitted > 0 || l.refused > 0 {
+				asks = append(asks, l.surrender(t.text, 0))
+			}
+		}
+		// The servers remember a global bucket, but not the places of the requests that wait for it.
+		level := c.bucket.Level(&t.rule, now)
+		if c.lease == nil && (level >= float64(t.rule.Burst) || t.use == globalRate && level >= 0) {
+			t.forget(id)
+		}
+		if n++; n%sweepPart == 0 {
+			t.mu.Unlock()
+			now = t.set.now()
+			t.mu.Lock()
+		}
+	}
+	return asks
+}

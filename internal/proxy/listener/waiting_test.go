@@ -1,0 +1,62 @@
+package listener
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"testing"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+
+	"supercluster/internal/testutil/wait"
+)
+
+// waiting returns a connection that has sent text, and is neither served nor closed.
+func (f fixture) waiting(address, text string) net.Conn {
+	f.t.Helper()
+	c := f.dial("tcp", address)
+	must(io.WriteString(c, text))
+	f.check(c.SetReadDeadline(time.Now().Add(50 * time.Millisecond)))
+	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		f.t.Fatalf("the connection does not wait: %v", err)
+	}
+	f.check(c.SetReadDeadline(time.Now().Add(patience)))
+	return c
+}
+
+func TestMaxConnections(t *testing.T) {
+	f := newFixture(t)
+	f.backend("echo", echo)
+	address := f.put("a", freeAddress(), "TCP", toEcho)
+	first := f.dial("tcp", address)
+	f.check(ping(first))
+	f.put("a", address, "TCP max_connections:1", toEcho)
+	second := f.waiting(address, "ping")
+	f.check(first.Close())
+	f.check(ping(second))
+	third := f.waiting(address, "ping")
+	f.put("a", address, "TCP max_connections:2", toEcho)
+	f.check(ping(third))
+	f.waiting(address, "ping") // a full listener can stop
+}
+
+func TestForward_WaitsForRoom(t *testing.T) {
+	f := newFixture(t)
+	f.backend("echo", echo)
+	f.check(f.config.Clusters.Put(decode(&clusterv3.Cluster{}, `name:"echo" type:EDS circuit_breakers{thresholds{max_connections{value:1} max_pending_requests{value:1}}}
+		metadata{filter_metadata{key:"supercluster.bounds" value{fields{key:"queue_timeout_ms" value{number_value:60000}}}}}`)))
+	address := f.put("a", freeAddress(), "TCP", toEcho)
+	first := f.dial("tcp", address)
+	f.check(ping(first))
+	leaves := f.waiting(address, "")
+	f.check(leaves.(*net.TCPConn).CloseWrite())
+	f.wantClosed(leaves)
+	wait.For(t, patience, "the place to be free", func() bool { return f.connections.used.Load() == 1 })
+	second := f.waiting(address, "early")
+	f.check(errors.Join(second.(*net.TCPConn).CloseWrite(), first.Close()))
+	if got := string(must(io.ReadAll(second))); got != "early" {
+		t.Errorf("received %q", got)
+	}
+}
