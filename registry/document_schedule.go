@@ -107,6 +107,12 @@ var (
 	anyTarget = TargetKey{}
 )
 
+// Protects reports whether a policy or an intention may apply to the requests that an item admits.
+func Protects(policy, x Item) bool {
+	exposed := exposedTargets(x)
+	return slices.ContainsFunc(protectedTargets(policy), func(t TargetKey) bool { return slices.Contains(exposed, t) })
+}
+
 // protectedTargets returns what a policy protects, in the keys of exposedTargets.
 func protectedTargets(x Item) []TargetKey {
 	if m, ok := x.Message.(*pb.Intention); ok {
@@ -198,6 +204,9 @@ func (s txnSize) with(x Item) txnSize {
 		s.bytes += 32 << 10 // the status that is kept, which is larger only with long messages in most versions
 	case *pb.TLSCertificate:
 		s.bytes += 2 * proto.Size(m) // the names of the chain, and a stored key that is kept
+		if m.GetAcme() != nil {
+			s.bytes += 96 << 10 // the chain, the keys and the status that are kept
+		}
 	}
 	return txnSize{s.ops + ops, s.bytes + proto.Size(x.Message) + ops*(opOverhead+2*len(x.Name))}
 }

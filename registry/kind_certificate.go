@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/acmespec"
 	"supercluster/internal/fault"
 	"supercluster/internal/tree"
 	"supercluster/region/record"
@@ -49,6 +50,12 @@ func certificateKind() Kind {
 	}
 	row.Resource.put = func(v *View, m proto.Message, c Condition, w Write) (record.Op, proto.Message, error) {
 		in := proto.CloneOf(m.(*pb.TLSCertificate))
+		if in.GetAcme() != nil {
+			if _, err := k.check(in); err != nil {
+				return record.Op{}, nil, err
+			}
+			return putACME(v, in, c, w)
+		}
 		if err := shareCertificate(v, in); err != nil {
 			return record.Op{}, nil, err
 		}
@@ -85,11 +92,15 @@ func certificateKind() Kind {
 func withoutKey(m *pb.TLSCertificate) *pb.TLSCertificate {
 	out := proto.CloneOf(m)
 	out.Key, out.Sealed = "", nil
+	acmespec.TakeSecrets(out.GetAcme())
 	return out
 }
 
 // normalCertificate checks a chain, and the key if there is one.
 func normalCertificate(m *pb.TLSCertificate) error {
+	if m.Status = nil; m.GetAcme() != nil {
+		return normalACME(m)
+	}
 	if err := repairCertificate(m); err != nil {
 		return err
 	}
@@ -132,11 +143,8 @@ func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 	if _, exists := v.Certificate(NamespaceOf(m.GetTenant(), m.GetNamespace()), m.GetName()); exists && m.GetKey() != "" {
 		w.Secrets = w.Secrets.Replacing()
 	}
-	if current, err := w.Secrets.Resolve(""); err != nil {
+	if err := canSeal(w.Secrets); err != nil {
 		return err
-	} else if current == nil {
-		return fault.New(fault.Unsupported, "this server has no encryption key for private keys").
-			WithHint("set secrets.key to a key file that is identical on every server in the region (`openssl rand -base64 32`), or configure gateways with file paths")
 	}
 	at, _, err := v.resolve("certificate", m.GetTenant(), m.GetNamespace())
 	if err != nil {
@@ -152,10 +160,15 @@ func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 	if end, now := chain[0].NotAfter, time.Unix(0, w.Writer.Time); now.After(end) {
 		return fault.Field("certificate.chain", "expired on %s", end.UTC().Format(time.DateTime)).WithHint("provide a renewed certificate")
 	}
+	if old, ok := v.Certificate(at, m.GetName()); ok && old.Message.GetAcme() != nil && m.GetKey() == "" && m.GetSealed() == nil {
+		if m.Key, err = OpenKey(w.Secrets, at, old.Message); err != nil { // its other secrets are dropped
+			return err
+		}
+	}
 	if m.GetKey() == "" {
 		if m.GetSealed() == nil {
 			old, ok := v.Certificate(at, m.GetName())
-			if !ok {
+			if !ok || old.Message.GetAcme() != nil {
 				return fault.Field("certificate.key", "is missing").WithHint("provide the private key in PEM format; later updates can omit it to keep the stored key")
 			}
 			m.Sealed = old.Message.GetSealed()
@@ -179,21 +192,13 @@ func sealKey(v *View, m *pb.TLSCertificate, w Write) error {
 
 // OpenKey decrypts the private key of a certificate.
 func OpenKey(k *envelope.Key, in NamespaceKey, m *pb.TLSCertificate) (string, error) {
-	s := m.GetSealed()
-	key, err := k.Open(sealedFor(in, m), envelope.Sealed{Key: s.GetKey(), DataKey: s.GetDataKey(), Data: s.GetData()})
-	if err != nil {
-		why, _ := fault.As(err)
-		return "", fault.New(why.Kind, "cannot decrypt the key of certificate %q: %s", m.GetName(), why.Message).WithHint("%s", why.Hint)
-	}
-	return string(key), nil
-}
-
-func sealedFor(in NamespaceKey, m *pb.TLSCertificate) string {
-	return strings.Join([]string{"certificate", in.Tenant, in.Namespace, m.GetName()}, "/")
+	secrets, err := openSecrets(k, in, m)
+	return secrets.GetKey(), err
 }
 
 // certificate notes that the gateways differ which name a certificate.
 func (s *step) certificate(p *contentsStep, name string) {
+	s.indexACME(p, name)
 	prefix := policyIndex(record.KindGateway, "")
 	tree.Of(p.policies).Ascend(prefix, func(at string, g policyView) bool {
 		if !strings.HasPrefix(at, prefix) {
@@ -224,6 +229,9 @@ const expiresSoon = 30 * 24 * time.Hour
 
 // CertificateWarnings says that a certificate ends soon.
 func CertificateWarnings(m *pb.TLSCertificate, now time.Time) []string {
+	if m.GetAcme() != nil { // the region renews it
+		return nil
+	}
 	if chain, err := chainOf(m.GetChain()); err == nil && now.Before(chain[0].NotBefore) {
 		return []string{"the certificate is not valid before " + chain[0].NotBefore.UTC().Format(time.DateTime) + " UTC: clients will reject it until then"}
 	}

@@ -245,6 +245,9 @@ var kinds = [...]Kind{
 	record.KindReplicaDigest:      {Words{"replica digest", "replica digest", "replica digests", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 	record.KindCertificateReplica: {Words{"certificate replica", "certificate replica", "certificate replicas", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
 
+	record.KindApplySet:      {Words{"set entry", "set entry", "set entries", nil}, nil, Shown{}, nil, Watch{}, Resource{}, nil},
+	record.KindACMEChallenge: challengeKind(),
+
 	record.KindKV: {
 		Words{"key", "key", "keys", nil},
 		[]access.Verb{access.VerbPut, access.VerbGet, access.VerbList, access.VerbWatch, access.VerbDelete, access.VerbAdmin},

@@ -1,13 +1,17 @@
 package registry
 
 import (
+	"cmp"
 	"iter"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/acmespec"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/valid"
 	"supercluster/secrets/envelope"
@@ -117,4 +121,126 @@ func CertificateCopy(v *View, ref Ref, origin string, received *pb.TLSCertificat
 		return nil, err
 	}
 	return encode(m)
+}
+
+func canSeal(k *envelope.Key) error {
+	if current, err := k.Resolve(""); err != nil {
+		return err
+	} else if current == nil {
+		return fault.New(fault.Unsupported, "this server has no encryption key for private keys").
+			WithHint("set secrets.key to a key file that is identical on every server in the region (`openssl rand -base64 32`), or configure gateways with file paths")
+	}
+	return nil
+}
+
+// sealedFor distinguishes certificates with ACME settings, because their plaintext has another format.
+func sealedFor(in NamespaceKey, m *pb.TLSCertificate) string {
+	kind := "certificate"
+	if m.GetAcme() != nil {
+		kind = "acme"
+	}
+	return strings.Join([]string{kind, in.Tenant, in.Namespace, m.GetName()}, "/")
+}
+
+func openSecrets(k *envelope.Key, in NamespaceKey, m *pb.TLSCertificate) (*pb.StoredACMESecrets, error) {
+	s, secrets := m.GetSealed(), &pb.StoredACMESecrets{}
+	plain, err := k.Open(sealedFor(in, m), envelope.Sealed{Key: s.GetKey(), DataKey: s.GetDataKey(), Data: s.GetData()})
+	switch {
+	case err != nil:
+		why, _ := fault.As(err)
+		return nil, fault.New(why.Kind, "cannot decrypt the key of certificate %q: %s", m.GetName(), why.Message).WithHint("%s", why.Hint)
+	case m.GetAcme() == nil:
+		secrets.Key = string(plain)
+	case proto.Unmarshal(plain, secrets) != nil:
+		return nil, fault.New(fault.Corrupt, "cannot decode the keys of certificate %q", m.GetName())
+	}
+	return secrets, nil
+}
+
+// OpenACME decrypts the secrets of a stored certificate. One without ACME settings has only a private key.
+func OpenACME(k *envelope.Key, m *pb.TLSCertificate) (acmespec.State, error) {
+	secrets, err := openSecrets(k, NamespaceOf(m.GetTenant(), m.GetNamespace()), m)
+	return acmespec.State{Certificate: withoutKey(m), Secrets: secrets}, err
+}
+
+// SealACME returns the stored form of a certificate with ACME settings.
+func SealACME(k *envelope.Key, state acmespec.State, random envelope.Random) (*pb.TLSCertificate, error) {
+	plain, err := encode(state.Secrets)
+	if err != nil {
+		return nil, err
+	}
+	m := proto.CloneOf(state.Certificate)
+	s, err := k.Seal(sealedFor(NamespaceOf(m.GetTenant(), m.GetNamespace()), m), plain, random)
+	m.Sealed = &pb.SealedKey{Key: s.Key, DataKey: s.DataKey, Data: s.Data}
+	return m, err
+}
+
+func normalACME(m *pb.TLSCertificate) error {
+	if secret := m.GetAcme().GetDns().GetWebhook().GetSecret(); secret != "" {
+		if _, err := WebhookKey("certificate.acme.dns.webhook.secret", secret); err != nil {
+			return err
+		}
+	}
+	return acmespec.Normalize(m)
+}
+
+// putACME builds the write of valid ACME settings. It copies the chain and the keys of the stored
+// version, so it fails if the leader has changed that in the meantime.
+func putACME(v *View, m *pb.TLSCertificate, c Condition, w Write) (op record.Op, _ proto.Message, err error) {
+	at, ids, err := v.resolve("certificate", m.GetTenant(), m.GetNamespace())
+	if err = cmp.Or(w.check(), err, canSeal(w.Secrets)); err != nil {
+		return op, nil, err
+	}
+	setPlace(m, at, m.GetName())
+	if m.Regions, err = PeerIDs(v, "certificate.regions", m.GetRegions()); err != nil {
+		return op, nil, err
+	}
+	var old acmespec.State
+	if stored, ok := v.Certificate(at, m.GetName()); ok {
+		if old, err = OpenACME(w.Secrets, stored.Message); err != nil {
+			return op, nil, err
+		}
+	}
+	next := acmespec.State{Certificate: m, Secrets: acmespec.TakeSecrets(m.GetAcme())}
+	next.Secrets.TenantBound = w.TenantBound
+	if err := next.Continue(old); err != nil {
+		return op, nil, err
+	}
+	if m, err = SealACME(w.Secrets, next, w.NewID); err != nil {
+		return op, nil, err
+	}
+	if op, err = putPlaced(ids, record.KindCertificate, m.GetName(), m, c.ExpectRevision, w); err != nil {
+		return op, nil, err
+	}
+	op.Txn.Needs = record.LevelRecovery
+	guard(op.Txn, op.Txn.Then[0].Key, v.WrittenAt(Ref{at, record.KindCertificate, m.GetName()}))
+	return op, withRegionNames(v, withoutKey(m)), nil
+}
+
+// indexACME notes whether a certificate that has changed has ACME settings.
+func (s *step) indexACME(p *contentsStep, name string) {
+	key := p.id.key(record.KindCertificate, name)
+	s.next.acme = tree.Fork(s.next.acme)
+	if c, ok := tree.Of(p.policies).Get(policyIndex(key.Kind, name)); ok && c.(*CertificateView).Message.GetAcme() != nil {
+		tree.Of(s.next.acme).Set(packed(key), key)
+	} else {
+		tree.Of(s.next.acme).Delete(packed(key))
+	}
+}
+
+// ACMECertificates iterates over the certificates of all tenants that have ACME settings.
+func ACMECertificates(v *View) iter.Seq2[record.Key, *CertificateView] {
+	return func(yield func(record.Key, *CertificateView) bool) {
+		tree.Of(v.acme).Scan(func(_ string, key record.Key) bool {
+			c, ok := ACMECertificate(v, key)
+			return !ok || yield(key, c)
+		})
+	}
+}
+
+// ACMECertificate finds a certificate with ACME settings by its key, or by that of its challenges.
+func ACMECertificate(v *View, key record.Key) (*CertificateView, bool) {
+	in, named := v.NamespaceNamed(key.Tenant, key.Namespace)
+	c, ok := v.Certificate(in, key.Name)
+	return c, named && ok && c.Message.GetAcme() != nil
 }

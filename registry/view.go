@@ -33,6 +33,9 @@ type View struct {
 	openRollouts *tree.Map[string, record.Key]
 	// overrides are those of all namespaces, by the packed key of the record that each replaces.
 	overrides *tree.Map[string, *Override]
+	// acme has the keys of the certificates with ACME settings, and challenges those of all regions. Both are indexed by packed key.
+	acme       *tree.Map[string, record.Key]
+	challenges *tree.Map[string, *Challenges]
 	// failovers is replaced with each change of a failover policy, and is nil before the first.
 	failovers *byte
 	// drains is nil if the region has never applied one.
@@ -85,6 +88,8 @@ func Empty(region string) *View {
 		sharing:      &tree.Map[string, sharedGateway]{},
 		openRollouts: &tree.Map[string, record.Key]{},
 		overrides:    &tree.Map[string, *Override]{},
+		acme:         &tree.Map[string, record.Key]{},
+		challenges:   &tree.Map[string, *Challenges]{},
 		policy:       rbac.Empty(region),
 		undecodable:  &tree.Map[string, struct{}]{},
 	}

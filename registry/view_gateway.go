@@ -9,9 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/acmespec"
 	"supercluster/internal/tree"
 	"supercluster/region/record"
+	"supercluster/registry/access"
 	"supercluster/registry/valid"
 )
 
@@ -243,4 +247,90 @@ func (o *HostOwners) Given() map[NamespaceKey][]string {
 // Compare orders namespaces by tenant and name.
 func (k NamespaceKey) Compare(o NamespaceKey) int {
 	return cmp.Or(strings.Compare(k.Tenant, o.Tenant), strings.Compare(k.Namespace, o.Namespace))
+}
+
+// Challenges are the HTTP-01 challenges of one certificate of this or another region. They never change.
+type Challenges struct {
+	Key  record.Key
+	List []*pb.StoredACMEChallenge
+}
+
+// HostChallenges are the challenges that a gateway answers, by host.
+type HostChallenges map[string][]*pb.StoredACMEChallenge
+
+// challengeKind has no verbs, because only the leader writes its records.
+func challengeKind() Kind {
+	remove := func(s *step, k record.Key, _ uint64) {
+		s.next.challenges, s.changes.Challenges = tree.Fork(s.next.challenges), true
+		tree.Of(s.next.challenges).Delete(packed(k))
+	}
+	set := func(s *step, r *record.Record) bool {
+		m := &pb.StoredACMEChallenges{}
+		if proto.Unmarshal(r.Value, m) != nil || !acmespec.ValidChallenges(m) {
+			return false
+		}
+		s.next.challenges, s.changes.Challenges = tree.Fork(s.next.challenges), true
+		tree.Of(s.next.challenges).Set(packed(r.Key), &Challenges{r.Key, m.GetChallenges()})
+		return true
+	}
+	shown := Shown{scopes{record.ScopeRegion, anyRegion}, set, remove}
+	return Kind{Words{"ACME challenge", "ACME challenge", "ACME challenges", nil}, nil, shown, nil, Watch{}, Resource{}, nil}
+}
+
+// AllChallenges lists the challenges of all tenants and regions.
+func AllChallenges(v *View) []*Challenges { return tree.Of(v.challenges).Values() }
+
+// ChallengesFor returns the challenges for hosts that a gateway assigns to the namespace of their certificate.
+func ChallengesFor(v *View, k GatewayKey) HostChallenges {
+	if tree.Of(v.challenges).Len() == 0 {
+		return nil
+	}
+	g, ok := v.Gateway(k)
+	if !ok {
+		return nil
+	}
+	all, owners := HostChallenges{}, v.OwnersOf(k)
+	for _, c := range AllChallenges(v) {
+		in, named := v.NamespaceNamed(c.Key.Tenant, c.Key.Namespace)
+		if !named || !mayValidate(v, c.Key, g) {
+			continue
+		}
+		for _, one := range c.List {
+			if owner, _ := owners.Of(one.GetHost()); owner == in {
+				all[one.GetHost()] = append(all[one.GetHost()], one)
+			}
+		}
+	}
+	return all
+}
+
+// mayValidate reports whether a gateway answers the challenges of a region, which lets that region obtain certificates
+// for its hosts. A peer must be the home of the gateway, or have a link that accepts its certificates.
+func mayValidate(v *View, challenge record.Key, g *GatewayView) bool {
+	region, known := v.RegionAt(challenge.Scope)
+	if !known {
+		return false
+	}
+	if region.IsLocal() || g.Origin != nil && g.Origin.Home == region.ID {
+		return true
+	}
+	ceiling := v.policy.Ceiling(challenge.Tenant, region.idText())
+	return ceiling != nil && ceiling.AllowsAll(access.VerbPut, record.KindCertificate)
+}
+
+// GatewaysAssigning lists the gateways that assign a host to a namespace.
+func GatewaysAssigning(v *View, in NamespaceKey, host string) (all []GatewayKey) {
+	for g := range v.Gateways(in.Tenant, in.Namespace) {
+		all = append(all, GatewayKey{in, g.Message.GetName()})
+	}
+	tree.Of(v.sharing).Scan(func(_ string, g sharedGateway) bool {
+		if own, ok := v.NamespaceNamed(g.in.tenant, g.in.namespace); ok && own != in {
+			all = append(all, GatewayKey{own, g.name})
+		}
+		return true
+	})
+	return slices.DeleteFunc(all, func(k GatewayKey) bool {
+		owner, _ := v.OwnersOf(k).Of(host)
+		return owner != in
+	})
 }

@@ -323,12 +323,14 @@ type Changes struct {
 	Discoveries bool
 	// Drains is set if the drains of regions and zones differ.
 	Drains bool
+	// Challenges is set if ACME challenges differ.
+	Challenges bool
 }
 
 // IsEmpty reports whether nothing changed.
 func (c *Changes) IsEmpty() bool {
 	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0 &&
-		len(c.Consumers) == 0 && !c.Policy && !c.Queries && !c.Discoveries && !c.Drains
+		len(c.Consumers) == 0 && !c.Policy && !c.Queries && !c.Discoveries && !c.Drains && !c.Challenges
 }
 
 // Merge adds the changes of a later step. o stays as it is and is not kept.
@@ -340,6 +342,7 @@ func (c *Changes) Merge(o Changes) {
 	c.Queries = c.Queries || o.Queries
 	c.Discoveries = c.Discoveries || o.Discoveries
 	c.Drains = c.Drains || o.Drains
+	c.Challenges = c.Challenges || o.Challenges
 	c.Regions = c.Regions || o.Regions
 	mergeKeys(&c.Services, o.Services)
 	mergeKeys(&c.Routes, o.Routes)

@@ -40,7 +40,8 @@ func (p *publisher) stepGateway(g *gateway, diffs map[string]ir.Diff, c registry
 	s := gatewayStep{p: p, g: g, mesh: own.mesh, ks: own.kinds[envoyClients], clusters: map[string]bool{}}
 	_, all := c.Targets[g.target()]
 	all = all || c.All
-	if _, changed := c.Gateways[g.key]; changed || c.All || listenersTouched(p.view, c, g.key) || s.datagramsSwitched(c) {
+	challenged := g.followChallenges(p.view, c)
+	if _, changed := c.Gateways[g.key]; changed || c.All || len(challenged) > 0 || listenersTouched(p.view, c, g.key) || s.datagramsSwitched(c) {
 		all = s.record() || all
 	}
 	plain := g.plain
@@ -52,6 +53,8 @@ func (p *publisher) stepGateway(g *gateway, diffs map[string]ir.Diff, c registry
 	}
 	if all {
 		s.hosts(s.allHosts())
+	} else if len(challenged) > 0 {
+		s.hosts(challenged)
 	}
 	for _, tenant := range sortedKeys(diffs) {
 		s.follow(tenant, diffs[tenant], all)
@@ -150,7 +153,7 @@ func (s *gatewayStep) hosts(names []string) {
 	g, set := s.g, s.g.wildcards[resources.VirtualHost]
 	var built []string
 	for _, name := range names {
-		if in, _ := g.owners.Of(name); g.plain == nil || in != g.key.NamespaceKey || g.owners.Gives(name) {
+		if in, _ := g.owners.Of(name); g.plain == nil || in != g.key.NamespaceKey || g.names(name) {
 			built = append(built, name)
 			continue
 		}
@@ -179,7 +182,9 @@ func (s *gatewayStep) host(name string) (ir.Host, bool) {
 		unmatched := ir.Unmatched(s.p.view, s.g.key.NamespaceKey, s.g.target())
 		return ir.Host{Name: name, Domains: []string{name}, Unmatched: unmatched}, s.g.owners.Gives(name)
 	}
-	return s.p.tenantOf(in.Tenant).mesh.HostBy(s.p.view, s.g.target(), in.Namespace, name, s.g.owners.Gives(name), scripts)
+	h, ok := s.p.tenantOf(in.Tenant).mesh.HostBy(s.p.view, s.g.target(), in.Namespace, name, s.g.names(name), scripts)
+	h.Challenges = s.g.challenges[name]
+	return h, ok
 }
 
 // has reports whether the clients may have a cluster. No route leads to one of another tenant that does not exist.
@@ -297,7 +302,7 @@ func (s *gatewayStep) record() bool {
 		certificate := func(name string) *resources.Resource { return s.p.certificate(&s.b, g.key.NamespaceKey, name) }
 		observed := func(listener string) resources.Observed {
 			o := observedIn(s.p.view, g.key.NamespaceKey, g.key.Name, listener)
-			o.ProxyProtocol = g.proxied.Load()
+			o.ProxyProtocol, o.Challenges = g.proxied.Load(), g.challenges
 			forwards = append(forwards, o.Collectors()...)
 			return o
 		}
@@ -322,7 +327,7 @@ func (s *gatewayStep) record() bool {
 	s.lead(g.forwards, forwards)
 	before := g.owners
 	g.listeners, g.forwards, g.owners = names, forwards, s.p.view.OwnersOf(g.key)
-	g.given = g.owners.Given()
+	g.given = g.named()
 	trusted, kept := g.trusted, g.slashes
 	g.trusted, g.slashes = ir.TrustedBy(s.p.view, g.target()), ir.KeepsSlashes(s.p.view, g.target())
 	return kept != g.slashes || !g.owners.Same(before) || !slices.EqualFunc(trusted, g.trusted, slices.Equal)

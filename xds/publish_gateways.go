@@ -39,6 +39,8 @@ type gateway struct {
 	// owners say which namespace the hosts belong to, and given are those that its record names, by namespace.
 	owners *registry.HostOwners
 	given  map[registry.NamespaceKey][]string
+	// challenges are the ACME challenges that it answers. Their hosts are among the given ones.
+	challenges registry.HostChallenges
 	// clients are those that are connected.
 	clients map[*client]struct{}
 	// proxies are those that may be the gateway, as in its record. Sessions read it.
@@ -128,7 +130,7 @@ func (p *publisher) leaveGateway(ks *kindState, g *gateway, c *client) {
 func (p *publisher) certificate(b *batch, in registry.NamespaceKey, name string) *resources.Resource {
 	secret := &resources.Resource{Name: resources.CertificateName(in.Namespace, name)}
 	c, ok := p.view.Certificate(in, name)
-	if !ok {
+	if !ok || c.Message.GetChain() == "" { // the CA has not issued it yet
 		b.drops = append(b.drops, drop{resources.Secret, secret.Name})
 		return secret
 	}

@@ -127,7 +127,7 @@ func (q *preview) plannable(v *registry.View, records []*pb.Resource) []*pb.Reso
 			return false
 		}
 		in := registry.NamespaceOf(c.GetTenant(), c.GetNamespace())
-		if old, ok := v.Certificate(in, c.GetName()); !ok || old.Message.GetChain() != c.GetChain() || c.GetKey() != "" {
+		if old, ok := v.Certificate(in, c.GetName()); !ok || c.GetAcme() == nil && old.Message.GetChain() != c.GetChain() || c.GetKey() != "" {
 			q.certificates[resources.CertificateName(in.Namespace, c.GetName())] = c.GetName()
 		}
 		return true
@@ -305,7 +305,7 @@ func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 		}
 		logs := func(listener string) resources.Observed {
 			o := observedIn(q.view, in, key.Name, listener)
-			o.ProxyProtocol = s.gateway.proxied.Load()
+			o.ProxyProtocol, o.Challenges = s.gateway.proxied.Load(), registry.ChallengesFor(q.view, key)
 			return o
 		}
 		s.client.dialect.GatewayListeners(g.Message, certificate, logs, func(name string, r *resources.Resource, err error) {

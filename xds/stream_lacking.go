@@ -211,6 +211,9 @@ func (p piece) eachShaper(s *subscriber, shapers *ir.Shapers, visit func(registr
 			if s.gateway != nil {
 				by = append(by, s.gateway.target())
 			}
+			if g := s.gateway; g != nil && len(p.host.host.Challenges) > 0 {
+				visit(registry.RefTo(record.KindGateway, g.key.Tenant, g.key.Namespace, g.key.Name))
+			}
 			shapers.Routes(p.host.host.Routes, visit, by...)
 		}
 	case resources.Listener:

@@ -161,7 +161,7 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		return Written{}, err
 	}
 	staged := !cond.AtOnce && registry.WantsRollout(in)
-	if staged || ref.Kind == record.KindWebhook || ref.Kind == record.KindSecret { // the write depends on the stored version
+	if staged || ref.Kind == record.KindWebhook || copiesStatus(ref.Kind, in.GetCertificate()) { // the write depends on the stored version
 		if err := w.reads.CatchUp(ctx); err != nil {
 			return Written{}, err
 		}
@@ -177,7 +177,7 @@ func (w *Writes) Resource(ctx context.Context, c *Caller, ref registry.Ref, in *
 		return out.Result, err
 	}
 	var err error
-	if ref.Kind == record.KindSecret && cond.ExpectRevision == 0 && !cond.CreateOnly {
+	if copiesStatus(ref.Kind, in.GetCertificate()) && cond.ExpectRevision == 0 && !cond.CreateOnly {
 		_, err = w.outlastValues(ctx, write)
 	} else {
 		_, err = write()

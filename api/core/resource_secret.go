@@ -5,6 +5,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
@@ -17,7 +20,13 @@ const (
 	secretRetryPause = 5 * time.Millisecond
 )
 
-// outlastValues repeats a write of the settings of secrets while one of its comparisons fails.
+// copiesStatus reports whether a write is that of a secret or of a certificate with ACME settings, whose status the region also writes.
+func copiesStatus(kind record.Kind, m proto.Message) bool {
+	certificate, _ := m.(*pb.TLSCertificate)
+	return kind == record.KindSecret || certificate.GetAcme() != nil
+}
+
+// outlastValues repeats such a write while one of its comparisons fails.
 func (w *Writes) outlastValues(ctx context.Context, write func() (record.Result, error)) (record.Result, error) {
 	for attempt := 1; ; attempt++ {
 		res, err := write()
@@ -25,7 +34,7 @@ func (w *Writes) outlastValues(ctx context.Context, write func() (record.Result,
 			return res, err
 		}
 		if attempt == secretAttempts || !lifecycle.Sleep(ctx, rand.N(secretRetryPause)) {
-			return res, fault.Wrap(fault.Busy, err, "too many concurrent writes to the same secret").WithHint("nothing was changed; retry later")
+			return res, fault.Wrap(fault.Busy, err, "too many concurrent writes to the same secret or certificate").WithHint("nothing was changed; retry later")
 		}
 		if err := w.cfg.Views.Wait(ctx, record.Positions{Data: res.Revision}); err != nil {
 			return res, err

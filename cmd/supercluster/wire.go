@@ -161,6 +161,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "xds", Run: p.xds.Run},
 		{Name: "rollouts", Run: p.rollouts.Run},
 		{Name: "drains", Run: p.drains.Run},
+		acmePart(p),
 		p.tokenSweepPart(),
 		p.adminSocketPart(),
 		metricsExportPart(p.telemetry),

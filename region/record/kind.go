@@ -87,6 +87,9 @@ const (
 	// KindDropped is a copy of another region's record that its home has lost; see Dropped.
 	KindDropped Kind = 48
 
+	// KindApplySet is a set of `apply --set`, or a member of one. Names are in package api/internal/applyset.
+	KindApplySet Kind = 49
+
 	// KindOverride replaces a config entry or a flag in this region for a time: name = its kind/name,
 	// flags = the expiry in Unix milliseconds.
 	KindOverride Kind = 50
@@ -98,6 +101,9 @@ const (
 	KindCertificateReplica Kind = 53
 
 	KindFailover Kind = 54 // name = the policy's name
+
+	// KindACMEChallenge holds the HTTP-01 challenges of an order in progress: name = the certificate's name.
+	KindACMEChallenge Kind = 55
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -190,10 +196,13 @@ var kinds = [...]KindRow{
 	KindAccessReplica:      {"access-replica", "access-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
 	KindReplicaDigest:      {"replica-digest", "replica-digests", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
 	KindCertificateReplica: {"certificate-replica", "certificate-replicas", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
+	KindACMEChallenge:      {"acme-challenge", "acme-challenges", ScopeRegion, ClassConfig, 0, LevelRecovery, Neutral},
 
 	KindIntention: {"intention", "intentions", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
 	KindMesh:      {"mesh", "meshes", ScopePlaced, ClassConfig, LevelHistory, LevelHardened, Protects},
 	KindFailover:  {"failover", "failovers", ScopePlaced, ClassConfig, LevelHistory, LevelRecovery, Protects},
+
+	KindApplySet: {"apply-set", "apply-sets", ScopeRegion, NeverLeaves, 0, LevelRecovery, Neutral},
 
 	KindKV: {"kv", "kv", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 

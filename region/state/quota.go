@@ -96,7 +96,7 @@ func usageOf(r *record.Record) record.Usage {
 		return record.Usage{}
 	case kind == record.KindCheckStatus, kind == record.KindSummary, kind == record.KindSuperseded, kind == record.KindDropped, kind == record.KindSecretReplica:
 		return record.Usage{}
-	case kind == record.KindAccessReplica, kind == record.KindReplicaDigest, kind == record.KindCertificateReplica:
+	case kind == record.KindAccessReplica, kind == record.KindReplicaDigest, kind == record.KindCertificateReplica, kind == record.KindACMEChallenge:
 		return record.Usage{}
 	case kind == record.KindEvent: // their number and size are bounded
 		return record.Usage{}

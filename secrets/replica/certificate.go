@@ -151,6 +151,9 @@ func hashOf(value []byte) []byte {
 // send updates the replica of a certificate of this region.
 func (c *certificateStep) send(ctx context.Context) error {
 	var contents []byte // the chain determines the key
+	if c.local.GetChain() == "" { // the CA has not issued it yet
+		c.recipients = nil
+	}
 	if len(c.recipients) > 0 {
 		contents = hashOf(fmt.Appendf(nil, "%q %q", c.local.GetChain(), c.local.GetRegions()))
 	}

@@ -20,10 +20,11 @@ import (
 
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/testacme"
 	"supercluster/internal/testutil/wait"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m, testacme.Leak()) }
 
 const patience = 30 * time.Second
 

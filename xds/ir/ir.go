@@ -98,6 +98,8 @@ type Host struct {
 	Reserved []string
 	// ReservedPorts are like Reserved, except for the names with one of PublicEndings.
 	ReservedPorts []string
+	// Challenges are the ACME challenges that a gateway answers ahead of all routes and policies.
+	Challenges []*pb.StoredACMEChallenge
 }
 
 // Compare says how a route compares paths.

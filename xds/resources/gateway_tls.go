@@ -2,6 +2,8 @@ package resources
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -14,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/acmespec"
 	"supercluster/xds/envoyconf"
 )
 
@@ -97,10 +100,34 @@ func (w gatewayListener) httpsPort() uint32 {
 func (w gatewayListener) redirectToHTTPS(m *hcmv3.HttpConnectionManager) error {
 	to := &routev3.RedirectAction{SchemeRewriteSpecifier: &routev3.RedirectAction_HttpsRedirect{HttpsRedirect: true}, PortRedirect: w.httpsPort()}
 	entries, err := withoutRoute(&routev3.Route{Match: prefix("/"), Action: &routev3.Route_Redirect{Redirect: to}}, w.observed.Unmatched)
+	hosts := []*routev3.VirtualHost{{Name: "https", Domains: []string{"*"}, Routes: entries}}
+	for _, host := range slices.Sorted(maps.Keys(w.observed.Challenges)) {
+		hosts = append(hosts, &routev3.VirtualHost{Name: "https", Domains: []string{host}, Routes: withChallenges(w.observed.Challenges[host], entries)})
+	}
 	m.StripPortMode = &hcmv3.HttpConnectionManager_StripAnyHostPort{StripAnyHostPort: true}
 	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: &routev3.RouteConfiguration{
-		Name: w.name, VirtualHosts: []*routev3.VirtualHost{{Name: "https", Domains: []string{"*"}, Routes: entries}},
+		Name: w.name, VirtualHosts: hosts,
 		ValidateClusters: wrapperspb.Bool(false), // see noCluster
 	}}
 	return err
+}
+
+// withChallenges puts the responses to ACME challenges before the entries of a host. No policy applies to them.
+func withChallenges(challenges []*pb.StoredACMEChallenge, entries []*routev3.Route) []*routev3.Route {
+	for _, c := range challenges {
+		match := &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Path{Path: acmespec.Path(c)}}
+		entries = append([]*routev3.Route{{Match: match, Action: answering(200, acmespec.Response(c))}}, entries...)
+	}
+	return entries
+}
+
+// builtinChallenges returns the responses to ACME challenges by host and path.
+func (w gatewayListener) builtinChallenges() map[string]string {
+	all := map[string]string{}
+	for _, host := range slices.Sorted(maps.Keys(w.observed.Challenges)) {
+		for _, c := range w.observed.Challenges[host] {
+			all[host+acmespec.Path(c)] = acmespec.Response(c)
+		}
+	}
+	return all
 }

@@ -48,6 +48,9 @@ type Observed struct {
 	Unmatched     *pb.Transform            // for the responses of redirect_https, and for the server header
 	ProxyProtocol bool                     // it leads to a service that wants a PROXY header
 	NameSuffix    string                   // empty or OnDemandSuffix
+
+	// Challenges are the ACME challenges that redirect_https answers, by host.
+	Challenges map[string][]*pb.StoredACMEChallenge
 }
 
 // withPlain builds a listener, and the form of it for proxies that cannot open a file of its log, for instance.

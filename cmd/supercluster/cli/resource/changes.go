@@ -36,6 +36,11 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 	switch {
 	case err == nil:
 		_, m, _, _ := Unwrap(r.GetResource())
+		if r.GetResource().GetCertificate().GetAcme() != nil { // the chain and the status are kept
+			if m, err = registry.Normal(x.kind, m); err != nil {
+				return err
+			}
+		}
 		if before, err = Describe(kind, m); err != nil {
 			return err
 		}

@@ -1,0 +1,113 @@
+package acme
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/mholt/acmez/v3/acme"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/acmespec"
+	"supercluster/internal/lifecycle"
+	"supercluster/internal/retry"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+const (
+	// maxProxyWait limits the wait for acknowledgements, so that one stuck proxy does not prevent a renewal.
+	maxProxyWait = 30 * time.Second
+	// activationDelay lets the workers of a proxy apply what it has acknowledged.
+	activationDelay = 500 * time.Millisecond
+	// peerDelay lets challenges reach the proxies of other regions, whose acknowledgements are not visible here.
+	peerDelay = 5 * time.Second
+	// remoteAfter is when a region with peers assumes that all proxies of a gateway are in other regions.
+	remoteAfter = 10 * time.Second
+
+	noProxy = "waiting for a proxy of a gateway that serves the hosts to connect"
+)
+
+// gateways returns the gateways that answer challenges for the hosts, or a host that has none.
+func (a *attempt) gateways() (all []registry.GatewayKey, unserved string) {
+	v, in := a.cfg.Region.View(), registry.NamespaceOf(a.Certificate.GetTenant(), a.Certificate.GetNamespace())
+	for _, host := range a.settings().GetHosts() {
+		serving := slices.DeleteFunc(registry.GatewaysAssigning(v, in, host), func(k registry.GatewayKey) bool {
+			g, ok := v.Gateway(k)
+			return !ok || !slices.ContainsFunc(g.Message.GetListeners(), func(l *pb.GatewayListener) bool {
+				return l.GetProtocol() == pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP
+			})
+		})
+		if len(serving) == 0 {
+			return nil, host
+		}
+		all = append(all, serving...)
+	}
+	slices.SortFunc(all, registry.GatewayKey.Compare)
+	return slices.Compact(all), ""
+}
+
+// proxies reports whether the gateways have proxies in this region, and whether all of them are up to date.
+func (a *attempt) proxies(ctx context.Context, gateways []registry.GatewayKey) (some, current bool) {
+	current = true
+	for _, g := range gateways {
+		connected, applied, err := a.cfg.Region.Proxies(ctx, g)
+		some, current = some || connected > 0, current && err == nil && applied == connected
+	}
+	return some, current
+}
+
+func (a *attempt) hasPeers() bool { return len(slices.Collect(a.cfg.Region.View().Regions())) > 1 }
+
+// checkGateways returns errWaiting while a validation would fail, since the CA limits failures. The status says why.
+func (a *attempt) checkGateways(ctx context.Context) error {
+	state, reason := pb.ACMEState_ACME_STATE_PENDING, noProxy
+	gateways, unserved := a.gateways()
+	switch some, _ := a.proxies(ctx, gateways); {
+	case unserved != "":
+		state = pb.ACMEState_ACME_STATE_FAILED
+		reason = fmt.Sprintf("no gateway with an http listener assigns %s to namespace %q: add such a gateway, check its `serves`, or use acme.dns",
+			unserved, a.Certificate.GetNamespace())
+	case some, a.hasPeers() && a.status().GetLastError() == noProxy && time.Since(a.status().GetLastAttempt().AsTime()) > remoteAfter:
+		return nil
+	}
+	if a.status().GetLastError() == reason {
+		return errWaiting
+	}
+	if unserved != "" {
+		a.log().Warn("cannot obtain a certificate", "error", reason)
+	}
+	return cmp.Or(a.update(ctx, "waiting for a gateway", func(s acmespec.State) {
+		status := s.Certificate.GetStatus()
+		status.State, status.LastError, status.LastAttempt, status.NextAttempt = state, reason, timestamppb.Now(), nil
+	}), errWaiting)
+}
+
+// presentHTTP publishes challenges, and waits until the proxies answer them. They are removed when the order ends.
+func (a *attempt) presentHTTP(ctx context.Context, open []acme.Challenge) error {
+	stored := &pb.StoredACMEChallenges{}
+	for _, c := range open {
+		stored.Challenges = append(stored.Challenges, a.proof(c))
+	}
+	if err := a.write(ctx, "", record.KindACMEChallenge, func() (proto.Message, error) { return stored, nil }); err != nil {
+		return err
+	}
+	gateways, _ := a.gateways()
+	limited, cancel := context.WithTimeout(ctx, maxProxyWait)
+	defer cancel()
+	for pauses := (retry.Backoff{}); lifecycle.Sleep(limited, pauses.Next()); {
+		if some, current := a.proxies(limited, gateways); current && (some || a.hasPeers()) {
+			break
+		}
+	}
+	delay := activationDelay
+	if a.hasPeers() {
+		delay = peerDelay
+	}
+	lifecycle.Sleep(ctx, delay)
+	return ctx.Err()
+}
