@@ -15,6 +15,7 @@ import (
 	"github.com/corazawaf/coraza/v3/types"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/waf/internal/prefilter"
 	"supercluster/waf/rules"
 )
 
@@ -58,27 +59,37 @@ type Engine struct {
 	xmlArgs []string
 	// keepsXML: a rule set reads XML:/*, which must then have every value.
 	keepsXML bool
+	// unfiltered disables the prefilter, for the tests that compare verdicts.
+	unfiltered bool
 }
 
 // New makes the engine of a policy. It takes some 0.2 s. files has the rule sets by their names.
 func New(p *pb.Waf, files map[string]*rules.Set) (*Engine, error) {
-	useRE2()
+	return build(p, files, false)
+}
+
+func build(p *pb.Waf, files map[string]*rules.Set, unfiltered bool) (*Engine, error) {
+	useOperators()
 	useParsers()
 	var own ruleFiles
 	for _, name := range p.GetRuleSets() {
 		set, ok := files[name]
 		if !ok {
-			return nil, fmt.Errorf("rule set %q is not loaded: start supercluster waf with --rules %s=FILE", name, name)
+			return nil, fmt.Errorf("rule set %q is not loaded: start supercluster waf or the built-in proxy with --rules %s=FILE", name, name)
 		}
 		own = append(own, set)
 	}
-	w, err := coraza.NewWAF(coraza.NewWAFConfig().WithRootFS(own).WithDirectives(rules.Of(p, own)))
+	var root fs.FS = own
+	if hasFixedLevel(p) && !unfiltered {
+		root = trimmedRules{own, max(1, p.GetParanoia()), map[string]bool{}}
+	}
+	w, err := coraza.NewWAF(coraza.NewWAFConfig().WithRootFS(root).WithDirectives(rules.Of(p, own)))
 	if err != nil {
 		return nil, err
 	}
 	e := &Engine{
 		waf: w, body: rules.BodyLimit(p), detects: p.GetMode() == pb.WafMode_WAF_MODE_DETECT,
-		wholeBody: rules.InspectsBody(p), keepsXML: own.readXML(),
+		wholeBody: rules.InspectsBody(p), keepsXML: own.readXML(), unfiltered: unfiltered,
 	}
 	for _, x := range p.GetExceptions() {
 		if x.GetArg() != "" {
@@ -123,7 +134,7 @@ func (e *Engine) Judge(ctx context.Context, r *Request) (Verdict, error) {
 		return *unread, nil
 	}
 	tx := e.waf.NewTransaction()
-	judging.Store(tx, ctx)
+	judging.Store(tx, &inspection{ctx: ctx, unfiltered: e.unfiltered, summaries: map[string]*prefilter.Summary{}})
 	defer func() { judging.Delete(tx); _ = tx.Close() }()
 	tx.ProcessConnection(r.Client, 0, "", 0)
 	tx.ProcessURI(r.URI, r.Method, r.Protocol)

@@ -87,7 +87,7 @@ func TestJudge_EndsWithItsContext(t *testing.T) {
 	for n := range 150 {
 		fmt.Fprintf(&body, "%b", n*n*n)
 	}
-	e, r := engineOf(t, p), post("application/x-www-form-urlencoded", "q="+body.String())
+	e, r := engineOf(t, p), post("application/x-www-form-urlencoded", "q=x"+body.String())
 	began := time.Now()
 	if _, err := e.Judge(t.Context(), r); err != nil {
 		t.Fatal(err)
@@ -125,12 +125,20 @@ func TestJudge(t *testing.T) {
 }
 
 func BenchmarkJudge(b *testing.B) {
-	e := engineOf(b, &pb.Waf{})
-	for name, r := range map[string]*engine.Request{"get": get("/shop?q=red&page=2"), "1KB": post("text/plain", strings.Repeat("some words ", 90))} {
-		b.Run(name, func(b *testing.B) {
-			for b.Loop() {
-				_, _ = e.Judge(b.Context(), r)
-			}
-		})
+	const form = "application/x-www-form-urlencoded"
+	filtered, unfiltered := engineOf(b, &pb.Waf{}), engine.Unfiltered(b, &pb.Waf{})
+	for name, r := range map[string]*engine.Request{
+		"get": get("/shop?q=red&page=2"), "1KB": post("text/plain", strings.Repeat("some words ", 90)),
+		"64KB": post(form, samples.Form(1, 64<<10)), "64fields": post(form, samples.Form(64, 64<<10)),
+	} {
+		for mode, e := range map[string]*engine.Engine{"prefilter": filtered, "unfiltered": unfiltered} {
+			b.Run(name+"/"+mode, func(b *testing.B) {
+				for b.Loop() {
+					if v, err := e.Judge(b.Context(), r); err != nil || v.Refused {
+						b.Fatal(v, err)
+					}
+				}
+			})
+		}
 	}
 }
