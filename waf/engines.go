@@ -22,6 +22,7 @@ type engines struct {
 	mu    sync.Mutex
 	files map[string]*rules.Set
 	all   map[string]*made
+	held  map[string]int // the number of holders
 	clock uint64
 }
 
@@ -103,7 +104,31 @@ func (e *engines) shrink() {
 			oldest, key = m.used, k
 		}
 	}
+	e.drop(key)
+}
+
+// hold counts a holder of a policy, and reports whether its engine would displace no other.
+func (e *engines) hold(encoded string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.held[encoded]++
+	return len(e.all) < maxEngines
+}
+
+func (e *engines) release(encoded string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.held[encoded]--; e.held[encoded] == 0 {
+		delete(e.held, encoded)
+		e.drop(encoded)
+	}
+}
+
+func (e *engines) drop(key string) {
 	old := e.all[key]
+	if old == nil {
+		return
+	}
 	delete(e.all, key)
 	go func() {
 		old.once.Do(func() { old.err = errCrowded }) // waits for one that is being made

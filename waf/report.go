@@ -2,6 +2,8 @@ package waf
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -63,6 +65,16 @@ func settled(err error) bool {
 	return err == nil || fault.Is(err, fault.Denied) || fault.Is(err, fault.Invalid) || fault.Is(err, fault.TooLarge)
 }
 
+// Log writes the event to a log, without the matched values.
+func (e *Event) Log(log *slog.Logger) {
+	var matched []string
+	for _, m := range e.Matches {
+		matched = append(matched, fmt.Sprintf("%d %s in %s", m.Rule, m.Message, m.Where))
+	}
+	log.Info("waf: request matched a rule", "refused", e.Refused, "status", e.Status, "policy", e.Tenant+"/"+e.Namespace+"/"+e.Policy, "client", e.Client,
+		"method", e.Method, "host", e.Host, "path", e.Path, "request", e.RequestID, "rules", strings.Join(matched, "; "))
+}
+
 // messageOf gives an event the form of the API. What clients sent is cut to its limits.
 func messageOf(e Event) *pb.FirewallEvent {
 	m := &pb.FirewallEvent{
@@ -85,5 +97,5 @@ func cut(s string, limit int) string {
 		}
 		s = s[:limit]
 	}
-	return strings.ToValidUTF8(s, "")
+	return strings.Clone(strings.ToValidUTF8(s, "")) // a waiting event must not retain its request
 }

@@ -93,12 +93,24 @@ func TestSetRuleSets(t *testing.T) {
 		set := &rules.Set{}
 		set.Add(rules.Directive{Text: fmt.Sprintf(`SecRule ARGS "pink" "id:1,deny,status:%d"`, status)})
 		s.SetRuleSets(map[string]*rules.Set{"own": set})
-		e, err := s.engines.of(base64.RawURLEncoding.EncodeToString(policy))
+		e, err := s.inspector.engines.of(base64.RawURLEncoding.EncodeToString(policy))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if v, err := e.Judge(t.Context(), samples.Get("/?a=pink")); err != nil || v.Status != status {
 			t.Errorf("%+v %v, want %d", v, err, status)
 		}
+	}
+}
+
+// A proxy whose policies keep changing must not accumulate their compiled rules.
+func TestHold(t *testing.T) {
+	i := NewInspector(Config{})
+	old, successor := i.Hold(Policy{}), i.Hold(Policy{Name: "other"})
+	if old(); len(i.engines.all) != 1 {
+		t.Errorf("%d engines for one holder", len(i.engines.all))
+	}
+	if successor(); len(i.engines.all)+len(i.engines.held) != 0 {
+		t.Error("an engine outlives its holders")
 	}
 }

@@ -16,13 +16,14 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/proxy"
 	"supercluster/internal/testutil/wait"
 	"supercluster/waf"
 	"supercluster/waf/rules"
 	"supercluster/xds/resources"
 )
 
-// firewall runs the program as the service `waf`, and keeps its events.
+// firewall runs the program as the service `waf` or configures the built-in proxy, and keeps its events.
 type firewall struct {
 	mu     sync.Mutex
 	events []waf.Event
@@ -30,15 +31,19 @@ type firewall struct {
 
 func (r *registryOf) firewall(t *testing.T, c waf.Config) *firewall {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	f := &firewall{}
 	c.Event = func(e waf.Event) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.events = append(f.events, e)
+	}
+	if !onEnvoy(t) {
+		configureBuiltin(t, func(p *proxy.Config) { p.Firewall.RuleSets, p.Firewall.Event = c.Files, c.Event })
+		return f
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
 	w, err := waf.New(c)
 	if err != nil {
@@ -78,6 +83,7 @@ func TestEnvoy_AsksTheFirewall(t *testing.T) {
 		"set":     {RuleSets: []string{"shop"}},
 		"nobody":  {Service: "nobody"},
 		"anybody": {Service: "nobody", OnError: pb.OnError_ON_ERROR_ALLOW},
+		"anyset":  {RuleSets: []string{"other"}, OnError: pb.OnError_ON_ERROR_ALLOW},
 		"noset":   {RuleSets: []string{"other"}},
 	} {
 		r.routing(t, name, &pb.Route{Prefix: "/" + name, Service: "web"})
@@ -107,7 +113,9 @@ func TestEnvoy_AsksTheFirewall(t *testing.T) {
 		{"/except?" + sql, "", "x-t: 1", 200, 0},
 		{"/except?r" + sql, "", "x-t: 1", 403, 942100},
 		{"/set?color=pink", "", "x-t: 1", 406, 100},
-		{"/nobody", "", "x-t: 1", 503, 0},
+		{"/nobody", "", "x-t: 1", byEngine(t, 503, 200), 0}, // the built-in proxy calls no service
+		{"/nobody?" + sql, "", "x-t: 1", byEngine(t, 503, 403), byEngine(t, 0, 942100)},
+		{"/anyset", "", "x-t: 1", 200, 0},
 		{"/anybody", "", "x-t: 1", 200, 0},
 		{"/noset", "", "x-t: 1", 503, 0},
 	} {
@@ -155,7 +163,11 @@ func TestEnvoy_FirewallAndBodies(t *testing.T) {
 	r.routing(t, "web", &pb.Route{Service: "web"})
 	r.routing(t, "rpc", &pb.Route{Prefix: "/rpc", Service: "rpc"})
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Waf{Waf: &pb.Waf{Name: "all", Target: everywhere, Timeout: patiently}}})
-	for name, m := range map[string]*pb.Waf{"small": {MaxBody: 1000}, "large": {MaxBody: 1 << 20}, "hangs": {Service: "stuck", Timeout: durationpb.New(50 * time.Millisecond)}} {
+	// The built-in proxy calls no service, so it gets more work than fits in the timeout.
+	hangs := byEngine(t, &pb.Waf{Service: "stuck", Timeout: durationpb.New(50 * time.Millisecond)},
+		&pb.Waf{Paranoia: 4, MaxBody: 1 << 20, Timeout: durationpb.New(10 * time.Millisecond)})
+	slowForm := strings.Repeat("q="+strings.Repeat("shoes", 400)+"&", 490)
+	for name, m := range map[string]*pb.Waf{"small": {MaxBody: 1000}, "large": {MaxBody: 1 << 20}, "hangs": hangs} {
 		r.routing(t, name, &pb.Route{Prefix: "/" + name, Service: "web"})
 		m.Name, m.Target = name, &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE, Name: name}
 		r.policy(t, &pb.Resource{Value: &pb.Resource_Waf{Waf: m}})
@@ -181,7 +193,7 @@ func TestEnvoy_FirewallAndBodies(t *testing.T) {
 		{"10,000 values", "/", form, strings.Repeat("a=1&", 10_000) + sql, 413},
 		{"10,000 values in JSON", "/", "content-type: application/json\r\n", "[" + strings.Repeat("1,", 10_000) + `"' OR '1'='1"]`, 413},
 		{"a form that passes for gRPC", "/", "content-type: application/grpc-x\r\n", sql, 403},
-		{"a firewall that hangs", "/hangs", form, "q=shoes", 503},
+		{"a firewall that hangs", "/hangs", form, byEngine(t, "q=shoes", slowForm), 503},
 	} {
 		head, half := "POST "+tt.path+" HTTP/1.1\r\nhost: shop.example\r\n"+tt.headers, len(tt.body)/2
 		for n, rest := range []string{

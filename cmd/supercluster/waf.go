@@ -1,17 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/csv"
-	"fmt"
-	"log/slog"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"golang.org/x/time/rate"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -20,15 +13,13 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/waf"
-	"supercluster/waf/rules"
 )
 
 // firewall holds the flags of `supercluster waf`.
 type firewall struct {
 	calloutServer
-	rules     map[string]string
-	ruleNames namesGiven
-	atOnce    int
+	rules  traffic.RuleSetsFlag
+	atOnce int
 }
 
 func wafCommand(a *cli.App) *cobra.Command {
@@ -58,8 +49,7 @@ SIGHUP reloads --rules and the certificates in --tls-cert, --tls-key and --tls-c
 	flags := cmd.Flags()
 	f.addFlags(flags, 8510)
 	flags.StringVar(&f.service, "service", "waf", "service name to register as")
-	flags.StringToStringVar(&f.rules, "rules", nil, "rule set as NAME=FILE with SecRule directives, for use in a policy's rule_sets; can be repeated")
-	f.ruleNames.Value, flags.Lookup("rules").Value = flags.Lookup("rules").Value, &f.ruleNames
+	f.rules.Add(flags)
 	flags.IntVar(&f.atOnce, "at-once", 0, "number of requests to inspect concurrently (default one per core)")
 	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register as a service instance or report events to the servers")
 	cmd.AddCommand(traffic.WAFEventsCommand(a))
@@ -71,7 +61,7 @@ func runFirewall(a *cli.App, cmd *cobra.Command, f *firewall) error {
 		return err
 	}
 	defer f.catchHangups()()
-	files, err := ruleSets(a, f.rules)
+	files, err := f.rules.Read(a)
 	if err != nil {
 		return err
 	}
@@ -90,13 +80,13 @@ func runFirewall(a *cli.App, cmd *cobra.Command, f *firewall) error {
 		})
 		server, err := waf.New(waf.Config{
 			Files: files, AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("waf"),
-			Event: func(e waf.Event) { logFinding(t.Log(), &e); reporter.Take(e) },
+			Event: func(e waf.Event) { e.Log(t.Log()); reporter.Take(e) },
 		})
 		if err != nil {
 			t.Log().Warn("waf: cannot create a metric", "error", err)
 		}
 		reload := func() error {
-			files, err := ruleSets(a, f.rules)
+			files, err := f.rules.Read(a)
 			if err == nil {
 				server.SetRuleSets(files)
 			}
@@ -111,53 +101,11 @@ func runFirewall(a *cli.App, cmd *cobra.Command, f *firewall) error {
 	})
 }
 
-// namesGiven is a flag of NAME=VALUE pairs that records each name. Of a repeated one pflag keeps
-// only the last value.
-type namesGiven struct {
-	pflag.Value
-	names []string
-}
-
-func (g *namesGiven) Set(text string) error {
-	pairs := []string{text}
-	if strings.Count(text, "=") > 1 { // as pflag reads it
-		pairs, _ = csv.NewReader(strings.NewReader(text)).Read()
-	}
-	for _, pair := range pairs {
-		name, _, _ := strings.Cut(pair, "=")
-		g.names = append(g.names, name)
-	}
-	return g.Value.Set(text)
-}
-
 func (f *firewall) check(cmd *cobra.Command) error {
-	for n, name := range f.ruleNames.names {
-		if slices.Contains(f.ruleNames.names[:n], name) {
-			return fault.Field("--rules", "%q is specified twice", name).WithHint("use another name, a pattern such as *.conf, or Include")
-		}
-	}
 	if f.unregistered && cli.FlagIsSet(cmd, "service") {
 		return fault.Field("--service", "has no effect with --unregistered").WithHint("omit one of the flags")
 	}
 	return registry.Label("--service", f.service)
-}
-
-// ruleSets reads the files of --rules.
-func ruleSets(a *cli.App, paths map[string]string) (map[string]*rules.Set, error) {
-	all := map[string]*rules.Set{}
-	for name, path := range paths {
-		if err := cmp.Or(registry.Label("--rules", name), cli.CheckLocalPath("--rules", path)); err != nil {
-			return nil, err
-		}
-		set, err := waf.ReadRuleSet(path)
-		if err != nil {
-			return nil, fault.Field("--rules", "cannot load rule set %q: %v", name, err)
-		}
-		if all[name] = set; len(set.Ignored) > 0 {
-			fmt.Fprintf(a.Err, "warning: rule set %q: these settings are ignored because policies control them: %q\n", name, set.Ignored)
-		}
-	}
-	return all, nil
 }
 
 func reportFindings(ctx context.Context, c *cli.Client, events []*pb.FirewallEvent) error {
@@ -165,14 +113,4 @@ func reportFindings(ctx context.Context, c *cli.Client, events []*pb.FirewallEve
 	defer cancel()
 	_, err := c.Firewall.ReportFirewallEvents(ctx, &pb.ReportFirewallEventsRequest{Events: events})
 	return err
-}
-
-// logFinding writes a request that matched a rule to the log.
-func logFinding(log *slog.Logger, e *waf.Event) {
-	var matched []string
-	for _, m := range e.Matches {
-		matched = append(matched, fmt.Sprintf("%d %s in %s", m.Rule, m.Message, m.Where))
-	}
-	log.Info("waf: request matched a rule", "refused", e.Refused, "status", e.Status, "policy", e.Tenant+"/"+e.Namespace+"/"+e.Policy, "client", e.Client,
-		"method", e.Method, "host", e.Host, "path", e.Path, "request", e.RequestID, "rules", strings.Join(matched, "; "))
 }

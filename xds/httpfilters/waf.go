@@ -67,18 +67,13 @@ func asking(of ir.Policies, body bool) (*xdsmatcherv3.Matcher_OnMatch, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit := p.GetTimeout()
-	if limit == nil {
-		limit = durationpb.New(merging.DefaultWAFTimeout)
-	}
-	detects := p.GetMode() == pb.WafMode_WAF_MODE_DETECT
-	service := authorizationService(cmp.Or(of.Firewall, naming.WAFCluster(p)), envoyconf.RetryOnSafe, limit)
+	service := authorizationService(cmp.Or(of.Firewall, naming.WAFCluster(p)), envoyconf.RetryOnSafe, wafTimeout(p))
 	service.GrpcService.InitialMetadata = append(policyMetadata(base64.RawURLEncoding.EncodeToString(encoded)),
 		&corev3.HeaderValue{Key: rules.NameMetadata, Value: p.GetTenant() + "/" + p.GetNamespace() + "/" + p.GetName()},
 		&corev3.HeaderValue{Key: rules.ClientMetadata, Value: "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"})
 	config := &extauthzv3.ExtAuthz{
 		TransportApiVersion: corev3.ApiVersion_V3, Services: service,
-		FailureModeAllow: detects || p.GetOnError() == pb.OnError_ON_ERROR_ALLOW,
+		FailureModeAllow: wafAllowsOnError(p),
 		StatusOnError:    &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
 		EncodeRawHeaders: true, // a header that comes twice is two
 	}
@@ -93,6 +88,14 @@ func asking(of ir.Policies, body bool) (*xdsmatcherv3.Matcher_OnMatch, error) {
 		return nil, err
 	}
 	return Execute(Only(filter))
+}
+
+func wafTimeout(p *pb.Waf) *durationpb.Duration {
+	return cmp.Or(p.GetTimeout(), durationpb.New(merging.DefaultWAFTimeout))
+}
+
+func wafAllowsOnError(p *pb.Waf) bool {
+	return p.GetMode() == pb.WafMode_WAF_MODE_DETECT || p.GetOnError() == pb.OnError_ON_ERROR_ALLOW
 }
 
 // policyMetadata returns the metadata with an encoded policy. Merged policies can exceed what Envoy

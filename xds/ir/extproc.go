@@ -68,7 +68,7 @@ func wafWarnings(p *pb.Waf, targets Targets) []string {
 	service, namespace, _ := strings.Cut(cmp.Or(p.GetService(), "waf"), ".")
 	all := missing(service, "", targets(cmp.Or(namespace, registry.DefaultNamespace), service), without)
 	if len(all) > 0 {
-		all[0] += ": start supercluster waf"
+		all[0] = "for Envoy only, " + all[0] + ": start supercluster waf, which the built-in proxy does not need"
 	}
 	return all
 }
