@@ -24,12 +24,17 @@ type Options struct {
 	// Root is the directory that stands for `/` when the import reads a file with an absolute path,
 	// such as a copy of the proxy's file system. It does not change the paths in the documents.
 	Root string
+	// Builtin makes an import of NGINX or HAProxy files target the built-in proxy. The documents can then
+	// have fields that Envoy lacks, and have nothing that requires servers.
+	Builtin bool
 }
 
 // Result is the outcome of an import.
 type Result struct {
 	// Source names the format, such as `nginx`.
 	Source string
+	// Builtin is set if the documents are for the built-in proxy.
+	Builtin bool
 	// Directives are all directives in the order in which they were read.
 	Directives []*Directive
 	Documents  []*Document

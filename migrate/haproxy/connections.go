@@ -26,7 +26,7 @@ func (p *proxy) closesConnections() bool {
 // HAProxy stops sharing a connection when it sees NTLM. Envoy cannot, so connections are shared only
 // if the configuration asks for that, or for a limit that depends on it.
 func (c *converter) needsPrivateConnections(p *proxy, servers []*server, s *pb.Service, bounded bool) bool {
-	c.result.Default(conversion.NoteNoContent)
+	c.result.EnvoyDefault(conversion.NoteNoContent)
 	c.result.Default("A request with a body above 1 MiB is not retried, even if its instance is down. `forward_body: buffer` in a transform raises that limit for retries.")
 	mode, reuse := "safe", p.settings["http-reuse"]
 	if reuse != nil {

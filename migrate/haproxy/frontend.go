@@ -55,7 +55,7 @@ func (c *converter) convertFrontend(p *proxy) {
 		c.result.Default("Rules and services see the normalized path: `\\` becomes `/`, and `..` and `%%2e` are resolved, so a rule that looks for them never matches.")
 		c.result.Default("A method with other characters than upper-case letters, `_` and `-` receives status 400.")
 		c.result.Default("`OPTIONS *` receives 404, and the host in an absolute request target replaces the Host header.")
-		c.result.Default("The gateway removes X-Forwarded-Client-Cert from requests, and adds x-envoy-* headers.")
+		c.result.Default("The gateway removes X-Forwarded-Client-Cert from requests, and adds %s.", c.result.ByEngine("x-envoy-* headers", "x-envoy-original-path after a rewrite"))
 		c.addRoutes(w)
 	} else {
 		if p.settings["mode"] == nil {

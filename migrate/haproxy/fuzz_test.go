@@ -23,6 +23,7 @@ func FuzzImport(f *testing.F) {
 		// In a note, %! looks like a formatting error.
 		if _, err := importText(t, config); !fault.Is(err, fault.Invalid) && !strings.Contains(config, "%!") {
 			mustImport(t, config)
+			mustImport(t, config, forBuiltin)
 		}
 	})
 }

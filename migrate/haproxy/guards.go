@@ -265,8 +265,8 @@ func (w *walk) addGuards(r *route, guards []enforced) {
 		l, from := g.rule.line, slices.Concat(g.from, g.used, []*line{g.rule.line})
 		switch {
 		case g.login:
-			l.Differs("`supercluster auth` must be running. A request without a password receives 401, the password of a user who is not allowed 403, " +
-				"and the service receives verified-consumer instead of Authorization.")
+			l.Differs("%sA request without a password receives 401, the password of a user who is not allowed 403, "+
+				"and the service receives verified-consumer instead of Authorization.", w.result.ByEngine("`supercluster auth` must be running. ", ""))
 			w.result.Default("Passwords are checked with bcrypt, which is slower than HAProxy's comparison of clear text.")
 			var names []string
 			for _, u := range g.users {

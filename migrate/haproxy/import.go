@@ -60,7 +60,7 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{result: &conversion.Result{Source: conversion.HAProxy}, outside: o.Env, changed: map[string]*string{}}
+	r := &reader{result: &conversion.Result{Source: conversion.HAProxy, Builtin: o.Builtin}, outside: o.Env, changed: map[string]*string{}}
 	room := maxInput
 	for _, name := range files {
 		text, err := readText(name, &room)
@@ -97,6 +97,7 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 	}
 	c.finishVerdicts(r.lines)
 	c.result.HasSecrets = slices.ContainsFunc(r.lines, (*line).exportsSecret)
+	c.result.AdaptNotes()
 	return c.result, nil
 }
 

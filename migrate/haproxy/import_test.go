@@ -18,19 +18,25 @@ import (
 	"supercluster/migrate/conversion"
 )
 
-func importText(t *testing.T, config string) (*conversion.Result, error) {
+func forBuiltin(o *conversion.Options) { o.Builtin = true }
+
+func importText(t *testing.T, config string, changes ...func(*conversion.Options)) (*conversion.Result, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return Import(file, conversion.Options{Root: filepath.Dir(file), Env: func(name string) (string, bool) { return "8080", name == "PORT" }})
+	o := conversion.Options{Root: filepath.Dir(file), Env: func(name string) (string, bool) { return "8080", name == "PORT" }}
+	for _, change := range changes {
+		change(&o)
+	}
+	return Import(file, o)
 }
 
 // mustImport checks what holds for every import, and returns the YAML and the manual steps.
-func mustImport(t *testing.T, config string) (result *conversion.Result, yaml string, manual []string) {
+func mustImport(t *testing.T, config string, changes ...func(*conversion.Options)) (result *conversion.Result, yaml string, manual []string) {
 	t.Helper()
-	result, err := importText(t, config)
+	result, err := importText(t, config, changes...)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, config)
 	}

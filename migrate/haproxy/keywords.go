@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"supercluster/migrate/conversion"
 )
 
 // repeatable lists the keys of the directives whose lines add up.
@@ -122,7 +124,7 @@ var proxyKeywords = tableOf(
 	fixed{notNeeded, "The gateway always sends TCP keepalive probes.", "option tcpka,option clitcpka,option srvtcpka,clitcpka-*,srvtcpka-*"},
 	fixed{notNeeded, "The gateway keeps connections alive.", "option http-pretend-keepalive,option http-use-htx"},
 	fixed{differs, noteEachRequest, "option prefer-last-server"},
-	fixed{differs, noteStreaming, "option http-buffer-request"},
+	fixed{differs, noteStreaming + conversion.SuggestBuiltin, "option http-buffer-request"},
 	fixed{differs, "Weights, addresses and maintenance states that were set at run time are not imported.", "load-server-state-from-file"},
 	fixed{notNeeded, "The gateway cancels a request when its client disconnects.", "option abortonclose"},
 	fixed{notNeeded, "The gateway waits for the data that it needs by itself.", "tcp-request inspect-delay,tcp-response inspect-delay"},
@@ -130,7 +132,7 @@ var proxyKeywords = tableOf(
 	fixed{differs, "The gateway generates a UUID for each request, whatever this format.", "unique-id-format"},
 	fixed{notNeeded, "It belongs to a check or a cookie that has its own verdict.", "external-check,dynamic-cookie-key"},
 	fixed{differs, "The gateway keeps connections alive by the Connection header, and removes Proxy-Connection.", "option http-use-proxy-header"},
-	fixed{differs, noteConnections, "maxconn"},
+	fixed{differs, noteConnections + conversion.SuggestBuiltin, "maxconn"},
 	fixed{differs, "The gateway uses its own timeout: see docs/traffic/resilience.md.", "timeout *"},
 	fixed{differs, "The gateway always hashes consistently, with its own function.", "hash-type,hash-balance-factor,hash-preserve-affinity"},
 	fixed{differs, "The gateway rejects malformed HTTP messages.", "option accept-invalid-http-*,option accept-unsafe-violations-in-http-*"},
@@ -205,6 +207,9 @@ func (c *converter) parseGlobal(head *line, body []*line) {
 			keyword = l.word(1)
 		}
 		c.global[l.word(0)] = l
+		if c.result.Builtin && judgeGlobalLimit(l) {
+			continue
+		}
 		if f := globalKeywords().find(keyword); f != nil {
 			f.judge(l, f.note)
 		} else {

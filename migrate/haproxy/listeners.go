@@ -32,13 +32,12 @@ type listener struct {
 
 var bindWords = tableOf(
 	fixed{converted, "", "accept-proxy,ca-file=,ca-verify-file=,crt=,default-crt=,crt-list=,crl-file=,interface=,namespace=,name=,ssl,v4v6,v6only,verify=," +
-		"force-tlsv13,proto="},
+		"force-tlsv13,proto=,maxconn="},
 	fixed{converted, "", "allow-0rtt,backlog=,cc=,defer-accept,guid-prefix=,id=,idle-ping=,ktls=,label=,level=,mss=,nice=,no-ca-names,tls-tickets," +
 		"process=,thread=,shards=,quic-cc-algo=,quic-force-retry,quic-socket=,severity-output=,tcp-ss=,tcp-ut=,tfo,expose-fd=,ca-sign-file=,ca-sign-pass="},
 	fixed{differs, noteCiphers, "ciphers=,ciphersuites=,curves=,ecdhe=,sigalgs=,client-sigalgs=,ssl-min-ver=,ssl-max-ver=,force-*,no-sslv3,no-tlsv1*," +
 		"prefer-client-ciphers,tls-ticket-keys="},
 	fixed{differs, "An `https` listener always offers HTTP/2 and HTTP/1.1, and a `tls` listener no protocol.", "alpn=,npn=,no-alpn"},
-	fixed{differs, noteConnections, "maxconn="},
 	fixed{differs, "A client with an unknown server name receives the first certificate.", "strict-sni"},
 	fixed{differs, "The gateway rejects every invalid client certificate.", "ca-ignore-err=,crt-ignore-err="},
 	fixed{differs, "The address must exist on the proxy's host.", "transparent"},
@@ -52,6 +51,9 @@ func (w *walk) bind(lines []*line) {
 	for _, l := range lines {
 		l.Converted()
 		o := readOptions(bindWords(), options{}, l, l.words[min(2, len(l.words)):])
+		if o.has("maxconn") && !w.result.Builtin {
+			l.Differs(noteConnections)
+		}
 		for text := range strings.SplitSeq(l.word(1), ",") {
 			a, err := parseAddress(text)
 			if err == nil && a.socket == "" && (a.relative || a.port == 0) {
@@ -129,6 +131,9 @@ func (w *walk) addListener(l *line, a address, port int, o options, implied bool
 	}
 	if own.secure {
 		w.terminateTLS(own, o)
+	}
+	if w.result.Builtin {
+		w.limitConnections(own, o)
 	}
 	w.bound, w.listeners = append(w.bound, own), append(w.listeners, own)
 	return own

@@ -13,6 +13,7 @@ import (
 // The settings of a route that are placed in policies, each on its own.
 const (
 	requestPart = iota
+	spoolPart
 	compressPart
 	cachePart
 	bodyPart
@@ -63,6 +64,7 @@ func (w *walk) addForwardParts(r *route, s *state) {
 	if compress, from := compressionOf(s.backend, w.frontend); compress != nil {
 		r.set(compressPart, &pb.Transform{Compress: compress}, from)
 	}
+	r.spool(w.frontend, s.backend)
 	if s.cache != nil {
 		r.set(cachePart, &pb.Transform{Cache: s.cache.cache}, s.cache.from)
 	}

@@ -75,16 +75,10 @@ func (c *converter) resilienceOf(p *proxy, servers []*server, http bool) *resili
 	if l := p.settings["timeout connect"]; l != nil {
 		l.Differs("The gateway waits 2s for a connection, and then tries again.")
 	}
-	var connections uint32
-	var limits []*line
-	for _, s := range servers {
-		if n := s.options.number("maxconn", 0); n > 0 {
-			connections, limits = min(connections+n, 1<<30), append(limits, s.options["maxconn"].line)
-			s.options["maxconn"].line.Differs("If all servers have `maxconn`, the sum limits the service as a whole. Requests then wait, and TCP connections are closed.")
-		}
-	}
-	if len(limits) == len(servers) && connections > 0 {
-		r.merge(&pb.Resilience{Bounds: &pb.Bounds{Connections: &connections}}, limits...)
+	if c.result.Builtin {
+		r.limitInstances(p, servers)
+	} else {
+		r.limitService(servers)
 	}
 	if check, from := c.checkOf(p, servers); check != nil {
 		r.merge(&pb.Resilience{ProxyCheck: check}, from...)

@@ -1,6 +1,7 @@
 package haproxy
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -175,7 +176,7 @@ func (c *converter) parseProxy(p, defaults *proxy, body []*line) error {
 		if err := checkSyntax(l); err != nil {
 			return err
 		}
-		switch key := keyOf(l); {
+		switch key := cmp.Or(keyOf(l), c.builtinKey(l)); {
 		case key == "":
 			if !judgeProxyKeyword(l) {
 				l.Manual("The importer does not know this directive. Check its spelling, and whether the gateway needs an equivalent.")

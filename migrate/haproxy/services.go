@@ -51,7 +51,7 @@ func (c *converter) serviceOf(key serviceKey) *service {
 	servers = c.withCheckPorts(p, c.connectTo(out, p, servers))
 	policy := c.resilienceOf(p, servers, key.http)
 	out.FailClosed = policy.message.GetProxyCheck() != nil
-	out.PrivateConnections = key.http && c.needsPrivateConnections(p, servers, out, policy.message.GetBounds() != nil)
+	out.PrivateConnections = key.http && c.needsPrivateConnections(p, servers, out, policy.message.GetBounds().GetConnections() > 0)
 	c.add(out, p.head)
 	c.addInstances(out.GetName(), key, servers, policy.message.GetProxyCheck().GetPort())
 	if policy.message.Name, policy.message.Target = out.GetName(), target(pb.TargetKind_TARGET_KIND_SERVICE, out.GetName()); len(policy.from) > 0 {
@@ -223,6 +223,10 @@ func (c *converter) placeInstance(out *pb.Instance, s *server) bool {
 	if !custom {
 		s.line.Differs(noteResolution)
 		return true
+	}
+	if c.result.Builtin {
+		s.line.Manual("The proxy reads no SRV records and uses only the resolvers of its host, so the server is left out. List the instances, or add a discovery resource.")
+		return false
 	}
 	s.line.Differs("A discovery resource follows the name. The SuperCluster servers send the queries, and the options of single instances do not apply.")
 	name := &pb.DNSName{Name: out.GetAddress(), Service: out.GetService()}

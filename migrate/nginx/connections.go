@@ -91,11 +91,18 @@ func (r *request) bodyForwarding() pb.BodyForwarding {
 		r.result.Default("Without request buffering, a request with a body above 1 MiB is not retried, even if its instance is down.")
 		return pb.BodyForwarding_BODY_FORWARDING_UNSPECIFIED
 	}
+	if r.Builtin && !r.block.disabled("proxy_request_buffering") && *r.bodyLimit() <= policy.MaxSpooledBody {
+		if *r.bodyLimit() == 0 {
+			r.block.setting("client_max_body_size").Differs("A buffered body above 1 GiB receives status 413. Set a higher limit, or turn off proxy_request_buffering.")
+		}
+		return pb.BodyForwarding_BODY_FORWARDING_SPOOL
+	}
 	if limit := *r.bodyLimit(); limit == 0 || limit > policy.MaxBufferedBody {
 		r.block.setting("client_max_body_size").Differs("The gateway can buffer %d MiB, so it streams these bodies: a chunked body arrives without Content-Length, "+
 			"and retries are limited to bodies of 1 MiB. If that matters, set `forward_body: buffer` in the transform.", policy.MaxBufferedBody>>20)
 		return pb.BodyForwarding_BODY_FORWARDING_UNSPECIFIED
 	}
-	r.result.Default("Request bodies are buffered in memory, not on disk. A body with Content-Length is forwarded while it arrives.")
+	r.result.Default("%s", r.result.ByEngine("Request bodies are buffered in memory, not on disk. A body with Content-Length is forwarded while it arrives.",
+		"Without request buffering, a chunked body for HTTP/1.0 is buffered in memory, not on disk."))
 	return pb.BodyForwarding_BODY_FORWARDING_BUFFER
 }

@@ -17,7 +17,8 @@ func (c *converter) noteDefaults(leaves []*leaf) {
 	c.result.Default("An Upgrade header for anything but WebSockets, h2c or TLS receives status 403.")
 	for _, l := range leaves {
 		if forwards(l.route) {
-			c.result.Default("Services receive headers with unusual names, such as X.Dot, which NGINX drops. Envoy adds x-envoy-* headers to requests and responses.")
+			c.result.Default("Services receive headers with unusual names, such as X.Dot, which NGINX drops. %s",
+				c.result.ByEngine("Envoy adds x-envoy-* headers to requests and responses.", "After a rewrite, they also receive x-envoy-original-path."))
 		}
 		if l.route.GetFiles() != nil {
 			c.result.Default("A directory without an index file receives status 403, or the fallback. `try_files $uri =404` responds with 404 in NGINX.")

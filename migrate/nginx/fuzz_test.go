@@ -31,6 +31,7 @@ func FuzzImport(f *testing.F) {
 		if err := invariants(result); err != nil {
 			t.Fatal(err)
 		}
+		convertFiles(t, files{"nginx.conf": config}, conversion.Options{Root: root, Builtin: true})
 		written, err := result.Files(document.Scope{})
 		if err != nil {
 			t.Fatal(err)

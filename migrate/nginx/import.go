@@ -62,7 +62,8 @@ type converter struct {
 // complete configuration, or a fragment from inside an `http`, `stream` or `server` block.
 func Import(file string, o conversion.Options) (*conversion.Result, error) {
 	c := &converter{
-		source: &source{Options: o, main: file}, result: &conversion.Result{Source: conversion.NGINX}, at: conversion.Position{File: file, Line: 1},
+		source: &source{Options: o, main: file}, at: conversion.Position{File: file, Line: 1},
+		result:  &conversion.Result{Source: conversion.NGINX, Builtin: o.Builtin},
 		defined: map[string]bool{}, services: map[string]*pb.Service{}, consumers: map[string]*user{}, patterns: map[patternKey]compiled{},
 		overlaps: map[string]answer{}, levels: map[*node]*level{}, tables: map[*node]*table{}, addresses: map[*node]*addressRules{},
 		users: map[string]*userFile{}, named: map[definitionKey]*node{}, reached: map[*node]bool{}, assigned: map[string]bool{},
@@ -91,6 +92,7 @@ func Import(file string, o conversion.Options) (*conversion.Result, error) {
 	c.judgeRest(root, nil)
 	c.requireServer(root)
 	c.result.ReadOriginalHeaders()
+	c.result.AdaptNotes()
 	return c.result, nil
 }
 

@@ -45,13 +45,13 @@ func (r *request) rateLimits() []limit {
 		}
 		rate.Requests, rate.Burst = uint32(requests), uint32(burst)+1
 		if burst > 0 && !n.has("nodelay") {
-			n.Differs("Requests within the burst are forwarded at once instead of being delayed.")
+			r.delay(n, rate)
 		}
 		status, ok := parseStatus(r.block.setting("limit_req_status").arg(0))
 		if !ok || status < 400 {
 			status = 503
 		}
-		r.result.Default("Responses of routes with a rate limit have X-RateLimit headers. Buckets are refilled when the routes change.")
+		r.result.Default("Responses of routes with a rate limit have X-RateLimit headers.%s", r.result.ByEngine(" Buckets are refilled when the routes change.", ""))
 		r.result.Default("A path with `;` that could avoid the limit of a route receives status 400.")
 		all = append(all, limit{&pb.Limit{Rates: []*pb.Rate{rate}, Status: status}, zone, n})
 	}
@@ -75,7 +75,8 @@ func (r *request) connectionLimits() []limit {
 			r.close(n)
 			continue
 		}
-		n.Differs("The servers count the requests of all proxies together, which requires Envoy 1.40. A request over the limit receives status 429.")
+		n.Differs("%s A request over the limit receives status 429.", r.result.ByEngine(
+			"The servers count the requests of all proxies together, which requires Envoy 1.40.", "In a region, the servers count the requests of all proxies together."))
 		policy := &pb.Limit{Scope: pb.LimitScope_LIMIT_SCOPE_GLOBAL, Connections: &pb.ConnectionLimit{Max: uint32(most), Key: key}}
 		all = append(all, limit{policy, zone, n})
 	}

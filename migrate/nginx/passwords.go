@@ -32,7 +32,8 @@ func (r *request) basic(n *node, policy *pb.Access) {
 	file := r.block.setting("auth_basic_user_file")
 	realm, _ := r.expand(n, n.arg(0)).constant()
 	r.guardedBy = with(r.guardedBy, n, file)
-	n.Differs("`supercluster auth` must run to check the passwords. The service does not receive the Authorization header, but verified-consumer.")
+	n.Differs("%sThe service does not receive the Authorization header, but verified-consumer.",
+		r.result.ByEngine("`supercluster auth` must run to check the passwords. ", ""))
 	if len(r.passwordFiles) > 1 {
 		n.Differs("A user from another file receives status 403, not 401.")
 	}

@@ -113,7 +113,7 @@ func (r *request) noteProxyDefaults() {
 	r.result.Default("The gateway sends HTTP/1.1 to services, not HTTP/1.0, reuses connections, and always forwards WebSocket upgrades.")
 	r.result.Default("The gateway adds X-Forwarded-For, X-Forwarded-Proto and X-Request-Id to requests, and sends header names in lower case.")
 	r.result.Default("Without proxy_read_timeout, the gateway waits 1 hour for data from a service, not 60 seconds, unless it can try another server.")
-	r.result.Default(conversion.NoteNoContent)
+	r.result.EnvoyDefault(conversion.NoteNoContent)
 }
 
 // forwardedURI returns the change from the original URI to the one that the service receives.

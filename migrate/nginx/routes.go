@@ -194,7 +194,8 @@ func (c *converter) normalizeSlashes(s *site) {
 	for _, l := range s.listeners {
 		if byPath {
 			l.NormalizeSlashes, l.KeepSlashes = true, true
-			c.result.Default("A path with `..%%2F` is forwarded in its normalized form, or gets status 403. In rare cases, a path with `//` or `%%2F` is redirected to its normalized form.")
+			c.result.Default("A path with `..%%2F` is forwarded in its normalized form%s.",
+				c.result.ByEngine(", or gets status 403. In rare cases, a path with `//` or `%2F` is redirected to its normalized form", ""))
 		}
 	}
 }

@@ -93,9 +93,10 @@ func (c *converter) addService(definition *pb.Service, n, upstream *node, only *
 	c.served[upstream] = true
 	c.addInstances(definition.GetName(), upstream)
 	balance, by := balanceOf(upstream)
-	if outliers := outliersOf(upstream, definition.GetProtocol()); balance != nil || outliers != nil {
+	outliers, bounds := outliersOf(upstream, definition.GetProtocol()), c.boundsOf(upstream)
+	if balance != nil || outliers != nil || bounds != nil {
 		c.addBackend(&pb.Resilience{
-			Name: c.result.Name("resilience", definition.GetName()), Balance: balance, Outliers: outliers,
+			Name: c.result.Name("resilience", definition.GetName()), Balance: balance, Outliers: outliers, Bounds: bounds,
 			Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: definition.GetName()},
 		}, cmp.Or(by, upstream))
 	}
@@ -121,7 +122,7 @@ func (c *converter) addInstances(service string, upstream *node) {
 		if isWeighted {
 			instance.Weight = uint32(weight)
 		}
-		judgeServerOptions(n)
+		c.judgeServerOptions(n)
 		if first := added[address]; first != nil {
 			if each := cmp.Or(instance.GetWeight(), 100); first.GetBackup() == instance.GetBackup() {
 				first.Weight = min(cmp.Or(first.GetWeight(), 100)+each, 65535)
@@ -136,7 +137,7 @@ func (c *converter) addInstances(service string, upstream *node) {
 	}
 }
 
-func judgeServerOptions(n *node) {
+func (c *converter) judgeServerOptions(n *node) {
 	n.Converted()
 	for _, option := range n.args[1:] {
 		switch name, _, _ := strings.Cut(option, "="); name {
@@ -144,7 +145,9 @@ func judgeServerOptions(n *node) {
 		case "max_fails", "fail_timeout":
 			n.Differs("The gateway ejects an instance after consecutive failures. An HTTP service takes their number and the time from its first server; above 1, timeouts do not add up.")
 		case "max_conns":
-			n.Differs("Connections are not limited for each instance. `bounds` in a resilience policy limits them for the service.")
+			n.Differs("%s", c.result.ByEngine(
+				"Connections are not limited for each instance. `bounds` in a resilience policy limits them for the service."+conversion.SuggestBuiltin,
+				"The limit counts the requests and TCP sessions of the whole proxy, as with `zone`. If all instances are full, the status is 503, not 502."))
 		case "slow_start":
 			n.Differs("The instance gets its full share at once, unless a resilience policy sets `balance.slow_start`.")
 		default:

@@ -32,6 +32,11 @@ difference, not needed, or manual. Routes whose security rules cannot be convert
 The exit code is 0 if no step is manual, 5 if the files were written but some steps are manual, and 2 if the
 configuration cannot be read or has no server.`
 
+const engineHelp = `
+
+With --engine builtin, the files are for the built-in proxy, which can also delay, queue and buffer requests. They need
+no server or other process: the report ends with the "supercluster proxy run -f" command that serves them.`
+
 func nginxCommand(a *cli.App) *cobra.Command {
 	return proxyCommand(a, nginx.Import, &cobra.Command{
 		Use: "nginx FILE --out DIR", Short: "Convert an NGINX configuration to a gateway",
@@ -39,6 +44,7 @@ func nginxCommand(a *cli.App) *cobra.Command {
 fragment, such as a file in conf.d. Includes are followed, and ${NAME} is replaced with the environment variable.
 See docs/migration/moving-from-nginx.md.`,
 		Example: `  supercluster import nginx /etc/nginx/nginx.conf --out gateway && supercluster apply -f gateway
+  supercluster import nginx /etc/nginx/nginx.conf --engine builtin --out gateway
   supercluster import nginx default.conf.template --env BACKEND=web:8080 --out gateway
   supercluster import nginx copy/etc/nginx/nginx.conf --root copy --out gateway --report markdown > report.md`,
 	})
@@ -51,6 +57,7 @@ func haproxyCommand(a *cli.App) *cobra.Command {
 fragment, or a directory of .cfg files. ACL lists and maps are read, and environment variables are expanded.
 See docs/migration/moving-from-haproxy.md.`,
 		Example: `  supercluster import haproxy /etc/haproxy/haproxy.cfg --out gateway && supercluster apply -f gateway
+  supercluster import haproxy /etc/haproxy/haproxy.cfg --engine builtin --out gateway
   supercluster import haproxy haproxy.cfg --env PORT=8080 --out gateway -o json`,
 	})
 }
@@ -61,10 +68,15 @@ type importer func(file string, o conversion.Options) (*conversion.Result, error
 // proxyCommand is a convertCommand with flags for the environment and the file system of a proxy.
 func proxyCommand(a *cli.App, convert importer, cmd *cobra.Command) *cobra.Command {
 	options := sourceFlags(cmd)
+	engine := cmd.Flags().String("engine", "envoy", "proxy that will serve the files: envoy or builtin")
+	cmd.Long += engineHelp
 	return convertCommand(a, func(file string, _ conversion.Options) (*conversion.Result, error) {
 		o, err := options(a)
 		if err != nil {
 			return nil, err
+		}
+		if o.Builtin = *engine == "builtin"; !o.Builtin && *engine != "envoy" {
+			return nil, fault.Field("--engine", "%q is not an engine", *engine).WithHint("use envoy or builtin")
 		}
 		result, err := convert(file, o)
 		if err == nil && result.IsEmpty() {
@@ -128,10 +140,13 @@ func convertCommand(a *cli.App, convert importer, cmd *cobra.Command) *cobra.Com
 			return err
 		}
 		report := result.Report(files)
+		if result.Builtin && len(files) > 0 {
+			report.Steps = append(report.Steps, runCommand(*out, gatewayOf(result), scope, report.AllowPaths))
+		}
 		if *format == "markdown" {
 			err = a.PrintText(report.Markdown())
 		} else {
-			err = a.PrintPlain(report, verdictTable(report, *out, gatewayOf(result), needsAuthServer(result)))
+			err = a.PrintPlain(report, verdictTable(report, result, *out))
 		}
 		if err == nil && report.Summary.Manual > 0 {
 			return cli.Exit(fault.Conflict)
@@ -184,7 +199,7 @@ func needsAuthServer(r *conversion.Result) bool {
 // maxColumn is the width of the directives in a table, in characters.
 const maxColumn = 48
 
-func verdictTable(r *conversion.Report, directory, gateway string, needsAuth bool) *cli.Table {
+func verdictTable(r *conversion.Report, result *conversion.Result, directory string) *cli.Table {
 	t := &cli.Table{Header: []string{"LINE", "DIRECTIVE", "VERDICT", "NOTE"}}
 	for _, d := range r.Directives {
 		text := []rune(d.Short())
@@ -204,21 +219,47 @@ func verdictTable(r *conversion.Report, directory, gateway string, needsAuth boo
 		t.Note("Nothing was converted, so %s is empty.", directory)
 		return t
 	}
-	t.Note("Wrote %s to %s. Next steps:\n  supercluster apply -f %s", strings.Join(r.Files, ", "), directory, shellWord(directory))
-	if needsAuth {
-		t.Note("  supercluster auth   # verifies the credentials of access policies; see docs/traffic/auth-server.md")
+	t.Note("Wrote %s to %s. Next steps:", strings.Join(r.Files, ", "), directory)
+	steps := r.Steps
+	if !result.Builtin {
+		steps = envoySteps(result, directory, r.AllowPaths)
 	}
-	for _, step := range r.Steps {
-		t.Note("  # %s", step)
-	}
-	if gateway != "" {
-		var allow strings.Builder
-		for _, path := range r.AllowPaths {
-			allow.WriteString(" --allow-path " + shellWord(path))
-		}
-		t.Note("  supercluster proxy bootstrap edge-1 --gateway %s%s > envoy.yaml", gateway, allow.String())
+	for _, step := range steps {
+		t.Note("  %s", step)
 	}
 	return t
+}
+
+// envoySteps returns the commands that apply an import to a region and configure Envoy.
+func envoySteps(r *conversion.Result, directory string, paths []string) []string {
+	steps := []string{"supercluster apply -f " + shellWord(directory)}
+	if needsAuthServer(r) {
+		steps = append(steps, "supercluster auth   # verifies the credentials of access policies; see docs/traffic/auth-server.md")
+	}
+	for _, step := range r.Steps {
+		steps = append(steps, "# "+step)
+	}
+	if gateway := gatewayOf(r); gateway != "" {
+		steps = append(steps, "supercluster proxy bootstrap edge-1 --gateway "+gateway+shellFlag("--allow-path", paths...)+" > envoy.yaml")
+	}
+	return steps
+}
+
+// runCommand returns the command that serves an import with the built-in proxy. A fragment can lack a gateway.
+func runCommand(directory, gateway string, scope document.Scope, paths []string) string {
+	return "supercluster proxy run edge-1" + shellFlag("-f", directory) + cmp.Or(shellFlag("--gateway", gateway), " --listen 127.0.0.1:10000") +
+		shellFlag("--tenant", scope.Tenant) + shellFlag("--namespace", scope.Namespace) + shellFlag("--allow-path", paths...)
+}
+
+// shellFlag returns a space, the flag and the value for each value that is not empty.
+func shellFlag(name string, values ...string) string {
+	var b strings.Builder
+	for _, value := range values {
+		if value != "" {
+			b.WriteString(" " + name + " " + shellWord(value))
+		}
+	}
+	return b.String()
 }
 
 var plainWord = regexp.MustCompile(`^[\w./:@=+-]+$`)
