@@ -274,6 +274,7 @@ func TestEnvoy_TracesRequests(t *testing.T) {
 	if !strings.HasPrefix(forwarded, "00-"+trace) || strings.Contains(forwarded, parent) {
 		t.Errorf("the service got %q", forwarded)
 	}
+	testSpansOfAttempts(t, o, c)
 
 	// A route takes a share of its own, which changes no listener.
 	before := o.listenerVersion()
@@ -343,6 +344,59 @@ func TestEnvoy_TracesAsASidecar(t *testing.T) {
 	requireNoNacks(t, s)
 }
 
+// Each attempt has a span, which is the parent that the service receives.
+func testSpansOfAttempts(t *testing.T, o *observed, c *collector) {
+	const trace = "11111111111111111111111111111111"
+	parents := make(chan string, 2)
+	o.registry.register(t, "flaky", handler(t, func(w http.ResponseWriter, r *http.Request) {
+		if parent := r.Header.Get("traceparent"); strings.Contains(parent, trace) {
+			if parents <- parent; len(parents) == 1 {
+				w.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}
+	}))
+	o.registry.policy(t, &pb.Resource{Value: &pb.Resource_Resilience{Resilience: &pb.Resilience{
+		Name: "flaky", Target: routeTarget("flaky"), Retry: &pb.Retry{Attempts: proto.Uint32(1), On: []pb.RetryOn{pb.RetryOn_RETRY_ON_UNAVAILABLE}},
+	}}})
+	o.registry.routing(t, "flaky", &pb.Route{Hosts: []string{"flaky.example"}, Service: "flaky"})
+	o.awaitStatus("flaky.example", "/", 200)
+	site := &contentSite{edgeSite: &edgeSite{envoy: o.envoy}}
+	site.expect(t, "GET /a?b", "200", "host: flaky.example", "traceparent: 00-"+trace+"-2222222222222222-01")
+	spans := map[string]*tracev1.Span{}
+	wait.For(t, patience, "the spans of a request and two attempts", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, s := range c.spans {
+			if hex.EncodeToString(s.GetTraceId()) == trace {
+				spans[hex.EncodeToString(s.GetSpanId())] = s
+			}
+		}
+		return len(spans) == 3 && len(parents) == 2
+	})
+	for _, want := range []string{"http.status_code=503 error=true", "http.status_code=200 error= retry.count=1"} {
+		attempt := spans[strings.Split(<-parents, "-")[2]]
+		expectSpan(t, attempt, "SPAN_KIND_CLIENT router flaky egress", want+" upstream_cluster=flaky http.url=http://flaky.example/a")
+		expectSpan(t, spans[hex.EncodeToString(attempt.GetParentSpanId())], "SPAN_KIND_SERVER GET flaky",
+			"http.url=http://flaky.example/a http.method=GET http.protocol=HTTP/1.1 http.status_code=200 response_flags=- tenant=default node_id=edge-1 peer.address=127.0.0.1")
+	}
+}
+
+func expectSpan(t *testing.T, s *tracev1.Span, kindAndName, attributes string) {
+	t.Helper()
+	if got := s.GetKind().String() + " " + s.GetName(); got != kindAndName {
+		t.Errorf("got the span %q, want %q", got, kindAndName)
+	}
+	got := map[string]string{}
+	for _, a := range s.GetAttributes() {
+		got[a.GetKey()] = a.GetValue().GetStringValue()
+	}
+	for pair := range strings.FieldsSeq(attributes) {
+		if key, want, _ := strings.Cut(pair, "="); got[key] != want {
+			t.Errorf("%s: %s is %q, want %q", kindAndName, key, got[key], want)
+		}
+	}
+}
+
 // A collector that is away, slow or something else holds up no request.
 func TestEnvoy_NoCollectorHoldsUpRequests(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts, nobody answers
@@ -350,7 +404,7 @@ func TestEnvoy_NoCollectorHoldsUpRequests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	tracing := func(to string) *pb.Tracing { return byEngine(t, &pb.Tracing{Service: to}, nil) }
+	tracing := func(to string) *pb.Tracing { return &pb.Tracing{Service: to} }
 	o := runObserved(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: "nobody"}}, Tracing: tracing("nobody")})
 	o.client.Timeout = 2 * time.Second
 	for name, port := range map[string]int{"gone": freePort(t), "silent": silent.Addr().(*net.TCPAddr).Port, "wrong": runBackend(t, "x").port} {

@@ -102,7 +102,7 @@ var fields = map[string]field{
 	"service":     text(func(e *entry) string { return e.Service }),
 	"tenant":      text(func(e *entry) string { return e.tenant }),
 	"request_id":  requestHeader("x-request-id"),
-	"trace_id":    text(func(*entry) string { return "" }), // the proxy creates no spans
+	"trace_id":    text(func(e *entry) string { return e.request.TraceID }),
 	"user_agent":  requestHeader("user-agent"),
 	"referer":     requestHeader("referer"),
 	"client":      {value: appendClient},
@@ -145,22 +145,23 @@ var impliedStatus = map[int]codes.Code{
 	http.StatusServiceUnavailable: codes.Unavailable, http.StatusGatewayTimeout: codes.Unavailable,
 }
 
-func (e *entry) grpcStatus() (code codes.Code, isCall bool) {
-	if !e.request.IsGRPC() {
+// GRPCStatus returns the status of a finished gRPC call whose response has passed WatchCall.
+func GRPCStatus(r *message.Request, res *message.Response) (code codes.Code, isCall bool) {
+	if !r.IsGRPC() {
 		return 0, false
 	}
-	status := e.response.Header.Get("grpc-status")
-	if body, ok := e.response.Body.(*callBody); ok {
+	status := res.Header.Get("grpc-status")
+	if body, ok := res.Body.(*callBody); ok {
 		status = cmp.Or(body.status, status)
 	}
 	if n, err := strconv.ParseUint(status, 10, 32); err == nil {
 		return codes.Code(n), true
 	}
-	return cmp.Or(impliedStatus[e.response.Status], codes.Unknown), true
+	return cmp.Or(impliedStatus[res.Status], codes.Unknown), true
 }
 
 func (e *entry) grpcStatusName() string {
-	if code, isCall := e.grpcStatus(); isCall {
+	if code, isCall := GRPCStatus(e.request, e.response); isCall {
 		return code.String()
 	}
 	return ""

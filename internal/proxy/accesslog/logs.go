@@ -153,12 +153,15 @@ func (l *logger) selects(e *entry) bool {
 
 var serverFailures = []codes.Code{codes.Unknown, codes.DeadlineExceeded, codes.Unimplemented, codes.Internal, codes.Unavailable, codes.DataLoss}
 
+// ServerFailure reports whether a gRPC status is the fault of the service.
+func ServerFailure(code codes.Code) bool { return slices.Contains(serverFailures, code) }
+
 func (e *entry) failed(status int) bool {
 	if e.request == noRequest {
 		return e.Failure != ""
 	}
-	code, isCall := e.grpcStatus()
-	return e.response.Status >= status || isCall && slices.Contains(serverFailures, code)
+	code, isCall := GRPCStatus(e.request, e.response)
+	return e.response.Status >= status || isCall && ServerFailure(code)
 }
 
 // sampled decides by the request ID in the same way as Envoy, so that chained proxies log the same requests.

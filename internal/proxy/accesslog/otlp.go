@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	logsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
+	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/internal/proxy/upstream"
@@ -21,7 +23,8 @@ import (
 
 const (
 	collectorTimeout = 5 * time.Second
-	exportURL        = "http://collector/opentelemetry.proto.collector.logs.v1.LogsService/Export"
+	tracesURL        = "http://collector/opentelemetry.proto.collector.trace.v1.TraceService/Export"
+	logsURL          = "http://collector/opentelemetry.proto.collector.logs.v1.LogsService/Export"
 	grpcPrefix       = 5 // a flag and the length
 )
 
@@ -30,6 +33,10 @@ var errNoCollector = errors.New("the collector has no healthy instance")
 // appendRecord appends a ScopeLogs message with one record. A concatenation of these is one message with all records.
 func (l *layout) appendRecord(b []byte, e *entry) []byte {
 	record := &logsv1.LogRecord{TimeUnixNano: uint64(e.Start.UnixNano()), Body: otlpText(string(l.line.appendText(b[len(b):], e, true)))}
+	record.TraceId, _ = hex.DecodeString(e.request.TraceID) // the proxy has encoded it
+	if span := e.request.Span; span != nil {
+		record.SpanId = span.ID()
+	}
 	for _, f := range l.fields {
 		record.Attributes = append(record.Attributes, &commonv1.KeyValue{Key: f.name, Value: otlpText(string(f.value.appendText(b[len(b):], e, false)))})
 	}
@@ -52,19 +59,27 @@ type collector struct {
 func (*collector) reopen() error { return nil }
 func (*collector) close()        {}
 
-func (c *collector) request(ctx context.Context, batch []byte) (*http.Request, error) {
+// export returns the call for a batch. LogsData and TracesData have the same encoding as the services' requests.
+func (c *collector) export(batch []byte) (url string, m proto.Message) {
+	resource := &resourcev1.Resource{Attributes: []*commonv1.KeyValue{{Key: "service.name", Value: otlpText(c.source)}}}
+	if c.spans {
+		scope := &tracev1.ScopeSpans{}
+		scope.ProtoReflect().SetUnknown(batch)
+		return tracesURL, &tracev1.TracesData{ResourceSpans: []*tracev1.ResourceSpans{{Resource: resource, ScopeSpans: []*tracev1.ScopeSpans{scope}}}}
+	}
 	scope := &logsv1.ScopeLogs{}
 	scope.ProtoReflect().SetUnknown(batch)
-	// LogsData has the same encoding as ExportLogsServiceRequest.
-	body, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, grpcPrefix), &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{
-		Resource:  &resourcev1.Resource{Attributes: []*commonv1.KeyValue{{Key: "service.name", Value: otlpText(c.source)}}},
-		ScopeLogs: []*logsv1.ScopeLogs{scope},
-	}}})
+	return logsURL, &logsv1.LogsData{ResourceLogs: []*logsv1.ResourceLogs{{Resource: resource, ScopeLogs: []*logsv1.ScopeLogs{scope}}}}
+}
+
+func (c *collector) request(ctx context.Context, batch []byte) (*http.Request, error) {
+	url, m := c.export(batch)
+	body, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, grpcPrefix), m)
 	if err != nil {
 		return nil, err
 	}
 	binary.BigEndian.PutUint32(body[1:], uint32(len(body)-grpcPrefix))
-	return http.NewRequestWithContext(ctx, http.MethodPost, exportURL, bytes.NewReader(body))
+	return http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 }
 
 func (c *collector) write(ctx context.Context, batch []byte) error {

@@ -1,4 +1,5 @@
-// Package accesslog writes the access logs of the built-in proxy to files and OTLP collectors.
+// Package accesslog writes the access logs of the built-in proxy to files and OTLP collectors. It also exports
+// the spans of package tracing.
 //
 // An entry is formatted by its caller and copied into a bounded queue for each destination. If the queue is
 // full, the entry is dropped, so a request never waits for a destination. Text from clients cannot leave its
@@ -30,7 +31,10 @@ const (
 )
 
 // destination is a file, or a collector with the name that it knows the proxy by.
-type destination struct{ path, cluster, source string }
+type destination struct {
+	path, cluster, source string
+	spans                 bool // it receives spans instead of log records
+}
 
 // output is an open destination. One goroutine uses it.
 type output interface {
@@ -106,12 +110,18 @@ func (s *Set) acquire(to destination) (*queue, error) {
 		if err := out.reopen(); err != nil {
 			return nil, err
 		}
-		q = &queue{to: to, wake: make(chan struct{}, 1)}
-		s.queues[to] = q
-		s.writers.Go(func() { q.run(s.writing, out, s.log.With("destination", to.path+to.cluster)) })
+		q = s.start(to, out)
 	}
 	q.users++
 	return q, nil
+}
+
+// start adds a queue without users. It requires s.mu.
+func (s *Set) start(to destination, out output) *queue {
+	q := &queue{to: to, wake: make(chan struct{}, 1)}
+	s.queues[to] = q
+	s.writers.Go(func() { q.run(s.writing, out, s.log.With("destination", to.path+to.cluster)) })
+	return q
 }
 
 func (s *Set) release(q *queue) {
@@ -158,6 +168,10 @@ func (q *queue) close() {
 func (q *queue) run(ctx context.Context, out output, log *slog.Logger) {
 	defer out.close()
 	ticks, warning := time.Tick(flushInterval), rate.Sometimes{Interval: time.Minute}
+	failed, slow := "cannot write an access log; entries are lost", "an access log is too slow; entries are lost"
+	if q.to.spans {
+		failed, slow = "cannot export traces; spans are lost", "the collector of traces is too slow; spans are lost"
+	}
 	var batch []byte
 	for closed := false; !closed; {
 		select {
@@ -175,10 +189,10 @@ func (q *queue) run(ctx context.Context, out output, log *slog.Logger) {
 		if len(batch) == 0 {
 			batch = nil // frees the memory of a burst
 		} else if err := out.write(ctx, batch); err != nil {
-			warning.Do(func() { log.Warn("cannot write an access log; entries are lost", "error", err) })
+			warning.Do(func() { log.Warn(failed, "error", err) })
 		}
 		if q.dropped.Load() > 0 {
-			warning.Do(func() { log.Warn("an access log is too slow; entries are lost", "entries", q.dropped.Swap(0)) })
+			warning.Do(func() { log.Warn(slow, "entries", q.dropped.Swap(0)) })
 		}
 	}
 }

@@ -20,10 +20,15 @@ type watcher struct{ message.Handler }
 
 func (w watcher) Serve(r *message.Request) *message.Response {
 	res := w.Handler.Serve(r)
-	if res.Body != nil && r.IsGRPC() {
+	WatchCall(r, res)
+	return res
+}
+
+// WatchCall is Watch for one response. Nothing may replace its body afterwards.
+func WatchCall(r *message.Request, res *message.Response) {
+	if _, watched := res.Body.(*callBody); !watched && res.Body != nil && r.IsGRPC() {
 		res.Body = &callBody{Body: res.Body}
 	}
-	return res
 }
 
 type callBody struct {

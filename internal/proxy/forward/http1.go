@@ -68,7 +68,7 @@ func (a *attempt) connect() (err error) {
 
 // write sends the request. If the connection fails, its reader still gets the response or an error.
 func (a *attempt) write(body message.Body) error {
-	err := a.codec.Send(a.call.request, body)
+	err := a.codec.Send(a.outgoing(), body)
 	switch {
 	case err == nil:
 		a.written.Store(true)

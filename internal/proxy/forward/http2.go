@@ -99,7 +99,7 @@ func refused(err error) bool {
 }
 
 func (t *roundTrip) request(ctx context.Context) *http.Request {
-	r := t.attempt.call.request
+	r := t.attempt.outgoing()
 	t.url = url.URL{Scheme: "http", Host: r.Authority, Opaque: r.Target} // an opaque path is sent unchanged
 	if r.Header.Get("x-forwarded-proto") == "https" {
 		t.url.Scheme = "https"
