@@ -81,7 +81,7 @@ func TestForget_AcceptsNoKey(t *testing.T) {
 
 func TestAdmitClaims_RejectsWhatCannotBeForwarded(t *testing.T) {
 	for _, payload := range []string{`["sub"]`, `{"sub": "ann\r\nX-Role: admin"}`} {
-		if res, err := new(request).admitClaims([]byte(payload)); res != nil || !fault.Is(err, fault.Unauthenticated) {
+		if res, err := admitClaims([]byte(payload)); res != nil || !fault.Is(err, fault.Unauthenticated) {
 			t.Errorf("%s: got %v, %v", payload, res, err)
 		}
 	}
@@ -175,9 +175,9 @@ func TestParseSecrets_QuotesNothing(t *testing.T) {
 func loginRequest(host, cookies string) *request {
 	return &request{
 		policy: &pb.Access{Login: &pb.Login{Issuer: issuerURL, ClientId: "shop", Session: durationpb.New(time.Hour)}}, now: time.Now(),
-		http: &authv3.AttributeContext_HttpRequest{
+		http: envoyRequest{&authv3.AttributeContext_HttpRequest{
 			Scheme: "https", Host: host, HeaderMap: &corev3.HeaderMap{Headers: []*corev3.HeaderValue{{Key: "cookie", RawValue: []byte(cookies)}}},
-		},
+		}},
 	}
 }
 

@@ -3,6 +3,7 @@ package auth
 import (
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,8 @@ type consumer struct {
 	*pb.Consumer
 	// verified is a keyed hash of the password that bcrypt accepted, which spares later requests that work.
 	verified atomic.Pointer[[sha256.Size]byte]
+	// admitted is the last verdict that let the consumer in.
+	admitted atomic.Pointer[Verdict]
 }
 
 // credential is what a consumer is looked up by: the hash of a key, or a username.
@@ -53,6 +56,8 @@ type index struct {
 	byCredential map[credential][]*consumer
 	// costs has for each namespace the bcrypt cost of the password that was written last.
 	costs map[registry.NamespaceKey]int
+	// covers has the namespaces of the list, each as TENANT/NAMESPACE. It is nil if the list covers all.
+	covers map[string]bool
 }
 
 func (x *index) put(c *consumer) {
@@ -85,12 +90,35 @@ type consumers struct {
 }
 
 // Update takes a message of a server, and reports whether a list or change is complete with it. Calls must not overlap.
-func (s *Server) Update(m *pb.FollowConsumersResponse) bool {
+func (s *Server) Update(m *pb.FollowConsumersResponse) bool { return s.update(m, nil) }
+
+// UpdateWithin is Update for a list that covers only some namespaces. The credentials of others cannot be verified.
+func (s *Server) UpdateWithin(m *pb.FollowProxyConsumersResponse) bool {
+	covers := map[string]bool{}
+	for _, name := range m.GetNamespaces() {
+		covers[name] = true
+	}
+	return s.update(m.GetUpdate(), covers)
+}
+
+// Snapshot returns the message with which UpdateWithin restores the current consumers.
+func (s *Server) Snapshot() *pb.FollowProxyConsumersResponse {
+	all := &s.consumers
+	all.mu.RLock()
+	defer all.mu.RUnlock()
+	list := &pb.FollowConsumersResponse{Replace: true}
+	for _, c := range all.current.byName {
+		list.Consumers = append(list.Consumers, c.Consumer)
+	}
+	return &pb.FollowProxyConsumersResponse{Update: list, Namespaces: slices.Collect(maps.Keys(all.current.covers))}
+}
+
+func (s *Server) update(m *pb.FollowConsumersResponse, covers map[string]bool) bool {
 	all := &s.consumers
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if m.GetReplace() {
-		all.next = &index{map[registry.ConsumerKey]*consumer{}, map[credential][]*consumer{}, map[registry.NamespaceKey]int{}}
+		all.next = &index{map[registry.ConsumerKey]*consumer{}, map[credential][]*consumer{}, map[registry.NamespaceKey]int{}, covers}
 	}
 	into := all.next
 	if into == nil {
@@ -136,6 +164,9 @@ func (all *consumers) find(cred credential) (*consumer, error) {
 	}
 	if found := all.current.byCredential[cred]; len(found) == 1 && !found[0].GetDisabled() {
 		return found[0], nil
+	}
+	if covers := all.current.covers; covers != nil && !covers[cred.in.Tenant+"/"+cred.in.Namespace] {
+		return nil, fault.New(fault.Unavailable, "the consumers of the namespace have not been received from a server")
 	}
 	return nil, nil
 }

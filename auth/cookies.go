@@ -4,12 +4,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 )
 
 const (
@@ -43,7 +40,8 @@ func (r *request) cookies() (own map[string]string, others []string) {
 
 func (r *request) cookiesNamed(prefix string) (own map[string]string, others []string) {
 	own, idToken := map[string]string{}, r.idTokenPrefix()
-	for pair := range strings.SplitSeq(strings.Join(r.values("cookie"), ";"), ";") {
+	all, _ := r.http.HeaderValues("cookie", ";")
+	for pair := range strings.SplitSeq(all, ";") {
 		pair = strings.TrimSpace(pair)
 		if rest, ours := strings.CutPrefix(pair, prefix); ours {
 			name, value, _ := strings.Cut(rest, "=")
@@ -86,19 +84,18 @@ func (r *request) sessionCookies(sealed string) (pairs []string) {
 }
 
 // admitSession lets in a request with a valid session; nil without one. The service does not get the session's cookies.
-func (r *request) admitSession(secrets *Secrets) (*authv3.CheckResponse, error) {
+func (r *request) admitSession(secrets *Secrets) (*Verdict, error) {
 	own, others := r.cookies()
 	claims, valid := secrets.open(r.purpose("session"), joinParts(own), r.now.Add(-r.policy.GetLogin().GetSession().AsDuration()))
 	if !valid {
 		return nil, nil
 	}
-	answer, err := r.admitClaims(claims)
+	answer, err := admitClaims(claims)
 	if err != nil {
 		return nil, err
 	}
-	ok := answer.GetOkResponse()
-	if ok.Headers = slices.Concat(ok.GetHeaders(), headers("cookie", strings.Join(others, "; "))); len(others) == 0 {
-		ok.HeadersToRemove = []string{"cookie"}
+	if answer.Headers = append(answer.Headers, "cookie", strings.Join(others, "; ")); len(others) == 0 {
+		answer.Remove = "cookie"
 	}
 	return answer, nil
 }

@@ -1,6 +1,7 @@
-// Package auth is `supercluster auth`, the ext_authz service that checks API keys, passwords, tokens of issuers outside the registry, and
-// OpenID Connect logins. It says who sent a request; the rules of a policy are the proxy's work.
+// Package auth verifies API keys, passwords, tokens and OpenID Connect logins. Envoy calls it as the ext_authz service
+// `supercluster auth`, and the built-in proxy calls a Policy directly. It says who sent a request; the proxy applies the rules.
 //
-// Each call brings its policy. The only state is the consumers, which stay while the servers are away, and the public keys of issuers;
-// sessions are encrypted cookies. No credential is logged. All exported methods may be called concurrently, except Server.Update.
+// The only state is the consumers, which stay while the servers are away, the public keys of issuers, and a cache of verified tokens.
+// Sessions are encrypted cookies. No credential is logged. All exported methods may be called concurrently, except Server.Update
+// and Server.UpdateWithin.
 package auth

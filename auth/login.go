@@ -14,8 +14,6 @@ import (
 	"strings"
 	"time"
 
-	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
-
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/oidc"
@@ -53,13 +51,13 @@ func (r *request) attemptOf(state string) (attempt, bool) {
 }
 
 // bySession also serves the callback and the logout.
-func (s *Server) bySession(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
+func (s *Server) bySession(ctx context.Context, r *request) (*Verdict, error) {
 	l := r.policy.GetLogin()
 	if l == nil {
 		return nil, nil
 	}
 	if r.secrets == nil {
-		return nil, fault.New(fault.Unsupported, "login requires a session key").WithHint("start supercluster auth with --secrets")
+		return nil, fault.New(fault.Unsupported, "login requires a session key").WithHint("start supercluster auth, or the built-in proxy, with --secrets")
 	}
 	switch path, rawQuery, _ := strings.Cut(r.http.GetPath(), "?"); path {
 	case l.GetLogout():
@@ -83,7 +81,7 @@ func (s *Server) providerOf(ctx context.Context, l *pb.Login) (*oidc.Provider, e
 }
 
 // beginLogin sends a browser to the provider.
-func (s *Server) beginLogin(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
+func (s *Server) beginLogin(ctx context.Context, r *request) (*Verdict, error) {
 	l := r.policy.GetLogin()
 	p, err := s.providerOf(ctx, l)
 	if err != nil {
@@ -117,7 +115,7 @@ func withQuery(endpoint string, query url.Values) string {
 }
 
 // completeLogin turns the code of a callback into a session.
-func (s *Server) completeLogin(ctx context.Context, r *request, a attempt, query url.Values) (*authv3.CheckResponse, error) {
+func (s *Server) completeLogin(ctx context.Context, r *request, a attempt, query url.Values) (*Verdict, error) {
 	issuer := r.policy.GetLogin().GetIssuer()
 	switch {
 	case query.Has("iss") && query.Get("iss") != issuer: // RFC 9207
@@ -158,7 +156,7 @@ func (s *Server) redeem(ctx context.Context, r *request, a attempt, code string)
 	if err := s.issuers.Ask(ctx, p.Token, credentials, form.Encode(), &tokens); err != nil {
 		return nil, "", err
 	}
-	payload, err := s.verify(ctx, &pb.Jwt{Issuer: l.GetIssuer(), Audiences: []string{l.GetClientId()}}, tokens.ID, s.cfg.Now())
+	payload, _, err := s.verify(ctx, rulesOf(&pb.Jwt{Issuer: l.GetIssuer(), Audiences: []string{l.GetClientId()}}), tokens.ID, s.cfg.Now())
 	if err != nil {
 		return nil, "", err
 	}

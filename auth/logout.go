@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
-
 	"supercluster/registry"
 )
 
@@ -19,7 +17,7 @@ const entraID = "https://login.microsoftonline."
 
 // logout deletes the session and redirects to the provider's logout. Otherwise the provider's
 // session would log the user in again on the next page.
-func (s *Server) logout(ctx context.Context, r *request) *authv3.CheckResponse {
+func (s *Server) logout(ctx context.Context, r *request) *Verdict {
 	l, deleted := r.policy.GetLogin(), slices.Concat(r.sessionCookies(""), r.idTokenCookies(""))
 	p, err := s.providerOf(ctx, l)
 	if err != nil || !registry.IsHTTPS(p.EndSession) {

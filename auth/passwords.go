@@ -7,8 +7,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"strings"
+	"time"
 
-	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"golang.org/x/crypto/bcrypt"
 
 	"supercluster/internal/apr1"
@@ -20,6 +20,9 @@ import (
 // maxWaiting is how many requests of a tenant may wait for their password to be hashed. More are answered 503 at once.
 const maxWaiting = 64
 
+// maxWait is how long they wait.
+const maxWait = 2 * time.Second
+
 // passwords bounds the work of bcrypt.
 type passwords struct {
 	key    []byte // for consumer.verified
@@ -30,7 +33,7 @@ func newPasswords(atOnce int) *passwords {
 	return &passwords{key: []byte(rand.Text()), places: fairqueue.New(atOnce, maxWaiting)}
 }
 
-func (s *Server) byPassword(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
+func (s *Server) byPassword(ctx context.Context, r *request) (*Verdict, error) {
 	encoded := r.authorization("Basic")
 	if r.policy.GetBasic() == nil || encoded == "" {
 		return nil, nil
@@ -50,7 +53,7 @@ func (s *Server) byPassword(ctx context.Context, r *request) (*authv3.CheckRespo
 	if err := s.passwords.verify(ctx, r.policy.GetTenant(), c, []byte(password)); err != nil {
 		return nil, err
 	}
-	return r.admitConsumer(c.Consumer, authorization), nil
+	return r.admitConsumer(c, authorization), nil
 }
 
 // verify checks the password of a consumer.
@@ -61,6 +64,8 @@ func (p *passwords) verify(ctx context.Context, tenant string, c *consumer, pass
 	if c.knownBy(sum) {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
 	return p.places.With(ctx, tenant, func() error {
 		if c.knownBy(sum) { // a request before this one had the same
 			return nil

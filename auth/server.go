@@ -3,7 +3,6 @@ package auth
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -13,13 +12,10 @@ import (
 	"time"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -33,6 +29,8 @@ type Config struct {
 	Secrets *Secrets
 	// Issuers carries the requests to issuers, whose URLs tenants choose.
 	Issuers http.RoundTripper
+	// FetchService fetches the keys of `jwt.keys.service` for Policy.Check.
+	FetchService func(ctx context.Context, from oidc.Service, limit int) ([]byte, error)
 	// AtOnce is how many passwords are hashed at a time; default one for every two processors, which leaves the others to keys and tokens.
 	AtOnce int
 	Now    func() time.Time
@@ -48,6 +46,7 @@ type Server struct {
 	secrets   atomic.Pointer[Secrets]
 	consumers consumers
 	passwords *passwords
+	tokens    tokenCache
 	issuers   *oidc.Providers
 	checked   metric.Float64Histogram
 	logged    *rate.Limiter // strangers cause the lines
@@ -65,7 +64,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Meter == nil {
 		cfg.Meter = noop.Meter{}
 	}
-	issuers := oidc.NewProviders(oidc.Config{Transport: cfg.Issuers, Now: cfg.Now, OnError: func(issuer string, err error) {
+	issuers := oidc.NewProviders(oidc.Config{Transport: cfg.Issuers, FetchService: cfg.FetchService, Now: cfg.Now, OnError: func(issuer string, err error) {
 		cfg.Log.Warn("auth: cannot fetch the keys of an issuer", "issuer", issuer, "error", err)
 	}})
 	s := &Server{cfg: cfg, passwords: newPasswords(cfg.AtOnce), issuers: issuers, logged: rate.NewLimiter(1, 10)}
@@ -93,43 +92,21 @@ func (s *Server) SetSecrets(secrets *Secrets) { s.secrets.Store(secrets) }
 // Close ends the requests to issuers and waits for them.
 func (s *Server) Close() { s.issuers.Close() }
 
-// Check says who sent a request, or how to answer it.
-func (s *Server) Check(ctx context.Context, in *authv3.CheckRequest) (*authv3.CheckResponse, error) {
-	began := time.Now()
-	check, err := checkOf(ctx)
+func (s *Server) decide(ctx context.Context, r *request) *Verdict {
+	v, err := s.answer(ctx, r)
 	if err != nil {
-		return nil, err
+		return s.refusal(r, err)
 	}
-	r := &request{check: check, policy: check.GetPolicy(), http: in.GetAttributes().GetRequest().GetHttp(), now: s.cfg.Now(), secrets: s.secrets.Load()}
-	if names := metadata.ValueFromIncomingContext(ctx, registry.AuthTokenMetadata); len(names) == 1 {
-		r.proxyToken = names[0]
-	}
-	answer, err := s.answer(ctx, r)
-	if err != nil {
-		answer = s.refusal(r, err)
-	}
-	status := cmp.Or(int(answer.GetDeniedResponse().GetStatus().GetCode()), http.StatusOK)
-	s.checked.Record(ctx, time.Since(began).Seconds(), metric.WithAttributes(attribute.String("tenant", r.policy.GetTenant()), attribute.Int("status", status)))
-	return answer, nil
-}
-
-func checkOf(ctx context.Context) (*pb.AuthCheck, error) {
-	if texts := metadata.ValueFromIncomingContext(ctx, registry.AuthCheckMetadata); len(texts) == 1 {
-		check := &pb.AuthCheck{}
-		if encoded, err := base64.RawURLEncoding.DecodeString(texts[0]); err == nil && proto.Unmarshal(encoded, check) == nil {
-			return check, nil
-		}
-	}
-	return nil, fault.New(fault.Invalid, "the call has no policy").WithHint("this service handles policies of kind access; it cannot be used as `external`")
+	return v
 }
 
 // answer tries the kinds of credentials that the policy takes, the cheapest first. Each returns nil, nil for a request without its kind.
-func (s *Server) answer(ctx context.Context, r *request) (*authv3.CheckResponse, error) {
+func (s *Server) answer(ctx context.Context, r *request) (*Verdict, error) {
 	if name := r.repeated(); name != "" {
 		return nil, fault.New(fault.Invalid, "the request has more than one %s header", name)
 	}
 	var refused error
-	for _, try := range []func(context.Context, *request) (*authv3.CheckResponse, error){s.byKey, s.byToken, s.byPassword, s.bySession} {
+	for _, try := range []func(context.Context, *request) (*Verdict, error){s.byKey, s.byToken, s.byPassword, s.bySession} {
 		answer, err := try(ctx, r)
 		if answer != nil {
 			return answer, nil
@@ -153,7 +130,7 @@ func (s *Server) answer(ctx context.Context, r *request) (*authv3.CheckResponse,
 }
 
 // refusal turns an error into an answer. A client learns what is wrong with its request, and nothing about failures on our side.
-func (s *Server) refusal(r *request, err error) *authv3.CheckResponse {
+func (s *Server) refusal(r *request, err error) *Verdict {
 	e, _ := fault.As(err)
 	switch fault.KindOf(err) {
 	case fault.Unauthenticated:
@@ -169,7 +146,7 @@ func (s *Server) refusal(r *request, err error) *authv3.CheckResponse {
 	return reply(http.StatusServiceUnavailable, "credentials cannot be verified at the moment", "retry-after", "1")
 }
 
-func (s *Server) byKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
+func (s *Server) byKey(_ context.Context, r *request) (*Verdict, error) {
 	header := r.policy.GetApiKey().GetHeader()
 	key := r.credential(header)
 	if key == "" {
@@ -185,5 +162,5 @@ func (s *Server) byKey(_ context.Context, r *request) (*authv3.CheckResponse, er
 	}) {
 		return nil, fault.New(fault.Unauthenticated, "the key is not valid")
 	}
-	return r.admitConsumer(c.Consumer, header), nil
+	return r.admitConsumer(c, header), nil
 }

@@ -64,6 +64,9 @@ func (i *Providers) HTTPClient(from Source) *http.Client {
 }
 
 func (i *Providers) fetch(ctx context.Context, from Source) (p *Provider, err error) {
+	if from.Service != (Service{}) {
+		return i.fetchService(ctx, from.Service)
+	}
 	client := i.HTTPClient(from)
 	if p = (&Provider{JWKS: from.URL}); from.URL == "" {
 		if p, err = Discover(ctx, client, from.Issuer); err != nil {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -35,9 +36,11 @@ type Source struct {
 	URL string
 	// CA holds PEM certificates that replace the trusted CAs of the transport.
 	CA string
+	// Service, if set, replaces URL and discovery.
+	Service Service
 }
 
-// Provider is the discovery document of an issuer, and its keys. It is immutable.
+// Provider is the discovery document of an issuer, and its keys. Its content is immutable.
 type Provider struct {
 	Issuer              string   `json:"issuer"`
 	JWKS                string   `json:"jwks_uri"`
@@ -49,6 +52,9 @@ type Provider struct {
 	AuthMethods         []string `json:"token_endpoint_auth_methods_supported"`
 
 	keys []jose.JSONWebKey
+	// replaced is set once a later fetch has succeeded.
+	fetched  time.Time
+	replaced atomic.Bool
 }
 
 // HasKeys reports whether the provider has any key that can verify tokens.
@@ -71,6 +77,8 @@ type Config struct {
 	// Transport carries the requests to issuers that have no CA of their own.
 	Transport http.RoundTripper
 	Now       func() time.Time
+	// FetchService returns at most limit bytes of a key set. Only sources with a Service require it.
+	FetchService func(ctx context.Context, from Service, limit int) ([]byte, error)
 	// OnError is called for each failed fetch.
 	OnError func(issuer string, err error)
 }
@@ -203,7 +211,10 @@ func (i *Providers) refresh(from Source, s *issuerState) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if s.tried, s.err = i.cfg.Now(), err; err == nil {
-		s.known, s.fetched = p, s.tried
+		if s.known != nil {
+			s.known.replaced.Store(true)
+		}
+		s.known, s.fetched, p.fetched = p, s.tried, s.tried
 	}
 	close(s.fetching)
 	s.fetching = nil

@@ -71,6 +71,11 @@ type Rules struct {
 // The claims are returned if the signature is valid, even with an error, so that a rejection can be
 // attributed.
 func (i *Providers) Verify(ctx context.Context, t Token, r *Rules, now time.Time) ([]byte, error) {
+	return i.Prove(ctx, t, r, now, &Proof{})
+}
+
+// Prove is Verify that also fills in a proof, which is meaningful only if there is no error.
+func (i *Providers) Prove(ctx context.Context, t Token, r *Rules, now time.Time, proof *Proof) ([]byte, error) {
 	header, keys := t.signed.Signatures[0].Header, r.Keys
 	if len(r.Algorithms) > 0 && !slices.Contains(r.Algorithms, header.Algorithm) {
 		return nil, fault.New(fault.Unauthenticated, "the token is signed with %s, which is not allowed for its issuer", header.Algorithm)
@@ -80,20 +85,20 @@ func (i *Providers) Verify(ctx context.Context, t Token, r *Rules, now time.Time
 		if err != nil {
 			return nil, err
 		}
-		keys = p.keys
+		keys, proof.provider = p.keys, p
 	}
 	for _, k := range keys {
 		if header.KeyID != "" && k.KeyID != "" && k.KeyID != header.KeyID || k.Algorithm != "" && k.Algorithm != header.Algorithm {
 			continue
 		}
 		if payload, err := t.signed.Verify(k.Key); err == nil {
-			return payload, r.checkClaims(payload, now)
+			return payload, r.checkClaims(payload, now, proof)
 		}
 	}
 	return nil, fault.New(fault.Unauthenticated, "the token is not signed by any of the issuer's keys")
 }
 
-func (r *Rules) checkClaims(payload []byte, now time.Time) error {
+func (r *Rules) checkClaims(payload []byte, now time.Time, proof *Proof) error {
 	var c jwt.Claims
 	switch {
 	case josejson.Unmarshal(payload, &c) != nil: // unlike encoding/json, it does not match EXP to exp
@@ -109,5 +114,6 @@ func (r *Rules) checkClaims(payload []byte, now time.Time) error {
 	case len(r.Audiences) > 0 && !slices.ContainsFunc(r.Audiences, c.Audience.Contains):
 		return fault.New(fault.Denied, "the token is for a different audience")
 	}
+	proof.from, proof.until = c.NotBefore.Time().Add(-r.ClockSkew), c.Expiry.Time().Add(r.ClockSkew)
 	return nil
 }
