@@ -20,6 +20,7 @@ import (
 	"supercluster/xds/admission"
 	"supercluster/xds/callgraph"
 	"supercluster/xds/figures"
+	"supercluster/xds/internal/consumerfeed"
 	"supercluster/xds/internal/lrs"
 	"supercluster/xds/pushtrace"
 )
@@ -37,6 +38,7 @@ type Server struct {
 	stats     *stats
 	figures   *figures.Server
 	reports   *lrs.Server
+	consumers *consumerfeed.Server
 	calls     *callgraph.Store
 	admission *admission.Queue
 	started   time.Time
@@ -72,6 +74,7 @@ func New(cfg Config) *Server {
 	s.reports = lrs.New(lrs.Config{
 		Identify: s.loadReporter, View: func() *registry.View { return cfg.Views.View() }, Streams: max(s.limits.Streams, DefaultStreams), Log: cfg.Log,
 	})
+	s.consumers = s.newConsumerFeed()
 	s.publisher = newPublisher(s.cache, cfg.Region, cfg.Log, s.stats)
 	s.publisher.joinDelay = cfg.Limits.Join
 	s.publisher.secrets = cfg.Secrets
@@ -110,6 +113,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return s.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
 		began := time.Now()
 		s.calls.Changed(c)
+		s.consumers.Step(v, c) // first, so that it has every write that is published
 		s.publishing.Store(true)
 		s.variants.apply(v, c)
 		s.wakeGateways(c)
@@ -141,11 +145,12 @@ func (s *Server) catchUp(ctx context.Context) bool {
 	return s.publisher.await(ctx, s.cfg.Recent(ctx))
 }
 
-// Register adds the discovery service, and those for figures and load, to a gRPC server, which must have ServerOptions.
+// Register adds the discovery service, and those for figures, load and consumers, to a gRPC server, which must have ServerOptions.
 func (s *Server) Register(r grpc.ServiceRegistrar) {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(r, s)
 	s.figures.Register(r)
 	s.reports.Register(r)
+	s.consumers.Register(r)
 }
 
 // StreamAggregatedResources serves the state-of-the-world protocol.

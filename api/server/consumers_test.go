@@ -50,14 +50,14 @@ func TestFollowConsumers(t *testing.T) {
 	}
 }
 
-// An authenticator reaches four methods beyond those of every caller, and the writes of any kind.
+// An authenticator reaches five methods beyond those of every caller, and the writes of any kind.
 // Their handlers then decide by the kind and the name.
 func TestAuthorization_Authenticator(t *testing.T) {
 	h := newMatrixHarness(t, access.RoleAuthenticator)
 	for _, r := range h.s.declaredRows() {
 		switch r.fullName {
 		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName,
-			pb.RegistryService_SetMaintenance_FullMethodName:
+			pb.RegistryService_SetMaintenance_FullMethodName, pb.ProxyConsumerService_FollowProxyConsumers_FullMethodName:
 		default:
 			anyKind := r.Kind == nil && (r.Class == core.ClassWrite || r.OrVerb == access.VerbPut)
 			if got := h.tries(t, r.fullName); !r.Public && r.Kind != access.KindSelf && !anyKind && got != "deny" {

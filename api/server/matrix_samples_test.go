@@ -166,6 +166,10 @@ var samples = []sample{
 	{"BackupService/ListScheduleStatus", `{}`, "get cluster"},
 	{"FlagService/EvaluateFlag", `{` + inTenant + `,"name":"web"}`, "get flag web"},
 	{"FlagService/EvaluateFlags", `{` + inTenant + `}`, ""},
+	{"ApplySetService/StartApplySet", `{"set":{` + inTenant + `,"name":"web"}}`, ""},
+	{"ApplySetService/UpdateApplySet", `{"set":{` + inTenant + `,"name":"web"},"run":"old","action":1,"members":[{` + webLimits + `,"kind":"config"}]}`, ""},
+	{"ApplySetService/ListApplySet", `{"set":{` + inTenant + `,"name":"web"}}`, ""},
+	{"ApplySetService/GetApplySet", `{"set":{` + inTenant + `,"name":"web"},"member":{` + webLimits + `,"kind":"config"}}`, ""},
 	{"OverrideService/PutOverride", `{"resource":{"config":{` + inTenant + `,"name":"web/hot"}},"duration":"60s"}`, "put config web/hot"},
 	{"OverrideService/ListOverrides", `{` + inTenant + `}`, ""},
 	{"OverrideService/DeleteOverride", `{` + inTenant + `,"kind":"config","name":"web/hot"}`, "put config web/hot"},
@@ -247,6 +251,7 @@ var samples = []sample{
 	{"AggregatedDiscoveryService/DeltaAggregatedResources as web", `{` + sidecarNode + `,` + clusters + `}`, "assume workload web"},
 	{"AggregatedDiscoveryService/StreamAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
 	{"AggregatedDiscoveryService/DeltaAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
+	{"ProxyConsumerService/FollowProxyConsumers", `{"proxy":"edge"}`, ""},
 	{"LoadReportingService/StreamLoadStats", `{"node":{"user_agent_name":"envoy",` + envoyNode[len(`"node":{`):] + `}`, "discover xds edge"},
 	{"MetricsService/StreamMetrics", `{"identifier":{` + envoyNode + `}}`, "discover xds edge"},
 	// The rival may count requests for the shop because its gateway serves the shop.

@@ -46,6 +46,7 @@ func withADS(t testing.TB) *Server {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s, discoveryv3.UnimplementedAggregatedDiscoveryServiceServer{})
 	metricsv3.RegisterMetricsServiceServer(s, metricsv3.UnimplementedMetricsServiceServer{})
 	lrsv3.RegisterLoadReportingServiceServer(s, lrsv3.UnimplementedLoadReportingServiceServer{})
+	pb.RegisterProxyConsumerServiceServer(s, pb.UnimplementedProxyConsumerServiceServer{})
 	rlsv3.RegisterRateLimitServiceServer(s, rlsv3.UnimplementedRateLimitServiceServer{})
 	extprocv3.RegisterExternalProcessorServer(s, extprocv3.UnimplementedExternalProcessorServer{})
 	return s
@@ -193,6 +194,7 @@ func newMatrixHarness(t *testing.T, role access.Role) *matrixHarness {
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(s, discoveryv3.UnimplementedAggregatedDiscoveryServiceServer{})
 	metricsv3.RegisterMetricsServiceServer(s, metricsv3.UnimplementedMetricsServiceServer{})
 	lrsv3.RegisterLoadReportingServiceServer(s, lrsv3.UnimplementedLoadReportingServiceServer{})
+	pb.RegisterProxyConsumerServiceServer(s, pb.UnimplementedProxyConsumerServiceServer{})
 	rlsv3.RegisterRateLimitServiceServer(s, rlsv3.UnimplementedRateLimitServiceServer{})
 	extprocv3.RegisterExternalProcessorServer(s, extprocv3.UnimplementedExternalProcessorServer{})
 	h.Server = s

@@ -87,18 +87,10 @@ func countedIdentity(p ir.Policies, tenant string) identity {
 // accessOf returns the filters that let requests in, policy by policy.
 func accessOf(p ir.Policies) (proto.Message, error) {
 	var filters []proto.Message
-	var id, owners identity
 	levels := p.AccessLevels()
-	for n, level := range levels {
-		id = id.after(level, n)
-		if p.OwnerTrusts(level) {
-			owners = owners.with(level, id)
-		}
-		trusted := id
-		if p.OfOwner(level) {
-			trusted = owners
-		}
-		more, err := levelFilters(p, levels, n, id, trusted)
+	nearest, trusted := identities(p, levels)
+	for n := range levels {
+		more, err := levelFilters(p, levels, n, nearest[n], trusted[n])
 		if err != nil {
 			return nil, err
 		}
@@ -107,18 +99,37 @@ func accessOf(p ir.Policies) (proto.Message, error) {
 	return chained(AccessName, filters)
 }
 
-// levelFilters returns the filters of the policy at position n: deny rules, credentials, allow rules, and the external service.
-// id is the nearest identity, and trusted the one that counts for this policy.
-func levelFilters(p ir.Policies, levels []*pb.Access, n int, id, trusted identity) (all []proto.Message, err error) {
-	level := levels[n]
-	var stale []string // of the client, or of an earlier policy
+// identities returns, for each policy, the identity of a request that has passed it, and the one that counts for its rules.
+func identities(p ir.Policies, levels []*pb.Access) (nearest, trusted []identity) {
+	var id, owners identity
+	for n, level := range levels {
+		id = id.after(level, n)
+		if p.OwnerTrusts(level) {
+			owners = owners.with(level, id)
+		}
+		if nearest, trusted = append(nearest, id), append(trusted, id); p.OfOwner(level) {
+			trusted[n] = owners
+		}
+	}
+	return nearest, trusted
+}
+
+// staleHeaders returns the identity headers, of the client or of an earlier policy, that the policy at position n removes.
+func staleHeaders(level *pb.Access, n int) (stale []string) {
 	if n == 0 || registry.TakesClaims(level) {
 		stale = append(stale, registry.HeaderSubject, registry.HeaderClaims)
 	}
 	if n == 0 || registry.TakesConsumers(level) {
 		stale = append(stale, registry.HeaderConsumer, registry.HeaderPlan)
 	}
-	all = appendRemoval(all, stale)
+	return stale
+}
+
+// levelFilters returns the filters of the policy at position n: deny rules, credentials, allow rules, and the external service.
+// id is the nearest identity, and trusted the one that counts for this policy.
+func levelFilters(p ir.Policies, levels []*pb.Access, n int, id, trusted identity) (all []proto.Message, err error) {
+	level := levels[n]
+	all = appendRemoval(all, staleHeaders(level, n))
 	if len(level.GetDeny()) > 0 {
 		all = append(all, denying(level))
 	}

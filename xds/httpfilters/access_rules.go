@@ -23,14 +23,19 @@ import (
 func allowing(p *pb.Access, id identity) *rbacv3.RBAC {
 	policies := map[string]*rbacconfigv3.Policy{}
 	for n, r := range p.GetAllow() {
-		if len(r.GetClaims()) > 0 && id.claims == "" || len(r.GetConsumers())+len(r.GetPlans()) > 0 && id.consumer == "" {
-			continue // no policy verifies what it asks for, so it allows nothing
+		if !id.canMatch(r) {
+			continue
 		}
 		policies[fmt.Sprintf("%s-%d", p.GetName(), n)] = &rbacconfigv3.Policy{
 			Permissions: []*rbacconfigv3.Permission{requested(r, p.GetLiteralPaths())}, Principals: []*rbacconfigv3.Principal{requester(r, id)},
 		}
 	}
 	return &rbacv3.RBAC{Rules: &rbacconfigv3.RBAC{Action: rbacconfigv3.RBAC_ALLOW, Policies: policies}}
+}
+
+// canMatch reports whether some policy verifies the credentials that a rule refers to.
+func (id identity) canMatch(r *pb.AccessRule) bool {
+	return (len(r.GetClaims()) == 0 || id.claims != "") && (len(r.GetConsumers())+len(r.GetPlans()) == 0 || id.consumer != "")
 }
 
 // denying returns the filter with the deny rules of a policy.
@@ -108,7 +113,8 @@ func claiming(id identity, claim, value string) *rbacconfigv3.Principal {
 	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_OrIds{OrIds: &rbacconfigv3.Principal_Set{Ids: readings}}}
 }
 
-func comingFrom(client string) *rbacconfigv3.Principal {
+// ruleNetwork parses an entry of `clients`.
+func ruleNetwork(client string) netip.Prefix {
 	network, err := netip.ParsePrefix(client)
 	if err != nil {
 		address, _ := netip.ParseAddr(client)
@@ -117,6 +123,11 @@ func comingFrom(client string) *rbacconfigv3.Principal {
 	if network.Addr().Is4In6() && network.Bits() >= 96 { // Envoy compares IPv4 clients as such
 		network = netip.PrefixFrom(network.Addr().Unmap(), network.Bits()-96)
 	}
+	return network
+}
+
+func comingFrom(client string) *rbacconfigv3.Principal {
+	network := ruleNetwork(client)
 	return &rbacconfigv3.Principal{Identifier: &rbacconfigv3.Principal_RemoteIp{RemoteIp: &corev3.CidrRange{
 		AddressPrefix: network.Addr().String(), PrefixLen: wrapperspb.UInt32(uint32(network.Bits())),
 	}}}

@@ -33,10 +33,9 @@ const (
 
 // authenticating returns the filter that has `supercluster auth` check credentials. later are the policies that follow.
 func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauthzv3.ExtAuthz, error) {
-	asked := &pb.Access{
-		Tenant: level.GetTenant(), Namespace: level.GetNamespace(), Name: level.GetName(),
-		ApiKey: level.GetApiKey(), Basic: level.GetBasic(), Login: level.GetLogin(),
-	}
+	check := authCheck(level, later)
+	check.ConsumerKey, check.PlanKey, check.ClaimsKey = id.consumer, id.plan, id.claims
+	asked := check.GetPolicy()
 	config := &extauthzv3.ExtAuthz{
 		TransportApiVersion: corev3.ApiVersion_V3, StatusOnError: &typev3.HttpStatus{Code: envoyconf.StatusUnavailable}, ValidateMutations: true,
 		EncodeRawHeaders: true, // a header that comes twice is two
@@ -44,14 +43,7 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 	if registry.ProxyVerifies(level.GetJwt()) { // a verified token is enough
 		config.FilterEnabledMetadata = metadataIs(jwtMetadata, []string{id.claims, "iss"}, saying(level.GetJwt().GetIssuer()))
 		config.FilterEnabledMetadata.Invert = true
-	} else {
-		asked.Jwt = level.GetJwt()
-	}
-	check := &pb.AuthCheck{Policy: asked, ConsumerKey: id.consumer, PlanKey: id.plan, ClaimsKey: id.claims}
-	for _, next := range later {
-		if next.GetTenant() == level.GetTenant() { // another tenant never gets the credentials
-			check.Keep = append(check.Keep, consumerHeaders(next)...)
-		}
+		asked.Jwt = nil
 	}
 	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(check)
 	if err != nil {
@@ -73,6 +65,20 @@ func authenticating(level *pb.Access, later []*pb.Access, id identity) (*extauth
 	}
 	config.Services, config.AllowedHeaders = service, headerList(read)
 	return config, nil
+}
+
+// authCheck returns the credentials of a policy, and the headers that it leaves for the later ones.
+func authCheck(level *pb.Access, later []*pb.Access) *pb.AuthCheck {
+	check := &pb.AuthCheck{Policy: &pb.Access{
+		Tenant: level.GetTenant(), Namespace: level.GetNamespace(), Name: level.GetName(),
+		ApiKey: level.GetApiKey(), Basic: level.GetBasic(), Login: level.GetLogin(), Jwt: level.GetJwt(),
+	}}
+	for _, next := range later {
+		if next.GetTenant() == level.GetTenant() { // another tenant never gets the credentials
+			check.Keep = append(check.Keep, consumerHeaders(next)...)
+		}
+	}
+	return check
 }
 
 // metadataValue is gRPC metadata with a literal value. A percent sign would begin a variable of Envoy.

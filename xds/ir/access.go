@@ -69,6 +69,23 @@ func (p Policies) accessClusters() (all []string) {
 	return slices.DeleteFunc(all, func(name string) bool { return name == "" })
 }
 
+// ConsumerNamespaces visits the namespace of each policy of a host that accepts API keys or passwords, some several times.
+func (h Host) ConsumerNamespaces(visit func(registry.NamespaceKey)) {
+	each := func(levels *pb.AccessLevels) {
+		for _, level := range levels.GetLevels() {
+			if registry.TakesConsumers(level) {
+				visit(registry.NamespaceOf(level.GetTenant(), level.GetNamespace()))
+			}
+		}
+	}
+	for _, r := range h.Routes {
+		each(r.Policies.Access)
+		for _, b := range r.Backends {
+			each(b.Policies.Access)
+		}
+	}
+}
+
 // PathForms returns the forms in which the path of a rule may arrive, without a slash at the end.
 func PathForms(path string) []string { return urlpath.EscapedForms(strings.TrimSuffix(path, "/")) }
 
@@ -115,7 +132,7 @@ func guardsPaths(level *pb.Access) bool { return forRoute(level) && !level.GetLi
 
 func accessWarnings(p *pb.Access, targets Targets) (all []string) {
 	if registry.NeedsAuthService(p) && targets(registry.DefaultNamespace, registry.AuthService).Instances == 0 {
-		all = append(all, "`supercluster auth` is not running for this tenant: the tenant's own proxies return 503 until you start it")
+		all = append(all, "for Envoy only, `supercluster auth` is not running for this tenant: the tenant's own Envoys return 503 until you start it; the built-in proxy does not need it")
 	}
 	if k := p.GetJwt().GetKeys(); k.GetService() != "" {
 		all = append(all, missing(k.GetService(), k.GetPort(), targets("", k.GetService()), "tokens are rejected")...)

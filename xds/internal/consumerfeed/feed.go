@@ -1,0 +1,137 @@
+package consumerfeed
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+const (
+	// perMessage keeps the consumers of a message below 2 MiB.
+	perMessage = 500
+	// routeDrain is how long a namespace stays in a feed after its last route, which the proxy may not have replaced yet.
+	routeDrain = 30 * time.Second
+	// Other nodes may know of revoked keys, so a proxy is disconnected after maxLeaderless without a leader. It waits for
+	// maxCatchUp at the next node, which keeps it from circling quickly while the whole region has no quorum.
+	maxLeaderless = 5 * time.Second
+	maxCatchUp    = 30 * time.Second
+)
+
+var (
+	errEnded      = fault.New(fault.Unavailable, "the xDS stream of the proxy has ended")
+	errLeaderless = fault.New(fault.Unavailable, "this server has no leader, and would not learn of revoked API keys").WithHint("connect to another server")
+)
+
+// feed is the stream of one proxy.
+type feed struct {
+	server  *Server
+	proxy   Proxy
+	stream  grpc.ServerStreamingServer[pb.FollowProxyConsumersResponse]
+	wake    chan struct{}
+	pending registry.Changes // guarded by the lock of the server
+
+	// routed has the requested namespaces, and when each was last seen in a route.
+	routed map[registry.NamespaceKey]time.Time
+	// caller and covered are those of the last list.
+	caller  access.Principal
+	covered map[registry.NamespaceKey]bool
+}
+
+func (f *feed) run(ctx context.Context, resume bool) error {
+	began, tick := time.Now(), time.NewTicker(time.Second)
+	defer tick.Stop()
+	for resume && !f.server.cfg.CatchUp(ctx) {
+		if time.Since(began) >= maxCatchUp {
+			f.proxy.Disconnect(errLeaderless)
+		}
+		if !lifecycle.Await(ctx, tick.C) {
+			return errEnded
+		}
+	}
+	for ctx.Err() == nil {
+		if err := f.flush(ctx); err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-f.wake:
+		case <-tick.C: // the routes may have changed
+			if min(time.Since(began), f.server.cfg.Leaderless()) >= maxLeaderless {
+				f.proxy.Disconnect(errLeaderless)
+			}
+		}
+	}
+	return errEnded
+}
+
+// flush sends what has changed. The permissions are read after the view, so they are at least as new.
+func (f *feed) flush(ctx context.Context) error {
+	v, changes := f.server.take(f)
+	caller := f.server.cfg.Authorize(ctx)
+	covered := f.scope(&caller)
+	replace := changes.All || caller != f.caller || !maps.Equal(covered, f.covered)
+	f.caller, f.covered = caller, covered
+	if !replace {
+		return f.send(false, nil, f.changed(v, changes))
+	}
+	var names []string
+	var list []*pb.Consumer
+	for in := range covered {
+		names = append(names, in.Tenant+"/"+in.Namespace)
+		for c := range v.Consumers(in) {
+			list = append(list, c.Message)
+		}
+	}
+	return f.send(true, names, list)
+}
+
+func (f *feed) scope(caller *access.Principal) map[registry.NamespaceKey]bool {
+	covered, inRoutes, now := map[registry.NamespaceKey]bool{}, f.proxy.Namespaces(), time.Now()
+	for in := range f.routed {
+		if inRoutes[in] {
+			f.routed[in] = now
+		}
+		if now.Sub(f.routed[in]) < routeDrain && Allowed(caller, in) {
+			covered[in] = true
+		}
+	}
+	return covered
+}
+
+// changed lists the changed consumers of the covered namespaces. A deleted one has only its names.
+func (f *feed) changed(v *registry.View, changes registry.Changes) (list []*pb.Consumer) {
+	for k := range changes.Consumers {
+		switch c, exists := v.Consumer(k); {
+		case !f.covered[k.NamespaceKey]:
+		case exists:
+			list = append(list, c.Message)
+		default:
+			list = append(list, &pb.Consumer{Tenant: k.Tenant, Namespace: k.Namespace, Name: k.Name})
+		}
+	}
+	return list
+}
+
+func (f *feed) send(replace bool, namespaces []string, list []*pb.Consumer) error {
+	list = slices.DeleteFunc(list, func(c *pb.Consumer) bool {
+		return !f.caller.Allows(discover(registry.NamespaceOf(c.GetTenant(), c.GetNamespace()), c.GetName()))
+	})
+	for replace || len(list) > 0 {
+		n := min(len(list), perMessage)
+		update := &pb.FollowConsumersResponse{Replace: replace, Consumers: list[:n], More: n < len(list)}
+		if err := f.stream.Send(&pb.FollowProxyConsumersResponse{Update: update, Namespaces: namespaces}); err != nil {
+			return err
+		}
+		replace, namespaces, list = false, nil, list[n:]
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package xds
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"supercluster/registry"
+	"supercluster/xds/internal/consumerfeed"
+	"supercluster/xds/resources"
+)
+
+type namespaceSet = map[registry.NamespaceKey]bool
+
+func (s *Server) newConsumerFeed() *consumerfeed.Server {
+	leaderless := s.cfg.Leaderless
+	if leaderless == nil {
+		leaderless = func() time.Duration { return 0 }
+	}
+	return consumerfeed.New(consumerfeed.Config{
+		Find: s.findConsumerClient, Authorize: s.cfg.Authorize, Leaderless: leaderless,
+		CatchUp: func(ctx context.Context) bool {
+			ctx, cancel := context.WithTimeout(ctx, s.limits.CatchUp)
+			defer cancel()
+			return s.catchUp(ctx) && ctx.Err() == nil && leaderless() == 0 // Recent also returns without a quorum
+		},
+	})
+}
+
+// findConsumerClient returns the built-in proxy with an ID whose stream has the connection and the caller of ctx, or nil.
+func (s *Server) findConsumerClient(ctx context.Context, id string) consumerfeed.Proxy {
+	from, ok := peer.FromContext(ctx)
+	if !ok {
+		return nil
+	}
+	address, caller := from.Addr.String(), s.cfg.Authorize(ctx)
+	for _, st := range s.snapshot() {
+		switch c := st.session.Load().client; {
+		case c.id != id || !c.dialect.Builtin || st.address != address || !caller.Allows(c.discover(c.namespace.Namespace)):
+		case st.principal.Name == caller.Name:
+			return consumerClient{st}
+		default:
+			st.end(consumerfeed.ErrOtherCredential)
+		}
+	}
+	return nil
+}
+
+// consumerClient is the stream of a built-in proxy, as the consumer feed sees it.
+type consumerClient struct{ *stream }
+
+func (c consumerClient) Context() context.Context { return c.grpc.Context() }
+
+func (c consumerClient) Disconnect(reason error) { c.end(reason) }
+
+func (c consumerClient) Namespaces() namespaceSet {
+	s := c.session.Load()
+	s.cache.mu.RLock()
+	defer s.cache.mu.RUnlock()
+	if s.gateway != nil && !s.gateway.admits(s.client) {
+		return nil
+	}
+	return s.base(resources.VirtualHost).consumerNamespaces()
+}
+
+// warnings names the namespaces whose consumers the proxy needs but may not receive.
+func (c consumerClient) warnings() []string {
+	const maxNamed = 5
+	if !c.session.Load().client.dialect.Builtin {
+		return nil
+	}
+	var denied []string
+	p := c.server.cfg.Authorize(c.Context())
+	for _, in := range slices.SortedFunc(maps.Keys(c.Namespaces()), registry.NamespaceKey.Compare) {
+		if !consumerfeed.Allowed(&p, in) {
+			denied = append(denied, in.Tenant+"/"+in.Namespace)
+		}
+	}
+	if len(denied) == 0 {
+		return nil
+	}
+	if more := len(denied) - maxNamed; more > 0 {
+		denied = append(denied[:maxNamed], fmt.Sprintf("and %d more", more))
+	}
+	return []string{fmt.Sprintf("routes that require an API key or a password return 503: give %q the role authenticator in %s", p.Name, strings.Join(denied, ", "))}
+}
+
+// consumerNamespaces returns the namespaces whose consumers the virtual hosts of a set accept. The caller holds the lock
+// of the cache, and must not change the result.
+func (s *wildcardSet) consumerNamespaces() namespaceSet {
+	if found := s.consumers.Load(); found != nil {
+		return *found
+	}
+	all := namespaceSet{}
+	for _, e := range s.members {
+		for _, version := range []*encoded{e.res, e.held} {
+			if version != nil && version.host != nil {
+				version.host.host.ConsumerNamespaces(func(in registry.NamespaceKey) { all[in] = true })
+			}
+		}
+	}
+	s.consumers.Store(&all)
+	return all
+}
