@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -28,6 +29,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
+	"supercluster/internal/proxy"
+	proxyaccess "supercluster/internal/proxy/filter/access"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/xds/resources"
@@ -83,7 +86,7 @@ func (r *registryOf) authorization(t testing.TB, tenant, service string, impl au
 	return stop
 }
 
-// authenticator is `supercluster auth` with a clock that tests put forward.
+// authenticator is `supercluster auth` with a clock that tests put forward. For the built-in proxy, it is only the clock.
 type authenticator struct {
 	*auth.Server
 	ahead atomic.Int64
@@ -108,9 +111,24 @@ func (r *registryOf) authenticator(t testing.TB, c auth.Config, consumers ...*pb
 		t.Fatal(err)
 	}
 	t.Cleanup(a.Close)
+	if !onEnvoy(t) {
+		write := sync.OnceFunc(func() { r.consumers(t, consumers...) }) // their namespaces may not exist yet
+		configureBuiltin(t, func(p *proxy.Config) {
+			write()
+			p.Access, p.Log = proxyaccess.Config{Secrets: c.Secrets, Issuers: c.Issuers, Now: c.Now}, cmp.Or(c.Log, p.Log)
+		})
+		return a
+	}
 	a.Update(&pb.FollowConsumersResponse{Replace: true, Consumers: consumers})
 	a.stop = r.authorization(t, "", registry.AuthService, a)
 	return a
+}
+
+func (r *registryOf) consumers(t failer, all ...*pb.Consumer) {
+	t.Helper()
+	for _, c := range all {
+		r.policy(t, &pb.Resource{Value: &pb.Resource_Consumer{Consumer: c}})
+	}
 }
 
 func (a *authenticator) now() time.Time { return time.Now().Add(time.Duration(a.ahead.Load())) }
@@ -179,6 +197,7 @@ func TestEnvoy_Consumers(t *testing.T) {
 	alice, off := consumerOf("default", "alice", "gold"), consumerOf("default", "off", "")
 	alice.Keys = append(alice.Keys, &pb.ConsumerKey{Name: "short", Hash: registry.HashKey("short"), Expires: timestamppb.New(time.Now().Add(time.Hour))})
 	off.Disabled = true
+	r.tenants(t)
 	a := r.authenticator(t, auth.Config{}, alice, off, consumerOf("default", "bob", ""), consumerOf("acme", "eve", "gold"))
 	stopSecond := r.authorization(t, "", registry.AuthService, a)
 	e := guardedEnvoy(t, r, map[string]*pb.Access{
@@ -228,7 +247,12 @@ func TestEnvoy_Consumers(t *testing.T) {
 
 	a.pass(2 * time.Hour)
 	e.wants("an expired key", "401", "/key", "x-api-key: short")
-	a.Update(&pb.FollowConsumersResponse{Consumers: []*pb.Consumer{{Tenant: "default", Namespace: "default", Name: "bob"}}})
+	if onEnvoy(t) {
+		a.Update(&pb.FollowConsumersResponse{Consumers: []*pb.Consumer{{Tenant: "default", Namespace: "default", Name: "bob"}}})
+	} else {
+		r.forget(t, "consumer", "", "bob")
+		wait.For(t, patience, "the deletion", func() bool { return e.outcome("/key", bobKey) != isBob })
+	}
 	e.wants("the key of a deleted consumer", "401", "/key", bobKey)
 	e.wants("its password", "401", "/basic", basicAuth("bob", "bob-password"))
 
@@ -240,6 +264,9 @@ func TestEnvoy_Consumers(t *testing.T) {
 	}
 	e.wants("a plan that an earlier policy verifies", isAlice, "/rule", aliceKey)
 
+	if !onEnvoy(t) {
+		return // the rest is about the auth server
+	}
 	a.hangs.Store(true)
 	e.wants("it hangs", "503", "/key", aliceKey)
 	a.hangs.Store(false)
@@ -251,7 +278,7 @@ func TestEnvoy_Consumers(t *testing.T) {
 	e.wants("all are down", "503", "/key", aliceKey)
 }
 
-// An authenticator of another region is not asked. This one would answer 403.
+// An authenticator of another region is not asked. This one would answer 403. The built-in proxy asks none, and rejects the unknown key.
 func TestEnvoy_AccessStaysInTheRegion(t *testing.T) {
 	envoyBinary(t)
 	r := newRegistry(t)
@@ -259,7 +286,7 @@ func TestEnvoy_AccessStaysInTheRegion(t *testing.T) {
 	r.imported(t, registry.AuthService, port)
 	r.define(t, &pb.Service{Name: registry.AuthService, Protocol: pb.Protocol_PROTOCOL_GRPC})
 	e := guardedEnvoy(t, r, map[string]*pb.Access{"key": {ApiKey: &pb.ApiKey{Header: "x-pass"}}})
-	e.wants("none in this region", "503", "/key", "x-pass: yes")
+	e.wants("none in this region", byEngine(t, "503", "401"), "/key", "x-pass: yes")
 }
 
 // userAuthorization is a user's gRPC service. It allows `x-pass: yes`, and then tries to change what it must not.
