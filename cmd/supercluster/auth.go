@@ -2,10 +2,7 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"log/slog"
-	"net/http"
 	"sync"
 	"time"
 
@@ -15,7 +12,7 @@ import (
 	"supercluster/auth"
 	apiclient "supercluster/client"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/health"
+	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 	"supercluster/registry"
@@ -24,8 +21,8 @@ import (
 // authenticator holds the flags of `supercluster auth`.
 type authenticator struct {
 	calloutServer
-	secrets, issuerCA string
-	atOnce            int
+	login  traffic.LoginFlags
+	atOnce int
 }
 
 func authCommand(a *cli.App) *cobra.Command {
@@ -56,8 +53,7 @@ SIGHUP reloads --secrets and the certificates in --tls-cert, --tls-key and --tls
 	}
 	flags := cmd.Flags()
 	f.addFlags(flags, 8512)
-	flags.StringVar(&f.secrets, "secrets", "", "YAML file with session_keys and client secrets; required for logins")
-	flags.StringVar(&f.issuerCA, "issuer-ca", "", "PEM file with CAs of token issuers, trusted in addition to the system CAs")
+	f.login.Add(flags)
 	flags.IntVar(&f.atOnce, "at-once", 0, "number of passwords to hash concurrently (default one per two cores)")
 	flags.BoolVar(&f.unregistered, "unregistered", false, "do not register as a service instance")
 	return cmd
@@ -70,10 +66,10 @@ func runAuthenticator(ctx context.Context, a *cli.App, f *authenticator) error {
 		return err
 	}
 	cfg := auth.Config{AtOnce: f.atOnce, Log: t.Log(), Meter: t.Meter("auth")}
-	if cfg.Issuers, err = issuerTransport(a, f.issuerCA); err != nil {
+	if cfg.Issuers, err = f.login.Transport(a); err != nil {
 		return err
 	}
-	if cfg.Secrets, err = loginSecrets(a, f.secrets); err != nil {
+	if cfg.Secrets, err = f.login.Secrets(a); err != nil {
 		return err
 	}
 	server, err := auth.New(cfg)
@@ -81,56 +77,11 @@ func runAuthenticator(ctx context.Context, a *cli.App, f *authenticator) error {
 		return err
 	}
 	defer server.Close()
-	reload := func() error {
-		if f.secrets == "" || f.secrets == "-" {
-			return nil
-		}
-		secrets, err := loginSecrets(a, f.secrets)
-		if err == nil {
-			server.SetSecrets(secrets)
-		}
-		return err
-	}
+	reload := func() error { return f.login.Reload(a, server.SetSecrets) }
 	return a.Connect(func(c *cli.Client) error {
 		follow := func(ctx context.Context, ready func()) { followConsumers(ctx, c, server, ready, t.Log()) }
 		return runCallout(ctx, a, &f.calloutServer, t, calloutService{server.Register, follow, reload})
 	})
-}
-
-// loginSecrets reads the file of --secrets; nil if there is none.
-func loginSecrets(a *cli.App, file string) (*auth.Secrets, error) {
-	if file == "" {
-		return nil, nil
-	}
-	text, err := a.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	return auth.ParseSecrets(text)
-}
-
-// issuerTransport returns the transport for token issuers. Tenants specify their addresses, so it
-// rejects the same addresses as health checks do.
-func issuerTransport(a *cli.App, caFile string) (*http.Transport, error) {
-	roots, err := x509.SystemCertPool()
-	if err != nil {
-		roots = x509.NewCertPool()
-	}
-	if caFile != "" {
-		text, err := a.ReadLines(caFile)
-		if err != nil {
-			return nil, err
-		}
-		if !roots.AppendCertsFromPEM([]byte(text)) {
-			return nil, fault.Field("--issuer-ca", "%s contains no PEM certificate", caFile)
-		}
-	}
-	dialer := health.Dialer(false)
-	dialer.Timeout = 5 * time.Second
-	return &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext, TLSClientConfig: &tls.Config{RootCAs: roots}, TLSHandshakeTimeout: 5 * time.Second,
-		MaxConnsPerHost: 32, MaxIdleConns: 256, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10,
-	}, nil
 }
 
 // followConsumers keeps the consumers of the authenticator up to date until ctx ends, failing over

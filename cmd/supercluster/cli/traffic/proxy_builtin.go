@@ -20,6 +20,8 @@ import (
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/proxy"
 	"supercluster/internal/proxy/config"
+	"supercluster/internal/proxy/filter/access"
+	"supercluster/internal/proxy/filter/firewall"
 	"supercluster/internal/proxy/listener"
 	"supercluster/xds/resources"
 )
@@ -37,6 +39,8 @@ type builtinRun struct {
 	log      *slog.Logger
 	notifier *lifecycle.Notifier
 	signals  *proxySignals
+	access   access.Config
+	firewall firewall.Config
 	// required is the number of listeners without which the proxy does not start.
 	required int
 }
@@ -46,7 +50,7 @@ func (r *proxyRun) runBuiltin(cmd *cobra.Command) error {
 	log := slog.New(slog.NewTextHandler(r.app.Err, &slog.HandlerOptions{Level: r.engine.level}))
 	b := &builtinRun{proxyRun: r, log: log, notifier: lifecycle.NewNotifier(os.Getenv, log), signals: watchSignals()}
 	defer b.signals.stop()
-	if err := b.checkOptions(); err != nil {
+	if err := cmp.Or(b.checkOptions(), b.readPolicyFiles()); err != nil {
 		return err
 	}
 	if len(r.engine.files) > 0 {
@@ -117,10 +121,11 @@ func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
 	})
 	defer slow.Stop()
 	source.Version = b.app.Version
+	reporting.Go(b.policyReloader(ctx))
 	var incomplete error
 	err := proxy.Run(ctx, proxy.Config{
 		Source: source, Admin: b.envoy.Admin, DrainTimeout: b.config.DrainTimeout, MinDrain: b.config.MinDrain,
-		Log: b.log, Force: b.signals.force, Reopen: b.signals.reopen,
+		Log: b.log, Force: b.signals.force, Reopen: b.signals.reopen, Access: b.access, Firewall: b.firewall,
 		Ready: func(addresses []listener.Address, admin string) {
 			slow.Stop()
 			if incomplete = b.announce(addresses, admin); incomplete != nil {

@@ -25,14 +25,18 @@ type engineFlags struct {
 	files                   []string
 	checkOnly               bool
 	level                   slog.Level
+	login                   LoginFlags
+	rules                   RuleSetsFlag
 }
 
 func (e *engineFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&e.name, "engine", "", "envoy, or builtin for the proxy in this binary (default envoy, or builtin with --file)")
 	f.StringArrayVarP(&e.files, "file", "f", nil, "file or directory of documents to serve without servers; can be repeated")
 	f.BoolVar(&e.checkOnly, "check", false, "validate the flags and the documents of --file, and exit")
-	f.StringVar(&e.dataDir, "data-dir", "", "directory in which the built-in proxy saves its configuration, so that it can start while the servers are down")
+	f.StringVar(&e.dataDir, "data-dir", "", "directory in which the built-in proxy saves its configuration, so that it can start while the servers are down; with --file, for its ACME certificates")
 	f.StringVar(&e.logLevel, "log-level", "", "log level of the built-in proxy: debug, info, warn or error (default info)")
+	e.login.Add(f)
+	e.rules.Add(f)
 }
 
 // check chooses the engine, and rejects the flags and arguments that it cannot honor.
@@ -46,7 +50,8 @@ func (e *engineFlags) check(cmd *cobra.Command, role string, envoyArguments []st
 	case err != nil:
 		return err
 	case e.name == engineEnvoy:
-		return cli.RejectFlags(cmd, "requires --engine builtin; Envoy's own options go after --", "data-dir", "log-level")
+		return cmp.Or(cli.RejectFlags(cmd, "requires --engine builtin; Envoy's own options go after --", "data-dir", "log-level"),
+			cli.RejectFlags(cmd, "requires --engine builtin; for Envoy, pass it to `supercluster auth` or `supercluster waf`", "secrets", "issuer-ca", "rules"))
 	case e.name != engineBuiltin:
 		return fault.Field("--engine", "%q is not an engine", e.name).WithHint("use envoy or builtin")
 	case len(envoyArguments) > 0 || cmd.Flags().Changed("envoy"):
@@ -67,6 +72,6 @@ func (e *engineFlags) checkFileMode(cmd *cobra.Command) error {
 			WithHint("omit --engine; for Envoy, start a region with `supercluster dev` and use `supercluster apply`")
 	}
 	forServers := slices.DeleteFunc(cli.ClientFlags(), func(name string) bool { return name == "tenant" || name == "namespace" || name == "output" })
-	forServers = append(forServers, "connect", "proxy-cert", "proxy-key", "proxy-ca", "proxy-token-file", "data-dir")
+	forServers = append(forServers, "connect", "proxy-cert", "proxy-key", "proxy-ca", "proxy-token-file")
 	return cli.RejectFlags(cmd, "cannot be used with --file, because the configuration does not come from servers", forServers...)
 }

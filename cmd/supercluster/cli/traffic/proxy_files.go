@@ -37,7 +37,8 @@ func (b *builtinRun) runFiles(cmd *cobra.Command) error {
 		return err
 	}
 	region, report, err := standalone.New(standalone.Config{
-		App: b.app, Paths: b.engine.files, Proxy: standalone.Proxy{ID: b.id, Namespace: in, Gateway: b.envoy.Gateway, Paths: paths},
+		App: b.app, Paths: b.engine.files, DataDir: b.engine.dataDir,
+		Proxy:     standalone.Proxy{ID: b.id, Namespace: in, Gateway: b.envoy.Gateway, Paths: paths, HasSecrets: b.access.Secrets != nil, RuleSets: b.engine.rules.names},
 		CheckOnly: b.engine.checkOnly, Reload: b.signals.reload, Reloaded: b.reloaded, Log: b.log,
 	})
 	b.warn(report)

@@ -46,7 +46,8 @@ func proxyRunCommand(a *cli.App) *cobra.Command {
 
 With --engine builtin, this process is the proxy. It can be an edge or a gateway, but not a sidecar. It keeps serving
 while the servers are down, and with --data-dir it can also start without them. A new process with the same ID takes
-over its ports.
+over its ports. It applies access and waf policies itself. API keys and passwords require a credential with the roles proxy
+and authenticator, and logins require --secrets. SIGHUP reloads --secrets and --rules.
 
 With --file, the built-in proxy needs no servers. It serves the documents of "apply" from files and runs their health
 checks. It reloads the files when they change or on SIGHUP, and keeps the previous configuration if any document is

@@ -1,0 +1,46 @@
+package traffic
+
+import (
+	"context"
+
+	"supercluster/auth"
+	"supercluster/internal/lifecycle"
+	"supercluster/waf/rules"
+)
+
+// readPolicyFiles reads the files of --secrets, --issuer-ca and --rules.
+func (b *builtinRun) readPolicyFiles() (err error) {
+	if b.access.Secrets, err = b.engine.login.Secrets(b.app); err != nil {
+		return err
+	}
+	if b.access.Issuers, err = b.engine.login.Transport(b.app); err != nil {
+		return err
+	}
+	b.firewall.RuleSets, err = b.engine.rules.Read(b.app)
+	return err
+}
+
+// policyReloader returns a function that reads --secrets and --rules again on each SIGHUP, until ctx ends.
+func (b *builtinRun) policyReloader(ctx context.Context) func() {
+	secrets, ruleSets := make(chan *auth.Secrets), make(chan map[string]*rules.Set)
+	b.access.Reloads, b.firewall.Reloads = secrets, ruleSets
+	return func() {
+		for lifecycle.Await(ctx, b.signals.reread) {
+			if err := b.engine.login.Reload(b.app, func(s *auth.Secrets) { deliver(ctx, secrets, s) }); err != nil {
+				b.log.Error("cannot reload --secrets; the previous secrets remain in use", "error", err)
+			}
+			if sets, err := b.engine.rules.Read(b.app); err != nil {
+				b.log.Error("cannot reload --rules; the previous rule sets remain in use", "error", err)
+			} else if len(sets) > 0 {
+				deliver(ctx, ruleSets, sets)
+			}
+		}
+	}
+}
+
+func deliver[T any](ctx context.Context, to chan<- T, value T) {
+	select {
+	case to <- value:
+	case <-ctx.Done():
+	}
+}

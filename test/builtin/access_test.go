@@ -1,0 +1,149 @@
+package builtin
+
+import (
+	"encoding/base64"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"supercluster/internal/testutil/wait"
+	"supercluster/registry"
+)
+
+const requireKey = "{kind: access, name: site, target: {kind: route, name: site}, api_key: {}}"
+
+func consumerWithKey(key string) string {
+	return fmt.Sprintf("{kind: consumer, name: alice, keys: [{name: a, hash: %q}]}", registry.HashKey(key))
+}
+
+// getWith returns the status and the headers of the response to a request with one header.
+func (r *rig) getWith(path, name, value string) (int, http.Header) {
+	r.Helper()
+	req, err := http.NewRequestWithContext(r.Context(), http.MethodGet, "http://"+r.address+path, nil)
+	r.must(err)
+	req.Header.Set(name, value)
+	res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	r.must(err)
+	r.must(res.Body.Close())
+	return res.StatusCode, res.Header
+}
+
+func (r *rig) expectKey(key string, want int) {
+	r.Helper()
+	if got, _ := r.getWith("/", "x-api-key", key); got != want {
+		r.Fatalf("key %q: status %d, want %d", key, got, want)
+	}
+}
+
+func (r *rig) awaitKey(key string, want int) {
+	r.Helper()
+	wait.WithBackoff(patience, func() bool { got, _ := r.getWith("/", "x-api-key", key); return got == want })
+	r.expectKey(key, want)
+}
+
+func TestRegion_ConsumersRequireTheRole(t *testing.T) {
+	r := newRig(t)
+	region := r.region()
+	apply := func(documents ...string) {
+		r.write("next.yaml", documents...)
+		wait.For(t, patience, "the write", func() bool {
+			p := r.start(operator + "apply -f next.yaml")
+			<-p.Ended()
+			return p.Cmd.ProcessState.Success()
+		})
+	}
+	const flags = "--engine builtin --token-file edge.token --data-dir saved"
+	const role = "{kind: binding, name: keys, namespaces: [default], roles: [authenticator], subjects: [{token: edge}, {certificate: edge.example}]}"
+	apply(requireKey, consumerWithKey("old"))
+	p := r.proxy(flags)
+	r.expectKey("old", 503)
+	r.expectKey("", 503)
+	r.prints(p, 0, "the role authenticator")
+	r.run(operator+"proxy status "+r.id, 0, "the role authenticator in default/default")
+	apply(role)
+	r.awaitKey("old", 200)
+	apply(consumerWithKey("new"))
+	r.awaitKey("old", 401)
+
+	r.must(region.Servers[0].Kill())
+	r.expectKey("new", 200)
+	p.Stop()
+	p = r.proxy(flags)
+	r.expectKey("new", 200)
+	r.expectKey("old", 401)
+	r.must(region.Restart(0))
+	apply(consumerWithKey("last"))
+	r.awaitKey("last", 200)
+
+	r.run(operator+"token revoke edge", 0)
+	r.awaitKey("last", 503)
+	p.Stop()
+	if _, err := os.Stat(r.path("saved/consumers")); err == nil {
+		t.Error("the saved consumers outlive the token")
+	}
+
+	r.proxy("--engine builtin --cert edge.pem --key edge.key")
+	r.expectKey("last", 200)
+	apply(strings.Replace(role, "authenticator", "proxy", 1))
+	r.awaitKey("last", 503)
+}
+
+func TestFiles_Consumers(t *testing.T) {
+	r := newRig(t)
+	r.write("lb.yaml", respond("ok"))
+	p := r.proxy("-f lb.yaml --data-dir saved")
+	stop := r.load("/", "200", "401") // requests wait for the first consumers
+	r.after(p, changed, func() { r.write("lb.yaml", respond("ok"), requireKey, consumerWithKey("old")) })
+	r.expectKey("old", 200)
+	r.after(p, changed, func() { r.write("lb.yaml", respond("ok"), requireKey, consumerWithKey("new")) })
+	r.awaitKey("old", 401)
+	r.expectKey("new", 200)
+	stop()
+	if _, err := os.Stat(r.path("saved/consumers")); err == nil || strings.Contains(p.Output(), "supercluster auth") {
+		t.Errorf("the proxy saved its consumers, or asks for an auth server:\n%s", p.Output())
+	}
+}
+
+func TestFiles_LoginsAndRuleSets(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it takes several seconds: run it without -short")
+	}
+	r := newRig(t)
+	issuer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"issuer": %q, "jwks_uri": "%[1]s/keys", "authorization_endpoint": "%[1]s/login", "keys": []}`, "https://"+q.Host)
+	}))
+	defer issuer.Close()
+	writeFiles := func(version string) {
+		r.write("login.yaml", "session_keys: ["+base64.StdEncoding.EncodeToString([]byte(strings.Repeat(version, 32)))+"]")
+		r.write("own.conf", `SecRule REQUEST_URI "@streq /open/`+version+`" "id:10001,phase:1,deny,status:403"`)
+	}
+	writeFiles("a")
+	r.write("ca.pem", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuer.Certificate().Raw})))
+	r.write("lb.yaml", respond("ok"), fmt.Sprintf("{kind: access, name: site, target: {kind: route, name: site}, login: {issuer: %q, client_id: shop}}", issuer.URL),
+		"{kind: route, name: open, hosts: ['*'], prefix: /open, answer: {status: 200}}", "{kind: waf, name: open, target: {kind: route, name: open}, timeout: 30s, rule_sets: [own]}")
+	r.run("proxy run lb -f lb.yaml --check --listen "+r.address, 2, "with --secrets", "--rules own=FILE")
+	p := r.proxy("-f lb.yaml --secrets login.yaml --issuer-ca ca.pem --rules own=own.conf")
+	r.expect("/open/a", "403")
+	_, h := r.getWith("/", "accept", "text/html")
+	to, err := url.Parse(h.Get("location"))
+	r.must(err)
+	// A callback without a code gets 403 if the proxy can decrypt its state, and otherwise 400.
+	callback := func() int {
+		status, _ := r.getWith("/oauth2/callback?state="+to.Query().Get("state"), "cookie", h.Get("set-cookie"))
+		return status
+	}
+	r.write("login.yaml", "hunter2")
+	r.after(p, "cannot reload --secrets", func() { r.must(p.Cmd.Process.Signal(syscall.SIGHUP)) })
+	if got := callback(); got != 403 || to.Path != "/login" || strings.Contains(p.Output(), "hunter2") {
+		t.Fatalf("the login leads to %s, and its callback has status %d:\n%s", to, got, p.Output())
+	}
+	writeFiles("b")
+	r.must(p.Cmd.Process.Signal(syscall.SIGHUP))
+	wait.For(t, patience, "the new files", func() bool { return callback() == 400 && strings.HasPrefix(r.get("/open/a"), "200") })
+}
