@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -29,14 +28,10 @@ func settledBuiltin(t *testing.T, r *registryOf) *driver {
 func TestBuiltinDialect_ClosesAndNamesWhatItLacks(t *testing.T) {
 	const onBackend = `name: "x" target {kind: SERVICE name: "api"} `
 	for _, c := range []struct{ kind, text, field string }{
-		{"access", onBackend + `allow {clients: "10.0.0.0/8"}`, "allow"},
-		{"waf", onBackend, "mode"},
-		{"limit", onBackend + `rates {requests: 1 per {seconds: 1}}`, "rates"},
-		{"transform", onBackend + `max_body_size: 1000`, "max_body_size"},
-		{"fault", onBackend + fmt.Sprintf(`status: 500 until {seconds: %d}`, time.Now().Unix()+600), "status"},
-		{"route", `name: "x" hosts: "shop.example" prefix: "/files" files {root: "/srv"}`, "files"},
+		{"transform", onBackend + `lua: "function envoy_on_request(h) end"`, "lua"},
+		{"transform", onBackend + `ext_proc {service: "web"}`, "ext_proc"},
 	} {
-		t.Run(c.kind, func(t *testing.T) {
+		t.Run(c.field, func(t *testing.T) {
 			r := newRegistry(t)
 			r.register(t, "web", 1)
 			r.register(t, "api", 2)
@@ -49,7 +44,7 @@ func TestBuiltinDialect_ClosesAndNamesWhatItLacks(t *testing.T) {
 			a := d.expectAcked("host [" + name + "]")
 			closed := false
 			for _, entry := range a.bodies[name].(*routev3.VirtualHost).GetRoutes() {
-				if entry.GetRoute() != nil && c.kind != "route" {
+				if entry.GetRoute() != nil {
 					t.Errorf("an entry still forwards: %v", entry)
 				}
 				body := entry.GetDirectResponse().GetBody().GetInlineString()
@@ -79,7 +74,45 @@ func TestBuiltinDialect_ChangedListenerSendsNoHosts(t *testing.T) {
 	d.publish()
 	d.expectAcked("listener [" + edgeListener + "]")
 	d.nothing()
-	if got := newNeeds(d.registry.View(), time.Now()).warnings(d.s); len(got) != 1 || !strings.Contains(got[0], "`tracing.service`") {
+	if got := newNeeds(d.registry.View(), time.Now()).warnings(d.s); len(got) != 0 {
 		t.Errorf("warnings: %q", got)
+	}
+}
+
+// The mark lets a server close a host whose protection a proxy has not accepted.
+func TestBuiltinDialect_MarksProtectedHosts(t *testing.T) {
+	for text, protects := range map[string]bool{
+		`access {allow {clients: "10.0.0.0/8"}`: true, `waf {`: true, `transform {max_body_size: 1000`: false,
+	} {
+		r := newRegistry(t)
+		r.register(t, "web", 1)
+		r.route(t, "shop", "shop.example", "/", "web")
+		d := settledBuiltin(t, r)
+		r.resource(t, `%s name: "x" target {kind: SERVICE name: "web"}}`, text)
+		d.publish()
+		const name = "edge.default.hosts/shop.example"
+		if _, marks := resources.ParseMarks(d.expectAcked("host [" + name + "]").versions[name]); (marks.Security != 0) != protects {
+			t.Errorf("%s: marks %v", text, marks)
+		}
+	}
+}
+
+func TestEnvoyDialect_NamesTheFieldsOfTheBuiltinProxy(t *testing.T) {
+	for field, text := range map[string]string{
+		"rates.delay":          `limit {rates {requests: 1 per {seconds: 1} delay {seconds: 5}}`,
+		"connections.queue":    `limit {scope: LIMIT_SCOPE_GLOBAL connections {max: 1 queue: 5}`,
+		"bounds.per_instance":  `resilience {bounds {per_instance: 1}`,
+		"bounds.queue_timeout": `resilience {bounds {requests: 1 queue_timeout {seconds: 1}}`,
+		"forward_body: spool":  `transform {forward_body: BODY_FORWARDING_SPOOL`,
+	} {
+		r := shop(t)
+		r.resource(t, `%s name: "x" target {kind: SERVICE name: "web"}}`, text)
+		warnings := func(d *driver) string { return strings.Join(newNeeds(r.View(), time.Now()).warnings(d.s), "\n") }
+		if got := warnings(settledEdge(newBench(t, r), "hosts")); !strings.Contains(got, "`"+field+"` requires the built-in proxy") {
+			t.Errorf("%s with Envoy: %q", field, got)
+		}
+		if got := warnings(settledBuiltin(t, r)); got != "" {
+			t.Errorf("%s with the built-in proxy: %q", field, got)
+		}
 	}
 }

@@ -21,8 +21,8 @@ type cache struct {
 	seq     uint64
 	partial *partialHosts
 	held    map[*entry]*heldBack // what is held back
-	// deniesFiles is set once a host has named files that its proxies do not allow.
-	deniesFiles atomic.Bool
+	// lacking is set once a resource has needed something that even the newest Envoy lacks, such as a file that is not allowed.
+	lacking atomic.Bool
 }
 
 func newCache() *cache { return &cache{partial: newPartialHosts(), held: map[*entry]*heldBack{}} }
@@ -102,12 +102,15 @@ type wildcardSet struct {
 	inside atomic.Pointer[encoded]
 	// closed caches the result of invalid in the same way.
 	closed atomic.Pointer[[]*entry]
+	// consumers caches the result of consumerNamespaces.
+	consumers atomic.Pointer[namespaceSet]
 }
 
 // changed drops what was derived from the members.
 func (s *wildcardSet) changed() {
 	s.inside.Store(nil)
 	s.closed.Store(nil)
+	s.consumers.Store(nil)
 }
 
 func newWildcardSet() *wildcardSet { return &wildcardSet{subscribers: map[*subscription]struct{}{}} }

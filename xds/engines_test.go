@@ -87,7 +87,49 @@ var onBothEngines = []func(*testing.T){
 	TestEnvoy_StreamsSpreadWithoutFailedRequests,
 	TestTLS_BootstrapsOfBothClients,
 
-	// Access logs
+	// Access policies
+	TestEnvoy_Access,
+	TestEnvoy_AmbiguousPaths,
+	TestEnvoy_ExternalAuthorization,
+	TestEnvoy_ExternalAuthorizationWithClientHeaders,
+	TestEnvoy_ExternalAuthorizationWithLogin,
+	TestEnvoy_ExternalAuthorizationEdits,
+	TestEnvoy_TokensAndTheirKeys,
+	TestEnvoy_Login,
+	TestEnvoy_AccessWhileRoutesChange,
+	TestEnvoy_DenyRulesAndLimitStatus,
+	TestEnvoy_CredentialsFollowTheStandards,
+	TestEnvoy_LoadsEveryAcceptedAccessPolicy,
+	TestEnvoy_Consumers,
+	TestEnvoy_AccessStaysInTheRegion,
+	TestEnvoy_AccessAtASharedGateway,
+	TestEnvoy_AccessOnEveryWay,
+	TestEnvoy_GuardsHoldOnEveryRoute,
+	TestEnvoy_NoRequestAvoidsAPolicy,
+
+	// Limits
+	TestEnvoy_Limits,
+	TestEnvoy_LimitsWithoutServers,
+	TestEnvoy_LimitsFindTheLivingServer,
+	TestEnvoy_QuotasOfTenants,
+	TestEnvoy_QuotasOfVerifiedCallers,
+
+	// The firewall
+	TestEnvoy_FirewallSeesRequestsAsTheService,
+	TestEnvoy_AsksTheFirewall,
+	TestEnvoy_FirewallAndBodies,
+	TestEnvoy_RulesAndLogsOfTenants,
+
+	// Transforms, faults and content
+	TestEnvoy_Transforms,
+	TestEnvoy_ATransformHoldsNoStream,
+	TestEnvoy_NamesOfFieldsAreText,
+	TestEnvoy_FailsRequestsOnPurpose,
+	TestEnvoy_GatewayPolicies,
+	TestEnvoy_Content,
+
+	// Access logs and traces
+	TestEnvoy_TracesRequests,
 	TestEnvoy_LogsRequests,
 	TestEnvoy_ServesWithoutALogThatItCannotWrite,
 	TestEnvoy_NoCollectorHoldsUpRequests,
@@ -158,13 +200,28 @@ func envoyOnly[Rig any](policy string, test func(*testing.T, Rig)) func(*testing
 	}
 }
 
+// builtinEdits has the arguments of configureBuiltin by the name of the test.
+var builtinEdits sync.Map
+
+// configureBuiltin changes the built-in proxies that a test and its subtests start from now on.
+func configureBuiltin(t testing.TB, edit func(*proxy.Config)) {
+	earlier, _ := builtinEdits.LoadOrStore(t.Name(), func(*proxy.Config) {})
+	builtinEdits.Store(t.Name(), func(c *proxy.Config) { earlier.(func(*proxy.Config))(c); edit(c) })
+	t.Cleanup(func() { builtinEdits.Delete(t.Name()) })
+}
+
 // runBuiltin runs the built-in proxy in this process until the test ends.
 func runBuiltin(t testing.TB, o resources.EnvoyBootstrapOptions) *envoy {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // later cleanups still need the proxy
 	log, reopen := &syncBuffer{}, make(chan struct{}, 1)
+	c := proxy.Config{Source: config.Source{Bootstrap: o}, Admin: o.Admin, Reopen: reopen, Log: slog.New(slog.NewTextHandler(log, nil))}
+	for at, char := range t.Name() + "/" {
+		if edit, ok := builtinEdits.Load(t.Name()[:at]); ok && char == '/' {
+			edit.(func(*proxy.Config))(&c)
+		}
+	}
 	var running sync.WaitGroup
 	running.Go(func() {
-		c := proxy.Config{Source: config.Source{Bootstrap: o}, Admin: o.Admin, Reopen: reopen, Log: slog.New(slog.NewTextHandler(log, nil))}
 		if err := proxy.Run(ctx, c); err != nil {
 			t.Errorf("the built-in proxy: %v", err)
 		}

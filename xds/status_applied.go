@@ -121,8 +121,8 @@ func (q *tally) count(s *session) *variant {
 	for ref, features := range q.needs.unmet(s) {
 		if n, asked := q.rows[ref]; asked && features.Essential() != 0 {
 			text := strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
-			if features.builtin != "" {
-				text = features.builtin
+			if features.engine != "" {
+				text = features.engine
 			} else if features.Essential() != resources.FeaturePaths {
 				text = "the proxy runs Envoy " + s.client.version + ": " + text
 			}

@@ -53,7 +53,11 @@ func (p *publisher) logMissing(r *resources.Resource) {
 	if r.Missing&^p.logged&resources.FeaturePaths != 0 {
 		p.log.Warn("xds: routes or error pages name files that connected proxies do not allow; see `supercluster proxy status`", "resource", r.Name)
 		p.logged |= resources.FeaturePaths
-		p.cache.deniesFiles.Store(true)
+		p.cache.lacking.Store(true)
+	}
+	if r.Missing&^p.logged&resources.FeatureQueues != 0 {
+		p.log.Warn("xds: connected Envoys lack a field that requires the built-in proxy; see `supercluster proxy status`", "resource", r.Name)
+		p.cache.lacking.Store(true)
 	}
 	if r.Missing&^p.logged&resources.FeatureBuiltin != 0 {
 		p.log.Warn("xds: connected built-in proxies do not support a policy, and return 503; see `supercluster proxy status`", "resource", r.Name)
@@ -86,13 +90,13 @@ func newNeeds(v *registry.View, now time.Time) *needs {
 // shortfall is what a proxy lacks of one record.
 type shortfall struct {
 	resources.Features
-	// builtin is the warning for FeatureBuiltin.
-	builtin string
+	// engine is the warning for FeatureBuiltin or FeatureQueues.
+	engine string
 }
 
 // unmet returns the features that each policy lacks on a proxy. The caller holds placeMu.
 func (q *needs) unmet(s *session) map[registry.Ref]shortfall {
-	if s.client.dialect.Minor == 0 && !s.client.dialect.Builtin && !s.cache.deniesFiles.Load() {
+	if s.client.dialect.Minor == 0 && !s.client.dialect.Builtin && !s.cache.lacking.Load() {
 		return nil
 	}
 	s.mu.Lock()
@@ -130,9 +134,13 @@ func (q *needs) unmet(s *session) map[registry.Ref]shortfall {
 func (q *needs) note(unmet map[registry.Ref]shortfall, ref registry.Ref, missing resources.Features, d resources.Dialect) {
 	found := unmet[ref]
 	found.Features |= (q.featuresOf(ref) | q.deniedFiles(ref, d)) & missing
-	if missing&^found.Features&resources.FeatureBuiltin != 0 {
-		if found.builtin = resources.BuiltinWarning(q.record(ref)); found.builtin != "" {
-			found.Features |= resources.FeatureBuiltin
+	feature, warning := resources.FeatureQueues, resources.EnvoyWarning
+	if d.Builtin {
+		feature, warning = resources.FeatureBuiltin, resources.BuiltinWarning
+	}
+	if missing&^found.Features&feature != 0 {
+		if found.engine = warning(q.record(ref)); found.engine != "" {
+			found.Features |= feature
 		}
 	}
 	if found.Features != 0 {
@@ -197,7 +205,7 @@ func (q *needs) warnings(s *session) (all []string) {
 	all = append(all, s.serverWarnings(s.latest.Load())...)
 	unmet := q.unmet(s)
 	for _, ref := range slices.SortedFunc(maps.Keys(unmet), func(a, b registry.Ref) int { return strings.Compare(a.String(), b.String()) }) {
-		if text := unmet[ref].builtin; text != "" {
+		if text := unmet[ref].engine; text != "" {
 			all = append(all, recordTextIn(s.client.namespace, ref)+": "+text)
 		}
 		for text := range unmet[ref].Requirements() {

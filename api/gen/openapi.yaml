@@ -56,6 +56,164 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/apply-set:
+        get:
+            tags:
+                - ApplySetService
+            description: GetApplySet verifies that a run is the latest one, and optionally returns the state of a member.
+            operationId: ApplySetService_GetApplySet
+            parameters:
+                - name: set.tenant
+                  in: query
+                  description: |-
+                    The tenant of the set, which must exist.
+                     Default: `default`.
+                  schema:
+                    type: string
+                - name: set.namespace
+                  in: query
+                  description: |-
+                    The namespace of the set, which need not exist.
+                     Default: `default`.
+                  schema:
+                    type: string
+                - name: set.name
+                  in: query
+                  description: |-
+                    The name of the set.
+                     Limit: a DNS label of at most 63 characters.
+                  schema:
+                    type: string
+                - name: run
+                  in: query
+                  description: If set, the call fails unless this is the latest run.
+                  schema:
+                    type: string
+                - name: member.kind
+                  in: query
+                  schema:
+                    type: string
+                - name: member.tenant
+                  in: query
+                  schema:
+                    type: string
+                - name: member.namespace
+                  in: query
+                  schema:
+                    type: string
+                - name: member.name
+                  in: query
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/GetApplySetResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/apply-set-members:
+        get:
+            tags:
+                - ApplySetService
+            description: ListApplySet lists the members of a set. It fails unless the caller may read or write all of them.
+            operationId: ApplySetService_ListApplySet
+            parameters:
+                - name: set.tenant
+                  in: query
+                  description: |-
+                    The tenant of the set, which must exist.
+                     Default: `default`.
+                  schema:
+                    type: string
+                - name: set.namespace
+                  in: query
+                  description: |-
+                    The namespace of the set, which need not exist.
+                     Default: `default`.
+                  schema:
+                    type: string
+                - name: set.name
+                  in: query
+                  description: |-
+                    The name of the set.
+                     Limit: a DNS label of at most 63 characters.
+                  schema:
+                    type: string
+                - name: page_token
+                  in: query
+                  description: The `next_page_token` of the previous response.
+                  schema:
+                    type: string
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListApplySetResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/apply-set-start:
+        post:
+            tags:
+                - ApplySetService
+            description: StartApplySet begins a run, and creates the set if necessary. Calls of earlier runs then fail.
+            operationId: ApplySetService_StartApplySet
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/StartApplySetRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/StartApplySetResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
+    /api/v1/apply-set-update:
+        post:
+            tags:
+                - ApplySetService
+            description: UpdateApplySet adds or removes members. The caller must be allowed to write and delete them.
+            operationId: ApplySetService_UpdateApplySet
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/UpdateApplySetRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/UpdateApplySetResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/audit:
         get:
             tags:
@@ -6073,8 +6231,8 @@ paths:
             tags:
                 - FirewallService
             description: |-
-                ReportFirewallEvents receives events from `supercluster waf`. The receiving node keeps the
-                 latest 10,000 events in memory.
+                ReportFirewallEvents receives events from `supercluster waf` and from built-in proxies. The
+                 receiving node keeps the latest 10,000 events in memory.
             operationId: FirewallService_ReportFirewallEvents
             requestBody:
                 content:
@@ -6274,6 +6432,186 @@ paths:
                                 $ref: '#/components/schemas/Error'
 components:
     schemas:
+        ACME:
+            type: object
+            properties:
+                hosts:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The DNS names of the certificate. A wildcard such as `*.shop.example` requires `dns`.
+                         Required.
+                         Limit: at most 100 entries.
+                email:
+                    type: string
+                    description: |-
+                        The contact address of the account at the CA.
+                         Limit: at most 254 characters.
+                accept_terms:
+                    type: boolean
+                    description: |-
+                        Accepts the CA's terms of service. It must be `true`.
+                         Required.
+                directory:
+                    type: string
+                    description: |-
+                        The HTTPS URL of the CA's ACME directory.
+                         Default: `https://acme-v02.api.letsencrypt.org/directory`.
+                         Limit: at most 2,048 bytes.
+                ca:
+                    type: string
+                    description: |-
+                        The certificates, in PEM format, that verify the TLS certificate of `directory`.
+                         Default: the server's system roots.
+                         Limit: at most 64 KiB.
+                external_account:
+                    allOf:
+                        - $ref: '#/components/schemas/ACMEExternalAccount'
+                    description: The credentials for external account binding, which some CAs require.
+                dns:
+                    allOf:
+                        - $ref: '#/components/schemas/ACMEDNS'
+                    description: |-
+                        Proves control of the hosts with DNS records (DNS-01).
+                         Default: gateways answer the CA's HTTP requests (HTTP-01).
+                reissue:
+                    type: string
+                    description: |-
+                        Any text, such as a date. Changing it orders a new certificate with a new key immediately.
+                         Limit: at most 64 bytes.
+            description: The settings for obtaining a certificate with ACME (RFC 8555).
+        ACMEDNS:
+            type: object
+            properties:
+                rfc2136:
+                    allOf:
+                        - $ref: '#/components/schemas/ACMEDynamicUpdate'
+                    description: Sends dynamic updates to a DNS server.
+                webhook:
+                    allOf:
+                        - $ref: '#/components/schemas/ACMEWebhook'
+                    description: Calls an HTTP endpoint that changes the records.
+                propagation_delay:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The time that a new record needs to reach all name servers of its zone.
+                         Default: `60s`.
+                         Limit: at most 30 minutes.
+                alias:
+                    type: string
+                    description: |-
+                        The name at which the records are published, if `_acme-challenge.HOST` is a CNAME for it.
+                         Default: `_acme-challenge.HOST`.
+                         Limit: at most 253 characters.
+            description: How the TXT records for DNS-01 are published. Set either `rfc2136` or `webhook`.
+        ACMEDynamicUpdate:
+            type: object
+            properties:
+                server:
+                    type: string
+                    description: |-
+                        The primary server of the zone, as a host with an optional port.
+                         Required.
+                zone:
+                    type: string
+                    description: |-
+                        The zone to update.
+                         Default: the zone that the server reports for the record.
+                key_name:
+                    type: string
+                    description: |-
+                        The name of the TSIG key.
+                         Required.
+                algorithm:
+                    type: string
+                    description: |-
+                        The algorithm of the TSIG key: `hmac-sha256`, `hmac-sha384` or `hmac-sha512`.
+                         Default: `hmac-sha256`.
+                secret:
+                    type: string
+                    description: |-
+                        The TSIG key in base64. An update can omit it unless it changes the server or the alias, or
+                         adds a host or a region. The API never returns it.
+                         Limit: at most 1,024 bytes.
+            description: A DNS server that accepts dynamic updates (RFC 2136) over TCP, signed with TSIG.
+        ACMEExternalAccount:
+            type: object
+            properties:
+                key_id:
+                    type: string
+                    description: |-
+                        The key identifier from the CA.
+                         Required.
+                         Limit: at most 1,024 bytes.
+                secret:
+                    type: string
+                    description: |-
+                        The HMAC key from the CA, in base64url. An update can omit it unless `key_id` or the directory
+                         changes. The API never returns it.
+                         Limit: at most 1,024 bytes.
+            description: The credentials that bind an ACME account to an existing account at the CA.
+        ACMEStatus:
+            type: object
+            properties:
+                state:
+                    type: integer
+                    description: The current state.
+                    format: enum
+                last_error:
+                    type: string
+                    description: Why the last attempt failed. It is cleared when a certificate is issued or the settings change.
+                next_attempt:
+                    type: string
+                    description: |-
+                        The time of the next attempt after a failure. It is absent while the order waits for a gateway
+                         to serve its hosts.
+                    format: date-time
+                renew_at:
+                    type: string
+                    description: The time at which the issued certificate will be renewed.
+                    format: date-time
+                failures:
+                    type: integer
+                    description: The number of consecutive failed attempts.
+                    format: uint32
+                last_attempt:
+                    type: string
+                    description: The time at which the last attempt ended.
+                    format: date-time
+                account:
+                    type: string
+                    description: The URL of the account at the CA, as used in the `accounturi` parameter of CAA records.
+                order:
+                    type: string
+                    description: The URL of the order in progress.
+                issued_for:
+                    type: string
+                    description: A digest of the hosts, directory and `reissue` value with which `chain` was issued.
+            description: The progress of a certificate that is obtained with ACME.
+        ACMEWebhook:
+            type: object
+            properties:
+                url:
+                    type: string
+                    description: |-
+                        The HTTP or HTTPS URL that receives the POST requests.
+                         Required.
+                         Limit: at most 2,048 bytes.
+                secret:
+                    type: string
+                    description: |-
+                        The key that signs requests: `whsec_` followed by random bytes in base64. An update can omit it
+                         unless it changes the URL or the alias, or adds a host or a region. The API never returns it.
+                         Limit: 24 to 64 bytes before encoding.
+                ca:
+                    type: string
+                    description: |-
+                        The certificates, in PEM format, that verify the endpoint's TLS certificate.
+                         Default: the server's system roots.
+                         Limit: at most 64 KiB.
+            description: An HTTP endpoint that adds and removes TXT records.
         AcceptInvitationRequest:
             type: object
             properties:
@@ -6723,6 +7061,37 @@ components:
                         type: integer
                         format: uint32
                     description: The indexes of the documents that started a rollout.
+        ApplySet:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant of the set, which must exist.
+                         Default: `default`.
+                namespace:
+                    type: string
+                    description: |-
+                        The namespace of the set, which need not exist.
+                         Default: `default`.
+                name:
+                    type: string
+                    description: |-
+                        The name of the set.
+                         Limit: a DNS label of at most 63 characters.
+            description: ApplySet identifies a set. Its members can be in any tenant and namespace.
+        ApplySetMember:
+            type: object
+            properties:
+                kind:
+                    type: string
+                tenant:
+                    type: string
+                namespace:
+                    type: string
+                name:
+                    type: string
+            description: ApplySetMember identifies a resource as in GetResource, or an instance by the name `SERVICE/ID`.
         ApplyStep:
             type: object
             properties:
@@ -7284,9 +7653,26 @@ components:
                          Default: `65536`.
                          Limit: at least 1.
                     format: uint32
+                per_instance:
+                    type: integer
+                    description: |-
+                        The maximum number of requests and TCP connections in flight to one instance. Requires the
+                         built-in proxy and feature level 7.
+                         Default: unlimited.
+                         Limit: at least 1.
+                    format: uint32
+                queue_timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long requests and TCP connections above `per_instance`, `requests` or `connections` wait for
+                         the first instance with room. At most `pending` wait. `0s` disables the queue. Requires the
+                         built-in proxy and feature level 7.
+                         Default: `0s`.
+                         Limit: 0s, or 1ms to 1h.
             description: |-
                 Concurrency limits, which each proxy applies to all instances of the service together. Requests
-                 beyond a limit are rejected immediately with status 503.
+                 beyond a limit are rejected with status 503, immediately unless `queue_timeout` is set.
         Breaker:
             type: object
             properties:
@@ -8037,6 +8423,21 @@ components:
                         The request attributes that select a counter: `tenant`, `route`, `client` and `consumer`.
                          Default: one counter for all requests.
                          Limit: at most 4 entries of up to 128 characters.
+                queue:
+                    type: integer
+                    description: |-
+                        The number of requests above `max` that wait at each proxy for each counter, first in, first
+                         out. Requires the built-in proxy and feature level 7; Envoy rejects them at once.
+                         Default: `0`.
+                         Limit: at most 1,000,000.
+                    format: uint32
+                queue_timeout:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long a request waits in the queue before it is rejected. Requires `queue`.
+                         Default: `1m`.
+                         Limit: 1ms to 1h.
             description: |-
                 A limit on the WebSockets, streams and in-flight requests that are open at the same time across
                  all proxies in a region. Idle connections are not counted.
@@ -10581,7 +10982,29 @@ components:
                          sent them, unless the route rewrites the path or the query. `%5C` is then not a slash. Requires
                          `normalize_slashes` and feature level 7.
                          Default: `false`.
+                max_connections:
+                    type: integer
+                    description: |-
+                        The maximum number of open client connections at each proxy. Further connections wait in the
+                         kernel's accept queue. Not valid for `udp`. Requires the built-in proxy and feature level 7.
+                         Default: as many as the limit on open files allows.
+                    format: uint32
             description: A port on which the proxies of a gateway listen.
+        GetApplySetResponse:
+            type: object
+            properties:
+                member:
+                    type: boolean
+                    description: True if the resource is a member of the set.
+                original:
+                    type: boolean
+                    description: True if this region owns the record, and it has existed ever since a run confirmed it.
+                exists:
+                    type: boolean
+                    description: True if this region has a record of that name, or a copy of one.
+                confirmed:
+                    type: boolean
+                    description: True if a run has confirmed the member.
         GetConfigResponse:
             type: object
             properties:
@@ -11984,7 +12407,7 @@ components:
             description: |-
                 Validation of JSON Web Tokens, which clients send as `authorization: Bearer TOKEN`. A token must
                  be signed with RSA, ECDSA or Ed25519 and must have an `exp` claim. If neither `jwks` nor `keys`
-                 is set, `supercluster auth` finds the keys by OpenID Connect discovery, and `issuer` must be an
+                 is set, the keys are found by OpenID Connect discovery, and `issuer` must be an
                  HTTPS URL. If `supercluster auth` verifies the tokens, `jwt` and `login` together are limited to
                  9 KiB.
         KeepAliveLeasesRequest:
@@ -12192,7 +12615,7 @@ components:
                 url:
                     type: string
                     description: |-
-                        An HTTPS URL from which `supercluster auth` fetches the keys. Cannot be combined with
+                        An HTTPS URL from which the keys are fetched. Cannot be combined with
                          `service`, `port`, `path` or `host`.
                          Limit: at most 1,024 characters.
             description: The location of an issuer's JWKS document. Set either `service` or `url`.
@@ -12603,6 +13026,17 @@ components:
                     items:
                         type: string
                     description: If `remove` is set, warnings as in RemovePeerResponse.
+        ListApplySetResponse:
+            type: object
+            properties:
+                members:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ApplySetMember'
+                    description: Up to 1,000 members, in no particular order. They may have been deleted.
+                next_page_token:
+                    type: string
+                    description: The token for the next page. Empty on the last page.
         ListAuditEntriesResponse:
             type: object
             properties:
@@ -13124,7 +13558,7 @@ components:
                          Limit: 1m to 720h (30 days).
             description: |-
                 Browser login with the OpenID Connect authorization code flow and PKCE. The client secret is not
-                 part of the policy: `supercluster auth` reads it from its `--secrets` file.
+                 part of the policy: `supercluster auth` or the built-in proxy reads it from its `--secrets` file.
         LoginProvider:
             type: object
             properties:
@@ -14766,6 +15200,14 @@ components:
                         Restricts the rate to consumers on one of these plans. Requires `scope: global`.
                          Default: all requests.
                          Limit: at most 8 entries of up to 63 characters.
+                delay:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How long a request above the burst may wait for its turn. It is rejected only if it would have
+                         to wait longer. Requires the built-in proxy and feature level 7; Envoy rejects it at once.
+                         Default: requests do not wait.
+                         Limit: 1ms to 1h.
             description: A request rate, enforced with a token bucket.
         ReachRow:
             type: object
@@ -17482,6 +17924,17 @@ components:
                         $ref: '#/components/schemas/ChannelPosition'
                     description: The positions of the channels that carry the watched kinds.
             description: SourcePosition describes the progress of a watch through the records of another region.
+        StartApplySetRequest:
+            type: object
+            properties:
+                set:
+                    $ref: '#/components/schemas/ApplySet'
+        StartApplySetResponse:
+            type: object
+            properties:
+                run:
+                    type: string
+                    description: Identifies the run in later calls.
         StartBrowserLoginRequest:
             type: object
             properties:
@@ -17721,14 +18174,15 @@ components:
                     type: string
                     description: |-
                         The certificate chain in PEM format: the server certificate first, followed by the intermediate
-                         certificates. An expired certificate is rejected.
-                         Required.
+                         certificates. An expired certificate is rejected. It is required unless `acme` is set, in which
+                         case the region writes it and ignores the value in a request.
                          Limit: at most 64 KiB.
                 key:
                     type: string
                     description: |-
                         The private key in PEM format, without a passphrase. It is required when the certificate is
-                         created; if an update omits it, the stored key is kept. The API never returns it.
+                         created; if an update omits it, the stored key is kept. The API never returns it. Not valid
+                         with `acme`.
                          Limit: at most 16 KiB.
                 names:
                     type: array
@@ -17755,12 +18209,23 @@ components:
                         type: string
                     description: |-
                         The peer regions that receive a copy, by name or ID. The key is encrypted for these regions
-                         only. An update that adds a region must include `key`.
+                         only. An update that adds a region must include `key`, unless the certificate was issued
+                         through `acme`.
                          Limit: at most 64 entries.
                 origin:
                     type: string
                     description: |-
                         For a copy, the region that shares the certificate.
+                         Output only.
+                acme:
+                    allOf:
+                        - $ref: '#/components/schemas/ACME'
+                    description: Obtains the certificate from a certificate authority (CA) with the ACME protocol, and renews it.
+                status:
+                    allOf:
+                        - $ref: '#/components/schemas/ACMEStatus'
+                    description: |-
+                        The progress of `acme`. It is absent for uploaded certificates and for copies.
                          Output only.
                 meta:
                     allOf:
@@ -17777,7 +18242,8 @@ components:
             description: |-
                 A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
                  refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
-                 A certificate stays in its region unless it names other `regions`.
+                 A certificate stays in its region unless it names other `regions`. With `acme`, the region
+                 obtains and renews the certificate itself.
         Target:
             type: object
             properties:
@@ -18717,6 +19183,32 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/Recovery'
                     description: The state of the healing that the call ended. Absent if the fence was that of a clone.
+        UpdateApplySetRequest:
+            type: object
+            properties:
+                set:
+                    $ref: '#/components/schemas/ApplySet'
+                run:
+                    type: string
+                    description: The run that StartApplySet returned.
+                action:
+                    type: integer
+                    format: enum
+                members:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/ApplySetMember'
+                    description: |-
+                        The resources to change.
+                         Limit: 1 to 250 entries.
+        UpdateApplySetResponse:
+            type: object
+            properties:
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: A warning for each resource that was taken from another set.
         VerifyAuditLogResponse:
             type: object
             properties:
@@ -18837,13 +19329,14 @@ components:
                     items:
                         type: string
                     description: |-
-                        The names of SecRule files that were loaded with `supercluster waf --rules NAME=FILE`.
+                        The names of SecRule files that were loaded by the built-in proxy, or for Envoy with
+                         `supercluster waf --rules NAME=FILE`.
                          Limit: at most 16 entries of up to 63 characters.
                 service:
                     type: string
                     description: |-
                         The service under which `supercluster waf` is registered in the tenant: `NAME` for the
-                         `default` namespace, or `NAME.NAMESPACE`.
+                         `default` namespace, or `NAME.NAMESPACE`. Only Envoy calls it.
                          Default: `waf`.
                          Limit: at most 127 characters.
                 timeout:
@@ -18901,8 +19394,8 @@ components:
                          Default: all proxies receive it at once.
             description: |-
                 A WAF policy inspects requests with the OWASP Core Rule Set and custom rules before they reach a
-                 service. The inspection runs in a separate process, `supercluster waf`. The policy is sent along
-                 with every inspected request, so its encoded size is limited to 8 KiB.
+                 service. The built-in proxy inspects requests itself. Envoy sends them to a separate process,
+                 `supercluster waf`, along with the policy, so its encoded size is limited to 8 KiB.
         WafException:
             type: object
             properties:
@@ -19414,6 +19907,10 @@ components:
 tags:
     - name: AdoptionService
       description: AdoptionService moves a placement to a new home together with its records.
+    - name: ApplySetService
+      description: |-
+        ApplySetService records which set each resource belongs to. It never writes or deletes the resources
+         themselves. Sets stay in the responding region, and require feature level 7. Every call can be repeated.
     - name: AuditService
       description: AuditService reads the audit logs of the nodes of a region.
     - name: BackupService

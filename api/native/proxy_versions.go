@@ -52,8 +52,8 @@ func (api *API) versionWarner(ctx context.Context, v *registry.View) func(writte
 			proto.Message
 			GetTenant() string
 		})
-		used, unsupported := resources.FeaturesOf(record), resources.BuiltinWarning(record)
-		if !ok || used == 0 && unsupported == "" {
+		used, unsupported, builtinOnly := resources.FeaturesOf(record), resources.BuiltinWarning(record), resources.EnvoyWarning(record)
+		if !ok || used == 0 && unsupported+builtinOnly == "" {
 			return nil
 		}
 		tenant := registry.NamespaceOf(record.GetTenant(), "").Tenant
@@ -61,6 +61,10 @@ func (api *API) versionWarner(ctx context.Context, v *registry.View) func(writte
 		builtin := func(p *pb.Proxy) bool { return p.GetClient() == resources.BuiltinClient && mayConcern(v, tenant, p) }
 		if unsupported != "" && slices.ContainsFunc(outdated(), builtin) {
 			all = append(all, unsupported)
+		}
+		envoy := func(p *pb.Proxy) bool { return p.GetClient() == "envoy" && mayConcern(v, tenant, p) }
+		if builtinOnly != "" && (!slices.ContainsFunc(outdated(), builtin) || slices.ContainsFunc(connected(), envoy)) {
+			all = append(all, builtinOnly)
 		}
 		return all
 	}

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/net/netutil"
@@ -81,9 +80,8 @@ func (a *admin) stop() {
 }
 
 func (e *engine) adminHandler() http.Handler {
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(e.stats, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: adminScrapes})
+	e.metrics.MustRegister(e.stats, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	metrics := promhttp.HandlerFor(e.metrics, promhttp.HandlerOpts{MaxRequestsInFlight: adminScrapes})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ready", e.serveReady)
 	mux.HandleFunc("GET /readyz", e.serveReady)

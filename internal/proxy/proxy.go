@@ -12,16 +12,21 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/proxy/accesslog"
 	"supercluster/internal/proxy/certs"
 	"supercluster/internal/proxy/config"
+	"supercluster/internal/proxy/filter"
+	"supercluster/internal/proxy/filter/access"
+	"supercluster/internal/proxy/filter/firewall"
 	"supercluster/internal/proxy/listener"
 	"supercluster/internal/proxy/router"
 	"supercluster/internal/proxy/stats"
 	"supercluster/internal/proxy/upstream"
+	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -29,6 +34,8 @@ import (
 // Config configures a proxy.
 type Config struct {
 	config.Source
+	Access   access.Config
+	Firewall firewall.Config
 	// Admin is the host and port of the admin interface. If it is empty, there is none.
 	Admin string
 	// DrainTimeout bounds the wait for connections at the end. For MinDrain of that time, the proxy reports
@@ -51,7 +58,11 @@ type engine struct {
 	logs      *accesslog.Set
 	listeners *listeners
 	client    *config.Client
-	ready     atomic.Bool
+	access    *access.Set
+	metrics   *prometheus.Registry
+	// parts run in the background.
+	parts []lifecycle.Part
+	ready atomic.Bool
 }
 
 // Run serves until ctx ends or a new process has taken over. It then drains and returns nil.
@@ -73,12 +84,7 @@ func Run(ctx context.Context, c Config) error {
 	parts, running := errgroup.WithContext(background)
 	configuring, stopConfiguring := context.WithCancel(running)
 	defer stopConfiguring()
-	parts.Go(func() error {
-		return (&lifecycle.Group{Log: e.Log}).Run(running,
-			lifecycle.Part{Name: "certificates", Run: e.certs.Run},
-			lifecycle.Part{Name: "clusters", Run: e.clusters.Run},
-			lifecycle.Part{Name: "access logs", Run: e.logs.Run})
-	})
+	parts.Go(func() error { return (&lifecycle.Group{Log: e.Log}).Run(running, e.parts...) })
 	parts.Go(func() error {
 		if err := e.client.Run(configuring); configuring.Err() == nil {
 			return err
@@ -105,17 +111,28 @@ func newEngine(c Config) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &engine{Config: c, certs: certs.NewStore(), stats: stats.New(level)}
+	paths, err := envoyconf.ParseAllowedPaths("--allow-path", c.Bootstrap.AllowPaths)
+	if err != nil {
+		return nil, err
+	}
+	e := &engine{Config: c, metrics: prometheus.NewRegistry(), certs: certs.NewStore(), stats: stats.New(level)}
 	e.certs.Log = c.Log
 	e.clusters = upstream.NewSet(e.certs, e.stats, c.Log)
 	e.logs = accesslog.NewSet(e.clusters, c.Log)
+	e.parts = []lifecycle.Part{{Name: "certificates", Run: e.certs.Run}, {Name: "clusters", Run: e.clusters.Run}, {Name: "access logs", Run: e.logs.Run}}
 	routes := router.New(e.clusters, e.stats)
 	e.listeners = newListeners(c.Bootstrap.Gateway == "", listener.Config{
 		ID: c.Bootstrap.ID, Certs: e.certs, Clusters: e.clusters, Routes: routes, Stats: e.stats, Logs: e.logs,
 		AllowPaths: c.Bootstrap.AllowPaths, Log: c.Log,
 	})
 	e.client, err = config.New(c.Source, config.Targets{Certs: e.certs, Clusters: e.clusters, Routes: routes, Listeners: e.listeners, Stats: e.stats}, c.Log)
-	return e, err
+	if err != nil {
+		return nil, err
+	}
+	routes.Use(e.policies(filter.Env{
+		ID: c.Bootstrap.ID, DataDir: c.DataDir, Clusters: e.clusters, Paths: paths, Log: c.Log, Metrics: e.metrics, Servers: e.client.Servers(),
+	}))
+	return e, nil
 }
 
 // serve returns when it is time to drain.
@@ -128,6 +145,7 @@ func (e *engine) serve(ctx, running context.Context, admin string) error {
 			if err := e.listeners.check(e.client.WithoutCertificate()); err != nil {
 				return err
 			}
+			e.access.Settled(ctx)
 			if ctx.Err() != nil || running.Err() != nil { // a process that stops must not dismiss its predecessor
 				return nil
 			}

@@ -3,6 +3,7 @@ package resources
 import (
 	"cmp"
 	"fmt"
+	"net/http"
 	"net/netip"
 	"slices"
 	"time"
@@ -40,6 +41,7 @@ const (
 // builtinHost is virtualHost for the built-in proxy.
 func builtinHost(host ir.Host, retry retries, has func(cluster string) bool) (_ *routev3.VirtualHost, missing Features, err error) {
 	vh := &routev3.VirtualHost{Name: host.Name, Domains: host.Domains, RetryPolicy: retry.any, Routes: guardEntries(host)}
+	unrouted := slices.Clone(vh.GetRoutes())
 	for _, r := range host.Routes {
 		own := retry
 		if r.Backups {
@@ -50,23 +52,37 @@ func builtinHost(host ir.Host, retry retries, has func(cluster string) bool) (_ 
 		out := route(r, has)
 		if reason := builtinRefusal(recordsOf(r)...); reason != "" {
 			out.Action, out.ResponseHeadersToAdd, missing = answering(envoyconf.StatusUnavailable, reason), nil, FeatureBuiltin
-		} else if err := addBuiltinEdits(out, r.Rule); err != nil {
+			r.Policies.Transform, r.Backends = nil, nil
+		} else if err := cmp.Or(httpfilters.EnableBuiltin(out, r), addBuiltinEdits(out, r)); err != nil {
 			return nil, 0, fmt.Errorf("route %q: %w", r.Name, err)
 		}
 		observeRoute(out, r)
-		out.Tracing = nil // it has no effect unless the listener traces
+		out.Tracing = nil // it is among the edits
 		matchClients(out.GetMatch(), r.Rule.GetMatch().GetClients(), false)
 		matchClients(out.GetMatch(), r.Rule.GetMatch().GetExcept().GetClients(), true)
 		conditions := sharedConditions(r, false)
-		for _, entry := range own.entries(out, r) {
+		for _, entry := range slices.Concat(own.entries(out, r), httpfilters.Preflights(out, r)) {
 			vh.Routes = append(vh.Routes, withConditions(entry, r, conditions)...)
 		}
 	}
-	if reason := builtinRefusal(host.Unmatched); reason != "" {
-		vh.Routes = append(vh.Routes, &routev3.Route{Match: prefix("/"), Action: answering(envoyconf.StatusUnavailable, reason)})
-		missing = FeatureBuiltin
+	if host.Unmatched == nil {
+		return vh, missing, nil
 	}
-	return vh, missing, nil
+	last := &routev3.Route{Match: prefix("/"), Action: answering(http.StatusNotFound, "")}
+	vh.Routes = append(vh.Routes, last)
+	if reason := builtinRefusal(host.Unmatched); reason != "" {
+		last.Action = answering(envoyconf.StatusUnavailable, reason)
+		return vh, FeatureBuiltin, nil
+	}
+	for _, entry := range append(unrouted, last) {
+		err = cmp.Or(err, httpfilters.EnableBuiltin(entry, ir.Route{Policies: unmatchedPolicies(host.Unmatched)}))
+	}
+	return vh, missing, err
+}
+
+// unmatchedPolicies returns the parts of a transform that apply to a request without a route.
+func unmatchedPolicies(t *pb.Transform) ir.Policies {
+	return ir.Policies{Transform: &pb.Transform{Response: t.GetResponse(), Cors: t.GetCors(), ErrorPages: t.GetErrorPages()}}
 }
 
 // recordsOf returns the rule of a route, and the policies in effect for it and for each backend.
@@ -101,9 +117,12 @@ func matchClients(m *routev3.RouteMatch, clients []string, invert bool) {
 	})
 }
 
-// addBuiltinEdits gives an entry the templates and query changes of its rewrite or redirect.
-func addBuiltinEdits(entry *routev3.Route, rule *pb.Route) error {
-	edits := &pb.BuiltinRoute{}
+// addBuiltinEdits gives an entry the templates and query changes of its rewrite or redirect, and its share of traces.
+func addBuiltinEdits(entry *routev3.Route, r ir.Route) error {
+	edits, rule := &pb.BuiltinRoute{}, r.Rule
+	if t := r.Policies.Telemetry.GetTracing(); t != nil {
+		edits.TracePercent = new(t.GetPercent())
+	}
 	if action, to := entry.GetRoute(), rule.GetRewrite(); action != nil {
 		edits.HostTemplate = to.GetHostTemplate()
 		if edits.Query = querySubstitution(to, to.GetDropQuery()); edits.GetQuery() != nil {
@@ -123,7 +142,10 @@ func addBuiltinEdits(entry *routev3.Route, rule *pb.Route) error {
 		return nil
 	}
 	packed, err := envoyconf.Pack(edits)
-	entry.TypedPerFilterConfig = httpfilters.Configs{builtinRouteName: packed}
+	if entry.TypedPerFilterConfig == nil {
+		entry.TypedPerFilterConfig = httpfilters.Configs{}
+	}
+	entry.TypedPerFilterConfig[builtinRouteName] = packed
 	return err
 }
 
@@ -171,13 +193,19 @@ func (w gatewayListener) builtin() (*Resource, error) {
 	if len(l.GetForwards()) == 0 {
 		l.Clients = builtinClients(ir.Forwarding{}.On(w.listener))
 		if settings.GetRedirectHttps() {
-			l.HttpsPort = w.httpsPort()
+			l.Challenges = w.builtinChallenges()
+			if l.HttpsPort = w.httpsPort(); w.observed.Unmatched != nil {
+				l.Policies = httpfilters.Builtin(unmatchedPolicies(w.observed.Unmatched))
+			}
 		} else {
 			l.Routes = RouteName(ir.RoleEdge, w.gateway.GetNamespace())
 		}
 	}
 	return w.observed.withPlain(func(o Observed) (*Resource, error) {
-		l.Logs = w.as(o).builtinLogs()
+		l.Logs, l.Tracing = w.as(o).builtinLogs(), nil
+		if t := o.GetTracing(); t.GetService() != "" && len(l.GetForwards()) == 0 {
+			l.Tracing = &pb.BuiltinTracing{Cluster: envoyconf.EnvoyName(t.GetService()), Percent: share(t), Source: o.Source, Tenant: o.Tenant}
+		}
 		return w.encodeBuiltin(l)
 	})
 }
@@ -186,17 +214,14 @@ func (w gatewayListener) builtin() (*Resource, error) {
 func (w gatewayListener) records() []proto.Message {
 	g := proto.CloneOf(w.gateway)
 	g.Listeners = []*pb.GatewayListener{w.listener}
-	all, telemetry := []proto.Message{g}, proto.CloneOf(w.observed.Telemetry)
-	if telemetry != nil && len(w.listener.GetForward()) > 0 {
-		telemetry.Tracing = nil // only requests are traced
-	}
+	all := []proto.Message{g, w.observed.Telemetry}
 	for _, f := range w.listener.GetForward() {
 		all = append(all, w.observed.Forwarding[f.GetService()].Resilience)
 	}
 	if w.listener.GetRedirectHttps() {
 		all = append(all, w.observed.Unmatched)
 	}
-	return append(all, telemetry)
+	return all
 }
 
 func (w gatewayListener) isUDP() bool {

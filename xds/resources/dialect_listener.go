@@ -31,8 +31,12 @@ func (d Dialect) GatewayListeners(
 		return
 	}
 	for _, l := range g.GetListeners() {
+		name := GatewayName(g.GetNamespace(), g.GetName()) + l.GetName()
 		if d.before(40) && checksQUICClients(l) {
-			l.Http3, missing[GatewayName(g.GetNamespace(), g.GetName())+l.GetName()] = false, FeatureHTTP3Clients
+			l.Http3, missing[name] = false, FeatureHTTP3Clients
+		}
+		if l.GetMaxConnections() > 0 || len(l.GetForward()) > 0 && observed(l.GetName()).queues() {
+			missing[name] |= FeatureQueues
 		}
 	}
 	GatewayListeners(g, certificate, observed, func(name string, r *Resource, err error) {
@@ -41,6 +45,16 @@ func (d Dialect) GatewayListeners(
 		}
 		take(name, r, err)
 	})
+}
+
+// queues reports whether a policy for forwarded connections has an EnvoyWarning.
+func (o Observed) queues() bool {
+	for _, f := range o.Forwarding {
+		if EnvoyWarning(f.Resilience) != "" {
+			return true
+		}
+	}
+	return false
 }
 
 func checksQUICClients(l *pb.GatewayListener) bool { return l.GetHttp3() && l.GetClients() != nil }

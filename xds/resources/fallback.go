@@ -10,6 +10,7 @@ import (
 	chainv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/filter_chain/v3"
 	"google.golang.org/protobuf/proto"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
@@ -164,6 +165,9 @@ func securityFilters(configs httpfilters.Configs) (all []string) {
 	if len(configs) == 0 {
 		return nil
 	}
+	if config := configs[httpfilters.BuiltinName]; config != nil {
+		return builtinChecks(config.GetValue())
+	}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		if !isSecurityFilter(name) {
 			continue
@@ -177,6 +181,15 @@ func securityFilters(configs httpfilters.Configs) (all []string) {
 		}
 	}
 	return all
+}
+
+// builtinChecks returns the encoded access and waf policies of an encoded pb.BuiltinPolicies.
+func builtinChecks(encoded []byte) []string {
+	var p pb.BuiltinPolicies
+	if proto.Unmarshal(encoded, &p) != nil {
+		return []string{string(encoded)}
+	}
+	return slices.DeleteFunc([]string{envoyconf.Deterministic(p.GetAccess()), envoyconf.Deterministic(p.GetWaf())}, func(s string) bool { return s == "" })
 }
 
 // checksOf returns the security filters of a route and of each backend; nil if none has any.
@@ -195,7 +208,7 @@ func checksOf(r *routev3.Route) (all [][]string) {
 // passedAt returns the checks that a request passes, for each way in which a route forwards it.
 func passedAt(r *routev3.Route) [][]string {
 	switch all := checksOf(r); {
-	case r.GetRoute() == nil && r.GetTypedPerFilterConfig()[httpfilters.FileServerName] == nil:
+	case r.GetRoute() == nil && r.GetTypedPerFilterConfig()[httpfilters.FileServerName] == nil && r.GetTypedPerFilterConfig()[httpfilters.BuiltinName] == nil:
 		return nil
 	case len(all) == 0:
 		return [][]string{nil}

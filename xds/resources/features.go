@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/xds/httpfilters"
+	"supercluster/xds/ir"
 )
 
 // The supported minor versions of Envoy 1.x. Newer ones get the configuration of NewestEnvoy.
@@ -41,6 +42,8 @@ const (
 	FeatureLowerHost
 	// FeatureBuiltin is any field that the built-in proxy lacks; see BuiltinLacks.
 	FeatureBuiltin
+	// FeatureQueues is any field that only the built-in proxy has; see EnvoyWarning.
+	FeatureQueues
 )
 
 // features has the first version with each feature, and what happens on older ones.
@@ -127,7 +130,7 @@ func FeaturesOf(record proto.Message) Features {
 // Services and failover policies are absent because they only shape clusters and endpoints, whose fields
 // the proxy checks itself. The access rules of forwarded connections reach it as ir.Forwarding.
 var builtinFields = map[protoreflect.Name]string{
-	"Route":           "hosts prefix service port whole_segments match backends rewrite redirect answer mirror timeouts priority listeners",
+	"Route":           "hosts prefix service port whole_segments match backends rewrite redirect answer mirror timeouts priority listeners files",
 	"RouteMatch":      "prefix path regex methods headers header_patterns query query_patterns starts_with host_pattern clients except",
 	"RouteExceptions": "paths methods header_patterns host_patterns clients",
 	"Backend":         "service namespace port weight region",
@@ -139,7 +142,7 @@ var builtinFields = map[protoreflect.Name]string{
 
 	"Gateway": "listeners proxies serves",
 	"GatewayListener": "name port protocol address certificates http3 clients redirect_https forward trusted_hops proxy_protocol trusted_networks " +
-		"client_ip_header allow_clients deny_clients normalize_slashes drop_underscore_headers idle_timeout min_tls_version keep_slashes",
+		"client_ip_header allow_clients deny_clients normalize_slashes drop_underscore_headers idle_timeout min_tls_version keep_slashes max_connections",
 	"ServedHosts":        "tenant namespace hosts scripts access_log",
 	"ServedCertificate":  "certificate key",
 	"ClientCertificates": "ca optional",
@@ -151,27 +154,50 @@ var builtinFields = map[protoreflect.Name]string{
 	"Retry":      "attempts on all_methods budget backoff hedge",
 	"Breaker":    "failures ratio min_requests recovery probe half_open",
 	"Outliers":   "failures ratio min_requests recovery max_ejected ignore_responses",
-	"Bounds":     "connections pending requests",
+	"Bounds":     "connections pending requests per_instance queue_timeout",
 	"ProxyCheck": "type path method host headers port expect_status expect_body send interval timeout rise fall close_connections plaintext",
 
 	"Telemetry": "access_log tracing",
 	"AccessLog": "to otlp format fields only",
 	"Collector": "service port",
 	"Logged":    "status slower percent",
-	"Tracing":   "percent", // nothing is traced without a service
+	"Tracing":   "service port percent",
 
-	"Access":    "literal_paths",
-	"Fault":     "until",
-	"Limit":     "",
-	"Transform": "",
-	"Waf":       "",
+	"Access":                "jwt allow deny api_key basic login external literal_paths",
+	"Jwt":                   "issuer audiences jwks keys header clock_skew",
+	"KeyService":            "service port path keep host url",
+	"ApiKey":                "header",
+	"BasicAuth":             "realm",
+	"Login":                 "issuer client_id scopes callback logout session",
+	"ExternalAuthorization": "service port path send take timeout on_error accept_2xx login_url headers send_all",
+	"AccessRule":            "methods paths claims clients consumers plans",
+
+	"Limit":           "rates scope cost on_error timeout connections bandwidth tenants status",
+	"Rate":            "requests per burst key plans delay",
+	"ConnectionLimit": "max key queue queue_timeout",
+	"Bandwidth":       "upload download key",
+
+	"Waf":          "mode paranoia threshold rules exceptions rule_sets service timeout on_error max_body methods",
+	"WafRule":      "id pattern in severity action",
+	"WafException": "rule tag path arg",
+
+	"Transform":         "request response cors compress max_body_size cache error_pages forward_body",
+	"MessageChange":     "headers body",
+	"HeaderChange":      "remove set add set_template add_template replace skip_errors",
+	"HeaderReplacement": "name find with anywhere",
+	"BodyChange":        "drop rename pick",
+	"Cors":              "origins methods headers expose credentials max_age",
+	"Compress":          "with min_size types",
+	"Cache":             "enabled ttl statuses bypass_headers",
+	"ErrorPage":         "statuses body file redirect status content_type intercept",
+	"Files":             "root strip_prefix index fallback file content_types default_content_type suffixes",
+	"Fault":             "percent delay status until",
 }
 
 // recordFields are the fields of a record that only servers read.
 const recordFields = "tenant namespace name target locked meta source rollout"
 
 // BuiltinLacks returns the paths of the fields in a record that the built-in proxy does not support, sorted.
-// For an access policy, that holds for routes: forwarded connections are restricted as with Envoy.
 func BuiltinLacks(record proto.Message) []string {
 	if record == nil || !record.ProtoReflect().IsValid() {
 		return nil
@@ -180,9 +206,6 @@ func BuiltinLacks(record proto.Message) []string {
 		return nil
 	}
 	fields := unlistedFields(record.ProtoReflect(), "")
-	if _, waf := record.(*pb.Waf); waf && len(fields) == 0 {
-		return []string{"mode"} // the defaults inspect requests too
-	}
 	slices.Sort(fields)
 	return slices.Compact(fields)
 }
@@ -236,4 +259,43 @@ func BuiltinWarning(record proto.Message) string {
 		return ""
 	}
 	return builtinLacksText + "`" + strings.Join(fields, "`, `") + "` for HTTP requests, and returns 503 for the affected routes; serve them with Envoy"
+}
+
+// EnvoyWarning names the fields of a record that only the built-in proxy supports, and says what Envoy does instead.
+// It returns "" if there are none.
+func EnvoyWarning(record proto.Message) string {
+	var all []string
+	lacks := func(used bool, field, effect string) {
+		if used {
+			all = append(all, "`"+field+"` requires the built-in proxy: Envoy "+effect)
+		}
+	}
+	const rejects = "rejects requests above the limit at once"
+	switch p := record.(type) {
+	case *pb.Limit:
+		lacks(slices.ContainsFunc(p.GetRates(), func(r *pb.Rate) bool { return r.GetDelay().AsDuration() > 0 }), "rates.delay", rejects)
+		lacks(p.GetConnections().GetQueue() > 0, "connections.queue", rejects)
+	case *pb.Resilience:
+		lacks(p.GetBounds().GetPerInstance() > 0, "bounds.per_instance", "does not enforce it")
+		lacks(p.GetBounds().GetQueueTimeout().AsDuration() > 0, "bounds.queue_timeout", rejects)
+	case *pb.Transform:
+		lacks(p.GetForwardBody() == pb.BodyForwarding_BODY_FORWARDING_SPOOL, "forward_body: spool", "streams the body")
+	case *pb.Gateway:
+		lacks(slices.ContainsFunc(p.GetListeners(), func(l *pb.GatewayListener) bool { return l.GetMaxConnections() > 0 }), "listeners.max_connections", "does not enforce it")
+	}
+	return strings.Join(all, "; ")
+}
+
+// envoyLacks returns FeatureQueues if a policy of a host has an EnvoyWarning.
+func envoyLacks(h ir.Host) Features {
+	queues := func(p ir.Policies) bool {
+		return EnvoyWarning(p.Resilience) != "" || EnvoyWarning(p.Transform) != "" ||
+			slices.ContainsFunc(p.Limit.GetLevels(), func(l *pb.Limit) bool { return EnvoyWarning(l) != "" })
+	}
+	for _, r := range h.Routes {
+		if queues(r.Policies) || slices.ContainsFunc(r.Backends, func(b ir.Backend) bool { return queues(b.Policies) }) {
+			return FeatureQueues
+		}
+	}
+	return 0
 }

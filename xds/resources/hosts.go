@@ -63,6 +63,7 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 	if err != nil {
 		return nil, err
 	}
+	m.Routes = withChallenges(h.Challenges, m.GetRoutes())
 	if sidecars { // an application that relays the response must not pass for a sidecar
 		m.ResponseHeadersToRemove = append(m.ResponseHeadersToRemove, FailureHeader)
 	}
@@ -86,12 +87,13 @@ func (w *HostWriter) VirtualHost(h ir.Host, has func(cluster string) bool) (*Res
 
 // virtualHost returns the routes of a host for the dialect's engine, and the features that they lack.
 func (d Dialect) virtualHost(h ir.Host, retry retries, has func(cluster string) bool) (*routev3.VirtualHost, Features, error) {
-	if d.Builtin {
-		return builtinHost(h, retry, has)
-	}
 	h, denied := d.withContent(h)
+	if d.Builtin {
+		m, missing, err := builtinHost(h, retry, has)
+		return m, denied | missing, err
+	}
 	m, err := virtualHost(h, retry, has)
-	return m, denied, err
+	return m, denied | envoyLacks(h), err
 }
 
 // Routes returns the route configuration. Its virtual hosts are resources of the same stream.

@@ -82,6 +82,7 @@ type Client struct {
 	saver     *saver // nil without a data directory
 	reports   chan []*dto.MetricFamily
 	connected atomic.Bool
+	servers   Servers
 
 	// The goroutine of Run owns the remaining fields.
 	started  time.Time
@@ -148,6 +149,7 @@ func (c *Client) rotate(ctx context.Context) {
 	for next, failed := rand.N(len(servers)), 0; ; next++ { //nolint:gosec // it only spreads load
 		server, began := servers[next%len(servers)], time.Now()
 		err := c.follow(ctx, server)
+		c.servers.streamEnded(c.Connected(), err)
 		if c.connected.Swap(false) && time.Since(began) >= stableStream {
 			backoff.Reset()
 			failed = 0

@@ -36,8 +36,15 @@ func (s *Source) connect(server string) (*grpc.ClientConn, error) {
 		}
 		return open(ctx, d, conn, method, o...)
 	}
+	authorizeCall := func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker, o ...grpc.CallOption) error {
+		ctx, err := s.withToken(ctx, server)
+		if err != nil {
+			return err
+		}
+		return call(ctx, method, in, out, conn, o...)
+	}
 	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(transport), grpc.WithStreamInterceptor(authorize), grpc.WithNoProxy(),
+		grpc.WithTransportCredentials(transport), grpc.WithStreamInterceptor(authorize), grpc.WithUnaryInterceptor(authorizeCall), grpc.WithNoProxy(),
 		grpc.WithUserAgent("supercluster-proxy/" + s.Version),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: connectTimeout}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}),

@@ -50,8 +50,11 @@ func (c *Client) follow(ctx context.Context, server string) error {
 	responses := make(chan *response)
 	parts.Go(func() { end(receive(ctx, stream.Recv, responses)) })
 	defer c.state.endStream()
+	defer c.servers.conn.Store(nil)
 	return c.exchange(ctx, stream, responses, func() {
 		slow.Stop()
+		c.servers.rejection.Store(nil)
+		c.servers.conn.Store(conn)
 		delete(c.failures, server)
 		c.log.Info("receiving configuration", "server", server)
 		parts.Go(func() { c.keepReporting(ctx, "statistics", conn, c.sendStats) })

@@ -43,6 +43,12 @@ type Destination struct {
 	MirrorAuthority string
 }
 
+// requestBody is the body as one attempt reads it. Any goroutine may close it.
+type requestBody interface {
+	message.Body
+	Close() error
+}
+
 // call is the attempts for one request.
 type call struct {
 	request *message.Request
@@ -74,8 +80,12 @@ func Send(r *message.Request, to Destination, p *Policy) *message.Response {
 	c := &call{request: r, policy: p, cluster: to.Cluster}
 	c.choice = upstream.Choice{Hash: to.Hash, Hashed: to.Hashed, Reselect: p.Reselect, TriesPerPriority: p.TriesPerPriority}
 	r.Service = to.Cluster.StatName()
-	if _, whole := r.Body.(message.Bytes); !whole && r.Body != nil && (r.Upgrade == "" || c.cluster.HTTP2()) {
-		c.replay = newReplay()
+	switch r.Body.(type) {
+	case nil, message.Bytes, *message.Stored:
+	default:
+		if r.Upgrade == "" || c.cluster.HTTP2() {
+			c.replay = newReplay()
+		}
 	}
 	if r.Upgrade != "" {
 		offerWebSocket(r)
@@ -118,9 +128,13 @@ func (c *call) next() *attempt {
 		a = &attempt{}
 	}
 	if a.call = c; c.replay != nil {
-		if a.cursor = c.replay.open(false); a.cursor == nil {
+		cursor := c.replay.open(false)
+		if cursor == nil {
 			return nil
 		}
+		a.cursor = cursor
+	} else if stored, ok := c.request.Body.(*message.Stored); ok {
+		a.cursor = stored.Open(c.request)
 	}
 	c.request.Attempts++
 	c.mu.Lock()

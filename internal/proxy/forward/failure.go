@@ -40,7 +40,10 @@ func describe(err error) failure {
 	const unavailable = http.StatusServiceUnavailable
 	network, _ := errors.AsType[net.Error](err)
 	stream, reset := errors.AsType[http2.StreamError](err)
+	rejection, rejected := errors.AsType[*message.Rejection](err)
 	switch {
+	case rejected:
+		return failure{status: rejection.Status, text: rejection.Text}
 	case errors.Is(err, message.ErrClientGone):
 		return failure{status: message.StatusGone, flag: "DC"}
 	case errors.Is(err, message.ErrBadBody):

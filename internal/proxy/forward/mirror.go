@@ -30,10 +30,12 @@ func (c *call) mirror(to Destination) {
 	}
 	if c.replay != nil {
 		r.Body = c.replay.open(true)
+	} else if stored, ok := from.Body.(*message.Stored); ok {
+		r.Body = stored.Open(r)
 	}
 	go func() {
 		defer copies.Add(-1)
-		if body, ok := r.Body.(*cursor); ok {
+		if body, ok := r.Body.(requestBody); ok {
 			defer body.Close()
 		}
 		r.Begin(nil)

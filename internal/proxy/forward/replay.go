@@ -199,9 +199,7 @@ func (in incoming) Next() ([]byte, error) {
 	if in.request.Touch(); err == nil || errors.Is(err, io.EOF) {
 		return piece, err
 	}
-	if !errors.Is(err, message.ErrBadBody) {
-		err = message.ErrClientGone
-	}
+	err = message.BodyFailure(err)
 	in.request.Abort(err)
 	return nil, err
 }

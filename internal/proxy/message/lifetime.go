@@ -1,6 +1,7 @@
 package message
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -53,6 +54,42 @@ type Lifetime struct {
 	watched, ended bool
 	cause          error
 	work           Aborter
+	// context is nil until it is first needed.
+	context *cancelable
+}
+
+type cancelable struct {
+	context.Context
+	cancel context.CancelCauseFunc
+}
+
+func (c *cancelable) end(cause error) {
+	if c != nil {
+		c.cancel(cause)
+	}
+}
+
+// Context ends when the request is aborted, with that cause, or has ended.
+func (l *Lifetime) Context() context.Context {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.context == nil {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		if l.context = (&cancelable{ctx, cancel}); l.ended || l.cause != nil {
+			cancel(l.cause)
+		}
+	}
+	return l.context.Context
+}
+
+// Sleep waits for some time, and returns the cause if the request is aborted first.
+func (l *Lifetime) Sleep(d time.Duration) error {
+	ctx := l.Context()
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
 }
 
 // Begin starts the request. End must follow.
@@ -70,6 +107,7 @@ func (l *Lifetime) End() error {
 	defer l.mu.Unlock()
 	l.ended, l.work = true, nil
 	l.timer.Stop()
+	l.context.end(nil)
 	return l.cause
 }
 
@@ -110,6 +148,7 @@ func (l *Lifetime) Abort(cause error) {
 		return
 	}
 	l.cause = cause
+	l.context.end(cause)
 	if l.Downstream != nil {
 		l.Downstream.Interrupt()
 	}

@@ -53,6 +53,32 @@ type Request struct {
 
 	Lifetime
 	Facts
+	onFinish []func(*Response)
+}
+
+// OnFinish calls f once the response has been sent or has failed.
+func (r *Request) OnFinish(f func(*Response)) { r.onFinish = append(r.onFinish, f) }
+
+// Finished calls the functions that were passed to OnFinish.
+func (r *Request) Finished(res *Response) {
+	for _, f := range r.onFinish {
+		f(res)
+	}
+}
+
+// Caller is whom an access policy has verified.
+type Caller struct {
+	Consumer, Plan string
+	// Claims are shared between requests, and must not be changed.
+	Claims map[string]any
+}
+
+// Caller returns whom the access policy at a position has verified, or the zero value.
+func (r *Request) Caller(level int) Caller {
+	if level < 0 || level >= len(r.Callers) {
+		return Caller{}
+	}
+	return r.Callers[level]
 }
 
 // Facts are what the proxy has learned about a request, for templates, statistics and logs.
@@ -61,6 +87,23 @@ type Facts struct {
 	Client netip.AddrPort
 	// OriginalAuthority and OriginalTarget are the values before a rewrite.
 	OriginalAuthority, OriginalTarget string
+	// OriginalHeader is the header before a transform. It is nil unless it has changed and a template reads it.
+	OriginalHeader Header
+	// Path is the normalized path that routes see, without the query.
+	Path string
+	// Listener is the name of the listener in its gateway.
+	Listener string
+	// Callers has an entry for each access policy, up to the last that has verified someone.
+	Callers []Caller
+	TraceID string
+	// Span is nil unless the trace is sampled.
+	Span Span
+	// CacheStatus is empty unless the request has reached a cache.
+	CacheStatus string
+	// Unfiltered is the header before access policies and transforms. It is set only on routes with a cache.
+	Unfiltered Header
+	// KeepAnswer is set once the request has reached an answer that no error page replaces.
+	KeepAnswer bool
 	// Route is nil if none matched.
 	Route *RouteInfo
 	// Service is the name of the cluster in statistics, and Endpoint the address of the last attempt.
@@ -79,6 +122,8 @@ type RouteInfo struct {
 	Tenant, Namespace string
 	// Unlogged is set if a policy disables the access log for the route.
 	Unlogged bool
+	// TracePercent, if set, replaces the listener's share of traced requests.
+	TracePercent *float64
 	// Counts is nil for a route without statistics.
 	Counts interface {
 		Observe(status int, d time.Duration)
@@ -98,6 +143,10 @@ type Response struct {
 	Source io.Closer
 	// Disconnect ends an HTTP/1 connection after the response.
 	Disconnect bool
+	// Local is set if the proxy has made the response itself, and Signed once it has set the Date and Server headers.
+	Local, Signed bool
+	// OriginalServer is the Server header before the response was signed.
+	OriginalServer string
 }
 
 // Close releases the source of the response.

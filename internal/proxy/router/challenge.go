@@ -21,9 +21,9 @@ func withChallenges(responses map[string]string, next action) action {
 	return challengeFirst{responses, next}
 }
 
-func (c challengeFirst) serve(q *message.Request) *message.Response {
+func (c challengeFirst) serve(r *message.Request) *message.Response {
 	host, _, _ := strings.Cut(r.Authority, ":")
-	if body, ok := c.responses[strings.ToLower(host)+q.Path]; ok {
+	if body, ok := c.responses[strings.ToLower(host)+r.Path]; ok {
 		return r.Reply(http.StatusOK, body)
 	}
 	return c.next.serve(r)

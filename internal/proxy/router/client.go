@@ -3,8 +3,6 @@ package router
 import (
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509/pkix"
-	"encoding/asn1"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
@@ -14,6 +12,8 @@ import (
 	"strings"
 
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/variables"
+	"supercluster/registry/policy/template"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
@@ -53,7 +53,7 @@ func (h *handler) describeClient(r *message.Request) {
 	if _, whole := r.Body.(message.Bytes); r.Body != nil && !whole {
 		r.Body = checkedTrailers{r.Body, h}
 	}
-	peer := ipText(remote)
+	peer := variables.IP(remote)
 	if hops != "" && peer != "" {
 		hops += ","
 	}
@@ -62,7 +62,7 @@ func (h *handler) describeClient(r *message.Request) {
 	}
 	r.Header.Add(forwardedProto, scheme)
 	if r.Client != remote {
-		peer = ipText(r.Client)
+		peer = variables.IP(r.Client)
 	}
 	if peer != "" {
 		r.Header.Add(externalAddress, peer)
@@ -87,7 +87,7 @@ func (h *handler) forbids(f message.Field) bool {
 	case forwardedFor, forwardedProto, forwardedCert, requestID:
 		return true
 	}
-	return strings.HasPrefix(f.Name, "x-envoy-") || (*h.table.untrusted.Load())[f.Name] ||
+	return strings.HasPrefix(f.Name, "x-envoy-") || strings.HasPrefix(f.Name, template.ScratchHeaderPrefix) || (*h.table.untrusted.Load())[f.Name] ||
 		h.settings.GetDropUnderscoreHeaders() && strings.Contains(f.Name, "_")
 }
 
@@ -144,7 +144,7 @@ func newRequestID() string {
 // describeCertificate returns the value of forwardedCert in Envoy's format.
 func describeCertificate(state *tls.ConnectionState) string {
 	leaf := state.PeerCertificates[0]
-	text := fmt.Sprintf(`Hash=%x;Subject="%s"`, sha256.Sum256(leaf.Raw), subject(state))
+	text := fmt.Sprintf(`Hash=%x;Subject="%s"`, sha256.Sum256(leaf.Raw), variables.Subject(state))
 	for _, uri := range leaf.URIs {
 		text += ";URI=" + quoteSeparators(uri.String())
 	}
@@ -161,27 +161,5 @@ func quoteSeparators(value string) string {
 	if strings.ContainsAny(value, `,;="\`) {
 		value = `"` + strings.NewReplacer(`"`, `\"`, `\`, `\\`).Replace(value) + `"`
 	}
-	return printable(value)
-}
-
-// subject returns the subject of the client's certificate in the form of RFC 2253, or "".
-func subject(state *tls.ConnectionState) string {
-	var names pkix.RDNSequence
-	if len(state.PeerCertificates) > 0 {
-		_, _ = asn1.Unmarshal(state.PeerCertificates[0].RawSubject, &names) // the handshake has parsed it
-	}
-	return printable(names.String())
-}
-
-// printable escapes the bytes that are not printable ASCII, as RFC 2253 does.
-func printable(text string) string {
-	var b strings.Builder
-	for _, c := range []byte(text) {
-		if c < ' ' || c > '~' {
-			fmt.Fprintf(&b, `\%02X`, c)
-		} else {
-			b.WriteByte(c)
-		}
-	}
-	return b.String()
+	return variables.Printable(value)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"time"
 	"unique"
 
@@ -11,9 +12,11 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/forward"
 	"supercluster/internal/proxy/message"
 	"supercluster/internal/proxy/upstream"
+	"supercluster/internal/proxy/variables"
 )
 
 // forwarding is the action that sends requests to a cluster.
@@ -22,11 +25,13 @@ type forwarding struct {
 	// Either cluster or split is set.
 	cluster unique.Handle[string]
 	split   []share
+	// filtered, if set, applies the policies and then sends to cluster.
+	filtered filter.Next
 	// stickySplit makes the hash select the share too.
 	stickySplit bool
 	hashes      []*routev3.RouteAction_HashPolicy
 	rewrite     *rewrite
-	host        template
+	host        variables.Template
 	mirror      *routev3.RouteAction_RequestMirrorPolicy
 	idle        time.Duration
 	policy      forward.Policy
@@ -36,10 +41,11 @@ type forwarding struct {
 type share struct {
 	cluster string
 	upTo    uint64
+	filters []filter.Filter
 }
 
-func (c *compiler) forwarding(m *routev3.RouteAction, edits *pb.BuiltinRoute, matched string) forwarding {
-	f := forwarding{
+func (c *compiler) forwarding(f *forwarding, m *routev3.RouteAction, edits *pb.BuiltinRoute, matched string, filters []filter.Filter) {
+	*f = forwarding{
 		clusters: c.clusters, cluster: unique.Make(m.GetCluster()), stickySplit: m.GetWeightedClusters().GetUseHashPolicy().GetValue(), hashes: m.GetHashPolicy(),
 		rewrite: c.rewrite(matched, m.GetPrefixRewrite(), m.GetRegexRewrite(), edits.GetQuery()), host: c.template(edits.GetHostTemplate()),
 		idle: message.DefaultIdleTimeout, policy: c.policy(m),
@@ -48,11 +54,14 @@ func (c *compiler) forwarding(m *routev3.RouteAction, edits *pb.BuiltinRoute, ma
 	for _, to := range m.GetWeightedClusters().GetClusters() {
 		if weight := to.GetWeight().GetValue(); weight > 0 {
 			total += uint64(weight)
-			f.split = append(f.split, share{to.GetName(), total})
+			f.split = append(f.split, share{to.GetName(), total, slices.Concat(c.filters(to.GetTypedPerFilterConfig()), filters)})
 		}
 	}
+	if len(filters) > 0 {
+		f.filtered = filter.Chain(filters, f.toCluster)
+	}
 	if host := m.GetHostRewriteLiteral(); host != "" {
-		f.host = template{{Text: host}}
+		f.host = variables.Template{{Text: host}}
 	}
 	if m.GetIdleTimeout() != nil {
 		f.idle = m.GetIdleTimeout().AsDuration()
@@ -62,43 +71,61 @@ func (c *compiler) forwarding(m *routev3.RouteAction, edits *pb.BuiltinRoute, ma
 			c.fail(errors.New("the built-in proxy supports only one mirror"))
 		}
 	}
-	return f
 }
 
-func (f *forwarding) serve(q query) *message.Response {
-	var to forward.Destination
-	var cookie string
-	to.Hash, to.Hashed, cookie = f.hash(q)
-	if to.Cluster = f.clusters.Get(f.choose(to)); to.Cluster == nil {
-		return q.Fail("NC", http.StatusServiceUnavailable, "")
-	}
-	target, authority := q.Target, q.Authority
-	if !f.edit(q) {
-		return badRequest(q.Request)
-	}
-	if cookie == "" && (q.Target != target || q.Authority != authority) {
-		to.Hash, to.Hashed, _ = f.hash(q) // as in Envoy, the rewritten request selects the endpoint
-	}
-	if f.mirror != nil && happens(f.mirror.GetRuntimeFraction().GetDefaultValue()) {
-		to.Mirror, to.MirrorAuthority = f.clusters.Get(f.mirror.GetCluster()), q.Authority
-		if name, port := splitPort(q.Authority); !f.mirror.GetDisableShadowHostSuffixAppend() {
-			to.MirrorAuthority = name + "-shadow" + port
-		}
-	}
+func (f *forwarding) serve(q *message.Request) *message.Response {
 	if f.idle != message.DefaultIdleTimeout {
 		q.SetIdleTimeout(f.idle)
 	}
-	res := forward.Send(q.Request, to, &f.policy)
+	switch {
+	case len(f.split) > 0:
+		return f.toSplit(q)
+	case f.filtered != nil:
+		return f.filtered(q)
+	}
+	return f.toCluster(q)
+}
+
+func (f *forwarding) toCluster(q *message.Request) *message.Response {
+	return f.send(q, f.cluster.Value(), forward.Destination{}, "")
+}
+
+// toSplit selects the backend first, because each has its own policies.
+func (f *forwarding) toSplit(q *message.Request) *message.Response {
+	hash, hashed, cookie := f.hash(q)
+	to := forward.Destination{Hash: hash, Hashed: hashed}
+	chosen := f.choose(to)
+	if len(chosen.filters) == 0 {
+		return f.send(q, chosen.cluster, to, cookie)
+	}
+	return filter.Chain(chosen.filters, func(q *message.Request) *message.Response { return f.send(q, chosen.cluster, to, cookie) })(q)
+}
+
+// send forwards a request. If a cookie has been created for it, to has its hash.
+func (f *forwarding) send(q *message.Request, cluster string, to forward.Destination, cookie string) *message.Response {
+	if to.Cluster = f.clusters.Get(cluster); to.Cluster == nil {
+		return q.Fail("NC", http.StatusServiceUnavailable, "")
+	}
+	if !f.edit(q) {
+		return badRequest(q)
+	}
+	if cookie == "" {
+		to.Hash, to.Hashed, cookie = f.hash(q) // as in Envoy, the changed request selects the endpoint
+	}
+	if f.mirror != nil && happens(f.mirror.GetRuntimeFraction().GetDefaultValue()) {
+		to.Mirror, to.MirrorAuthority = f.clusters.Get(f.mirror.GetCluster()), q.Authority
+		if name, port := message.SplitPort(q.Authority); !f.mirror.GetDisableShadowHostSuffixAppend() {
+			to.MirrorAuthority = name + "-shadow" + port
+		}
+	}
+	res := forward.Send(q, to, &f.policy)
 	if cookie != "" {
 		res.Header.Add("set-cookie", cookie)
 	}
 	return res
 }
 
-func (f *forwarding) choose(to forward.Destination) string {
-	if len(f.split) == 0 {
-		return f.cluster.Value()
-	}
+func (f *forwarding) choose(to forward.Destination) *share {
 	point := to.Hash
 	if !to.Hashed || !f.stickySplit {
 		point = rand.Uint64()
@@ -108,12 +135,12 @@ func (f *forwarding) choose(to forward.Destination) string {
 	for f.split[n].upTo <= point {
 		n++
 	}
-	return f.split[n].cluster
+	return &f.split[n]
 }
 
 // edit sets the host and the target that the backend receives, and reports whether they are valid.
-func (f *forwarding) edit(q query) bool {
-	if host := f.host.expand(q); host != "" {
+func (f *forwarding) edit(q *message.Request) bool {
+	if host := f.host.Expand(q); host != "" {
 		q.Header.Add("x-envoy-original-host", q.Authority)
 		if q.Authority = host; !validAuthority(host) {
 			return false

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
 	"supercluster/internal/proxy/stats"
 	"supercluster/xds/cidr"
@@ -24,6 +25,7 @@ type handler struct {
 	clientHeader string
 	// fixed, if set, handles all requests instead of the routes.
 	fixed    action
+	trace    filter.Filter
 	altSvc   string
 	counts   *stats.Listener
 	finished func(*message.Request, *message.Response)
@@ -47,60 +49,76 @@ func (t *Table) Handler(l *pb.BuiltinListener, counts *stats.Listener, finished 
 		h.fixed = answer{http.StatusServiceUnavailable, l.GetUnavailable()}
 	case s.GetRedirectHttps():
 		h.fixed = &redirect{status: http.StatusMovedPermanently, scheme: "https", port: portText(l.GetHttpsPort()), dropPort: true}
+		h.fixed = withChallenges(l.GetChallenges(), h.fixed)
+	}
+	if l.GetTracing() != nil {
+		if t.policies.Tracing == nil {
+			return nil, errNoPolicies
+		}
+		h.trace = t.policies.Tracing(l.GetTracing())
+	}
+	if l.GetPolicies() != nil && h.fixed != nil {
+		var scope filter.Scope
+		defer scope.Release() // the policies of responses have no state to keep
+		filters, err := t.build(l.GetPolicies(), &scope)
+		if err != nil {
+			return nil, err
+		}
+		h.fixed = behind(filters, h.fixed)
 	}
 	return h, nil
 }
 
 // Serve implements message.Handler.
-func (h *handler) Serve(r *message.Request) *message.Response {
-	res := h.route(r)
-	if res.Header.Get("date") == "" {
-		res.Header.Add("date", date())
+func (h *handler) Serve(r *message.Request) (res *message.Response) {
+	if a := h.route(r); h.trace == nil {
+		res = a.serve(r)
+	} else {
+		res = h.trace(r, a.serve)
 	}
-	res.Header.Set("server", envoyconf.ServerName)
-	if h.altSvc != "" && r.Protocol != "HTTP/3" {
+	if sign(res); h.altSvc != "" && r.Protocol != "HTTP/3" {
 		res.Header.Set("alt-svc", h.altSvc)
 	}
 	return res
 }
 
-func (h *handler) route(r *message.Request) *message.Response {
-	r.OriginalAuthority, r.OriginalTarget = r.Authority, r.Target
+func sign(res *message.Response) *message.Response {
+	if res.Signed {
+		return res
+	}
+	if res.Signed = true; res.Header.Get("date") == "" {
+		res.Header.Add("date", date())
+	}
+	res.OriginalServer = res.Header.Get("server")
+	res.Header.Set("server", envoyconf.ServerName)
+	return res
+}
+
+// route normalizes a request, and returns what is to be done with it.
+func (h *handler) route(r *message.Request) action {
+	r.OriginalAuthority, r.OriginalTarget, r.Listener = r.Authority, r.Target, h.settings.GetName()
 	h.describeClient(r)
 	switch {
 	case r.Method == http.MethodConnect || r.Target == "*":
-		return noRoute(r)
+		return actionFunc(noRoute)
 	case !h.normalize(r):
-		return badRequest(r)
+		return actionFunc(badRequest)
 	case r.Upgrade != "" && r.Upgrade != "websocket":
-		return r.Reply(http.StatusForbidden, "")
+		return answer{status: http.StatusForbidden}
 	}
-	q := query{Request: r, listener: h}
-	if q.path, _, _ = strings.Cut(r.Target, "?"); h.fixed != nil {
-		return h.fixed.serve(q)
+	if r.Path, _, _ = strings.Cut(r.Target, "?"); h.fixed != nil {
+		return h.fixed
 	}
 	if h.table.unsupported.Load() {
-		return unavailable.serve(q)
+		return unavailable
 	}
-	host := h.table.hostFor(r.Authority)
-	if host == nil {
-		return noRoute(r)
-	}
-	e := host.find(q)
-	if e == nil {
-		return noRoute(r)
-	}
-	r.Route = &e.info
-	res := e.action.serve(q)
-	for _, name := range host.removed {
-		res.Header.Del(name)
-	}
-	if len(e.headers) > 0 && !r.IsGRPC() {
-		for _, f := range e.headers {
-			res.Header.Set(f.Name, f.Value)
+	if host := h.table.hostFor(r.Authority); host != nil {
+		if e := host.find(r); e != nil {
+			r.Route = &e.info
+			return e.action
 		}
 	}
-	return res
+	return actionFunc(noRoute)
 }
 
 func noRoute(r *message.Request) *message.Response { return r.Fail("NR", http.StatusNotFound, "") }
@@ -113,6 +131,7 @@ func badRequest(r *message.Request) *message.Response {
 
 // Finish implements message.Handler.
 func (h *handler) Finish(r *message.Request, res *message.Response) {
+	r.Finished(res)
 	if took := time.Since(r.Start); res.Status != message.StatusGone {
 		h.counts.Observe(res.Status, took)
 		if r.Route != nil && r.Route.Counts != nil {

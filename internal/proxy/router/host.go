@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
 	"supercluster/internal/proxy/stats"
 )
@@ -21,6 +22,7 @@ import (
 // The names under which the servers describe a route.
 const (
 	editsName        = "supercluster.route"
+	policiesName     = "supercluster.policies"
 	unloggedMetadata = "supercluster"
 	ownerMetadata    = "owner"
 )
@@ -36,8 +38,7 @@ type host struct {
 	// lengths of those texts in ascending order. Both are nil for few entries.
 	byStart map[string][]int
 	lengths []int
-	// removed are the headers that are removed from responses.
-	removed []string
+	scope   filter.Scope
 	counts  []*stats.Requests
 	// few holds the entries of a host with one route. Among many hosts, each separate object is a cache miss.
 	few [2]entry
@@ -48,16 +49,18 @@ type entry struct {
 	match
 	action action
 	info   message.RouteInfo
-	// headers replace those of the response.
-	headers message.Header
 	// forwarding holds the usual action, for the same reason as host.few.
 	forwarding forwarding
 }
 
 // action is what an entry does with a request.
 type action interface {
-	serve(q query) *message.Response
+	serve(q *message.Request) *message.Response
 }
+
+type actionFunc filter.Next
+
+func (f actionFunc) serve(r *message.Request) *message.Response { return f(r) }
 
 // answer is a direct response.
 type answer struct {
@@ -65,7 +68,7 @@ type answer struct {
 	body   string
 }
 
-func (a answer) serve(q query) *message.Response { return q.Reply(a.status, a.body) }
+func (a answer) serve(q *message.Request) *message.Response { return q.Reply(a.status, a.body) }
 
 var unavailable = answer{http.StatusServiceUnavailable, "this proxy cannot enforce the policies of the route\n"}
 
@@ -74,24 +77,27 @@ type compiler struct {
 	*Table
 	source   *routev3.VirtualHost
 	patterns map[string]*regexp.Regexp
-	err      error
+	host     *host
+	// built has the filters by their encoded policies, which many entries share.
+	built map[string][]filter.Filter
+	err   error
 }
 
 func (c *compiler) fail(err error) { c.err = cmp.Or(c.err, err) }
 
 // compile returns a host that is safe to serve even after an error.
 func (t *Table) compile(m *routev3.VirtualHost) (h *host, err error) {
-	h = &host{domains: m.GetDomains(), removed: m.GetResponseHeadersToRemove()}
+	h = &host{domains: m.GetDomains(), scope: filter.Scope{Host: m.GetName()}}
 	h.entries = append(h.few[:0], make([]entry, len(m.GetRoutes()))...)
 	if err := implemented.Check(withoutRoutes(m)); err != nil {
 		h.entries = []entry{{action: unavailable}}
 		return h, err
 	}
-	c := compiler{Table: t, source: m, patterns: map[string]*regexp.Regexp{}}
+	c := compiler{Table: t, source: m, patterns: map[string]*regexp.Regexp{}, host: h, built: map[string][]filter.Filter{}}
 	for n, r := range m.GetRoutes() {
 		e := &h.entries[n]
 		if c.entry(e, r); c.err != nil {
-			e.action, e.headers = unavailable, nil
+			e.action = unavailable
 			err, c.err = cmp.Or(err, fmt.Errorf("route %q: %w", r.GetName(), c.err)), nil
 		}
 		if r.GetStatPrefix() != "" && r.GetRoute() != nil {
@@ -126,28 +132,56 @@ func (c *compiler) entry(e *entry, r *routev3.Route) {
 	}
 	c.fail(unknown)
 	edits := &pb.BuiltinRoute{}
-	for name, config := range r.GetTypedPerFilterConfig() {
-		if name != editsName {
-			c.fail(fmt.Errorf("the built-in proxy does not support the filter %s", name))
-		}
+	if config := r.GetTypedPerFilterConfig()[editsName]; config != nil {
 		c.fail(config.UnmarshalTo(edits))
 		c.fail(implemented.Check(edits))
 	}
+	e.info.TracePercent = edits.TracePercent
+	filters := slices.Concat(c.filters(r.GetTypedPerFilterConfig(), editsName), c.responseHeaders(r))
+	switch direct := r.GetDirectResponse(); {
+	case r.GetRoute() != nil:
+		e.action = &e.forwarding
+		c.forwarding(&e.forwarding, r.GetRoute(), edits, e.start, filters)
+	case r.GetRedirect() != nil:
+		e.action = behind(filters, c.redirect(r.GetRedirect(), edits, e.start))
+	case direct.GetStatus() >= http.StatusOK:
+		e.action = behind(filters, answer{int(direct.GetStatus()), direct.GetBody().GetInlineString()})
+	default:
+		c.fail(errors.New("it has no action"))
+	}
+}
+
+// responseHeaders returns the filter for the headers that a route sets and its host removes, if there are any.
+func (c *compiler) responseHeaders(r *routev3.Route) []filter.Filter {
+	var set message.Header
 	for _, h := range r.GetResponseHeadersToAdd() {
 		if h.GetAppendAction() != corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD {
 			c.fail(errors.New("the built-in proxy can only replace response headers"))
 		}
-		e.headers.Add(strings.ToLower(h.GetHeader().GetKey()), h.GetHeader().GetValue())
+		set.Add(strings.ToLower(h.GetHeader().GetKey()), h.GetHeader().GetValue())
 	}
-	switch direct := r.GetDirectResponse(); {
-	case r.GetRoute() != nil:
-		e.forwarding, e.action = c.forwarding(r.GetRoute(), edits, e.start), &e.forwarding
-	case r.GetRedirect() != nil:
-		e.action = c.redirect(r.GetRedirect(), edits, e.start)
-	case direct.GetStatus() >= http.StatusOK:
-		e.action = answer{int(direct.GetStatus()), direct.GetBody().GetInlineString()}
-	default:
-		c.fail(errors.New("it has no action"))
+	removed := c.source.GetResponseHeadersToRemove()
+	if len(set)+len(removed) == 0 {
+		return nil
+	}
+	return []filter.Filter{func(q *message.Request, next filter.Next) *message.Response {
+		res := next(q)
+		for _, name := range removed {
+			res.Header.Del(name)
+		}
+		for _, f := range set {
+			if !q.IsGRPC() {
+				res.Header.Set(f.Name, f.Value)
+			}
+		}
+		return res
+	}}
+}
+
+func (h *host) release() {
+	h.scope.Release()
+	for _, counts := range h.counts {
+		counts.Release()
 	}
 }
 
@@ -166,7 +200,7 @@ func (h *host) index() {
 }
 
 // find returns the first entry that matches, or nil.
-func (h *host) find(q query) *entry {
+func (h *host) find(q *message.Request) *entry {
 	if h.byStart == nil {
 		for n := range h.entries {
 			if h.entries[n].matches(q) {
@@ -178,10 +212,10 @@ func (h *host) find(q query) *entry {
 	var found *entry
 	first := len(h.entries)
 	for _, length := range slices.Backward(h.lengths) {
-		if length > len(q.path) {
+		if length > len(q.Path) {
 			continue
 		}
-		for _, n := range h.byStart[q.path[:length]] {
+		for _, n := range h.byStart[q.Path[:length]] {
 			if n > first {
 				break
 			}

@@ -18,7 +18,7 @@ var implemented = known.Fields{
 	"envoy.config.route.v3.RouteAction": `cluster weighted_clusters timeout idle_timeout retry_policy hedge_policy hash_policy
 		request_mirror_policies prefix_rewrite regex_rewrite host_rewrite_literal`,
 	"envoy.config.route.v3.WeightedCluster":                 "clusters use_hash_policy",
-	"envoy.config.route.v3.WeightedCluster.ClusterWeight":   "name weight",
+	"envoy.config.route.v3.WeightedCluster.ClusterWeight":   "name weight typed_per_filter_config",
 	"envoy.config.route.v3.RouteAction.RequestMirrorPolicy": "cluster runtime_fraction disable_shadow_host_suffix_append",
 	"envoy.config.route.v3.RouteAction.HashPolicy":          "header cookie connection_properties terminal",
 	"envoy.config.route.v3.RouteAction.HashPolicy.Header":   "header_name",
@@ -35,6 +35,7 @@ var implemented = known.Fields{
 	"envoy.config.core.v3.HeaderValueOption":     "header append_action",
 	"envoy.config.core.v3.HeaderValue":           "key value",
 
-	"supercluster.v1.BuiltinRoute": "host_template location_template query",
+	"supercluster.v1.BuiltinRoute": "host_template location_template query trace_percent",
+	"supercluster.v1.Transform":    "request response cors compress max_body_size forward_body",
 	"supercluster.v1.Rewrite":      "regex substitution drop_query append_query",
 }

@@ -19,58 +19,6 @@ const (
 	clientState   = "supercluster.client"
 )
 
-// query is a normalized request.
-type query struct {
-	*message.Request
-	listener *handler
-	// path is the target without its query string.
-	path string
-}
-
-// header returns a header or a pseudo-header.
-func (q query) header(name string) (string, bool) {
-	switch name {
-	case ":method":
-		return q.Method, true
-	case ":path":
-		return q.Target, true
-	case ":authority", "host":
-		return q.Authority, true
-	case ":scheme":
-		return q.scheme(), true
-	case "upgrade":
-		return q.Upgrade, q.Upgrade != ""
-	case "connection":
-		if q.Upgrade != "" {
-			return "Upgrade", true
-		}
-	case "content-length":
-		if q.Length >= 0 {
-			return fmt.Sprint(q.Length), true
-		}
-	}
-	return q.Header.Lookup(name)
-}
-
-// scheme is that of the connection, unless a trusted proxy has stated a valid one.
-func (q query) scheme() string {
-	if stated := q.Header.Get(forwardedProto); strings.EqualFold(stated, "https") || q.Conn.TLS != nil && !strings.EqualFold(stated, "http") {
-		return "https"
-	}
-	return "http"
-}
-
-// parameter returns the first query parameter of a target with a name, without decoding it.
-func parameter(target, name string) (string, bool) {
-	_, all, _ := strings.Cut(target, "?")
-	for pair := range strings.SplitSeq(all, "&") {
-		if key, value, _ := strings.Cut(pair, "="); key == name {
-			return value, true
-		}
-	}
-	return "", false
-}
-
 // match is the conditions of an entry. The zero value matches every request.
 type match struct {
 	// start is the text with which all matching paths start.
@@ -79,14 +27,14 @@ type match struct {
 	pattern         *regexp.Regexp
 	// exceptMethods saves a condition for the entries that only separate the safe methods from the others.
 	exceptMethods []string
-	conditions    []func(query) bool
+	conditions    []func(*message.Request) bool
 }
 
-func (m *match) matches(q query) bool {
+func (m *match) matches(q *message.Request) bool {
 	if slices.Contains(m.exceptMethods, q.Method) {
 		return false
 	}
-	rest, ok := strings.CutPrefix(q.path, m.start)
+	rest, ok := strings.CutPrefix(q.Path, m.start)
 	if !ok || rest != "" && (m.exact || m.segments && rest[0] != '/') {
 		return false
 	}
@@ -95,7 +43,7 @@ func (m *match) matches(q query) bool {
 			return false
 		}
 	}
-	return m.pattern == nil || m.pattern.MatchString(q.path)
+	return m.pattern == nil || m.pattern.MatchString(q.Path)
 }
 
 // safeMethods is shared by most entries.
@@ -123,8 +71,8 @@ func (c *compiler) match(from *routev3.RouteMatch) match {
 	}
 	for _, p := range from.GetQueryParameters() {
 		name, holds := p.GetName(), c.text(p.GetStringMatch())
-		m.conditions = append(m.conditions, func(q query) bool {
-			value, found := parameter(q.Target, name)
+		m.conditions = append(m.conditions, func(q *message.Request) bool {
+			value, found := message.Parameter(q.Target, name)
 			return found && holds(value)
 		})
 	}
@@ -136,8 +84,8 @@ func (c *compiler) match(from *routev3.RouteMatch) match {
 
 // byLine returns the condition on a header. If the header is repeated, one line must meet the condition, or
 // every line if it is inverted. Otherwise a client could avoid a route by adding a line.
-func byLine(name string, holds func(value string, found bool) bool, inverted bool) func(query) bool {
-	return func(q query) bool {
+func byLine(name string, holds func(value string, found bool) bool, inverted bool) func(*message.Request) bool {
+	return func(q *message.Request) bool {
 		present := false
 		for _, f := range q.Header {
 			if f.Name != name {
@@ -150,7 +98,7 @@ func byLine(name string, holds func(value string, found bool) bool, inverted boo
 		if present {
 			return inverted
 		}
-		return holds(q.header(name))
+		return holds(q.Lookup(name))
 	}
 }
 
@@ -177,10 +125,10 @@ func (c *compiler) text(m *matcherv3.StringMatcher) func(string) bool {
 	return func(s string) bool { return s == text }
 }
 
-func (c *compiler) state(m *matcherv3.FilterStateMatcher) func(query) bool {
+func (c *compiler) state(m *matcherv3.FilterStateMatcher) func(*message.Request) bool {
 	if m.GetKey() == listenerState && m.GetStringMatch() != nil {
 		holds := c.text(m.GetStringMatch())
-		return func(q query) bool { return holds(q.listener.settings.GetName()) }
+		return func(q *message.Request) bool { return holds(q.Listener) }
 	}
 	if m.GetKey() != clientState || m.GetAddressMatch() == nil {
 		c.fail(fmt.Errorf("the built-in proxy does not support the condition %s", m.GetKey()))
@@ -192,7 +140,7 @@ func (c *compiler) state(m *matcherv3.FilterStateMatcher) func(query) bool {
 		clients = append(clients, netip.PrefixFrom(addr, int(r.GetPrefixLen().GetValue())))
 	}
 	invert := m.GetAddressMatch().GetInvertMatch()
-	return func(q query) bool { return clients.contain(q.Client.Addr()) != invert }
+	return func(q *message.Request) bool { return clients.contain(q.Client.Addr()) != invert }
 }
 
 // whole compiles an expression that must match an entire text.

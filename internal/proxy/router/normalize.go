@@ -21,7 +21,7 @@ var (
 // normalize gives a request the host and the target that routes see, and reports whether both are valid.
 // OriginalTarget becomes what a backend receives without a rewrite. It differs only with keep_slashes.
 func (h *handler) normalize(r *message.Request) bool {
-	if name, port := splitPort(r.Authority); strings.HasSuffix(name, ".") {
+	if name, port := message.SplitPort(r.Authority); strings.HasSuffix(name, ".") {
 		r.Authority = strings.TrimSuffix(name, ".") + port
 		r.OriginalAuthority = r.Authority
 	}
@@ -57,7 +57,7 @@ func (h *handler) normalize(r *message.Request) bool {
 
 // validAuthority also rejects a port that is not a number, with which a backend could see another host.
 func validAuthority(authority string) bool {
-	name, port := splitPort(authority)
+	name, port := message.SplitPort(authority)
 	return name != "" && httpguts.ValidHostHeader(name) && !strings.Contains(name, "%") &&
 		(name[0] == '[' && name[len(name)-1] == ']' || !strings.Contains(name, ":")) && len(strings.TrimRight(port, "0123456789")) <= 1
 }

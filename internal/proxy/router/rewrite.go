@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/variables"
 	"supercluster/xds/ir"
 )
 
@@ -41,16 +42,16 @@ func (c *compiler) rewrite(matched, prefix string, regex *matcherv3.RegexMatchAn
 }
 
 // target returns the new path and query. They start with a slash, or a backend could read them as another host.
-func (w *rewrite) target(q query) string {
+func (w *rewrite) target(q *message.Request) string {
 	target := q.Target
 	if w.query.GetDropQuery() {
-		target = q.path
+		target = q.Path
 	}
 	switch {
 	case w.query.GetRegex() != "":
 		target = ir.Substitute(w.pattern, w.query, target)
 	case w.pattern != nil:
-		target = w.pattern.ReplaceAllString(q.path, w.expansion) + target[len(q.path):]
+		target = w.pattern.ReplaceAllString(q.Path, w.expansion) + target[len(q.Path):]
 	case w.prefix != "":
 		target = w.prefix + target[w.matched:]
 	}
@@ -66,7 +67,7 @@ type redirect struct {
 	scheme, host, port, path string
 	rewrite                  *rewrite
 	dropPort, dropQuery      bool
-	location                 template
+	location                 variables.Template
 }
 
 var redirectStatus = map[routev3.RedirectAction_RedirectResponseCode]int{
@@ -85,6 +86,12 @@ func (c *compiler) redirect(m *routev3.RedirectAction, edits *pb.BuiltinRoute, m
 	}
 }
 
+func (c *compiler) template(text string) variables.Template {
+	t, err := variables.Compile(text)
+	c.fail(err)
+	return t
+}
+
 func portText(port uint32) string {
 	if port == 0 {
 		return ""
@@ -92,15 +99,15 @@ func portText(port uint32) string {
 	return ":" + strconv.Itoa(int(port))
 }
 
-func (a *redirect) serve(q query) *message.Response {
+func (a *redirect) serve(q *message.Request) *message.Response {
 	res := q.Reply(a.status, "")
 	if a.location != nil {
-		res.Header.Add("location", a.location.expand(q))
+		res.Header.Add("location", a.location.Expand(q))
 		return res
 	}
-	scheme, host, target := cmp.Or(a.scheme, q.scheme()), q.Authority, q.OriginalTarget
-	if a.dropPort || scheme != q.scheme() {
-		host, _ = splitPort(host)
+	scheme, host, target := cmp.Or(a.scheme, q.Scheme()), q.Authority, q.OriginalTarget
+	if a.dropPort || scheme != q.Scheme() {
+		host, _ = message.SplitPort(host)
 	}
 	if a.rewrite != nil {
 		target = a.rewrite.target(q)

@@ -8,17 +8,20 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
+	"supercluster/internal/proxy/message"
+	"supercluster/internal/proxy/variables"
 )
 
 // hash returns the hash of the first attribute that a request has, and the cookie to set if it creates one.
 // It equals Envoy's, so that both engines select the same backend.
-func (f *forwarding) hash(q query) (hash uint64, found bool, setCookie string) {
+func (f *forwarding) hash(q *message.Request) (hash uint64, found bool, setCookie string) {
 	for _, p := range f.hashes {
 		var value string
 		switch cookie := p.GetCookie(); {
 		case p.GetHeader() != nil:
 			name := strings.ToLower(p.GetHeader().GetHeaderName())
-			if value, found = q.header(name); strings.Contains(value, ",") && len(q.Header.Values(name)) > 1 {
+			if value, found = q.Lookup(name); strings.Contains(value, ",") && len(q.Header.Values(name)) > 1 {
 				return hashLines(q.Header.Values(name)), true, ""
 			}
 		case cookie != nil:
@@ -26,7 +29,7 @@ func (f *forwarding) hash(q query) (hash uint64, found bool, setCookie string) {
 				value, setCookie = f.newCookie(q, cookie)
 			}
 		case p.GetConnectionProperties().GetSourceIp():
-			value = ipText(q.Client)
+			value = variables.IP(q.Client)
 		}
 		if found || value != "" {
 			return xxhash.Sum64String(value), true, setCookie
@@ -48,7 +51,7 @@ func hashLines(values []string) (hash uint64) {
 
 // newCookie gives the concurrent first requests of a connection the same value. A split needs a value for each
 // request: behind another proxy, few connections would not keep to its weights.
-func (f *forwarding) newCookie(q query, c *routev3.RouteAction_HashPolicy_Cookie) (value, header string) {
+func (f *forwarding) newCookie(q *message.Request, c *routev3.RouteAction_HashPolicy_Cookie) (value, header string) {
 	id := rand.Uint64()
 	if len(f.split) < 2 && q.Client.IsValid() {
 		id = xxhash.Sum64String(q.Client.String())

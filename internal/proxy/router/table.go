@@ -14,6 +14,7 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
+	"supercluster/internal/proxy/message"
 	"supercluster/internal/proxy/stats"
 	"supercluster/internal/proxy/upstream"
 )
@@ -22,6 +23,7 @@ import (
 type Table struct {
 	clusters *upstream.Set
 	stats    *stats.Registry
+	policies Policies
 	// untrusted are the headers that clients must not send.
 	untrusted atomic.Pointer[map[string]bool]
 	// unsupported is set while the shared settings have something that the router does not know.
@@ -87,6 +89,9 @@ func (t *Table) replace(name string, h *host) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.staged != nil {
+		if earlier := t.staged[name]; earlier != nil {
+			earlier.release()
+		}
 		t.staged[name] = h
 	} else {
 		t.apply(name, h)
@@ -110,9 +115,7 @@ func (t *Table) apply(name string, h *host) {
 			delete(index, key)
 		}
 	}
-	for _, counts := range old.counts {
-		counts.Release()
-	}
+	old.release()
 }
 
 func (t *Table) indexOf(domain string) (map[string]*host, string) {
@@ -126,7 +129,7 @@ func (t *Table) indexOf(domain string) (map[string]*host, string) {
 // hostFor returns the most specific host for a Host header, or nil.
 func (t *Table) hostFor(authority string) *host {
 	const maxName = 253
-	name, _ := splitPort(authority)
+	name, _ := message.SplitPort(authority)
 	name = strings.ToLower(name)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -140,12 +143,4 @@ func (t *Table) hostFor(authority string) *host {
 		return t.wildcards[""]
 	}
 	return h
-}
-
-// splitPort splits a Host header. The port includes its colon.
-func splitPort(authority string) (name, port string) {
-	if at := strings.LastIndexByte(authority, ':'); at > strings.LastIndexByte(authority, ']') {
-		return authority[:at], authority[at:]
-	}
-	return authority, ""
 }

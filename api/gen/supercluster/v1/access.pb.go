@@ -232,7 +232,7 @@ func (x *Access) GetDeny() []*AccessRule {
 
 // Validation of JSON Web Tokens, which clients send as `authorization: Bearer TOKEN`. A token must
 // be signed with RSA, ECDSA or Ed25519 and must have an `exp` claim. If neither `jwks` nor `keys`
-// is set, `supercluster auth` finds the keys by OpenID Connect discovery, and `issuer` must be an
+// is set, the keys are found by OpenID Connect discovery, and `issuer` must be an
 // HTTPS URL. If `supercluster auth` verifies the tokens, `jwt` and `login` together are limited to
 // 9 KiB.
 type Jwt struct {
@@ -355,7 +355,7 @@ type KeyService struct {
 	// Default: the name of the service.
 	// Limit: at most 253 characters.
 	Host string `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`
-	// An HTTPS URL from which `supercluster auth` fetches the keys. Cannot be combined with
+	// An HTTPS URL from which the keys are fetched. Cannot be combined with
 	// `service`, `port`, `path` or `host`.
 	// Limit: at most 1,024 characters.
 	Url           string `protobuf:"bytes,6,opt,name=url,proto3" json:"url,omitempty"`
@@ -534,7 +534,7 @@ func (x *BasicAuth) GetRealm() string {
 }
 
 // Browser login with the OpenID Connect authorization code flow and PKCE. The client secret is not
-// part of the policy: `supercluster auth` reads it from its `--secrets` file.
+// part of the policy: `supercluster auth` or the built-in proxy reads it from its `--secrets` file.
 type Login struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The HTTPS URL of the provider, without `/.well-known/openid-configuration`.

@@ -45,7 +45,13 @@ type BuiltinListener struct {
 	Logs []*BuiltinLog `protobuf:"bytes,7,rep,name=logs,proto3" json:"logs,omitempty"`
 	// If set, the listener has a policy that the proxy lacks. Requests receive status 503 with this
 	// text, and forwarded connections are closed.
-	Unavailable   string `protobuf:"bytes,8,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	Unavailable string `protobuf:"bytes,8,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
+	// With `redirect_https`, the responses to ACME challenges. A key is a host followed by a path.
+	Challenges map[string]string `protobuf:"bytes,15,rep,name=challenges,proto3" json:"challenges,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// How requests are traced. If it is not set, they are not.
+	Tracing *BuiltinTracing `protobuf:"bytes,9,opt,name=tracing,proto3" json:"tracing,omitempty"`
+	// The policies for the responses of `redirect_https`.
+	Policies      *BuiltinPolicies `protobuf:"bytes,10,opt,name=policies,proto3" json:"policies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -136,6 +142,100 @@ func (x *BuiltinListener) GetUnavailable() string {
 	return ""
 }
 
+func (x *BuiltinListener) GetChallenges() map[string]string {
+	if x != nil {
+		return x.Challenges
+	}
+	return nil
+}
+
+func (x *BuiltinListener) GetTracing() *BuiltinTracing {
+	if x != nil {
+		return x.Tracing
+	}
+	return nil
+}
+
+func (x *BuiltinListener) GetPolicies() *BuiltinPolicies {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+// The tracing of a listener.
+type BuiltinTracing struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cluster of the collector.
+	Cluster string `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The share of requests that start a trace, unless their route has its own.
+	Percent float64 `protobuf:"fixed64,2,opt,name=percent,proto3" json:"percent,omitempty"`
+	// The name under which collectors list the proxy.
+	Source string `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	// The tenant of the requests whose route has no owner.
+	Tenant        string `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuiltinTracing) Reset() {
+	*x = BuiltinTracing{}
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuiltinTracing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuiltinTracing) ProtoMessage() {}
+
+func (x *BuiltinTracing) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuiltinTracing.ProtoReflect.Descriptor instead.
+func (*BuiltinTracing) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *BuiltinTracing) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *BuiltinTracing) GetPercent() float64 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
+func (x *BuiltinTracing) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *BuiltinTracing) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
 // A set of clients. The empty message contains every client.
 type BuiltinClients struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -151,7 +251,7 @@ type BuiltinClients struct {
 
 func (x *BuiltinClients) Reset() {
 	*x = BuiltinClients{}
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[1]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -163,7 +263,7 @@ func (x *BuiltinClients) String() string {
 func (*BuiltinClients) ProtoMessage() {}
 
 func (x *BuiltinClients) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[1]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -176,7 +276,7 @@ func (x *BuiltinClients) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltinClients.ProtoReflect.Descriptor instead.
 func (*BuiltinClients) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{1}
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *BuiltinClients) GetRestricted() bool {
@@ -223,7 +323,7 @@ type BuiltinForward struct {
 
 func (x *BuiltinForward) Reset() {
 	*x = BuiltinForward{}
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[2]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -235,7 +335,7 @@ func (x *BuiltinForward) String() string {
 func (*BuiltinForward) ProtoMessage() {}
 
 func (x *BuiltinForward) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[2]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -248,7 +348,7 @@ func (x *BuiltinForward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltinForward.ProtoReflect.Descriptor instead.
 func (*BuiltinForward) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{2}
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BuiltinForward) GetHosts() []string {
@@ -321,7 +421,7 @@ type BuiltinLog struct {
 
 func (x *BuiltinLog) Reset() {
 	*x = BuiltinLog{}
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[3]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -333,7 +433,7 @@ func (x *BuiltinLog) String() string {
 func (*BuiltinLog) ProtoMessage() {}
 
 func (x *BuiltinLog) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[3]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -346,7 +446,7 @@ func (x *BuiltinLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltinLog.ProtoReflect.Descriptor instead.
 func (*BuiltinLog) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *BuiltinLog) GetLog() *AccessLog {
@@ -401,14 +501,16 @@ type BuiltinRoute struct {
 	LocationTemplate string `protobuf:"bytes,2,opt,name=location_template,json=locationTemplate,proto3" json:"location_template,omitempty"`
 	// A change to the query of a rewrite or a redirect: `drop_query`, or a `regex` whose `substitution`
 	// has a query, with `append_query`.
-	Query         *Rewrite `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
+	Query *Rewrite `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
+	// Replaces the listener's share of traced requests.
+	TracePercent  *float64 `protobuf:"fixed64,4,opt,name=trace_percent,json=tracePercent,proto3,oneof" json:"trace_percent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BuiltinRoute) Reset() {
 	*x = BuiltinRoute{}
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[4]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -420,7 +522,7 @@ func (x *BuiltinRoute) String() string {
 func (*BuiltinRoute) ProtoMessage() {}
 
 func (x *BuiltinRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[4]
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -433,7 +535,7 @@ func (x *BuiltinRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BuiltinRoute.ProtoReflect.Descriptor instead.
 func (*BuiltinRoute) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BuiltinRoute) GetHostTemplate() string {
@@ -457,11 +559,119 @@ func (x *BuiltinRoute) GetQuery() *Rewrite {
 	return nil
 }
 
+func (x *BuiltinRoute) GetTracePercent() float64 {
+	if x != nil && x.TracePercent != nil {
+		return *x.TracePercent
+	}
+	return 0
+}
+
+// The policies in effect for a route, or for one backend of a split. It is their filter configuration
+// `supercluster.policies`.
+type BuiltinPolicies struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The access policies.
+	Access *BuiltinAccess `protobuf:"bytes,1,opt,name=access,proto3" json:"access,omitempty"`
+	// The limits.
+	Limits *BuiltinLimits `protobuf:"bytes,2,opt,name=limits,proto3" json:"limits,omitempty"`
+	// The firewall.
+	Waf *BuiltinWaf `protobuf:"bytes,3,opt,name=waf,proto3" json:"waf,omitempty"`
+	// Static files, the cache and error pages.
+	Content *BuiltinContent `protobuf:"bytes,4,opt,name=content,proto3" json:"content,omitempty"`
+	// The merged transform, without `cache` and `error_pages`.
+	Transform *Transform `protobuf:"bytes,5,opt,name=transform,proto3" json:"transform,omitempty"`
+	// The merged fault.
+	Fault *Fault `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"`
+	// Whether the requests go to a gRPC service.
+	Grpc          bool `protobuf:"varint,7,opt,name=grpc,proto3" json:"grpc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BuiltinPolicies) Reset() {
+	*x = BuiltinPolicies{}
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BuiltinPolicies) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BuiltinPolicies) ProtoMessage() {}
+
+func (x *BuiltinPolicies) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_builtin_proxy_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BuiltinPolicies.ProtoReflect.Descriptor instead.
+func (*BuiltinPolicies) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_builtin_proxy_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *BuiltinPolicies) GetAccess() *BuiltinAccess {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+func (x *BuiltinPolicies) GetLimits() *BuiltinLimits {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+func (x *BuiltinPolicies) GetWaf() *BuiltinWaf {
+	if x != nil {
+		return x.Waf
+	}
+	return nil
+}
+
+func (x *BuiltinPolicies) GetContent() *BuiltinContent {
+	if x != nil {
+		return x.Content
+	}
+	return nil
+}
+
+func (x *BuiltinPolicies) GetTransform() *Transform {
+	if x != nil {
+		return x.Transform
+	}
+	return nil
+}
+
+func (x *BuiltinPolicies) GetFault() *Fault {
+	if x != nil {
+		return x.Fault
+	}
+	return nil
+}
+
+func (x *BuiltinPolicies) GetGrpc() bool {
+	if x != nil {
+		return x.Grpc
+	}
+	return false
+}
+
 var File_supercluster_v1_builtin_proxy_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\n" +
-	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\"\xf5\x02\n" +
+	"#supercluster/v1/builtin_proxy.proto\x12\x0fsupercluster.v1\x1a\x1egoogle/protobuf/duration.proto\x1a$supercluster/v1/builtin_access.proto\x1a%supercluster/v1/builtin_content.proto\x1a$supercluster/v1/builtin_limits.proto\x1a!supercluster/v1/builtin_waf.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1dsupercluster/v1/routing.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\"\xff\x04\n" +
 	"\x0fBuiltinListener\x12<\n" +
 	"\bsettings\x18\x01 \x01(\v2 .supercluster.v1.GatewayListenerR\bsettings\x12\"\n" +
 	"\fcertificates\x18\x02 \x03(\tR\fcertificates\x129\n" +
@@ -471,7 +681,21 @@ const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\n" +
 	"https_port\x18\x06 \x01(\rR\thttpsPort\x12/\n" +
 	"\x04logs\x18\a \x03(\v2\x1b.supercluster.v1.BuiltinLogR\x04logs\x12 \n" +
-	"\vunavailable\x18\b \x01(\tR\vunavailable\"b\n" +
+	"\vunavailable\x18\b \x01(\tR\vunavailable\x12P\n" +
+	"\n" +
+	"challenges\x18\x0f \x03(\v20.supercluster.v1.BuiltinListener.ChallengesEntryR\n" +
+	"challenges\x129\n" +
+	"\atracing\x18\t \x01(\v2\x1f.supercluster.v1.BuiltinTracingR\atracing\x12<\n" +
+	"\bpolicies\x18\n" +
+	" \x01(\v2 .supercluster.v1.BuiltinPoliciesR\bpolicies\x1a=\n" +
+	"\x0fChallengesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"t\n" +
+	"\x0eBuiltinTracing\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
+	"\apercent\x18\x02 \x01(\x01R\apercent\x12\x16\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\x12\x16\n" +
+	"\x06tenant\x18\x04 \x01(\tR\x06tenant\"b\n" +
 	"\x0eBuiltinClients\x12\x1e\n" +
 	"\n" +
 	"restricted\x18\x01 \x01(\bR\n" +
@@ -495,11 +719,21 @@ const file_supercluster_v1_builtin_proxy_proto_rawDesc = "" +
 	"\vonly_tenant\x18\x04 \x01(\tR\n" +
 	"onlyTenant\x12%\n" +
 	"\x0eonly_namespace\x18\x05 \x01(\tR\ronlyNamespace\x12\x16\n" +
-	"\x06shared\x18\x06 \x01(\bR\x06shared\"\x90\x01\n" +
+	"\x06shared\x18\x06 \x01(\bR\x06shared\"\xcc\x01\n" +
 	"\fBuiltinRoute\x12#\n" +
 	"\rhost_template\x18\x01 \x01(\tR\fhostTemplate\x12+\n" +
 	"\x11location_template\x18\x02 \x01(\tR\x10locationTemplate\x12.\n" +
-	"\x05query\x18\x03 \x01(\v2\x18.supercluster.v1.RewriteR\x05queryB\xba\x01\n" +
+	"\x05query\x18\x03 \x01(\v2\x18.supercluster.v1.RewriteR\x05query\x12(\n" +
+	"\rtrace_percent\x18\x04 \x01(\x01H\x00R\ftracePercent\x88\x01\x01B\x10\n" +
+	"\x0e_trace_percent\"\xe7\x02\n" +
+	"\x0fBuiltinPolicies\x126\n" +
+	"\x06access\x18\x01 \x01(\v2\x1e.supercluster.v1.BuiltinAccessR\x06access\x126\n" +
+	"\x06limits\x18\x02 \x01(\v2\x1e.supercluster.v1.BuiltinLimitsR\x06limits\x12-\n" +
+	"\x03waf\x18\x03 \x01(\v2\x1b.supercluster.v1.BuiltinWafR\x03waf\x129\n" +
+	"\acontent\x18\x04 \x01(\v2\x1f.supercluster.v1.BuiltinContentR\acontent\x128\n" +
+	"\ttransform\x18\x05 \x01(\v2\x1a.supercluster.v1.TransformR\ttransform\x12,\n" +
+	"\x05fault\x18\x06 \x01(\v2\x16.supercluster.v1.FaultR\x05fault\x12\x12\n" +
+	"\x04grpc\x18\a \x01(\bR\x04grpcB\xba\x01\n" +
 	"\x13com.supercluster.v1B\x11BuiltinProxyProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -514,33 +748,51 @@ func file_supercluster_v1_builtin_proxy_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_builtin_proxy_proto_rawDescData
 }
 
-var file_supercluster_v1_builtin_proxy_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_supercluster_v1_builtin_proxy_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_supercluster_v1_builtin_proxy_proto_goTypes = []any{
 	(*BuiltinListener)(nil),     // 0: supercluster.v1.BuiltinListener
-	(*BuiltinClients)(nil),      // 1: supercluster.v1.BuiltinClients
-	(*BuiltinForward)(nil),      // 2: supercluster.v1.BuiltinForward
-	(*BuiltinLog)(nil),          // 3: supercluster.v1.BuiltinLog
-	(*BuiltinRoute)(nil),        // 4: supercluster.v1.BuiltinRoute
-	(*GatewayListener)(nil),     // 5: supercluster.v1.GatewayListener
-	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
-	(*AccessLog)(nil),           // 7: supercluster.v1.AccessLog
-	(*Rewrite)(nil),             // 8: supercluster.v1.Rewrite
+	(*BuiltinTracing)(nil),      // 1: supercluster.v1.BuiltinTracing
+	(*BuiltinClients)(nil),      // 2: supercluster.v1.BuiltinClients
+	(*BuiltinForward)(nil),      // 3: supercluster.v1.BuiltinForward
+	(*BuiltinLog)(nil),          // 4: supercluster.v1.BuiltinLog
+	(*BuiltinRoute)(nil),        // 5: supercluster.v1.BuiltinRoute
+	(*BuiltinPolicies)(nil),     // 6: supercluster.v1.BuiltinPolicies
+	nil,                         // 7: supercluster.v1.BuiltinListener.ChallengesEntry
+	(*GatewayListener)(nil),     // 8: supercluster.v1.GatewayListener
+	(*durationpb.Duration)(nil), // 9: google.protobuf.Duration
+	(*AccessLog)(nil),           // 10: supercluster.v1.AccessLog
+	(*Rewrite)(nil),             // 11: supercluster.v1.Rewrite
+	(*BuiltinAccess)(nil),       // 12: supercluster.v1.BuiltinAccess
+	(*BuiltinLimits)(nil),       // 13: supercluster.v1.BuiltinLimits
+	(*BuiltinWaf)(nil),          // 14: supercluster.v1.BuiltinWaf
+	(*BuiltinContent)(nil),      // 15: supercluster.v1.BuiltinContent
+	(*Transform)(nil),           // 16: supercluster.v1.Transform
+	(*Fault)(nil),               // 17: supercluster.v1.Fault
 }
 var file_supercluster_v1_builtin_proxy_proto_depIdxs = []int32{
-	5, // 0: supercluster.v1.BuiltinListener.settings:type_name -> supercluster.v1.GatewayListener
-	1, // 1: supercluster.v1.BuiltinListener.clients:type_name -> supercluster.v1.BuiltinClients
-	2, // 2: supercluster.v1.BuiltinListener.forwards:type_name -> supercluster.v1.BuiltinForward
-	3, // 3: supercluster.v1.BuiltinListener.logs:type_name -> supercluster.v1.BuiltinLog
-	1, // 4: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
-	6, // 5: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
-	6, // 6: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
-	7, // 7: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
-	8, // 8: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	8,  // 0: supercluster.v1.BuiltinListener.settings:type_name -> supercluster.v1.GatewayListener
+	2,  // 1: supercluster.v1.BuiltinListener.clients:type_name -> supercluster.v1.BuiltinClients
+	3,  // 2: supercluster.v1.BuiltinListener.forwards:type_name -> supercluster.v1.BuiltinForward
+	4,  // 3: supercluster.v1.BuiltinListener.logs:type_name -> supercluster.v1.BuiltinLog
+	7,  // 4: supercluster.v1.BuiltinListener.challenges:type_name -> supercluster.v1.BuiltinListener.ChallengesEntry
+	1,  // 5: supercluster.v1.BuiltinListener.tracing:type_name -> supercluster.v1.BuiltinTracing
+	6,  // 6: supercluster.v1.BuiltinListener.policies:type_name -> supercluster.v1.BuiltinPolicies
+	2,  // 7: supercluster.v1.BuiltinForward.clients:type_name -> supercluster.v1.BuiltinClients
+	9,  // 8: supercluster.v1.BuiltinForward.backoff:type_name -> google.protobuf.Duration
+	9,  // 9: supercluster.v1.BuiltinForward.idle_timeout:type_name -> google.protobuf.Duration
+	10, // 10: supercluster.v1.BuiltinLog.log:type_name -> supercluster.v1.AccessLog
+	11, // 11: supercluster.v1.BuiltinRoute.query:type_name -> supercluster.v1.Rewrite
+	12, // 12: supercluster.v1.BuiltinPolicies.access:type_name -> supercluster.v1.BuiltinAccess
+	13, // 13: supercluster.v1.BuiltinPolicies.limits:type_name -> supercluster.v1.BuiltinLimits
+	14, // 14: supercluster.v1.BuiltinPolicies.waf:type_name -> supercluster.v1.BuiltinWaf
+	15, // 15: supercluster.v1.BuiltinPolicies.content:type_name -> supercluster.v1.BuiltinContent
+	16, // 16: supercluster.v1.BuiltinPolicies.transform:type_name -> supercluster.v1.Transform
+	17, // 17: supercluster.v1.BuiltinPolicies.fault:type_name -> supercluster.v1.Fault
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_builtin_proxy_proto_init() }
@@ -548,16 +800,23 @@ func file_supercluster_v1_builtin_proxy_proto_init() {
 	if File_supercluster_v1_builtin_proxy_proto != nil {
 		return
 	}
+	file_supercluster_v1_builtin_access_proto_init()
+	file_supercluster_v1_builtin_content_proto_init()
+	file_supercluster_v1_builtin_limits_proto_init()
+	file_supercluster_v1_builtin_waf_proto_init()
 	file_supercluster_v1_gateway_proto_init()
 	file_supercluster_v1_routing_proto_init()
 	file_supercluster_v1_telemetry_proto_init()
+	file_supercluster_v1_traffic_proto_init()
+	file_supercluster_v1_transform_proto_init()
+	file_supercluster_v1_builtin_proxy_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_builtin_proxy_proto_rawDesc), len(file_supercluster_v1_builtin_proxy_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -12,6 +12,7 @@ import (
 	_ "buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -25,9 +26,71 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// The state of a certificate that is obtained with ACME.
+type ACMEState int32
+
+const (
+	// Not set.
+	ACMEState_ACME_STATE_UNSPECIFIED ACMEState = 0
+	// The certificate is new or its settings have changed, and the order has not been placed yet.
+	ACMEState_ACME_STATE_PENDING ACMEState = 1
+	// An order is in progress. Gateways serve the previous certificate, if there is one.
+	ACMEState_ACME_STATE_ORDERING ACMEState = 2
+	// The certificate is issued, and will be renewed at `renew_at`.
+	ACMEState_ACME_STATE_ISSUED ACMEState = 3
+	// The last attempt failed. Gateways serve the previous certificate, if there is one.
+	ACMEState_ACME_STATE_FAILED ACMEState = 4
+)
+
+// Enum value maps for ACMEState.
+var (
+	ACMEState_name = map[int32]string{
+		0: "ACME_STATE_UNSPECIFIED",
+		1: "ACME_STATE_PENDING",
+		2: "ACME_STATE_ORDERING",
+		3: "ACME_STATE_ISSUED",
+		4: "ACME_STATE_FAILED",
+	}
+	ACMEState_value = map[string]int32{
+		"ACME_STATE_UNSPECIFIED": 0,
+		"ACME_STATE_PENDING":     1,
+		"ACME_STATE_ORDERING":    2,
+		"ACME_STATE_ISSUED":      3,
+		"ACME_STATE_FAILED":      4,
+	}
+)
+
+func (x ACMEState) Enum() *ACMEState {
+	p := new(ACMEState)
+	*p = x
+	return p
+}
+
+func (x ACMEState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ACMEState) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_certificate_proto_enumTypes[0].Descriptor()
+}
+
+func (ACMEState) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_certificate_proto_enumTypes[0]
+}
+
+func (x ACMEState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ACMEState.Descriptor instead.
+func (ACMEState) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{0}
+}
+
 // A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
 // refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
-// A certificate stays in its region unless it names other `regions`.
+// A certificate stays in its region unless it names other `regions`. With `acme`, the region
+// obtains and renews the certificate itself.
 type TLSCertificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the resource belongs to.
@@ -43,12 +106,13 @@ type TLSCertificate struct {
 	// Limit: a DNS label of at most 63 characters.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// The certificate chain in PEM format: the server certificate first, followed by the intermediate
-	// certificates. An expired certificate is rejected.
-	// Required.
+	// certificates. An expired certificate is rejected. It is required unless `acme` is set, in which
+	// case the region writes it and ignores the value in a request.
 	// Limit: at most 64 KiB.
 	Chain string `protobuf:"bytes,5,opt,name=chain,proto3" json:"chain,omitempty"`
 	// The private key in PEM format, without a passphrase. It is required when the certificate is
-	// created; if an update omits it, the stored key is kept. The API never returns it.
+	// created; if an update omits it, the stored key is kept. The API never returns it. Not valid
+	// with `acme`.
 	// Limit: at most 16 KiB.
 	Key string `protobuf:"bytes,6,opt,name=key,proto3" json:"key,omitempty"`
 	// The DNS names and IP addresses for which the certificate is valid.
@@ -61,12 +125,18 @@ type TLSCertificate struct {
 	// Output only.
 	Sealed *SealedKey `protobuf:"bytes,9,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// The peer regions that receive a copy, by name or ID. The key is encrypted for these regions
-	// only. An update that adds a region must include `key`.
+	// only. An update that adds a region must include `key`, unless the certificate was issued
+	// through `acme`.
 	// Limit: at most 64 entries.
 	Regions []string `protobuf:"bytes,10,rep,name=regions,proto3" json:"regions,omitempty"`
 	// For a copy, the region that shares the certificate.
 	// Output only.
 	Origin string `protobuf:"bytes,11,opt,name=origin,proto3" json:"origin,omitempty"`
+	// Obtains the certificate from a certificate authority (CA) with the ACME protocol, and renews it.
+	Acme *ACME `protobuf:"bytes,12,opt,name=acme,proto3" json:"acme,omitempty"`
+	// The progress of `acme`. It is absent for uploaded certificates and for copies.
+	// Output only.
+	Status *ACMEStatus `protobuf:"bytes,13,opt,name=status,proto3" json:"status,omitempty"`
 	// The revisions of the resource.
 	// Output only.
 	Meta *Meta `protobuf:"bytes,15,opt,name=meta,proto3" json:"meta,omitempty"`
@@ -177,6 +247,20 @@ func (x *TLSCertificate) GetOrigin() string {
 	return ""
 }
 
+func (x *TLSCertificate) GetAcme() *ACME {
+	if x != nil {
+		return x.Acme
+	}
+	return nil
+}
+
+func (x *TLSCertificate) GetStatus() *ACMEStatus {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
 func (x *TLSCertificate) GetMeta() *Meta {
 	if x != nil {
 		return x.Meta
@@ -255,11 +339,744 @@ func (x *SealedKey) GetData() []byte {
 	return nil
 }
 
+// The settings for obtaining a certificate with ACME (RFC 8555).
+type ACME struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The DNS names of the certificate. A wildcard such as `*.shop.example` requires `dns`.
+	// Required.
+	// Limit: at most 100 entries.
+	Hosts []string `protobuf:"bytes,1,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	// The contact address of the account at the CA.
+	// Limit: at most 254 characters.
+	Email string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
+	// Accepts the CA's terms of service. It must be `true`.
+	// Required.
+	AcceptTerms bool `protobuf:"varint,3,opt,name=accept_terms,json=acceptTerms,proto3" json:"accept_terms,omitempty"`
+	// The HTTPS URL of the CA's ACME directory.
+	// Default: `https://acme-v02.api.letsencrypt.org/directory`.
+	// Limit: at most 2,048 bytes.
+	Directory string `protobuf:"bytes,4,opt,name=directory,proto3" json:"directory,omitempty"`
+	// The certificates, in PEM format, that verify the TLS certificate of `directory`.
+	// Default: the server's system roots.
+	// Limit: at most 64 KiB.
+	Ca string `protobuf:"bytes,5,opt,name=ca,proto3" json:"ca,omitempty"`
+	// The credentials for external account binding, which some CAs require.
+	ExternalAccount *ACMEExternalAccount `protobuf:"bytes,6,opt,name=external_account,json=externalAccount,proto3" json:"external_account,omitempty"`
+	// Proves control of the hosts with DNS records (DNS-01).
+	// Default: gateways answer the CA's HTTP requests (HTTP-01).
+	Dns *ACMEDNS `protobuf:"bytes,7,opt,name=dns,proto3" json:"dns,omitempty"`
+	// Any text, such as a date. Changing it orders a new certificate with a new key immediately.
+	// Limit: at most 64 bytes.
+	Reissue       string `protobuf:"bytes,8,opt,name=reissue,proto3" json:"reissue,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ACME) Reset() {
+	*x = ACME{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ACME) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ACME) ProtoMessage() {}
+
+func (x *ACME) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ACME.ProtoReflect.Descriptor instead.
+func (*ACME) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ACME) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *ACME) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+func (x *ACME) GetAcceptTerms() bool {
+	if x != nil {
+		return x.AcceptTerms
+	}
+	return false
+}
+
+func (x *ACME) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *ACME) GetCa() string {
+	if x != nil {
+		return x.Ca
+	}
+	return ""
+}
+
+func (x *ACME) GetExternalAccount() *ACMEExternalAccount {
+	if x != nil {
+		return x.ExternalAccount
+	}
+	return nil
+}
+
+func (x *ACME) GetDns() *ACMEDNS {
+	if x != nil {
+		return x.Dns
+	}
+	return nil
+}
+
+func (x *ACME) GetReissue() string {
+	if x != nil {
+		return x.Reissue
+	}
+	return ""
+}
+
+// The credentials that bind an ACME account to an existing account at the CA.
+type ACMEExternalAccount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key identifier from the CA.
+	// Required.
+	// Limit: at most 1,024 bytes.
+	KeyId string `protobuf:"bytes,1,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	// The HMAC key from the CA, in base64url. An update can omit it unless `key_id` or the directory
+	// changes. The API never returns it.
+	// Limit: at most 1,024 bytes.
+	Secret        string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ACMEExternalAccount) Reset() {
+	*x = ACMEExternalAccount{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ACMEExternalAccount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ACMEExternalAccount) ProtoMessage() {}
+
+func (x *ACMEExternalAccount) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ACMEExternalAccount.ProtoReflect.Descriptor instead.
+func (*ACMEExternalAccount) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ACMEExternalAccount) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *ACMEExternalAccount) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+// How the TXT records for DNS-01 are published. Set either `rfc2136` or `webhook`.
+type ACMEDNS struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Sends dynamic updates to a DNS server.
+	Rfc2136 *ACMEDynamicUpdate `protobuf:"bytes,1,opt,name=rfc2136,proto3" json:"rfc2136,omitempty"`
+	// Calls an HTTP endpoint that changes the records.
+	Webhook *ACMEWebhook `protobuf:"bytes,2,opt,name=webhook,proto3" json:"webhook,omitempty"`
+	// The time that a new record needs to reach all name servers of its zone.
+	// Default: `60s`.
+	// Limit: at most 30 minutes.
+	PropagationDelay *durationpb.Duration `protobuf:"bytes,3,opt,name=propagation_delay,json=propagationDelay,proto3" json:"propagation_delay,omitempty"`
+	// The name at which the records are published, if `_acme-challenge.HOST` is a CNAME for it.
+	// Default: `_acme-challenge.HOST`.
+	// Limit: at most 253 characters.
+	Alias         string `protobuf:"bytes,4,opt,name=alias,proto3" json:"alias,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ACMEDNS) Reset() {
+	*x = ACMEDNS{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ACMEDNS) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ACMEDNS) ProtoMessage() {}
+
+func (x *ACMEDNS) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ACMEDNS.ProtoReflect.Descriptor instead.
+func (*ACMEDNS) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ACMEDNS) GetRfc2136() *ACMEDynamicUpdate {
+	if x != nil {
+		return x.Rfc2136
+	}
+	return nil
+}
+
+func (x *ACMEDNS) GetWebhook() *ACMEWebhook {
+	if x != nil {
+		return x.Webhook
+	}
+	return nil
+}
+
+func (x *ACMEDNS) GetPropagationDelay() *durationpb.Duration {
+	if x != nil {
+		return x.PropagationDelay
+	}
+	return nil
+}
+
+func (x *ACMEDNS) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
+}
+
+// A DNS server that accepts dynamic updates (RFC 2136) over TCP, signed with TSIG.
+type ACMEDynamicUpdate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The primary server of the zone, as a host with an optional port.
+	// Required.
+	Server string `protobuf:"bytes,1,opt,name=server,proto3" json:"server,omitempty"`
+	// The zone to update.
+	// Default: the zone that the server reports for the record.
+	Zone string `protobuf:"bytes,2,opt,name=zone,proto3" json:"zone,omitempty"`
+	// The name of the TSIG key.
+	// Required.
+	KeyName string `protobuf:"bytes,3,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"`
+	// The algorithm of the TSIG key: `hmac-sha256`, `hmac-sha384` or `hmac-sha512`.
+	// Default: `hmac-sha256`.
+	Algorithm string `protobuf:"bytes,4,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	// The TSIG key in base64. An update can omit it unless it changes the server or the alias, or
+	// adds a host or a region. The API never returns it.
+	// Limit: at most 1,024 bytes.
+	Secret        string `protobuf:"bytes,5,opt,name=secret,proto3" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ACMEDynamicUpdate) Reset() {
+	*x = ACMEDynamicUpdate{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ACMEDynamicUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ACMEDynamicUpdate) ProtoMessage() {}
+
+func (x *ACMEDynamicUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ACMEDynamicUpdate.ProtoReflect.Descriptor instead.
+func (*ACMEDynamicUpdate) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ACMEDynamicUpdate) GetServer() string {
+	if x != nil {
+		return x.Server
+	}
+	return ""
+}
+
+func (x *ACMEDynamicUpdate) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *ACMEDynamicUpdate) GetKeyName() string {
+	if x != nil {
+		return x.KeyName
+	}
+	return ""
+}
+
+func (x *ACMEDynamicUpdate) GetAlgorithm() string {
+	if x != nil {
+		return x.Algorithm
+	}
+	return ""
+}
+
+func (x *ACMEDynamicUpdate) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+// An HTTP endpoint that adds and removes TXT records.
+type ACMEWebhook struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The HTTP or HTTPS URL that receives the POST requests.
+	// Required.
+	// Limit: at most 2,048 bytes.
+	Url string `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
+	// The key that signs requests: `whsec_` followed by random bytes in base64. An update can omit it
+	// unless it changes the URL or the alias, or adds a host or a region. The API never returns it.
+	// Limit: 24 to 64 bytes before encoding.
+	Secret string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// The certificates, in PEM format, that verify the endpoint's TLS certificate.
+	// Default: the server's system roots.
+	// Limit: at most 64 KiB.
+	Ca            string `protobuf:"bytes,3,opt,name=ca,proto3" json:"ca,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ACMEWebhook) Reset() {
+	*x = ACMEWebhook{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ACMEWebhook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ACMEWebhook) ProtoMessage() {}
+
+func (x *ACMEWebhook) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ACMEWebhook.ProtoReflect.Descriptor instead.
+func (*ACMEWebhook) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ACMEWebhook) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *ACMEWebhook) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *ACMEWebhook) GetCa() string {
+	if x != nil {
+		return x.Ca
+	}
+	return ""
+}
+
+// The progress of a certificate that is obtained with ACME.
+type ACMEStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The current state.
+	State ACMEState `protobuf:"varint,1,opt,name=state,proto3,enum=supercluster.v1.ACMEState" json:"state,omitempty"`
+	// Why the last attempt failed. It is cleared when a certificate is issued or the settings change.
+	LastError string `protobuf:"bytes,2,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	// The time of the next attempt after a failure. It is absent while the order waits for a gateway
+	// to serve its hosts.
+	NextAttempt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=next_attempt,json=nextAttempt,proto3" json:"next_attempt,omitempty"`
+	// The time at which the issued certificate will be renewed.
+	RenewAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=renew_at,json=renewAt,proto3" json:"renew_at,omitempty"`
+	// The number of consecutive failed attempts.
+	Failures uint32 `protobuf:"varint,5,opt,name=failures,proto3" json:"failures,omitempty"`
+	// The time at which the last attempt ended.
+	LastAttempt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=last_attempt,json=lastAttempt,proto3" json:"last_attempt,omitempty"`
+	// The URL of the account at the CA, as used in the `accounturi` parameter of CAA records.
+	Account string `protobuf:"bytes,7,opt,name=account,proto3" json:"account,omitempty"`
+	// The URL of the order in progress.
+	Order string `protobuf:"bytes,8,opt,name=order,proto3" json:"order,omitempty"`
+	// A digest of the hosts, directory and `reissue` value with which `chain` was issued.
+	IssuedFor     string `protobuf:"bytes,9,opt,name=issued_for,json=issuedFor,proto3" json:"issued_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ACMEStatus) Reset() {
+	*x = ACMEStatus{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ACMEStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ACMEStatus) ProtoMessage() {}
+
+func (x *ACMEStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ACMEStatus.ProtoReflect.Descriptor instead.
+func (*ACMEStatus) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ACMEStatus) GetState() ACMEState {
+	if x != nil {
+		return x.State
+	}
+	return ACMEState_ACME_STATE_UNSPECIFIED
+}
+
+func (x *ACMEStatus) GetLastError() string {
+	if x != nil {
+		return x.LastError
+	}
+	return ""
+}
+
+func (x *ACMEStatus) GetNextAttempt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.NextAttempt
+	}
+	return nil
+}
+
+func (x *ACMEStatus) GetRenewAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RenewAt
+	}
+	return nil
+}
+
+func (x *ACMEStatus) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *ACMEStatus) GetLastAttempt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastAttempt
+	}
+	return nil
+}
+
+func (x *ACMEStatus) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *ACMEStatus) GetOrder() string {
+	if x != nil {
+		return x.Order
+	}
+	return ""
+}
+
+func (x *ACMEStatus) GetIssuedFor() string {
+	if x != nil {
+		return x.IssuedFor
+	}
+	return ""
+}
+
+// The plaintext of `sealed` in a certificate with `acme`.
+type StoredACMESecrets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The private key of `chain` in PEM format.
+	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The private key of the account in PEM format.
+	AccountKey string `protobuf:"bytes,2,opt,name=account_key,json=accountKey,proto3" json:"account_key,omitempty"`
+	// The private key for the order in progress in PEM format.
+	OrderKey string `protobuf:"bytes,3,opt,name=order_key,json=orderKey,proto3" json:"order_key,omitempty"`
+	// The HMAC key for external account binding.
+	ExternalAccount string `protobuf:"bytes,4,opt,name=external_account,json=externalAccount,proto3" json:"external_account,omitempty"`
+	// The TSIG key, or the signing key of the webhook.
+	Dns string `protobuf:"bytes,5,opt,name=dns,proto3" json:"dns,omitempty"`
+	// Whether the settings were written with a tenant-bound credential, which excludes loopback addresses.
+	TenantBound   bool `protobuf:"varint,6,opt,name=tenant_bound,json=tenantBound,proto3" json:"tenant_bound,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredACMESecrets) Reset() {
+	*x = StoredACMESecrets{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredACMESecrets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredACMESecrets) ProtoMessage() {}
+
+func (x *StoredACMESecrets) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredACMESecrets.ProtoReflect.Descriptor instead.
+func (*StoredACMESecrets) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *StoredACMESecrets) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *StoredACMESecrets) GetAccountKey() string {
+	if x != nil {
+		return x.AccountKey
+	}
+	return ""
+}
+
+func (x *StoredACMESecrets) GetOrderKey() string {
+	if x != nil {
+		return x.OrderKey
+	}
+	return ""
+}
+
+func (x *StoredACMESecrets) GetExternalAccount() string {
+	if x != nil {
+		return x.ExternalAccount
+	}
+	return ""
+}
+
+func (x *StoredACMESecrets) GetDns() string {
+	if x != nil {
+		return x.Dns
+	}
+	return ""
+}
+
+func (x *StoredACMESecrets) GetTenantBound() bool {
+	if x != nil {
+		return x.TenantBound
+	}
+	return false
+}
+
+// The HTTP-01 challenges of one certificate that gateways currently answer.
+type StoredACMEChallenges struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One challenge for each host that the CA has not validated yet.
+	Challenges    []*StoredACMEChallenge `protobuf:"bytes,1,rep,name=challenges,proto3" json:"challenges,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredACMEChallenges) Reset() {
+	*x = StoredACMEChallenges{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredACMEChallenges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredACMEChallenges) ProtoMessage() {}
+
+func (x *StoredACMEChallenges) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredACMEChallenges.ProtoReflect.Descriptor instead.
+func (*StoredACMEChallenges) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *StoredACMEChallenges) GetChallenges() []*StoredACMEChallenge {
+	if x != nil {
+		return x.Challenges
+	}
+	return nil
+}
+
+// An HTTP-01 challenge. The response is the token and the thumbprint, separated by a dot.
+type StoredACMEChallenge struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The host that the CA validates.
+	Host string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	// The last segment of the path that the CA requests.
+	Token string `protobuf:"bytes,2,opt,name=token,proto3" json:"token,omitempty"`
+	// The thumbprint of the account key.
+	Thumbprint    string `protobuf:"bytes,3,opt,name=thumbprint,proto3" json:"thumbprint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoredACMEChallenge) Reset() {
+	*x = StoredACMEChallenge{}
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoredACMEChallenge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoredACMEChallenge) ProtoMessage() {}
+
+func (x *StoredACMEChallenge) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_certificate_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoredACMEChallenge.ProtoReflect.Descriptor instead.
+func (*StoredACMEChallenge) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *StoredACMEChallenge) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *StoredACMEChallenge) GetToken() string {
+	if x != nil {
+		return x.Token
+	}
+	return ""
+}
+
+func (x *StoredACMEChallenge) GetThumbprint() string {
+	if x != nil {
+		return x.Thumbprint
+	}
+	return ""
+}
+
 var File_supercluster_v1_certificate_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_certificate_proto_rawDesc = "" +
 	"\n" +
-	"!supercluster/v1/certificate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xe4\x03\n" +
+	"!supercluster/v1/certificate.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1esupercluster/v1/resource.proto\"\xc4\x04\n" +
 	"\x0eTLSCertificate\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
 	"\tnamespace\x18\x02 \x01(\tB\a\xbaH\x04r\x02\x18?R\tnamespace\x12>\n" +
@@ -272,12 +1089,78 @@ const file_supercluster_v1_certificate_proto_rawDesc = "" +
 	"\aregions\x18\n" +
 	" \x03(\tR\aregions\x12\x16\n" +
 	"\x06origin\x18\v \x01(\tR\x06origin\x12)\n" +
+	"\x04acme\x18\f \x01(\v2\x15.supercluster.v1.ACMER\x04acme\x123\n" +
+	"\x06status\x18\r \x01(\v2\x1b.supercluster.v1.ACMEStatusR\x06status\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\"L\n" +
 	"\tSealedKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x19\n" +
 	"\bdata_key\x18\x02 \x01(\fR\adataKey\x12\x12\n" +
-	"\x04data\x18\x03 \x01(\fR\x04dataB\xb9\x01\n" +
+	"\x04data\x18\x03 \x01(\fR\x04data\"\x9a\x02\n" +
+	"\x04ACME\x12\x14\n" +
+	"\x05hosts\x18\x01 \x03(\tR\x05hosts\x12\x14\n" +
+	"\x05email\x18\x02 \x01(\tR\x05email\x12!\n" +
+	"\faccept_terms\x18\x03 \x01(\bR\vacceptTerms\x12\x1c\n" +
+	"\tdirectory\x18\x04 \x01(\tR\tdirectory\x12\x0e\n" +
+	"\x02ca\x18\x05 \x01(\tR\x02ca\x12O\n" +
+	"\x10external_account\x18\x06 \x01(\v2$.supercluster.v1.ACMEExternalAccountR\x0fexternalAccount\x12*\n" +
+	"\x03dns\x18\a \x01(\v2\x18.supercluster.v1.ACMEDNSR\x03dns\x12\x18\n" +
+	"\areissue\x18\b \x01(\tR\areissue\"D\n" +
+	"\x13ACMEExternalAccount\x12\x15\n" +
+	"\x06key_id\x18\x01 \x01(\tR\x05keyId\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\tR\x06secret\"\xdd\x01\n" +
+	"\aACMEDNS\x12<\n" +
+	"\arfc2136\x18\x01 \x01(\v2\".supercluster.v1.ACMEDynamicUpdateR\arfc2136\x126\n" +
+	"\awebhook\x18\x02 \x01(\v2\x1c.supercluster.v1.ACMEWebhookR\awebhook\x12F\n" +
+	"\x11propagation_delay\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x10propagationDelay\x12\x14\n" +
+	"\x05alias\x18\x04 \x01(\tR\x05alias\"\x90\x01\n" +
+	"\x11ACMEDynamicUpdate\x12\x16\n" +
+	"\x06server\x18\x01 \x01(\tR\x06server\x12\x12\n" +
+	"\x04zone\x18\x02 \x01(\tR\x04zone\x12\x19\n" +
+	"\bkey_name\x18\x03 \x01(\tR\akeyName\x12\x1c\n" +
+	"\talgorithm\x18\x04 \x01(\tR\talgorithm\x12\x16\n" +
+	"\x06secret\x18\x05 \x01(\tR\x06secret\"G\n" +
+	"\vACMEWebhook\x12\x10\n" +
+	"\x03url\x18\x01 \x01(\tR\x03url\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\tR\x06secret\x12\x0e\n" +
+	"\x02ca\x18\x03 \x01(\tR\x02ca\"\xfd\x02\n" +
+	"\n" +
+	"ACMEStatus\x120\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1a.supercluster.v1.ACMEStateR\x05state\x12\x1d\n" +
+	"\n" +
+	"last_error\x18\x02 \x01(\tR\tlastError\x12=\n" +
+	"\fnext_attempt\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\vnextAttempt\x125\n" +
+	"\brenew_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\arenewAt\x12\x1a\n" +
+	"\bfailures\x18\x05 \x01(\rR\bfailures\x12=\n" +
+	"\flast_attempt\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vlastAttempt\x12\x18\n" +
+	"\aaccount\x18\a \x01(\tR\aaccount\x12\x14\n" +
+	"\x05order\x18\b \x01(\tR\x05order\x12\x1d\n" +
+	"\n" +
+	"issued_for\x18\t \x01(\tR\tissuedFor\"\xc3\x01\n" +
+	"\x11StoredACMESecrets\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1f\n" +
+	"\vaccount_key\x18\x02 \x01(\tR\n" +
+	"accountKey\x12\x1b\n" +
+	"\torder_key\x18\x03 \x01(\tR\borderKey\x12)\n" +
+	"\x10external_account\x18\x04 \x01(\tR\x0fexternalAccount\x12\x10\n" +
+	"\x03dns\x18\x05 \x01(\tR\x03dns\x12!\n" +
+	"\ftenant_bound\x18\x06 \x01(\bR\vtenantBound\"\\\n" +
+	"\x14StoredACMEChallenges\x12D\n" +
+	"\n" +
+	"challenges\x18\x01 \x03(\v2$.supercluster.v1.StoredACMEChallengeR\n" +
+	"challenges\"_\n" +
+	"\x13StoredACMEChallenge\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x14\n" +
+	"\x05token\x18\x02 \x01(\tR\x05token\x12\x1e\n" +
+	"\n" +
+	"thumbprint\x18\x03 \x01(\tR\n" +
+	"thumbprint*\x86\x01\n" +
+	"\tACMEState\x12\x1a\n" +
+	"\x16ACME_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12ACME_STATE_PENDING\x10\x01\x12\x17\n" +
+	"\x13ACME_STATE_ORDERING\x10\x02\x12\x15\n" +
+	"\x11ACME_STATE_ISSUED\x10\x03\x12\x15\n" +
+	"\x11ACME_STATE_FAILED\x10\x04B\xb9\x01\n" +
 	"\x13com.supercluster.v1B\x10CertificateProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -292,24 +1175,48 @@ func file_supercluster_v1_certificate_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_certificate_proto_rawDescData
 }
 
-var file_supercluster_v1_certificate_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_supercluster_v1_certificate_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_supercluster_v1_certificate_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_supercluster_v1_certificate_proto_goTypes = []any{
-	(*TLSCertificate)(nil),        // 0: supercluster.v1.TLSCertificate
-	(*SealedKey)(nil),             // 1: supercluster.v1.SealedKey
-	(*timestamppb.Timestamp)(nil), // 2: google.protobuf.Timestamp
-	(*Meta)(nil),                  // 3: supercluster.v1.Meta
-	(*Source)(nil),                // 4: supercluster.v1.Source
+	(ACMEState)(0),                // 0: supercluster.v1.ACMEState
+	(*TLSCertificate)(nil),        // 1: supercluster.v1.TLSCertificate
+	(*SealedKey)(nil),             // 2: supercluster.v1.SealedKey
+	(*ACME)(nil),                  // 3: supercluster.v1.ACME
+	(*ACMEExternalAccount)(nil),   // 4: supercluster.v1.ACMEExternalAccount
+	(*ACMEDNS)(nil),               // 5: supercluster.v1.ACMEDNS
+	(*ACMEDynamicUpdate)(nil),     // 6: supercluster.v1.ACMEDynamicUpdate
+	(*ACMEWebhook)(nil),           // 7: supercluster.v1.ACMEWebhook
+	(*ACMEStatus)(nil),            // 8: supercluster.v1.ACMEStatus
+	(*StoredACMESecrets)(nil),     // 9: supercluster.v1.StoredACMESecrets
+	(*StoredACMEChallenges)(nil),  // 10: supercluster.v1.StoredACMEChallenges
+	(*StoredACMEChallenge)(nil),   // 11: supercluster.v1.StoredACMEChallenge
+	(*timestamppb.Timestamp)(nil), // 12: google.protobuf.Timestamp
+	(*Meta)(nil),                  // 13: supercluster.v1.Meta
+	(*Source)(nil),                // 14: supercluster.v1.Source
+	(*durationpb.Duration)(nil),   // 15: google.protobuf.Duration
 }
 var file_supercluster_v1_certificate_proto_depIdxs = []int32{
-	2, // 0: supercluster.v1.TLSCertificate.expires:type_name -> google.protobuf.Timestamp
-	1, // 1: supercluster.v1.TLSCertificate.sealed:type_name -> supercluster.v1.SealedKey
-	3, // 2: supercluster.v1.TLSCertificate.meta:type_name -> supercluster.v1.Meta
-	4, // 3: supercluster.v1.TLSCertificate.source:type_name -> supercluster.v1.Source
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	12, // 0: supercluster.v1.TLSCertificate.expires:type_name -> google.protobuf.Timestamp
+	2,  // 1: supercluster.v1.TLSCertificate.sealed:type_name -> supercluster.v1.SealedKey
+	3,  // 2: supercluster.v1.TLSCertificate.acme:type_name -> supercluster.v1.ACME
+	8,  // 3: supercluster.v1.TLSCertificate.status:type_name -> supercluster.v1.ACMEStatus
+	13, // 4: supercluster.v1.TLSCertificate.meta:type_name -> supercluster.v1.Meta
+	14, // 5: supercluster.v1.TLSCertificate.source:type_name -> supercluster.v1.Source
+	4,  // 6: supercluster.v1.ACME.external_account:type_name -> supercluster.v1.ACMEExternalAccount
+	5,  // 7: supercluster.v1.ACME.dns:type_name -> supercluster.v1.ACMEDNS
+	6,  // 8: supercluster.v1.ACMEDNS.rfc2136:type_name -> supercluster.v1.ACMEDynamicUpdate
+	7,  // 9: supercluster.v1.ACMEDNS.webhook:type_name -> supercluster.v1.ACMEWebhook
+	15, // 10: supercluster.v1.ACMEDNS.propagation_delay:type_name -> google.protobuf.Duration
+	0,  // 11: supercluster.v1.ACMEStatus.state:type_name -> supercluster.v1.ACMEState
+	12, // 12: supercluster.v1.ACMEStatus.next_attempt:type_name -> google.protobuf.Timestamp
+	12, // 13: supercluster.v1.ACMEStatus.renew_at:type_name -> google.protobuf.Timestamp
+	12, // 14: supercluster.v1.ACMEStatus.last_attempt:type_name -> google.protobuf.Timestamp
+	11, // 15: supercluster.v1.StoredACMEChallenges.challenges:type_name -> supercluster.v1.StoredACMEChallenge
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_certificate_proto_init() }
@@ -323,13 +1230,14 @@ func file_supercluster_v1_certificate_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_certificate_proto_rawDesc), len(file_supercluster_v1_certificate_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   2,
+			NumEnums:      1,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_supercluster_v1_certificate_proto_goTypes,
 		DependencyIndexes: file_supercluster_v1_certificate_proto_depIdxs,
+		EnumInfos:         file_supercluster_v1_certificate_proto_enumTypes,
 		MessageInfos:      file_supercluster_v1_certificate_proto_msgTypes,
 	}.Build()
 	File_supercluster_v1_certificate_proto = out.File

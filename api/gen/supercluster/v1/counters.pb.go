@@ -88,7 +88,9 @@ type CounterAsk struct {
 	// The epoch of the owner from which the copy was taken. 0 if the sender has no copy.
 	Epoch uint64 `protobuf:"fixed64,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The number of connections that are open at the sender.
-	Open          uint32 `protobuf:"varint,8,opt,name=open,proto3" json:"open,omitempty"`
+	Open uint32 `protobuf:"varint,8,opt,name=open,proto3" json:"open,omitempty"`
+	// How far below zero `need` may take the bucket, for a request that waits for its tokens.
+	Overdraft     float64 `protobuf:"fixed64,9,opt,name=overdraft,proto3" json:"overdraft,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -175,6 +177,13 @@ func (x *CounterAsk) GetEpoch() uint64 {
 func (x *CounterAsk) GetOpen() uint32 {
 	if x != nil {
 		return x.Open
+	}
+	return 0
+}
+
+func (x *CounterAsk) GetOverdraft() float64 {
+	if x != nil {
+		return x.Overdraft
 	}
 	return 0
 }
@@ -299,8 +308,10 @@ func (x *CounterGrant) GetLevel() float64 {
 // instead of strings for values. Otherwise a header that is not valid UTF-8 would make the message
 // undecodable, and the request would pass without being counted.
 type RateCall struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rates         []*RateCall_Rate       `protobuf:"bytes,2,rep,name=rates,proto3" json:"rates,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Rates []*RateCall_Rate       `protobuf:"bytes,2,rep,name=rates,proto3" json:"rates,omitempty"`
+	// A built-in proxy sets this instead of `rates`, and the response is then a TokenGrants.
+	Tokens        *TokenAsks `protobuf:"bytes,1000,opt,name=tokens,proto3" json:"tokens,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -342,6 +353,220 @@ func (x *RateCall) GetRates() []*RateCall_Rate {
 	return nil
 }
 
+func (x *RateCall) GetTokens() *TokenAsks {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
+// TokenAsks asks for the tokens of one request, from all of its rates or from none.
+type TokenAsks struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A random value that identifies the proxy's process.
+	Holder        uint64      `protobuf:"fixed64,1,opt,name=holder,proto3" json:"holder,omitempty"`
+	Asks          []*TokenAsk `protobuf:"bytes,2,rep,name=asks,proto3" json:"asks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenAsks) Reset() {
+	*x = TokenAsks{}
+	mi := &file_supercluster_v1_counters_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenAsks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenAsks) ProtoMessage() {}
+
+func (x *TokenAsks) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_counters_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenAsks.ProtoReflect.Descriptor instead.
+func (*TokenAsks) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_counters_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TokenAsks) GetHolder() uint64 {
+	if x != nil {
+		return x.Holder
+	}
+	return 0
+}
+
+func (x *TokenAsks) GetAsks() []*TokenAsk {
+	if x != nil {
+		return x.Asks
+	}
+	return nil
+}
+
+// TokenAsk is the request of a built-in proxy for one key of a rate.
+type TokenAsk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CounterAsk.
+	Rule string `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
+	Key  []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Need uint32 `protobuf:"varint,3,opt,name=need,proto3" json:"need,omitempty"`
+	// If set, the proxy's lease ends, and it asks for a new one of up to this many tokens.
+	Lease *uint32 `protobuf:"varint,4,opt,name=lease,proto3,oneof" json:"lease,omitempty"`
+	// The number of unused tokens of the lease that ends.
+	Returned uint32 `protobuf:"varint,5,opt,name=returned,proto3" json:"returned,omitempty"`
+	// As in CounterAsk.
+	Overdraft float64 `protobuf:"fixed64,6,opt,name=overdraft,proto3" json:"overdraft,omitempty"`
+	// The number of requests that the proxy has decided by itself since it last asked, for metrics.
+	Admitted      uint32 `protobuf:"varint,7,opt,name=admitted,proto3" json:"admitted,omitempty"`
+	Refused       uint32 `protobuf:"varint,8,opt,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenAsk) Reset() {
+	*x = TokenAsk{}
+	mi := &file_supercluster_v1_counters_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenAsk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenAsk) ProtoMessage() {}
+
+func (x *TokenAsk) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_counters_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenAsk.ProtoReflect.Descriptor instead.
+func (*TokenAsk) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_counters_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TokenAsk) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *TokenAsk) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *TokenAsk) GetNeed() uint32 {
+	if x != nil {
+		return x.Need
+	}
+	return 0
+}
+
+func (x *TokenAsk) GetLease() uint32 {
+	if x != nil && x.Lease != nil {
+		return *x.Lease
+	}
+	return 0
+}
+
+func (x *TokenAsk) GetReturned() uint32 {
+	if x != nil {
+		return x.Returned
+	}
+	return 0
+}
+
+func (x *TokenAsk) GetOverdraft() float64 {
+	if x != nil {
+		return x.Overdraft
+	}
+	return 0
+}
+
+func (x *TokenAsk) GetAdmitted() uint32 {
+	if x != nil {
+		return x.Admitted
+	}
+	return 0
+}
+
+func (x *TokenAsk) GetRefused() uint32 {
+	if x != nil {
+		return x.Refused
+	}
+	return 0
+}
+
+// TokenGrants is the response to TokenAsks, with the grants in request order. If one is not
+// granted, the request has taken no tokens, but the leases are valid.
+type TokenGrants struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Envoy's RateLimitResponse does not use this field number.
+	Grants        []*CounterGrant `protobuf:"bytes,1000,rep,name=grants,proto3" json:"grants,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TokenGrants) Reset() {
+	*x = TokenGrants{}
+	mi := &file_supercluster_v1_counters_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TokenGrants) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TokenGrants) ProtoMessage() {}
+
+func (x *TokenGrants) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_counters_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TokenGrants.ProtoReflect.Descriptor instead.
+func (*TokenGrants) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_counters_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *TokenGrants) GetGrants() []*CounterGrant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
 type RateCall_Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -352,7 +577,7 @@ type RateCall_Entry struct {
 
 func (x *RateCall_Entry) Reset() {
 	*x = RateCall_Entry{}
-	mi := &file_supercluster_v1_counters_proto_msgTypes[5]
+	mi := &file_supercluster_v1_counters_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -364,7 +589,7 @@ func (x *RateCall_Entry) String() string {
 func (*RateCall_Entry) ProtoMessage() {}
 
 func (x *RateCall_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_counters_proto_msgTypes[5]
+	mi := &file_supercluster_v1_counters_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +628,7 @@ type RateCall_Hits struct {
 
 func (x *RateCall_Hits) Reset() {
 	*x = RateCall_Hits{}
-	mi := &file_supercluster_v1_counters_proto_msgTypes[6]
+	mi := &file_supercluster_v1_counters_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -415,7 +640,7 @@ func (x *RateCall_Hits) String() string {
 func (*RateCall_Hits) ProtoMessage() {}
 
 func (x *RateCall_Hits) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_counters_proto_msgTypes[6]
+	mi := &file_supercluster_v1_counters_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -448,7 +673,7 @@ type RateCall_Rate struct {
 
 func (x *RateCall_Rate) Reset() {
 	*x = RateCall_Rate{}
-	mi := &file_supercluster_v1_counters_proto_msgTypes[7]
+	mi := &file_supercluster_v1_counters_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +685,7 @@ func (x *RateCall_Rate) String() string {
 func (*RateCall_Rate) ProtoMessage() {}
 
 func (x *RateCall_Rate) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_counters_proto_msgTypes[7]
+	mi := &file_supercluster_v1_counters_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -496,7 +721,7 @@ const file_supercluster_v1_counters_proto_rawDesc = "" +
 	"\n" +
 	"\x1esupercluster/v1/counters.proto\x12\x0fsupercluster.v1\">\n" +
 	"\vCounterAsks\x12/\n" +
-	"\x04asks\x18\x01 \x03(\v2\x1b.supercluster.v1.CounterAskR\x04asks\"\xb8\x01\n" +
+	"\x04asks\x18\x01 \x03(\v2\x1b.supercluster.v1.CounterAskR\x04asks\"\xd6\x01\n" +
 	"\n" +
 	"CounterAsk\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x10\n" +
@@ -506,16 +731,18 @@ const file_supercluster_v1_counters_proto_rawDesc = "" +
 	"\breturned\x18\x05 \x01(\rR\breturned\x12\x14\n" +
 	"\x05level\x18\x06 \x01(\x01R\x05level\x12\x14\n" +
 	"\x05epoch\x18\a \x01(\x06R\x05epoch\x12\x12\n" +
-	"\x04open\x18\b \x01(\rR\x04open\"\\\n" +
+	"\x04open\x18\b \x01(\rR\x04open\x12\x1c\n" +
+	"\toverdraft\x18\t \x01(\x01R\toverdraft\"\\\n" +
 	"\rCounterGrants\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x06R\x05epoch\x125\n" +
 	"\x06grants\x18\x02 \x03(\v2\x1d.supercluster.v1.CounterGrantR\x06grants\"V\n" +
 	"\fCounterGrant\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x16\n" +
 	"\x06leased\x18\x02 \x01(\rR\x06leased\x12\x14\n" +
-	"\x05level\x18\x03 \x01(\x01R\x05level\"\x86\x02\n" +
+	"\x05level\x18\x03 \x01(\x01R\x05level\"\xbb\x02\n" +
 	"\bRateCall\x124\n" +
-	"\x05rates\x18\x02 \x03(\v2\x1e.supercluster.v1.RateCall.RateR\x05rates\x1a/\n" +
+	"\x05rates\x18\x02 \x03(\v2\x1e.supercluster.v1.RateCall.RateR\x05rates\x123\n" +
+	"\x06tokens\x18\xe8\a \x01(\v2\x1a.supercluster.v1.TokenAsksR\x06tokens\x1a/\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x1a\x1c\n" +
@@ -523,7 +750,22 @@ const file_supercluster_v1_counters_proto_rawDesc = "" +
 	"\x05value\x18\x01 \x01(\x04R\x05value\x1au\n" +
 	"\x04Rate\x129\n" +
 	"\aentries\x18\x01 \x03(\v2\x1f.supercluster.v1.RateCall.EntryR\aentries\x122\n" +
-	"\x04cost\x18\x03 \x01(\v2\x1e.supercluster.v1.RateCall.HitsR\x04costB\xb6\x01\n" +
+	"\x04cost\x18\x03 \x01(\v2\x1e.supercluster.v1.RateCall.HitsR\x04cost\"R\n" +
+	"\tTokenAsks\x12\x16\n" +
+	"\x06holder\x18\x01 \x01(\x06R\x06holder\x12-\n" +
+	"\x04asks\x18\x02 \x03(\v2\x19.supercluster.v1.TokenAskR\x04asks\"\xd9\x01\n" +
+	"\bTokenAsk\x12\x12\n" +
+	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x12\n" +
+	"\x04need\x18\x03 \x01(\rR\x04need\x12\x19\n" +
+	"\x05lease\x18\x04 \x01(\rH\x00R\x05lease\x88\x01\x01\x12\x1a\n" +
+	"\breturned\x18\x05 \x01(\rR\breturned\x12\x1c\n" +
+	"\toverdraft\x18\x06 \x01(\x01R\toverdraft\x12\x1a\n" +
+	"\badmitted\x18\a \x01(\rR\badmitted\x12\x18\n" +
+	"\arefused\x18\b \x01(\rR\arefusedB\b\n" +
+	"\x06_lease\"E\n" +
+	"\vTokenGrants\x126\n" +
+	"\x06grants\x18\xe8\a \x03(\v2\x1d.supercluster.v1.CounterGrantR\x06grantsB\xb6\x01\n" +
 	"\x13com.supercluster.v1B\rCountersProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -538,28 +780,34 @@ func file_supercluster_v1_counters_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_counters_proto_rawDescData
 }
 
-var file_supercluster_v1_counters_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_supercluster_v1_counters_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_supercluster_v1_counters_proto_goTypes = []any{
 	(*CounterAsks)(nil),    // 0: supercluster.v1.CounterAsks
 	(*CounterAsk)(nil),     // 1: supercluster.v1.CounterAsk
 	(*CounterGrants)(nil),  // 2: supercluster.v1.CounterGrants
 	(*CounterGrant)(nil),   // 3: supercluster.v1.CounterGrant
 	(*RateCall)(nil),       // 4: supercluster.v1.RateCall
-	(*RateCall_Entry)(nil), // 5: supercluster.v1.RateCall.Entry
-	(*RateCall_Hits)(nil),  // 6: supercluster.v1.RateCall.Hits
-	(*RateCall_Rate)(nil),  // 7: supercluster.v1.RateCall.Rate
+	(*TokenAsks)(nil),      // 5: supercluster.v1.TokenAsks
+	(*TokenAsk)(nil),       // 6: supercluster.v1.TokenAsk
+	(*TokenGrants)(nil),    // 7: supercluster.v1.TokenGrants
+	(*RateCall_Entry)(nil), // 8: supercluster.v1.RateCall.Entry
+	(*RateCall_Hits)(nil),  // 9: supercluster.v1.RateCall.Hits
+	(*RateCall_Rate)(nil),  // 10: supercluster.v1.RateCall.Rate
 }
 var file_supercluster_v1_counters_proto_depIdxs = []int32{
-	1, // 0: supercluster.v1.CounterAsks.asks:type_name -> supercluster.v1.CounterAsk
-	3, // 1: supercluster.v1.CounterGrants.grants:type_name -> supercluster.v1.CounterGrant
-	7, // 2: supercluster.v1.RateCall.rates:type_name -> supercluster.v1.RateCall.Rate
-	5, // 3: supercluster.v1.RateCall.Rate.entries:type_name -> supercluster.v1.RateCall.Entry
-	6, // 4: supercluster.v1.RateCall.Rate.cost:type_name -> supercluster.v1.RateCall.Hits
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	1,  // 0: supercluster.v1.CounterAsks.asks:type_name -> supercluster.v1.CounterAsk
+	3,  // 1: supercluster.v1.CounterGrants.grants:type_name -> supercluster.v1.CounterGrant
+	10, // 2: supercluster.v1.RateCall.rates:type_name -> supercluster.v1.RateCall.Rate
+	5,  // 3: supercluster.v1.RateCall.tokens:type_name -> supercluster.v1.TokenAsks
+	6,  // 4: supercluster.v1.TokenAsks.asks:type_name -> supercluster.v1.TokenAsk
+	3,  // 5: supercluster.v1.TokenGrants.grants:type_name -> supercluster.v1.CounterGrant
+	8,  // 6: supercluster.v1.RateCall.Rate.entries:type_name -> supercluster.v1.RateCall.Entry
+	9,  // 7: supercluster.v1.RateCall.Rate.cost:type_name -> supercluster.v1.RateCall.Hits
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_counters_proto_init() }
@@ -567,13 +815,14 @@ func file_supercluster_v1_counters_proto_init() {
 	if File_supercluster_v1_counters_proto != nil {
 		return
 	}
+	file_supercluster_v1_counters_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_counters_proto_rawDesc), len(file_supercluster_v1_counters_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -399,9 +399,13 @@ type GatewayListener struct {
 	// sent them, unless the route rewrites the path or the query. `%5C` is then not a slash. Requires
 	// `normalize_slashes` and feature level 7.
 	// Default: `false`.
-	KeepSlashes   bool `protobuf:"varint,20,opt,name=keep_slashes,json=keepSlashes,proto3" json:"keep_slashes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	KeepSlashes bool `protobuf:"varint,20,opt,name=keep_slashes,json=keepSlashes,proto3" json:"keep_slashes,omitempty"`
+	// The maximum number of open client connections at each proxy. Further connections wait in the
+	// kernel's accept queue. Not valid for `udp`. Requires the built-in proxy and feature level 7.
+	// Default: as many as the limit on open files allows.
+	MaxConnections uint32 `protobuf:"varint,21,opt,name=max_connections,json=maxConnections,proto3" json:"max_connections,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GatewayListener) Reset() {
@@ -572,6 +576,13 @@ func (x *GatewayListener) GetKeepSlashes() bool {
 		return x.KeepSlashes
 	}
 	return false
+}
+
+func (x *GatewayListener) GetMaxConnections() uint32 {
+	if x != nil {
+		return x.MaxConnections
+	}
+	return 0
 }
 
 // A server certificate and its key: either a `certificate` resource in the gateway's namespace, or
@@ -784,7 +795,7 @@ const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\x05hosts\x18\x03 \x03(\tB\x14\xbaH\x11\x92\x01\x0e\b\x01\x10\x90N\"\ar\x05\x10\x01\x18\xfd\x01R\x05hosts\x12\x18\n" +
 	"\ascripts\x18\x04 \x01(\bR\ascripts\x129\n" +
 	"\n" +
-	"access_log\x18\x05 \x01(\v2\x1a.supercluster.v1.AccessLogR\taccessLog\"\xfd\a\n" +
+	"access_log\x18\x05 \x01(\v2\x1a.supercluster.v1.AccessLogR\taccessLog\"\xa6\b\n" +
 	"\x0fGatewayListener\x12\x1d\n" +
 	"\x04name\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x04name\x12\x1d\n" +
 	"\x04port\x18\x02 \x01(\rB\t\xbaH\x06*\x04\x18\xff\xff\x03R\x04port\x12G\n" +
@@ -806,7 +817,8 @@ const file_supercluster_v1_gateway_proto_rawDesc = "" +
 	"\x17drop_underscore_headers\x18\x11 \x01(\bR\x15dropUnderscoreHeaders\x12<\n" +
 	"\fidle_timeout\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\vidleTimeout\x129\n" +
 	"\x0fmin_tls_version\x18\x13 \x01(\tB\x11\xbaH\x0er\fR\x00R\x031.2R\x031.3R\rminTlsVersion\x12!\n" +
-	"\fkeep_slashes\x18\x14 \x01(\bR\vkeepSlashes\"[\n" +
+	"\fkeep_slashes\x18\x14 \x01(\bR\vkeepSlashes\x12'\n" +
+	"\x0fmax_connections\x18\x15 \x01(\rR\x0emaxConnections\"[\n" +
 	"\x11ServedCertificate\x12*\n" +
 	"\vcertificate\x18\x01 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\vcertificate\x12\x1a\n" +
 	"\x03key\x18\x02 \x01(\tB\b\xbaH\x05r\x03\x18\x80\bR\x03key\"K\n" +

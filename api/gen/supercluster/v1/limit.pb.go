@@ -321,7 +321,12 @@ type Rate struct {
 	// Restricts the rate to consumers on one of these plans. Requires `scope: global`.
 	// Default: all requests.
 	// Limit: at most 8 entries of up to 63 characters.
-	Plans         []string `protobuf:"bytes,5,rep,name=plans,proto3" json:"plans,omitempty"`
+	Plans []string `protobuf:"bytes,5,rep,name=plans,proto3" json:"plans,omitempty"`
+	// How long a request above the burst may wait for its turn. It is rejected only if it would have
+	// to wait longer. Requires the built-in proxy and feature level 7; Envoy rejects it at once.
+	// Default: requests do not wait.
+	// Limit: 1ms to 1h.
+	Delay         *durationpb.Duration `protobuf:"bytes,6,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -391,6 +396,13 @@ func (x *Rate) GetPlans() []string {
 	return nil
 }
 
+func (x *Rate) GetDelay() *durationpb.Duration {
+	if x != nil {
+		return x.Delay
+	}
+	return nil
+}
+
 // A limit on the WebSockets, streams and in-flight requests that are open at the same time across
 // all proxies in a region. Idle connections are not counted.
 type ConnectionLimit struct {
@@ -402,7 +414,16 @@ type ConnectionLimit struct {
 	// The request attributes that select a counter: `tenant`, `route`, `client` and `consumer`.
 	// Default: one counter for all requests.
 	// Limit: at most 4 entries of up to 128 characters.
-	Key           []string `protobuf:"bytes,2,rep,name=key,proto3" json:"key,omitempty"`
+	Key []string `protobuf:"bytes,2,rep,name=key,proto3" json:"key,omitempty"`
+	// The number of requests above `max` that wait at each proxy for each counter, first in, first
+	// out. Requires the built-in proxy and feature level 7; Envoy rejects them at once.
+	// Default: `0`.
+	// Limit: at most 1,000,000.
+	Queue uint32 `protobuf:"varint,3,opt,name=queue,proto3" json:"queue,omitempty"`
+	// How long a request waits in the queue before it is rejected. Requires `queue`.
+	// Default: `1m`.
+	// Limit: 1ms to 1h.
+	QueueTimeout  *durationpb.Duration `protobuf:"bytes,4,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +468,20 @@ func (x *ConnectionLimit) GetMax() uint32 {
 func (x *ConnectionLimit) GetKey() []string {
 	if x != nil {
 		return x.Key
+	}
+	return nil
+}
+
+func (x *ConnectionLimit) GetQueue() uint32 {
+	if x != nil {
+		return x.Queue
+	}
+	return 0
+}
+
+func (x *ConnectionLimit) GetQueueTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.QueueTimeout
 	}
 	return nil
 }
@@ -608,7 +643,7 @@ const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
 	"\arollout\x18\x1e \x01(\v2\x18.supercluster.v1.RolloutR\arollout\x12 \n" +
-	"\x06status\x18\r \x01(\rB\b\xbaH\x05*\x03\x18\xd7\x04R\x06status\"\xce\x01\n" +
+	"\x06status\x18\r \x01(\rB\b\xbaH\x05*\x03\x18\xd7\x04R\x06status\"\xff\x01\n" +
 	"\x04Rate\x12)\n" +
 	"\brequests\x18\x01 \x01(\rB\r\xbaH\n" +
 	"*\b\x18\x80\x94\xeb\xdc\x03(\x01R\brequests\x12+\n" +
@@ -616,10 +651,13 @@ const file_supercluster_v1_limit_proto_rawDesc = "" +
 	"\x05burst\x18\x03 \x01(\rB\v\xbaH\b*\x06\x18\x80\x94\xeb\xdc\x03R\x05burst\x12#\n" +
 	"\x03key\x18\x04 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03key\x12&\n" +
 	"\x05plans\x18\x05 \x03(\tB\x10\xbaH\r\x92\x01\n" +
-	"\x10\b\"\x06r\x04\x10\x01\x18?R\x05plans\"S\n" +
+	"\x10\b\"\x06r\x04\x10\x01\x18?R\x05plans\x12/\n" +
+	"\x05delay\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"\xb4\x01\n" +
 	"\x0fConnectionLimit\x12\x1b\n" +
 	"\x03max\x18\x01 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\x03max\x12#\n" +
-	"\x03key\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03key\"d\n" +
+	"\x03key\x18\x02 \x03(\tB\x11\xbaH\x0e\x92\x01\v\x10\x04\"\ar\x05\x10\x01\x18\x80\x01R\x03key\x12\x1f\n" +
+	"\x05queue\x18\x03 \x01(\rB\t\xbaH\x06*\x04\x18\xc0\x84=R\x05queue\x12>\n" +
+	"\rqueue_timeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\fqueueTimeout\"d\n" +
 	"\tBandwidth\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\rR\x06upload\x12\x1a\n" +
 	"\bdownload\x18\x02 \x01(\rR\bdownload\x12#\n" +
@@ -676,12 +714,14 @@ var file_supercluster_v1_limit_proto_depIdxs = []int32{
 	10, // 8: supercluster.v1.Limit.source:type_name -> supercluster.v1.Source
 	11, // 9: supercluster.v1.Limit.rollout:type_name -> supercluster.v1.Rollout
 	8,  // 10: supercluster.v1.Rate.per:type_name -> google.protobuf.Duration
-	1,  // 11: supercluster.v1.LimitLevels.levels:type_name -> supercluster.v1.Limit
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	8,  // 11: supercluster.v1.Rate.delay:type_name -> google.protobuf.Duration
+	8,  // 12: supercluster.v1.ConnectionLimit.queue_timeout:type_name -> google.protobuf.Duration
+	1,  // 13: supercluster.v1.LimitLevels.levels:type_name -> supercluster.v1.Limit
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_limit_proto_init() }

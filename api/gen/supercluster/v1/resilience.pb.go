@@ -1080,7 +1080,7 @@ func (x *Outliers) GetIgnoreResponses() bool {
 }
 
 // Concurrency limits, which each proxy applies to all instances of the service together. Requests
-// beyond a limit are rejected immediately with status 503.
+// beyond a limit are rejected with status 503, immediately unless `queue_timeout` is set.
 type Bounds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The maximum number of connections.
@@ -1094,7 +1094,18 @@ type Bounds struct {
 	// The maximum number of requests in flight.
 	// Default: `65536`.
 	// Limit: at least 1.
-	Requests      *uint32 `protobuf:"varint,3,opt,name=requests,proto3,oneof" json:"requests,omitempty"`
+	Requests *uint32 `protobuf:"varint,3,opt,name=requests,proto3,oneof" json:"requests,omitempty"`
+	// The maximum number of requests and TCP connections in flight to one instance. Requires the
+	// built-in proxy and feature level 7.
+	// Default: unlimited.
+	// Limit: at least 1.
+	PerInstance *uint32 `protobuf:"varint,4,opt,name=per_instance,json=perInstance,proto3,oneof" json:"per_instance,omitempty"`
+	// How long requests and TCP connections above `per_instance`, `requests` or `connections` wait for
+	// the first instance with room. At most `pending` wait. `0s` disables the queue. Requires the
+	// built-in proxy and feature level 7.
+	// Default: `0s`.
+	// Limit: 0s, or 1ms to 1h.
+	QueueTimeout  *durationpb.Duration `protobuf:"bytes,5,opt,name=queue_timeout,json=queueTimeout,proto3" json:"queue_timeout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1148,6 +1159,20 @@ func (x *Bounds) GetRequests() uint32 {
 		return *x.Requests
 	}
 	return 0
+}
+
+func (x *Bounds) GetPerInstance() uint32 {
+	if x != nil && x.PerInstance != nil {
+		return *x.PerInstance
+	}
+	return 0
+}
+
+func (x *Bounds) GetQueueTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.QueueTimeout
+	}
+	return nil
 }
 
 var File_supercluster_v1_resilience_proto protoreflect.FileDescriptor
@@ -1239,15 +1264,18 @@ const file_supercluster_v1_resilience_proto_rawDesc = "" +
 	"\vmax_ejected\x18\x05 \x01(\rB\a\xbaH\x04*\x02\x18dR\n" +
 	"maxEjected\x12.\n" +
 	"\x10ignore_responses\x18\x06 \x01(\bH\x00R\x0fignoreResponses\x88\x01\x01B\x13\n" +
-	"\x11_ignore_responses\"\xb3\x01\n" +
+	"\x11_ignore_responses\"\xb5\x02\n" +
 	"\x06Bounds\x12.\n" +
 	"\vconnections\x18\x01 \x01(\rB\a\xbaH\x04*\x02(\x01H\x00R\vconnections\x88\x01\x01\x12&\n" +
 	"\apending\x18\x02 \x01(\rB\a\xbaH\x04*\x02(\x01H\x01R\apending\x88\x01\x01\x12(\n" +
-	"\brequests\x18\x03 \x01(\rB\a\xbaH\x04*\x02(\x01H\x02R\brequests\x88\x01\x01B\x0e\n" +
+	"\brequests\x18\x03 \x01(\rB\a\xbaH\x04*\x02(\x01H\x02R\brequests\x88\x01\x01\x12/\n" +
+	"\fper_instance\x18\x04 \x01(\rB\a\xbaH\x04*\x02(\x01H\x03R\vperInstance\x88\x01\x01\x12>\n" +
+	"\rqueue_timeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\fqueueTimeoutB\x0e\n" +
 	"\f_connectionsB\n" +
 	"\n" +
 	"\b_pendingB\v\n" +
-	"\t_requests*\xeb\x01\n" +
+	"\t_requestsB\x0f\n" +
+	"\r_per_instance*\xeb\x01\n" +
 	"\rBalancePolicy\x12\x1e\n" +
 	"\x1aBALANCE_POLICY_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aBALANCE_POLICY_ROUND_ROBIN\x10\x01\x12 \n" +
@@ -1329,11 +1357,12 @@ var file_supercluster_v1_resilience_proto_depIdxs = []int32{
 	18, // 21: supercluster.v1.Breaker.recovery:type_name -> google.protobuf.Duration
 	2,  // 22: supercluster.v1.Breaker.probe:type_name -> supercluster.v1.Probe
 	18, // 23: supercluster.v1.Outliers.recovery:type_name -> google.protobuf.Duration
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	18, // 24: supercluster.v1.Bounds.queue_timeout:type_name -> google.protobuf.Duration
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resilience_proto_init() }

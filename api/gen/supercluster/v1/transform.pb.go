@@ -39,6 +39,11 @@ const (
 	BodyForwarding_BODY_FORWARDING_BUFFER BodyForwarding = 2
 	// The service receives an empty body.
 	BodyForwarding_BODY_FORWARDING_DROP BodyForwarding = 3
+	// The whole body is received before a service is contacted, and forwarded with Content-Length. A large
+	// body is kept in a temporary file. A body above `max_body_size`, or above 1 GiB without that setting, is
+	// rejected with status 413. gRPC calls and WebSockets are still streamed. Only the built-in proxy
+	// supports this; Envoy streams the body.
+	BodyForwarding_BODY_FORWARDING_SPOOL BodyForwarding = 4
 )
 
 // Enum value maps for BodyForwarding.
@@ -48,12 +53,14 @@ var (
 		1: "BODY_FORWARDING_STREAM",
 		2: "BODY_FORWARDING_BUFFER",
 		3: "BODY_FORWARDING_DROP",
+		4: "BODY_FORWARDING_SPOOL",
 	}
 	BodyForwarding_value = map[string]int32{
 		"BODY_FORWARDING_UNSPECIFIED": 0,
 		"BODY_FORWARDING_STREAM":      1,
 		"BODY_FORWARDING_BUFFER":      2,
 		"BODY_FORWARDING_DROP":        3,
+		"BODY_FORWARDING_SPOOL":       4,
 	}
 )
 
@@ -1351,12 +1358,13 @@ const file_supercluster_v1_transform_proto_rawDesc = "" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12=\n" +
 	"\bon_error\x18\x04 \x01(\x0e2\x18.supercluster.v1.OnErrorB\b\xbaH\x05\x82\x01\x02\x10\x01R\aonError\x12F\n" +
 	"\frequest_body\x18\x05 \x01(\x0e2\x19.supercluster.v1.BodyModeB\b\xbaH\x05\x82\x01\x02\x10\x01R\vrequestBody\x12H\n" +
-	"\rresponse_body\x18\x06 \x01(\x0e2\x19.supercluster.v1.BodyModeB\b\xbaH\x05\x82\x01\x02\x10\x01R\fresponseBody*\x83\x01\n" +
+	"\rresponse_body\x18\x06 \x01(\x0e2\x19.supercluster.v1.BodyModeB\b\xbaH\x05\x82\x01\x02\x10\x01R\fresponseBody*\x9e\x01\n" +
 	"\x0eBodyForwarding\x12\x1f\n" +
 	"\x1bBODY_FORWARDING_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16BODY_FORWARDING_STREAM\x10\x01\x12\x1a\n" +
 	"\x16BODY_FORWARDING_BUFFER\x10\x02\x12\x18\n" +
-	"\x14BODY_FORWARDING_DROP\x10\x03*n\n" +
+	"\x14BODY_FORWARDING_DROP\x10\x03\x12\x19\n" +
+	"\x15BODY_FORWARDING_SPOOL\x10\x04*n\n" +
 	"\vCompression\x12\x1b\n" +
 	"\x17COMPRESSION_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10COMPRESSION_ZSTD\x10\x01\x12\x16\n" +

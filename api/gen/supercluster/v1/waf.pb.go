@@ -199,8 +199,8 @@ func (WafAction) EnumDescriptor() ([]byte, []int) {
 }
 
 // A WAF policy inspects requests with the OWASP Core Rule Set and custom rules before they reach a
-// service. The inspection runs in a separate process, `supercluster waf`. The policy is sent along
-// with every inspected request, so its encoded size is limited to 8 KiB.
+// service. The built-in proxy inspects requests itself. Envoy sends them to a separate process,
+// `supercluster waf`, along with the policy, so its encoded size is limited to 8 KiB.
 type Waf struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the resource belongs to.
@@ -237,11 +237,12 @@ type Waf struct {
 	// Rule exclusions for false positives. The exceptions of more general policies also apply.
 	// Limit: at most 64 entries.
 	Exceptions []*WafException `protobuf:"bytes,9,rep,name=exceptions,proto3" json:"exceptions,omitempty"`
-	// The names of SecRule files that were loaded with `supercluster waf --rules NAME=FILE`.
+	// The names of SecRule files that were loaded by the built-in proxy, or for Envoy with
+	// `supercluster waf --rules NAME=FILE`.
 	// Limit: at most 16 entries of up to 63 characters.
 	RuleSets []string `protobuf:"bytes,10,rep,name=rule_sets,json=ruleSets,proto3" json:"rule_sets,omitempty"`
 	// The service under which `supercluster waf` is registered in the tenant: `NAME` for the
-	// `default` namespace, or `NAME.NAMESPACE`.
+	// `default` namespace, or `NAME.NAMESPACE`. Only Envoy calls it.
 	// Default: `waf`.
 	// Limit: at most 127 characters.
 	Service string `protobuf:"bytes,11,opt,name=service,proto3" json:"service,omitempty"`

@@ -31,8 +31,8 @@ const (
 //
 // FirewallService collects and lists firewall events.
 type FirewallServiceClient interface {
-	// ReportFirewallEvents receives events from `supercluster waf`. The receiving node keeps the
-	// latest 10,000 events in memory.
+	// ReportFirewallEvents receives events from `supercluster waf` and from built-in proxies. The
+	// receiving node keeps the latest 10,000 events in memory.
 	ReportFirewallEvents(ctx context.Context, in *ReportFirewallEventsRequest, opts ...grpc.CallOption) (*ReportFirewallEventsResponse, error)
 	// ListFirewallEvents lists the requests that matched rules, newest first.
 	ListFirewallEvents(ctx context.Context, in *ListFirewallEventsRequest, opts ...grpc.CallOption) (*ListFirewallEventsResponse, error)
@@ -72,8 +72,8 @@ func (c *firewallServiceClient) ListFirewallEvents(ctx context.Context, in *List
 //
 // FirewallService collects and lists firewall events.
 type FirewallServiceServer interface {
-	// ReportFirewallEvents receives events from `supercluster waf`. The receiving node keeps the
-	// latest 10,000 events in memory.
+	// ReportFirewallEvents receives events from `supercluster waf` and from built-in proxies. The
+	// receiving node keeps the latest 10,000 events in memory.
 	ReportFirewallEvents(context.Context, *ReportFirewallEventsRequest) (*ReportFirewallEventsResponse, error)
 	// ListFirewallEvents lists the requests that matched rules, newest first.
 	ListFirewallEvents(context.Context, *ListFirewallEventsRequest) (*ListFirewallEventsResponse, error)
