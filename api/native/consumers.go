@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/rpc"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/registry"
@@ -22,6 +24,13 @@ const (
 	// followLeaderless is how long a node without a leader keeps its followers. Other nodes may know of revoked keys by then.
 	followLeaderless = 5 * time.Second
 )
+
+// ProxyConsumers returns the rows of the service that feeds built-in proxies. Package xds implements it, because it knows their routes.
+func ProxyConsumers() rpc.Service {
+	return rpc.Service{Desc: &pb.ProxyConsumerService_ServiceDesc, Methods: []rpc.Method{
+		rpc.Row("FollowProxyConsumers", access.VerbDiscover, access.KindConsumer, core.ClassOpen, rpc.Batch, slog.LevelDebug),
+	}}
+}
 
 // consumerService feeds `supercluster auth`.
 type consumerService struct {

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"supercluster/api/core"
+	"supercluster/api/native"
 	"supercluster/api/rpc"
 	"supercluster/registry/access"
 )
@@ -36,9 +37,7 @@ var externalServices = []struct {
 	{"envoy.service.load_stats.v3.LoadReportingService", []rpc.Method{
 		rpc.Row("StreamLoadStats", access.VerbDiscover, access.KindXDS, core.ClassOpen, rpc.Batch, slog.LevelDebug),
 	}},
-	{"supercluster.v1.ProxyConsumerService", []rpc.Method{
-		rpc.Row("FollowProxyConsumers", access.VerbDiscover, access.KindConsumer, core.ClassOpen, rpc.Batch, slog.LevelDebug),
-	}},
+	{native.ProxyConsumers().Desc.ServiceName, native.ProxyConsumers().Methods},
 	{"envoy.service.ratelimit.v3.RateLimitService", []rpc.Method{
 		rpc.Row("ShouldRateLimit", access.VerbDiscover, access.KindXDS, core.ClassRead, rpc.Batch, slog.LevelDebug),
 	}},
