@@ -228,3 +228,11 @@ func portFault(err error, key, flag, addr string) error {
 	return fault.Wrap(fault.Unavailable, err, "cannot open %s %s", key, addr).
 		WithHint("another program may be using it: stop that program, or choose another address with %s", flag)
 }
+
+// advertised is the address that others use: as configured, else the one listened on.
+func advertised(given, listen string) string {
+	if given != "" {
+		return given
+	}
+	return listen
+}

@@ -379,14 +379,6 @@ func (p *process) notReady() []string {
 	return waits
 }
 
-// advertised is the address that others use: as configured, else the one listened on.
-func advertised(given, listen string) string {
-	if given != "" {
-		return given
-	}
-	return listen
-}
-
 // ownNames returns the advertised hosts of this node, and the name of its machine.
 func ownNames(c config.Server) (names []string) {
 	for _, addr := range []string{c.Advertise.HTTP, c.Advertise.GRPC, c.Advertise.Etcd} {

@@ -180,7 +180,7 @@ func TestACME_IssuesAndRenewsUnderLoad(t *testing.T) {
 			r.servers(1)
 			r.ca.SuggestRenewal(time.Now().Add(48 * time.Hour))
 			r.apply("", r.certificate(""), r.site(true))
-			challenge, release := r.holdValidation(func() { r.gateway("--engine " + engine) })
+			challenge, release := r.holdValidation(func() { r.prints(r.gateway("--engine "+engine), 0, "is ready") })
 			r.responds("http://SHOP.example"+challenge, "200")
 			r.responds("http://shop.example"+challenge+"x", "301")
 			r.responds("http://blog.example"+challenge, "301")
@@ -190,7 +190,7 @@ func TestACME_IssuesAndRenewsUnderLoad(t *testing.T) {
 
 			r.apply("", r.run("get certificate shop -o yaml", 0))
 			r.apply("", r.certificate(""), r.site(false))
-			r.run("apply --dry-run -f next.yaml", 0, "certificate shop is unchanged")
+			r.run("apply --dry-run --diff -f next.yaml", 0, "certificate shop is unchanged")
 			stop := r.handshakes()
 			challenge, release = r.holdValidation(func() { r.ca.SuggestRenewal(time.Now().Add(-time.Hour)) })
 			r.responds("http://shop.example"+challenge+"x", "403")
@@ -200,9 +200,24 @@ func TestACME_IssuesAndRenewsUnderLoad(t *testing.T) {
 			release()
 			r.serves(first, 2)
 			r.responds("http://shop.example"+challenge, "403")
+			r.addCertificate()
 			stop()
 		})
 	}
+}
+
+// addCertificate gives the listener a second certificate, for one host with a route of its own and one without any.
+func (r *acmeRig) addCertificate() {
+	r.run("delete route new", 0)
+	r.apply("",
+		strings.NewReplacer("name: shop", "name: blog", "[shop.example]", "[blog.example, bare.example]").Replace(r.certificate("")),
+		strings.NewReplacer("certificates: [", "certificates: [{certificate: blog}, ", "hosts: ['*']", "hosts: [shop.example, blog.example]").Replace(r.site(false)))
+	r.responds("https://bare.example/open", "404")
+	r.responds("https://blog.example/open", "200")
+	r.apply("", "{kind: route, name: new, hosts: [blog.example, '*'], prefix: /open/new, answer: {status: 202}}")
+	r.responds("https://blog.example/open/new", "202")
+	r.responds("https://bare.example/open/new", "202")
+	r.run("certificate status blog", 0, "valid")
 }
 
 func TestACME_LeaderDiesDuringAnOrder(t *testing.T) {

@@ -63,12 +63,18 @@ func showChange(ctx context.Context, a *cli.App, c *cli.Client, x *applied) erro
 	if x.diff = string(diff.Diff(name, before, name+" of "+x.file, text)); x.diff != "" && a.Flags.Output == cli.OutputTable {
 		return a.PrintText([]byte(x.diff))
 	}
-	if hook, ok := x.message.(*pb.Webhook); ok && hook.GetSecret() != "" {
+	if hasSecrets(registry.ResourceOf(x.kind, x.message)) {
 		a.Say("%s has the same settings; its secrets cannot be compared, and will be replaced", name)
 		return nil
 	}
 	a.Say("%s is unchanged", name)
 	return nil
+}
+
+func hasSecrets(r *pb.Resource) bool {
+	acme := r.GetCertificate().GetAcme()
+	dns := acme.GetDns()
+	return cmp.Or(r.GetWebhook().GetSecret(), acme.GetExternalAccount().GetSecret(), dns.GetRfc2136().GetSecret(), dns.GetWebhook().GetSecret()) != ""
 }
 
 // storedResource reads the stored version of the record that a document describes.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,10 +26,12 @@ type acmeRegion struct{ *Region }
 func (r acmeRegion) dir() acmeDir { return acmeDir(filepath.Join(r.cfg.DataDir, "acme")) }
 
 // check rejects ACME certificates whose state cannot be kept, because every restart would order them again.
+// It also exempts the listeners that wait for their first certificate from those that must open at the start.
 func (r acmeRegion) check(c *configuration) error {
 	if r.cfg.CheckOnly {
 		return nil
 	}
+	pending, own := map[string]bool{}, r.cfg.Proxy.Namespace
 	for key, certificate := range registry.ACMECertificates(c.view) {
 		if r.cfg.DataDir == "" {
 			return fault.Field("--data-dir", "is required, because certificate %q uses `acme`", key.Name).
@@ -38,9 +41,20 @@ func (r acmeRegion) check(c *configuration) error {
 		if err != nil {
 			return fault.Field("--data-dir", "is not writable: %v", err)
 		}
-		_, err = r.dir().read(certificate.Message)
+		saved, err := r.dir().read(certificate.Message)
 		if err = cmp.Or(err, lock.Close()); err != nil {
 			return err
+		}
+		if in, _ := c.view.NamespaceNamed(key.Tenant, key.Namespace); in == own {
+			pending[key.Name] = saved.Certificate.GetChain() == ""
+		}
+	}
+	usable := func(s *pb.ServedCertificate) bool { return !pending[s.GetCertificate()] }
+	if g, ok := c.view.Gateway(registry.GatewayKey{NamespaceKey: own, Name: r.cfg.Proxy.Gateway}); ok {
+		for _, l := range g.Message.GetListeners() {
+			if len(l.GetCertificates()) > 0 && !slices.ContainsFunc(l.GetCertificates(), usable) {
+				c.Listeners--
+			}
 		}
 	}
 	return nil
