@@ -4,6 +4,7 @@
 #   tools/proxies.sh                  HAProxy and NGINX
 #   tools/proxies.sh redis zookeeper  Redis, ZooKeeper or both
 #   tools/proxies.sh load traefik     the load generators wrk and h2load, and Traefik, which is from conda-forge
+#   tools/proxies.sh modsecurity      NGINX's ModSecurity module and the Core Rule Set
 #
 # A missing program is only reported here. The benchmark that needs it says so again, or fails.
 set -uo pipefail
@@ -43,12 +44,16 @@ for name in "${@:-proxies}"; do
       usr/sbin/{haproxy,nginx} usr/lib/nginx/modules/ngx_stream_module.so
     ;;
   load) extract load "wrk libluajit-5.1-2 nghttp2-client libnghttp2-14 libev4 libjansson4 libjemalloc2" usr/bin/{wrk,h2load} ;;
+  modsecurity)
+    extract modsecurity "libnginx-mod-http-modsecurity libmodsecurity3 modsecurity-crs libfuzzy2 libgeoip1 liblua5.3-0 libmaxminddb0 libxml2 libyajl2" \
+      usr/lib/nginx/modules/ngx_http_modsecurity_module.so usr/share/modsecurity-crs/rules
+    ;;
   traefik) link_traefik || echo "MISSING PEER: traefik; install micromamba" >&2 ;;
   redis) extract redis "redis-server redis-tools libatomic1 libjemalloc2 liblzf1" usr/bin/redis-server ;;
   zookeeper)
     extract zookeeper "libzookeeper-java libslf4j-java libdropwizard-metrics-java libsnappy-java libcommons-io-java" \
       usr/share/java/{zookeeper,slf4j-api,metrics-core,snappy-java,commons-io}.jar
     ;;
-  *) echo "usage: tools/proxies.sh [proxies|load|traefik|redis|zookeeper]..." >&2 && exit 2 ;;
+  *) echo "usage: tools/proxies.sh [proxies|load|modsecurity|traefik|redis|zookeeper]..." >&2 && exit 2 ;;
   esac
 done

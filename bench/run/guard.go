@@ -5,10 +5,13 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
+	"time"
 
 	"supercluster/bench/gate"
+	"supercluster/bench/internal/loadgen"
 	"supercluster/bench/measure"
 	"supercluster/internal/testutil/procs"
 )
@@ -157,4 +160,150 @@ func guardRules(options) (rules []gate.Rule) {
 		rules = append(rules, some(one.name, "req/s"))
 	}
 	return rules
+}
+
+// builtinGuard is a guard of the built-in proxy.
+type builtinGuard struct {
+	guard
+	rejects int // the status of a POST without credentials, or of a request above the limit
+}
+
+func builtinGuards(c credentials) []builtinGuard {
+	of := map[string]guard{}
+	for _, one := range guards(c) {
+		of[one.name] = one
+	}
+	jwt := of["JWT in Envoy"]
+	jwt.name = "repeated JWT"
+	return []builtinGuard{
+		{of["local limit"], http.StatusTooManyRequests},
+		{of["rules"], http.StatusForbidden},
+		{of["API key"], http.StatusUnauthorized},
+		{jwt, http.StatusUnauthorized},
+		{of["global limit"], http.StatusTooManyRequests},
+	}
+}
+
+func policyRules(options) (rules []gate.Rule) {
+	for _, one := range builtinGuards(credentials{}) {
+		rules = append(rules, some(one.name, perCPUSecond))
+	}
+	for _, job := range firewallJobs() {
+		rules = append(rules, some(job.name, perCPUSecond))
+	}
+	return rules
+}
+
+// benchPolicies is benchGuard and benchWAF for the built-in proxy, on the rig of benchBuiltin.
+func benchPolicies(ctx context.Context, opt options) ([]measure.Row, error) {
+	if opt.round = max(time.Second, opt.round.Round(time.Second)); opt.quick {
+		opt.rounds, opt.round = 1, time.Second
+	}
+	cores, err := loadgen.Pin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var b builtinBench
+	err = withProxyRig(ctx, opt, cores, func(r *proxyRig) error {
+		b.proxyRig = r
+		err := b.with(ctx, b.kinds()[:1], func(p []pinnedProxy) error { return b.guardRates(ctx, p[0]) })
+		return errors.Join(err, b.firewallRates(ctx))
+	})
+	if err != nil && len(b.rows) > 0 {
+		measure.Print(os.Stdout, "bench policies: incomplete results", b.rows)
+	}
+	return b.rows, errors.Join(err, cores.Unpin(context.WithoutCancel(ctx)))
+}
+
+// guardedHost is a host of a proxy, and the load that passes its policy.
+type guardedHost struct {
+	pinnedProxy
+	job builtinJob
+}
+
+func (h guardedHost) load() loadgen.Load { return h.job.through(h.pinnedProxy) }
+
+// eventually waits until a check passes.
+func (h guardedHost) eventually(ctx context.Context, check func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	var last error
+	if err := procs.WaitUntil(ctx, "the policy", func(context.Context) bool { last = check(); return last == nil }, h.process); err != nil {
+		return h.failed(h.job.name, errors.Join(err, last))
+	}
+	return nil
+}
+
+// protect applies a guard to a route of its own, and returns the hosts of that route.
+func (b *builtinBench) protect(ctx context.Context, one guard) ([]string, error) {
+	p, err := guarded{b.proxySetup, runningProxy{server: b.server}}.with(ctx, one)
+	return []string{p.host}, err
+}
+
+// enforce applies a guard and waits until it rejects a request. A limit does so at a rate of 1, and is then raised.
+func (b *builtinBench) enforce(ctx context.Context, h guardedHost, one builtinGuard) (_ guardedHost, err error) {
+	strict := one.guard
+	strict.policy = strings.Replace(one.policy, fmt.Sprint("requests: ", neverReached), "requests: 1", 1)
+	if h.config.Hosts, err = b.protect(ctx, strict); err != nil {
+		return h, err
+	}
+	probe := h.load()
+	h.name, h.job.load.Header, probe.Form = one.name, one.header, "a=1"
+	if err := h.eventually(ctx, func() error { return probe.Expect(ctx, one.rejects) }); err != nil {
+		return h, err
+	}
+	_, err = b.protect(ctx, one.guard)
+	return h, err
+}
+
+func (b *builtinBench) guardRates(ctx context.Context, p pinnedProxy) error {
+	id, err := startIssuer()
+	if err != nil {
+		return err
+	}
+	defer id.Close()
+	key, err := b.command(ctx, b.server, "", "consumer", "key", "add", "bench")
+	if err != nil {
+		return err
+	}
+	p.name = "no policy"
+	hosts := []guardedHost{{p, builtinJobs()[0]}}
+	for _, one := range builtinGuards(credentials{id.URL, id.keys(), id.token(""), key}) {
+		h, err := b.enforce(ctx, hosts[0], one)
+		if err != nil {
+			return err
+		}
+		hosts = append(hosts, h)
+	}
+	addRows, err := b.hostRates(ctx, hosts, 2*b.opt.rounds)
+	if err != nil {
+		return err
+	}
+	for _, h := range hosts[1:] {
+		addRows(h.name, h.proxyKind, p.proxyKind)
+	}
+	return nil
+}
+
+// hostRates loads the hosts in alternating rounds. The function that it returns compares some of them.
+func (b *builtinBench) hostRates(ctx context.Context, hosts []guardedHost, rounds int) (addRows func(string, ...proxyKind), _ error) {
+	for _, h := range hosts {
+		if err := h.eventually(ctx, func() error { return h.load().Verify(ctx, nil) }); err != nil {
+			return nil, err
+		}
+	}
+	perCPU, perSecond := roundFigures{}, roundFigures{}
+	for _, h := range alternating(rounds, hosts) {
+		round, err := b.round(ctx, h.job, h.pinnedProxy, b.opt.round)
+		// The extra request waits behind the unfinished ones, which would otherwise run in the next round.
+		if err := errors.Join(err, h.load().Expect(ctx, http.StatusOK)); err != nil {
+			return nil, err
+		}
+		perCPU.add(h.pinnedProxy, round[0])
+		perSecond.add(h.pinnedProxy, round[1])
+	}
+	return func(name string, kinds ...proxyKind) {
+		b.compare(name, perCPUSecond, kinds, perCPU)
+		b.compare(name, "req/s", kinds, perSecond)
+	}, nil
 }

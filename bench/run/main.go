@@ -87,6 +87,7 @@ func benchmarks() []benchmark {
 		{"mesh", "requests through two sidecars, against two Envoys with mutual TLS and RBAC written by hand", benchMesh, meshRules},
 		{"guard", "requests with limits and authentication, against none, HAProxy and NGINX", benchGuard, guardRules},
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
+		{"policies", "the built-in proxy on one core: each policy against none, and the firewall against NGINX with ModSecurity", benchPolicies, policyRules},
 		{"federation", "a change until other regions show it, over shaped lines, against etcdctl make-mirror", benchFederation, federationRules},
 		{"client", "the client libraries; cached reads, which use no network, are compared with network reads from etcd and Redis", benchClient, clientRules},
 		{"secrets", "the Vault API with the audit log on, against Vault with Raft storage and a file audit device", benchSecrets, secretRules},

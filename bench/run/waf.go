@@ -2,13 +2,18 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/bench/gate"
+	"supercluster/bench/internal/loadgen"
+	"supercluster/bench/internal/modsecurity"
 	"supercluster/bench/measure"
 	"supercluster/waf/engine"
 	"supercluster/waf/samples"
@@ -90,4 +95,62 @@ func wafRules(options) (rules []gate.Rule) {
 		rules = append(rules, some(job.name, "req/s"))
 	}
 	return rules
+}
+
+func firewallJobs() []builtinJob {
+	job := func(name, form string) builtinJob {
+		return builtinJob{name: "firewall, " + name, load: loadgen.Load{Path: "/?q=shoes&page=2", Header: "user-agent: Mozilla/5.0", Form: form, Body: "ok"}}
+	}
+	return []builtinJob{job("GET", ""), job("64 KB form", samples.Form(1, 64<<10)), job("64 KB in 64 fields", samples.Form(64, 64<<10))}
+}
+
+// firewallRates compares the built-in proxy with NGINX and ModSecurity, all at paranoia level 1.
+func (b *builtinBench) firewallRates(ctx context.Context) error {
+	installed := modsecurity.Packages(filepath.Join(b.opt.peers, "modsecurity"))
+	sets, err := installed.RuleSets(filepath.Join(b.group.Dir, "crs"))
+	if err != nil {
+		return err
+	}
+	kinds := b.kinds()[:1]
+	for _, set := range sets {
+		kinds = append(kinds, proxyKind{name: "ModSecurity with CRS " + set.Version, configure: func(_ context.Context, c proxyConfig) ([]string, error) {
+			command, err := b.nginxWith(c, "modsecurity.conf")
+			_, writeErr := b.write(c.Dir, "rules.conf", set.Directives)
+			return append([]string{installed.Libraries()}, command...), errors.Join(err, writeErr)
+		}})
+	}
+	protected, err := b.protect(ctx, guard{name: "firewall", policy: "kind: waf, paranoia: 1, timeout: 30s"})
+	if err != nil {
+		return err
+	}
+	return b.with(ctx, kinds, func(proxies []pinnedProxy) error {
+		for _, job := range firewallJobs() {
+			var hosts []guardedHost
+			for _, p := range proxies {
+				p.config.Hosts = protected
+				h := guardedHost{p, job}
+				if err := h.eventually(ctx, func() error { return withInjection(h.load()).Expect(ctx, http.StatusForbidden) }); err != nil {
+					return err
+				}
+				hosts = append(hosts, h)
+			}
+			addRows, err := b.hostRates(ctx, hosts, b.opt.rounds)
+			if err != nil {
+				return err
+			}
+			addRows(job.name, kinds...)
+		}
+		return nil
+	})
+}
+
+// withInjection puts an SQL injection in the last bytes of the form, or else in the query.
+func withInjection(l loadgen.Load) loadgen.Load {
+	const injection = "&id=1%27+OR+%271%27%3D%271"
+	if l.Form == "" {
+		l.Path += injection
+	} else {
+		l.Form = l.Form[:strings.LastIndex(l.Form[:len(l.Form)-len(injection)], "+")] + injection
+	}
+	return l
 }

@@ -20,6 +20,10 @@ type Load struct {
 	Hosts            []string // used in turn; HTTP/2 uses only the first
 	TLS, HTTP2, GRPC bool     // each requires the previous one
 	Body             string   // of every response
+
+	// These apply only to HTTP/1.1.
+	Header string // one line, as in "name: value"
+	Form   string // if set, it is posted, on only one connection so that little work is left when a round ends
 }
 
 func (l Load) url() string {
@@ -27,6 +31,19 @@ func (l Load) url() string {
 		return "https://" + l.Address + l.Path
 	}
 	return "http://" + l.Address + l.Path
+}
+
+const formType = "application/x-www-form-urlencoded"
+
+// afterHost returns the part of an HTTP/1.1 request that follows the Host header.
+func (l Load) afterHost() (text string) {
+	if l.Header != "" {
+		text = l.Header + "\r\n"
+	}
+	if l.Form != "" {
+		text += fmt.Sprintf("Content-Type: %s\r\nContent-Length: %d\r\n", formType, len(l.Form))
+	}
+	return text + "\r\n" + l.Form
 }
 
 // Generator runs wrk and h2load.
@@ -51,9 +68,10 @@ Ciphersuites = ` + cipher + "\n"
 
 const wrkScript = `
 local requests, n = {}, 0
-function init()
+function init(args)
+  local rest = io.open("rest"):read("*a")
   for host in io.lines("hosts") do
-    requests[#requests + 1] = "GET " .. wrk.path .. " HTTP/1.1\r\nHost: " .. host .. "\r\n\r\n"
+    requests[#requests + 1] = args[1] .. " " .. wrk.path .. " HTTP/1.1\r\nHost: " .. host .. "\r\n" .. rest
   end
 end
 function request()
@@ -73,6 +91,7 @@ func (g Generator) Run(ctx context.Context, l Load, length time.Duration) (measu
 	defer cancel()
 	files := map[string]string{
 		"openssl.cnf": opensslConfig, "wrk.lua": wrkScript, "hosts": strings.Join(l.Hosts, "\n"), "message": Message, "requests.log": "",
+		"rest": l.afterHost(),
 	}
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(g.Dir, name), []byte(text), 0o600); err != nil {
@@ -109,7 +128,11 @@ func scan(out, label, format string, values ...any) error {
 }
 
 func (g Generator) wrk(ctx context.Context, l Load, length time.Duration) (measure.Sample, error) {
-	out, err := g.output(ctx, "wrk", "-t1", "-c32", fmt.Sprint("-d", int(length.Seconds())), "-s", "wrk.lua", l.url())
+	method, connections := "GET", "-c32"
+	if l.Form != "" {
+		method, connections = "POST", "-c1"
+	}
+	out, err := g.output(ctx, "wrk", "-t1", connections, fmt.Sprint("-d", int(length.Seconds())), "-s", "wrk.lua", l.url(), method)
 	if err != nil {
 		return measure.Sample{}, err
 	}

@@ -16,7 +16,11 @@ import (
 func (l Load) Verify(ctx context.Context, config *tls.Config) error {
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{TLSClientConfig: config.Clone(), ForceAttemptHTTP2: l.HTTP2}}
 	defer client.CloseIdleConnections()
-	for n := range max(100, len(l.Hosts)) {
+	requests := 100
+	if l.Form != "" {
+		requests = 10 // a firewall takes long for each
+	}
+	for n := range max(requests, len(l.Hosts)) {
 		if err := l.verifyHost(ctx, client, l.Hosts[n%len(l.Hosts)]); err != nil {
 			return err
 		}
@@ -24,17 +28,40 @@ func (l Load) Verify(ctx context.Context, config *tls.Config) error {
 	return nil
 }
 
-func (l Load) verifyHost(ctx context.Context, client *http.Client, host string) error {
+// Expect sends one request without TLS to the first host, and checks its status.
+func (l Load) Expect(ctx context.Context, status int) error {
+	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	r, err := l.send(ctx, client, l.Hosts[0])
+	if err != nil {
+		return err
+	}
+	if r.StatusCode != status {
+		err = fmt.Errorf("%s responded with %s, want %d", l.Hosts[0], r.Status, status)
+	}
+	return errors.Join(err, r.Body.Close())
+}
+
+func (l Load) send(ctx context.Context, client *http.Client, host string) (*http.Response, error) {
 	method, message, header := http.MethodGet, "", http.Header{}
 	if l.GRPC {
 		method, message, header = http.MethodPost, Message, http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}}
 	}
+	if l.Form != "" {
+		method, message, header = http.MethodPost, l.Form, http.Header{"Content-Type": {formType}}
+	}
+	if name, value, ok := strings.Cut(l.Header, ": "); ok {
+		header.Set(name, value)
+	}
 	request, err := http.NewRequestWithContext(ctx, method, l.url(), strings.NewReader(message))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	request.Host, request.Header = host, header
-	r, err := client.Do(request)
+	return client.Do(request)
+}
+
+func (l Load) verifyHost(ctx context.Context, client *http.Client, host string) error {
+	r, err := l.send(ctx, client, host)
 	if err != nil {
 		return err
 	}
