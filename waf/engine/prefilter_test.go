@@ -45,6 +45,9 @@ func varied(random *rand.Rand, r engine.Request) *engine.Request {
 }
 
 func TestPrefilter_ChangesNoVerdict(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: -short: it compiles eight engines")
+	}
 	attacks, err := samples.Attacks()
 	if err != nil {
 		t.Fatal(err)
