@@ -140,6 +140,22 @@ func testCachePolicies(t *testing.T, s *contentSite) {
 	s.expect(t, "GET /keyed", "429*")
 }
 
+// An access policy removes the API key before the cache sees the request.
+func testCacheCredentials(t *testing.T, s *contentSite) {
+	for name, header := range map[string]string{"by-key": "X-Api-Key", "by-fresh": "x-fresh"} {
+		s.transform(t, name, "origin", caching(time.Hour))
+		s.attach(t, onRoute, name, &pb.Access{ApiKey: &pb.ApiKey{Header: header}, LiteralPaths: true})
+	}
+	s.sync(t)
+	wait.For(t, patience, "the consumers", func() bool { return s.expect(t, "GET /by-key", "*", "x-api-key: bob-key").StatusCode == http.StatusOK })
+	for n, key := range []string{"ann-key", "bob-key"} {
+		own := fmt.Sprint("200 ", n+1)
+		s.expect(t, "GET /by-key?cache-control=public&vary=Origin,X-Api-Key", own, "x-api-key: "+key)
+		s.expect(t, "GET /by-key?cache-control=public&vary=Origin", "200 1", "x-api-key: "+key)
+		s.expect(t, "GET /by-fresh?cache-control=public", own, "x-fresh: "+key, "<x-cache: BYPASS")
+	}
+}
+
 // The cache holds 64 MiB. Several clients write more than that, and never receive a damaged response.
 func testCacheBound(t *testing.T, s *contentSite) {
 	s.expect(t, "GET /ttl/first", "200 1")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth"
 	"supercluster/internal/testutil/testca"
 	"supercluster/xds/resources"
 )
@@ -53,6 +54,7 @@ func testContent(t *testing.T, version string) {
 	r.register(t, "echo", handler(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Method, " ", r.RequestURI) }))
 	r.register(t, "origin", origin(t))
 	r.register(t, "sink", sink(t))
+	r.authenticator(t, auth.Config{}, consumerOf("default", "ann", ""), consumerOf("default", "bob", ""))
 	s := &contentSite{server: start(t, r), allowed: filepath.Join(dir, `w"w w`), outside: filepath.Join(dir, `w"w w-private`), old: version != "1.40"}
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{
 		ID: "edge-1", Servers: []string{s.server.address}, Region: "dc1", Gateway: "edge", AllowPaths: []string{s.allowed},
@@ -76,6 +78,7 @@ func testContent(t *testing.T, version string) {
 		{"cache", testCache},
 		{"cache keys", testCacheKeys},
 		{"cache and policies", testCachePolicies},
+		{"cache and credentials", testCacheCredentials},
 		{"cache bound", testCacheBound},
 		{"hidden files", testHiddenFiles},
 		{"large templates", testLargeTemplates},

@@ -37,6 +37,7 @@ var httpFilters = append(compressFilters(), []httpFilter{
 	{ratesName, &setmetadatav3.Config{}, ratesOf, false},
 	{LimitName, &localv3.LocalRateLimit{StatPrefix: LimitName}, nil, false}, // before what costs more
 	{bodyLimitName, &compositev3.Composite{}, bodyLimitOf, false},           // before what reads bodies
+	{cacheFactsName, &headersv3.HeaderMutation{}, cacheFactsOf, false},      // before access, which removes credentials
 	{AccessName, &chainv3.FilterChainConfig{}, accessOf, false},
 	{quotaName, &chainv3.FilterChainConfig{}, quotaOf, false}, // after access, which knows the consumer
 	{WAFName, &compositev3.Composite{}, wafOf, false},         // before what changes requests, and so hides what a client sent

@@ -67,7 +67,7 @@ local function hit(request, entry, from, age)
   return headers, entry:sub(last + 2)
 end
 
--- take removes a header that cacheMutations has written, and returns its value.
+-- take removes a header that cacheFactsOf or cacheMutations has written, and returns its value.
 local function take(request, name)
   local value = request:get("x-supercluster-scratch-cache-" .. name)
   request:remove("x-supercluster-scratch-cache-" .. name)
@@ -79,7 +79,7 @@ function cache.request(handle, route)
   local request = handle:headers()
   local method, bypassed, new_host = request:get(":method"), take(request, "bypass") == "true", take(request, "key")
   http.remember(handle, "cache", "BYPASS")
-  if bypassed or method ~= "GET" and method ~= "HEAD" or (request:get("content-length") or "0") ~= "0" or
+  if take(request, "personal") == "true" or bypassed or method ~= "GET" and method ~= "HEAD" or (request:get("content-length") or "0") ~= "0" or
     has_any(request, bypassing) or has_any(request, route.bypass or {}) then
     return
   end
@@ -122,6 +122,16 @@ local function lifetime(headers, route, private, now)
   return (listed or cacheable[status]) and math.min(seconds, 2 ^ 31) or 0
 end
 
+-- varies_by_hidden reports whether a response depends on a header whose original value the cache may not have seen.
+local function varies_by_hidden(route, vary, request)
+  if not route.hidden then return false end
+  local present = route.removes_any and parse(request)
+  for name in vary:gmatch("[^%s,;]+") do
+    if route.hidden[name] or present and not present[name] then return true end
+  end
+  return false
+end
+
 -- collect returns the body of a response while it streams to the client, or nil if it is too large or has trailers.
 local function collect(handle)
   local parts, size = {}, 0
@@ -143,6 +153,7 @@ function cache.response(handle, route, state)
   if seconds <= age or (length or 0) > max_body or vary:find("*", 1, true) or (headers:get("content-type") or ""):find("^text/event%-stream") then
     return
   end
+  if varies_by_hidden(route, vary, miss.request) then return end
   if headers:get("content-encoding") and not vary:find("accept-encoding", 1, true) then vary = vary .. ",accept-encoding" end
   local key, stored = route.scope .. miss.key, now - age * 1000
   local head = http.number(stored) .. " " .. http.number(stored + seconds * 1000) .. "\n" .. lines(headers, unstored) .. "\n"
