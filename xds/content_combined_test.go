@@ -32,6 +32,10 @@ func testHiddenFiles(t *testing.T, s *contentSite) {
 			}
 		}
 	}
+	s.expect(t, "GET /hiding/PRIVATE/a.txt", "404 not found")
+	tree(t, root, map[string]string{"open/Private": "open", "open/я": "open"}) // with these, the proxy lists the directory
+	s.expect(t, "GET /hiding/open/private", "200 open")
+	s.expect(t, "GET /hiding/open/%D1%8F", "200 open")
 	s.expect(t, "GET /hiding/open/%C3%a9", "301", "<location: /hiding/open/%C3%A9")
 	s.expect(t, "GET /hiding/open/a%40b?c", "301", "<location: /hiding/open/a@b?c")
 	for n := range names { // they would affect the other files of the host

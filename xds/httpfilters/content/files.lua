@@ -28,11 +28,15 @@ local function below_root(name, prefix)
   return not (name .. "/"):find("/%.%.?/") and name or nil
 end
 
-local function regular(route, name)
-  local kind, size, modified = system.find(route.root .. name)
+local function regular(name, kind, size, modified)
   if kind == "file" then return {name = name, size = size, modified = modified} end
   return nil, kind and 403 or 404
 end
+
+-- configured finds a file that the route names, and chosen one whose name depends on the request.
+local function configured(route, name) return regular(name, system.find(route.root .. name)) end
+
+local function chosen(route, name) return regular(name, system.find_exact(route.root, name)) end
 
 -- is_guarded reports whether an index file belongs to a route with another access policy.
 local function is_guarded(route, path, name)
@@ -45,7 +49,7 @@ end
 
 local function index(route, dir, path)
   for _, name in ipairs(route.index or {}) do
-    local file = regular(route, dir .. name)
+    local file = chosen(route, dir .. name)
     if file and is_guarded(route, path, name) then return nil end
     if file then return file end
   end
@@ -55,7 +59,7 @@ end
 local function suffixed(route, name, path)
   if name == "" or name:sub(-1) == "/" then return nil end -- the root with a suffix is outside the root
   for _, suffix in ipairs(route.suffixes or {}) do
-    local file = regular(route, name .. suffix.text)
+    local file = chosen(route, name .. suffix.text)
     if file then
       for _, start in ipairs(suffix.guarded or {}) do
         if (path .. suffix.text):sub(1, #start) == start then return nil end
@@ -67,11 +71,11 @@ end
 
 -- requested returns the file that a path names, or nil and a status.
 local function requested(route, path)
-  if route.file then return regular(route, route.file) end
+  if route.file then return configured(route, route.file) end
   local decoded = file_name(path)
   local name = below_root(decoded, route.strip_prefix or "")
   if not name then return nil, 404 end
-  local kind, size, modified = system.find(route.root .. name)
+  local kind, size, modified = system.find_exact(route.root, name)
   if kind == "file" then return {name = name, size = size, modified = modified} end
   local file = suffixed(route, name, decoded)
   if file then return file end
@@ -155,7 +159,7 @@ function files.request(handle, route)
   if not file and route.forward then return false end
   if not file and route.fallback then
     if route.fallback_guarded then return true, {[":status"] = "403"}, "the fallback belongs to a route with another access policy\n" end
-    file, status = regular(route, route.fallback)
+    file, status = configured(route, route.fallback)
   end
   if not file then return true, {[":status"] = tostring(status)}, reasons[status] end
   if not reads then return not_allowed() end

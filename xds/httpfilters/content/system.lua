@@ -6,7 +6,12 @@ ffi.cdef [[
   } file_status; // struct statx, which is the same on all architectures
   int statx(int dir, const char *path, int flags, unsigned mask, file_status *status);
   char *realpath(const char *path, char *resolved);
+  typedef struct { uint8_t a[19]; char name[256]; } directory_entry; // struct dirent on 64-bit systems
+  void *opendir(const char *path);
+  directory_entry *readdir(void *dir);
+  int closedir(void *dir);
 ]]
+local ENOENT = 2
 local AT_FDCWD, STATX_BASIC_STATS, EACCES, S_IFMT, S_IFREG, S_IFDIR = -100, 0x7ff, 13, 0xf000, 0x8000, 0x4000
 local resolved, status = ffi.new("char[4097]"), ffi.new("file_status")
 
@@ -37,6 +42,35 @@ function system.find(path)
   local kind = bit.band(status.mode, S_IFMT)
   if kind == S_IFREG then return "file", tonumber(status.size), tonumber(status.modified) end
   return kind == S_IFDIR and "directory" or "denied"
+end
+
+-- has_entry reports whether a directory has an entry with exactly this name.
+local function has_entry(path, name)
+  local dir = ffi.C.opendir(path)
+  if dir == nil then return false end
+  local entry
+  repeat entry = ffi.C.readdir(dir) until entry == nil or ffi.string(entry.name) == name
+  ffi.C.closedir(dir)
+  return entry ~= nil
+end
+
+local function other_case(letter) return string.char(bit.bxor(letter:byte(), 32)) end
+
+-- find_exact is find for a name that a client has chosen. Routes match exact spellings, so the file counts as missing if
+-- the file system stores it under another one. Only the directories that may ignore case are listed. A segment without
+-- ASCII letters cannot show that, so its directory is taken to behave like the one below it.
+function system.find_exact(root, name)
+  local kind, size, modified = system.find(root .. name)
+  if kind ~= "file" and kind ~= "directory" then return kind end
+  local inexact = kind == "file" and name:find("[\128-\255]")
+  local parent, segment = name:match("^(.*/)([^/]+)")
+  while segment do
+    local other = segment:gsub("[A-Za-z]", other_case, 1)
+    if other ~= segment then inexact = ffi.C.statx(AT_FDCWD, root .. parent .. other, 0, 0, status) == 0 or ffi.errno() ~= ENOENT end
+    if inexact and not has_entry(root .. parent, segment) then return nil end
+    parent, segment = parent:match("^(.*/)([^/]+)")
+  end
+  return kind, size, modified
 end
 
 -- read returns the content of a file, or its bytes from first to last; or nil and the reason.

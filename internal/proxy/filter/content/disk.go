@@ -49,10 +49,12 @@ func failure(r *message.Request, err error) *message.Response {
 type disk struct {
 	allowed envoyconf.AllowedPaths
 	calls   chan struct{}
+	// findEntry is replaced in tests, to imitate a file system that ignores case.
+	findEntry func(dir, name string) error
 }
 
 func newDisk(allowed envoyconf.AllowedPaths) *disk {
-	return &disk{allowed: allowed, calls: make(chan struct{}, maxDiskCalls)}
+	return &disk{allowed: allowed, calls: make(chan struct{}, maxDiskCalls), findEntry: findEntry}
 }
 
 // enter waits until a request may use the file system. Unless it fails, leave must follow.
@@ -94,6 +96,9 @@ func (d *disk) open(r *message.Request, name string) (*file, error) {
 	}
 	defer d.leave()
 	opened, err := d.openAllowed(name)
+	if errors.Is(err, fs.ErrNotExist) { // it was removed during the lookup
+		return nil, errMissing
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -92,7 +92,7 @@ func (s *site) requested(r *message.Request, path string) (*file, error) {
 	if !valid || !inside {
 		return nil, errMissing
 	}
-	f, err := s.open(r, name)
+	f, err := s.disk.openExact(r, s.root, name)
 	if !absent(err) {
 		return f, err
 	}
@@ -119,7 +119,7 @@ func (s *site) suffixed(r *message.Request, name, path string) (*file, error) {
 		return nil, errMissing
 	}
 	for _, suffix := range s.GetSuffixes() {
-		f, err := s.open(r, name+suffix.GetText())
+		f, err := s.disk.openExact(r, s.root, name+suffix.GetText())
 		if absent(err) {
 			continue
 		}
@@ -136,7 +136,7 @@ func (s *site) suffixed(r *message.Request, name, path string) (*file, error) {
 // index opens the first index file of a directory, unless another route guards it.
 func (s *site) index(r *message.Request, dir, path string) (*file, error) {
 	for _, name := range s.GetSettings().GetIndex() {
-		f, err := s.open(r, dir+name)
+		f, err := s.disk.openExact(r, s.root, dir+name)
 		if absent(err) {
 			continue
 		}

@@ -102,6 +102,26 @@ func TestFiles_ReplacedDuringTheLookup(t *testing.T) {
 	}
 }
 
+func TestFiles_RequireTheStoredSpelling(t *testing.T) {
+	dir, listing := tree(t, "private/index.html", "a.html", "я/a", "ю", "b"), tree(t, "private/index.html", "a.html", "я/a", "ю", "b")
+	for alias, name := range map[string]string{"Private": "private", "A.html": "a.html", "Я": "я", "я/A": "a", "Ю": "ю"} {
+		if err := os.Symlink(name, dir+"/"+alias); !errors.Is(err, os.ErrExist) { // the file system may itself ignore case
+			must(0, err)
+		}
+	}
+	requireNoLeak(t)
+	s := newSet(dir)
+	s.disk.findEntry = func(in, name string) error { return findEntry(listing+strings.TrimPrefix(in, dir), name) }
+	for want, paths := range map[string]string{
+		"200 private/index.html": "/private/ /private/index", "200 a.html": "/a /a.html", "200 я/a": "/я/a", "200 ю": "/ю", "200 b": "/b",
+		notFound: "/Private /Private/ /Private/index /Private/index.html /A /A.html /Я/a /я/A /Ю",
+	} {
+		for path := range strings.FieldsSeq(paths) {
+			expect(t, files(s, dir, "", `suffixes{text:".html"}`), get(path, ""), want)
+		}
+	}
+}
+
 func TestFiles_GuardsAndSuffixes(t *testing.T) {
 	dir := tree(t, "w.html", "w/a.html", "w/a/index.html", "w/admin.html", "w/t/index.html", "w/t/u/v/index.html", "w/d/index.html", "w/a@b")
 	requireNoLeak(t)
