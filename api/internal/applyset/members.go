@@ -65,6 +65,29 @@ func toChange(v *registry.View, ref registry.Ref) []access.Request {
 	return append(all, core.About(access.VerbDelete, ref))
 }
 
+// mayRun requires the permission to write every member. Otherwise a caller with few permissions could
+// stop the runs of others, or add a member at which their pruning fails.
+func (s *openSet) mayRun(ctx context.Context) error {
+	caller := &core.CallFrom(ctx).Principal
+	for _, tenant := range s.Tenants {
+		for e, err := range s.entries(ctx, tenant, "") {
+			if err != nil {
+				return err
+			}
+			if !caller.Allows(core.About(access.VerbPut, e.ref())) {
+				return s.denied(caller, "write")
+			}
+		}
+	}
+	return nil
+}
+
+// denied does not name the member, which may belong to another tenant.
+func (s *openSet) denied(caller *access.Principal, verb string) error {
+	return fault.New(fault.Denied, "permission denied for %q: set %s has members that you may not %s", caller.Name, s.id.Path, verb).
+		WithHint("use a credential that covers the whole set, or another name for your own set")
+}
+
 // member is the entry of a resource, which is zero if it has none, and the current state of the resource.
 type member struct {
 	entry

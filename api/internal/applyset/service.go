@@ -47,6 +47,9 @@ func (s *Service) Describe() rpc.Service {
 func (s *Service) StartApplySet(ctx context.Context, req *pb.StartApplySetRequest) (*pb.StartApplySetResponse, error) {
 	run := rand.Text()
 	err := s.change(ctx, req.GetSet(), "", func(set *openSet, txn *record.Txn) error {
+		if err := set.mayRun(ctx); err != nil {
+			return err
+		}
 		set.Run = run
 		return put(txn, set.key, set.storedSet)
 	})
@@ -121,8 +124,7 @@ func (s *Service) ListApplySet(ctx context.Context, req *pb.ListApplySetRequest)
 				return nil, err
 			}
 			if !c.Principal.Allows(toSee(c, e.ref())) {
-				return nil, fault.New(fault.Denied, "permission denied for %q: set %s has members that you may not read", c.Principal.Name, set.id.Path).
-					WithHint("use a credential that covers the whole set, or another name for your own set")
+				return nil, set.denied(&c.Principal, "read")
 			}
 			resp.Members = append(resp.Members, &pb.ApplySetMember{Kind: e.Kind.Name(), Tenant: e.Tenant, Namespace: e.Namespace, Name: e.Name})
 			if len(resp.Members) == pageSize {

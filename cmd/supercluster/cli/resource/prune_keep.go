@@ -1,9 +1,9 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -68,11 +68,16 @@ func (p *pruner) reasonToKeepNamespace(ctx context.Context, in registry.Namespac
 	}
 }
 
-// exposingTargets has the kind of resource behind each target that admits requests.
-var exposingTargets = map[pb.TargetKind]record.Kind{
-	pb.TargetKind_TARGET_KIND_ROUTE:    record.KindRoute,
-	pb.TargetKind_TARGET_KIND_GATEWAY:  record.KindGateway,
-	pb.TargetKind_TARGET_KIND_LISTENER: record.KindGateway,
+// routeOrGateway returns the resource that a target names. It is zero for other targets.
+func routeOrGateway(in registry.NamespaceKey, t *pb.Target) registry.Ref {
+	switch t.GetKind() {
+	case pb.TargetKind_TARGET_KIND_ROUTE:
+		return registry.Ref{NamespaceKey: in, Kind: record.KindRoute, Name: t.GetName()}
+	case pb.TargetKind_TARGET_KIND_GATEWAY, pb.TargetKind_TARGET_KIND_LISTENER:
+		return registry.Ref{NamespaceKey: in, Kind: record.KindGateway, Name: cmp.Or(t.GetGateway(), t.GetName())}
+	default:
+		return registry.Ref{}
+	}
 }
 
 // followTarget keeps or releases a policy together with a former member that it may protect.
@@ -90,8 +95,7 @@ func (p *pruner) followTarget(ctx context.Context, x *candidate) error {
 		return nil
 	}
 	// A target that has moved to another set is no longer listed as a member.
-	name, _, _ := strings.Cut(policy.GetTarget().GetName(), "/")
-	target := registry.Ref{NamespaceKey: x.NamespaceKey, Kind: exposingTargets[policy.GetTarget().GetKind()], Name: name}
+	target := routeOrGateway(x.NamespaceKey, policy.GetTarget())
 	if target.Kind == 0 || p.isObsolete(target) || p.documents[target] {
 		return nil
 	}
