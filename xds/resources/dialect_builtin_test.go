@@ -1,7 +1,6 @@
 package resources
 
 import (
-	"net/netip"
 	"reflect"
 	"slices"
 	"strings"
@@ -64,8 +63,9 @@ func TestBuiltinHost_ClientsAndQuery(t *testing.T) {
 }
 
 func TestBuiltinListener_StaysUnavailableWithoutLogs(t *testing.T) {
-	o := Observed{Telemetry: &pb.Telemetry{AccessLog: &pb.AccessLog{To: stdout}, Tracing: &pb.Tracing{Service: "collector"}}}
-	r, err := BuiltinListener("default", netip.MustParseAddrPort("127.0.0.1:80"), 0, o)
+	o := Observed{Telemetry: &pb.Telemetry{AccessLog: &pb.AccessLog{To: stdout}}, Unmatched: &pb.Transform{Lua: "-- unsupported"}}
+	settings := &pb.GatewayListener{Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP, Address: "127.0.0.1", Port: 80, RedirectHttps: true}
+	r, err := gatewayListener{gateway: &pb.Gateway{Namespace: "default"}, name: "web", listener: settings, observed: o}.builtin()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestBuiltinListener_StaysUnavailableWithoutLogs(t *testing.T) {
 		var outer listenerv3.Listener
 		var l pb.BuiltinListener
 		if proto.Unmarshal(form.Message, &outer) != nil || outer.GetApiListener().GetApiListener().UnmarshalTo(&l) != nil ||
-			len(l.GetLogs()) != logs || !strings.Contains(l.GetUnavailable(), "telemetry: tracing.service") || form.Marks.Security == 0 {
+			len(l.GetLogs()) != logs || !strings.Contains(l.GetUnavailable(), "transform: lua") || form.Marks.Security == 0 {
 			t.Errorf("with %d logs: %v", logs, &l)
 		}
 	}
