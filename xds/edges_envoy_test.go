@@ -50,13 +50,15 @@ func TestEnvoy_RoutesAndPolicies(t *testing.T) {
 		{"mirror host", testMirrorHost},
 		{"sticky routes", testStickyRoutes},
 		{"sticky splits", testStickySplits},
-		{"compression", envoyOnly("transform", testCompression)},
-		{"compressed streams", envoyOnly("transform", testCompressedStreams)},
-		{"CORS", envoyOnly("transform", testCORSEverywhere)},
-		{"transforms of a split", envoyOnly("transform", testSplitTransforms)},
+		{"compression", testCompression},
+		{"compressed streams", testCompressedStreams},
+		{"CORS", testCORSEverywhere},
+		{"transforms of a split", testSplitTransforms},
+		{"buffered requests", testBufferedRequests},
+		{"compressed bodies", testCompressedBodies},
 		{"another namespace", testPoliciesOfABackendsNamespace},
 		{"gateway hash", testGatewayHash},
-		{"gateway headers", envoyOnly("transform", testGatewayHeaders)},
+		{"gateway headers", testGatewayHeaders},
 	} {
 		t.Run(tt.name, func(t *testing.T) { tt.test(t, s) })
 	}

@@ -80,9 +80,13 @@ var acceptedDifferences = []acceptedDifference{
 	func(c comparison, key string) bool {
 		return key == "backend trailer x-sum" && c.builtin["backend"] == "http2" && c.sends("application/grpc") > 0
 	},
+	// The built-in proxy discards the trailers of a body to which a transform gives a length.
+	func(c comparison, key string) bool {
+		return (key == "backend header trailer" || key == "backend trailer x-sum") && c.builtin[key] == "" && c.envoy["backend header content-length"] != ""
+	},
 	// Go's HTTP/2 client splits cookies, sends one User-Agent, and decides by the method whether an empty body has a length.
 	func(c comparison, key string) bool {
-		return c.builtin["backend"] == "http2" && (key == "backend header content-length" && c.body == "" ||
+		return c.builtin["backend"] == "http2" && (key == "backend header content-length" && c.builtin["backend body"] == "" ||
 			key == "backend header user-agent" && c.sends("User-Agent") > 1 ||
 			key == "backend header cookie" && strings.ReplaceAll(c.envoy[key], "; ", ";") == strings.ReplaceAll(c.builtin[key], "; ", ";"))
 	},

@@ -132,9 +132,19 @@ func (p *enginePair) addRoutes(t *testing.T, g generator) {
 		if op, _, err := registry.PutRouteOp(p.View(), fromText(t, &pb.Route{}, text), 0, registry.Write{}); err == nil {
 			p.write(t, op, nil)
 			t.Log(text)
+			if g.IntN(2) == 0 {
+				p.addTransform(t, g, fmt.Sprint("r", n))
+			}
 			n++
 		}
 	}
+	p.addTransform(t, g, "rest")
+}
+
+func (p *enginePair) addTransform(t *testing.T, g generator, route string) {
+	text := fmt.Sprintf("transform {name: %q target {kind: ROUTE name: %[1]q} %s}", route, g.transform())
+	t.Log(text)
+	p.resource(t, "%s", text)
 }
 
 func (p *enginePair) addGateways(t *testing.T, g generator) {

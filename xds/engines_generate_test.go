@@ -77,6 +77,41 @@ func (g generator) destination() string {
 		`backends {service: "ring" weight: 2} backends {service: "maglev" weight: 3}`, `service: "missing"`)
 }
 
+// transform is always valid.
+func (g generator) transform() string {
+	return fmt.Sprintf("request {headers {%s} %s} response {headers {%s %s} %s} %s %s %s", g.headerChange(), g.bodyChange(), g.headerChange(),
+		g.rarely(2, `set {key: "cache-control" value: "max-age=1"} skip_errors: "cache-control"`, `replace {name: "location" find: "//a/" with: "/${method}/"}`,
+			`add_template {key: "x-was" value: "<${response_header.server|response_header.etag} ${original_header.x-a} ${upstream_address}>"}`),
+		g.bodyChange(),
+		g.rarely(2, `cors {origins: "*"}`, `cors {origins: "https://a.example" methods: "*" headers: "*"}`,
+			`cors {origins: "https://*.a.example" methods: ["GET", "PUT"] headers: "x-a" expose: "etag" credentials: true max_age {seconds: 60}}`),
+		g.rarely(2, `compress {with: COMPRESSION_GZIP types: "*/*"}`, `compress {with: [COMPRESSION_ZSTD, COMPRESSION_BROTLI, COMPRESSION_GZIP] min_size: 30}`),
+		g.rarely(3, "forward_body: BODY_FORWARDING_BUFFER", "forward_body: BODY_FORWARDING_DROP", "max_body_size: 30000"))
+}
+
+func (g generator) headerChange() string {
+	return strings.Join([]string{
+		g.rarely(3, `remove: "x-a"`, `remove: ["authorization", "set-cookie"]`),
+		g.rarely(3, `replace {name: "x-a" find: "1" with: "${method}"}`, `replace {name: "set-cookie" find: "=" with: "=new" anywhere: true}`),
+		g.rarely(2, `set {key: "x-a" value: "100%"}`, `set {key: "x-b" value: ""}`, `set_template {key: "x-a" value: "${header.x-user}"}`),
+		g.rarely(2, `add {key: "x-a" value: "1"}`, `add_template {key: "x-c" value: "${header.x-a|query.q|protocol}"}`),
+	}, " ")
+}
+
+func (g generator) bodyChange() string {
+	return g.rarely(2, `body {drop: ["a", "c.d"]}`, `body {drop: "c" rename {key: "a" value: "b"}}`,
+		`body {rename {key: "c.d" value: "é"} pick [{key: "x" value: "c.é"}, {key: "y" value: "b"}]}`)
+}
+
+// addContent adds what only transforms look at.
+func (g generator) addContent(q *rawRequest) {
+	q.headers = append(q.headers, "Accept-Encoding: "+g.oneOf("gzip", "br, gzip", "*", "zstd;q=0, gzip;q=0.5", "identity"),
+		"Origin: "+g.oneOf("https://a.example", "https://b.a.example", "https://ba.example", "null"))
+	if g.IntN(4) == 0 {
+		q.method, q.headers = "OPTIONS", append(q.headers, "Access-Control-Request-Method: PUT", "Access-Control-Request-Headers: x-b")
+	}
+}
+
 // hash falls back to the client's address, so that no request selects a random endpoint.
 func (g generator) hash() string {
 	return g.oneOf(`header: "x-user" cookie: "sid"`, `header: "X-A" cookie: "sid"`, `header: ":authority"`, `cookie: "sid"`, `header: ":path"`) + " source: true"
@@ -139,6 +174,9 @@ func (g generator) request() rawRequest {
 			q.headers = append(q.headers, hop)
 		}
 	}
+	if g.IntN(3) == 0 {
+		g.addContent(&q)
+	}
 	if q.method[0] == 'P' || g.IntN(20) == 0 {
 		g.addBody(&q)
 	}
@@ -147,6 +185,10 @@ func (g generator) request() rawRequest {
 
 func (g generator) addBody(q *rawRequest) {
 	q.body = g.oneOf("", "a=1", "GET /b HTTP/1.1\r\nHost: a\r\n\r\n", strings.Repeat("\x00body\xff", 5000))
+	if g.IntN(3) == 0 {
+		q.body = g.oneOf(jsonDocument, "["+jsonDocument+", 1]", jsonDocument[:2+g.IntN(len(jsonDocument)-2)])
+		q.headers = append(q.headers, "Content-Type: application/json")
+	}
 	q.streamed = q.body != "" && q.protocol != "HTTP/1.0" && g.IntN(2) == 0
 	switch {
 	case q.streamed && g.IntN(3) == 0:

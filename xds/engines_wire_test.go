@@ -16,7 +16,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/iotest"
 
+	"github.com/klauspost/compress/zstd"
+	"github.com/valyala/fasthttp"
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 )
@@ -49,6 +52,20 @@ func (o observation) addBody(key string, from io.Reader) {
 	if o[key] = string(body); len(body) > 200 || err != nil {
 		o[key] = fmt.Sprintf("%d bytes with the hash %.8x (%v)", len(body), sha256.Sum256(body), err)
 	}
+}
+
+// decoded undoes a content coding, since the engines have different compressors. An invalid body stays as it is.
+func decoded(coding string, from io.Reader) io.Reader {
+	decode := map[string]func(to, from []byte) ([]byte, error){
+		"gzip": fasthttp.AppendGunzipBytes, "br": fasthttp.AppendUnbrotliBytes, "zstd": zstd.DecodeTo,
+	}[coding]
+	body, err := io.ReadAll(from)
+	if decode != nil {
+		if plain, err := decode(nil, body); err == nil {
+			body = append([]byte("decoded: "), plain...)
+		}
+	}
+	return io.MultiReader(bytes.NewReader(body), iotest.ErrReader(cmp.Or(err, io.EOF)))
 }
 
 // rawRequest is sent exactly as it is. Headers and trailers have the form "name: value".
@@ -86,7 +103,7 @@ func (q rawRequest) overHTTP1(conn net.Conn, o observation) error {
 		if err != nil {
 			return err
 		}
-		o.addBody("body", res.Body)
+		o.addBody("body", decoded(res.Header.Get("content-encoding"), res.Body))
 		if err := res.Body.Close(); res.StatusCode >= http.StatusOK {
 			o["status"] = strconv.Itoa(res.StatusCode)
 			o.addFields("header", res.Header)
@@ -150,9 +167,11 @@ func (q rawRequest) overHTTP2(conn net.Conn, scheme string, o observation) error
 			ended = f.StreamEnded()
 		}
 	}
-	o.addBody("body", body)
+	o.addBody("body", decoded(o["header content-encoding"], body))
 	return nil
 }
+
+const jsonDocument = `{ "a": 1.50 , "\u0062": [], "c": [{"d": "\"", "e": null}, {"d": {}}, true] }`
 
 // rawResponses are the responses of a backend. A request selects one with the header x-respond.
 var rawResponses = []struct{ head, body string }{
@@ -165,6 +184,8 @@ var rawResponses = []struct{ head, body string }{
 	{"304 Not Modified\r\nContent-Length: 7", ""},
 	{"302 Found\r\nContent-Length: 0\r\nLocation: //a/../b\r\nKeep-Alive: timeout=5\r\nProxy-Connection: close\r\nConnection: x-hop\r\nX-Hop: 1", ""},
 	{"103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 404 Not Found\r\nContent-Length: 2", "no"},
+	{"200 OK\r\nContent-Type: application/json\r\nDigest: a\r\nContent-Length: " + strconv.Itoa(len(jsonDocument)), jsonDocument},
+	{"200 OK\r\nContent-Type: application/ld+json\r\nVary: a\r\nAccess-Control-Allow-Origin: *\r\nConnection: close", jsonDocument},
 	{"599 \r\nContent-Length: 3\r\nContent-Encoding: gzip", "odd"},
 }
 

@@ -67,15 +67,15 @@ func testTemplatesAndConditions(t *testing.T, lowers bool) {
 		name string
 		test func(*testing.T, *listenerSite)
 	}{
-		{"variables", envoyOnly("transform", testVariables)},
-		{"forwarding headers", envoyOnly("transform", testForwardingHeaders)},
-		{"values before rewrites", envoyOnly("transform", testValuesBeforeRewrites)},
-		{"replace", envoyOnly("transform", testReplace)},
-		{"skip errors", envoyOnly("transform", testSkipErrors)},
+		{"variables", testVariables},
+		{"forwarding headers", testForwardingHeaders},
+		{"values before rewrites", testValuesBeforeRewrites},
+		{"replace", testReplace},
+		{"skip errors", testSkipErrors},
 		{"targets", testTargets},
 		{"conditions", testConditions},
 		{"listeners", testListeners},
-		{"server header", envoyOnly("transform", testServerHeader)},
+		{"server header", testServerHeader},
 	} {
 		t.Run(tt.name, func(t *testing.T) { tt.test(t, s) })
 	}
@@ -354,11 +354,6 @@ func testTargets(t *testing.T, s *listenerSite) {
 // named writes a route that responds with its name.
 func (s *listenerSite) named(t *testing.T, name, route string) {
 	t.Helper()
-	if !onEnvoy(t) { // without a transform, a service of its own sets the header
-		s.register(t, name, handler(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("route", name) }))
-		s.put(t, name, fmt.Sprintf("%s backends {service: %q}", route, name))
-		return
-	}
 	s.put(t, name, route, `response {headers {set {key: "route" value: "`+name+`"}}}`)
 }
 
@@ -457,11 +452,11 @@ func testListeners(t *testing.T, s *listenerSite) {
 	for _, listener := range []string{"secure", "quic"} {
 		s.wantRoute(t, "inner", listener, "GET site.l/app")
 		s.wantRoute(t, "wider", listener, "GET site.l/other")
-		wantHeaders(t, s.send(t, listener, "GET site.l/app/admin"), byEngine(t, "status: 403", "status: 503"))
+		wantHeaders(t, s.send(t, listener, "GET site.l/app/admin"), "status: 403")
 		wantHeaders(t, s.send(t, listener, "GET site.l/app//admin"), "status: 400")
 	}
 	preflight := []string{"origin: https://a.example", "access-control-request-method: PUT"}
-	wantHeaders(t, s.send(t, "secure", "OPTIONS cors.l/", preflight...), byEngine(t, "access-control-allow-methods: PUT", "access-control-allow-methods: -"))
+	wantHeaders(t, s.send(t, "secure", "OPTIONS cors.l/", preflight...), "access-control-allow-methods: PUT")
 	wantHeaders(t, s.send(t, "plain", "OPTIONS cors.l/", preflight...), "access-control-allow-methods: -", "route: wider")
 }
 
@@ -469,7 +464,8 @@ func testServerHeader(t *testing.T, s *listenerSite) {
 	s.put(t, "hidden", "", `response {headers {remove: "server"}}`)
 	s.put(t, "passed", "", `response {headers {set_template {key: "server" value: "${response_header.server}"}}}`)
 	s.sync(t)
-	wantHeaders(t, s.send(t, "plain", "GET hidden/", "x-reply: server=app"), "server: supercluster")
+	// Envoy requires a policy for the whole listener first.
+	wantHeaders(t, s.send(t, "plain", "GET hidden/", "x-reply: server=app"), byEngine(t, "server: supercluster", "server: -"))
 	s.attach(t, onGateway, "edge", responseHeaders(&pb.HeaderChange{Set: map[string]string{"server": "shop"}}))
 	s.sync(t)
 	wait.For(t, patience, "the new listener", func() bool { return s.send(t, "plain", "GET nowhere/").Get("server") == "shop" })

@@ -57,7 +57,11 @@ func TestEnvoy_ATransformHoldsNoStream(t *testing.T) {
 		}
 	}))
 	r.filter(t)
-	r.transform(t, "all", "web", everything())
+	changes := everything()
+	if !onEnvoy(t) {
+		changes.Lua, changes.ExtProc = "", nil
+	}
+	r.transform(t, "all", "web", changes)
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
 	wait.For(t, patience, "the route", func() bool { code, _ := e.get("shop.example", "/"); return code == 404 })

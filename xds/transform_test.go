@@ -147,7 +147,7 @@ func TestEnvoy_Transforms(t *testing.T) {
 		if got, want := res.Header.Get("saw"), "x-t-both=new x-t-empty= x-t-env=100% prod x-t-trail=client,edge"; got != want {
 			t.Errorf("the service saw %s, want %s", got, want)
 		}
-		if got := fmt.Sprint(res.Header["X-Powered-By"], res.Header["X-Frame-Options"], res.Header["Vary"]); got != "[] [DENY] [accept,x-user]" {
+		if got := fmt.Sprint(res.Header["X-Powered-By"], res.Header["X-Frame-Options"], res.Header["Vary"]); got != "[] [DENY] "+byEngine(t, "[accept,x-user]", "[accept x-user]") {
 			t.Errorf("the client got %s", got)
 		}
 		res, _ = e.exchange("GET", "/", "", sent...)
@@ -234,6 +234,12 @@ func TestEnvoy_Transforms(t *testing.T) {
 	})
 
 	t.Run("lua", func(t *testing.T) {
+		if !onEnvoy(t) {
+			if code, _ := e.get("shop.example", "/lua"); code != http.StatusServiceUnavailable {
+				t.Errorf("a route with a script has status %d", code)
+			}
+			return
+		}
 		for _, tt := range []struct{ header, want string }{
 			{"x-t: 1", "200 he x-t=1 x-t-calls=1 x-t-sees=nil"},
 			{"x-t-stop: 1", "403 no"},

@@ -44,13 +44,11 @@ func NewBuffers(env filter.Env) *Buffers {
 	}
 }
 
-// Buffer builds the filter for forward_body.
+// Buffer builds the filter for `forward_body: buffer` and `spool`.
 func (b *Buffers) Buffer(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter, error) {
 	mode, size, grpc := p.GetTransform().GetForwardBody(), p.GetTransform().GetMaxBodySize(), p.GetGrpc()
 	var receive func(*message.Request) error
 	switch mode {
-	case pb.BodyForwarding_BODY_FORWARDING_DROP:
-		receive = func(r *message.Request) error { return eachPiece(r, func([]byte) error { return nil }) }
 	case pb.BodyForwarding_BODY_FORWARDING_SPOOL:
 		limit := int64(min(cmp.Or(size, policy.DefaultSpooledBody), policy.MaxSpooledBody))
 		receive = func(r *message.Request) error { return b.store(r, limit, spoolMemory) }
@@ -69,9 +67,6 @@ func (b *Buffers) Buffer(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter,
 			if err := receive(r); err != nil {
 				return r.Aborted(err)
 			}
-		}
-		if mode == pb.BodyForwarding_BODY_FORWARDING_DROP && r.Upgrade == "" {
-			setBody(r, nil)
 		}
 		return next(r)
 	}, nil

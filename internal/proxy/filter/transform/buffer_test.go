@@ -30,7 +30,7 @@ func smallBuffers(t *testing.T) *Buffers {
 }
 
 func buffered(t *testing.T, b *Buffers, settings string, r *message.Request) *message.Response {
-	res := chain(t, "transform {forward_body: BODY_FORWARDING_"+settings+"}", echo, BodyLimit, b.Buffer)(r)
+	res := chain(t, "transform {forward_body: BODY_FORWARDING_"+settings+"}", echo, BodyLimit, b.Buffer, Request)(r)
 	t.Cleanup(func() { r.Finished(res) })
 	return res
 }

@@ -13,13 +13,15 @@ import (
 
 const textCompressed = "the body is compressed, and cannot be changed\n"
 
-// Request builds the filter that changes the JSON body of a request, and then its headers.
+// Request builds the filter that changes the JSON body of a request, and then its headers. Last, it applies
+// `forward_body: drop`.
 func Request(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter, error) {
 	t := p.GetTransform()
 	headers, headersErr := compileHeaders(t.GetRequest().GetHeaders())
 	body, bodyErr := compileJSON(t.GetRequest().GetBody())
 	needsPlainResponse := changesJSON(t.GetResponse().GetBody())
-	if err := errors.Join(headersErr, bodyErr); err != nil || headers == nil && body == nil && !needsPlainResponse {
+	drops := t.GetForwardBody() == pb.BodyForwarding_BODY_FORWARDING_DROP
+	if err := errors.Join(headersErr, bodyErr); err != nil || headers == nil && body == nil && !needsPlainResponse && !drops {
 		return nil, err
 	}
 	keepsOriginal := headers != nil && len(policy.OriginalHeaders(&pb.Transform{Response: t.GetResponse(), ErrorPages: p.GetContent().GetErrorPages()})) > 0
@@ -36,8 +38,22 @@ func Request(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter, error) {
 			r.OriginalHeader = slices.Clone(r.Header)
 		}
 		headers.apply(&r.Header, r, nil)
+		if drops && r.Upgrade == "" {
+			if err := dropBody(r); err != nil {
+				return r.Aborted(err)
+			}
+		}
 		return next(r)
 	}, nil
+}
+
+// dropBody reads the body first, so that the connection can be reused. A gRPC stream might never end.
+func dropBody(r *message.Request) (err error) {
+	if !isGRPC(mediaType(r.Header)) {
+		err = eachPiece(r, func([]byte) error { return nil })
+	}
+	setBody(r, nil)
+	return err
 }
 
 func changeRequest(r *message.Request, plan *jsonPlan) error {
