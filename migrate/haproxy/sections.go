@@ -101,7 +101,7 @@ func (c *converter) parse(lines []*line) error {
 		head, body := lines[0], lines[1:end]
 		kind, name := head.word(0), head.word(1)
 		if !startsSection(head) {
-			if keyOf(head) == "" && !judgeProxyKeyword(head) {
+			if keyOf(head) == "" && c.builtinKey(head) == "" && !judgeProxyKeyword(head) {
 				return conversion.Invalid(head.Position, "%q is neither a section nor a directive of a proxy", kind).
 					WithHint("a section starts with global, defaults, frontend, backend or listen")
 			}

@@ -102,7 +102,10 @@ func (r *request) bodyForwarding() pb.BodyForwarding {
 			"and retries are limited to bodies of 1 MiB. If that matters, set `forward_body: buffer` in the transform.", policy.MaxBufferedBody>>20)
 		return pb.BodyForwarding_BODY_FORWARDING_UNSPECIFIED
 	}
-	r.result.Default("%s", r.result.ByEngine("Request bodies are buffered in memory, not on disk. A body with Content-Length is forwarded while it arrives.",
-		"Without request buffering, a chunked body for HTTP/1.0 is buffered in memory, not on disk."))
+	if r.Builtin {
+		r.block.setting("proxy_request_buffering").Differs("For HTTP/1.0, NGINX still buffers chunked bodies, and the gateway buffers all bodies. " +
+			"To stream them, add `proxy_http_version 1.1` and import again.")
+	}
+	r.result.EnvoyDefault("Request bodies are buffered in memory, not on disk. A body with Content-Length is forwarded while it arrives.")
 	return pb.BodyForwarding_BODY_FORWARDING_BUFFER
 }

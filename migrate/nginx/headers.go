@@ -277,7 +277,7 @@ func (r *request) addHeader(h *pb.HeaderChange, n *node, name string, v value) {
 	default:
 		put(&h.Add, name, s)
 	}
-	if h.GetSet()[name] != "" && name == "cache-control" {
+	if h.GetSet()[name] != "" && name == "cache-control" && !r.Builtin {
 		n.Differs("The values of this header are sent in one line, separated by commas.")
 	}
 	if n.arg(2) != "always" && !slices.Contains(h.GetSkipErrors(), name) {

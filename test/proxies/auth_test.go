@@ -7,8 +7,9 @@ import (
 )
 
 // Each check is refused only if it arrives as NGINX sends it, unless the client has the key.
-func TestNginx_AuthRequestTarget(t *testing.T) {
-	t.Parallel()
+func TestNginx_AuthRequestTarget(t *testing.T) { onEachEngine(t, testNginxAuthRequestTarget) }
+
+func testNginxAuthRequestTarget(t *testing.T, e engine) {
 	locations, checks := "", map[string]string{
 		"fixed":    "proxy_set_header Host auth.test; proxy_pass http://auth/check;",
 		"default":  "proxy_pass http://auth/check;",
@@ -22,7 +23,7 @@ func TestNginx_AuthRequestTarget(t *testing.T) {
 		locations += "location /" + name + " { auth_request /_" + name + "; proxy_pass http://127.0.0.1:@B1@; }\n" +
 			"location = /_" + name + " { internal; " + check + " }\n"
 	}
-	p := start(t, "nginx", scenario{config: `
+	p := e.start(t, "nginx", scenario{config: `
 upstream auth { server 127.0.0.1:@P2@; }
 server { listen 127.0.0.1:@P1@; ` + locations + `}
 server {
@@ -49,7 +50,9 @@ server {
 	p.compare(request{path: "/stripped", headers: []string{"Cookie: a=b"}, want: refused("401")})
 }
 
-func TestImportAgain_RevokesPasswords(t *testing.T) {
+func TestImportAgain_RevokesPasswords(t *testing.T) { onEachEngine(t, testImportAgainRevokesPasswords) }
+
+func testImportAgainRevokesPasswords(t *testing.T, e engine) {
 	const hash = "$apr1$abc./XYZ$xKj4BfhPBAzzSczYma6qU.\n"
 	const haproxy = `listen web
   mode http
@@ -76,9 +79,8 @@ userlist staff
 		},
 	} {
 		t.Run(format, func(t *testing.T) {
-			p := start(t, format, c.scenario)
-			_, err := p.group.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", "127.0.0.1:"+p.freePort())
-			must(t, err)
+			p := e.start(t, format, c.scenario)
+			p.startAuth()
 			for i, user := range []string{"ann", "bob", "eve"} {
 				login := request{headers: []string{"Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":open sesame"))}}
 				await := func(status string) {
@@ -86,10 +88,11 @@ userlist staff
 				}
 				await("200")
 				p.gateway.writeFile(t, c.file, c.edits[i])
-				out := t.TempDir()
-				mustRun(t, "import", format, p.gateway.path(configName), "--out", out)
-				mustRun(t, "apply", "-n", p.namespace, "-f", out)
-				await([]string{"401", "403", "403"}[i])
+				out := p.gateway.path("without-" + user)
+				mustRun(t, p.importArgs(format, out)...)
+				p.apply(out)
+				// A region keeps the consumers that an import no longer has.
+				await(byEngine(e, []string{"401", "403", "403"}[i], "401"))
 			}
 		})
 	}

@@ -25,6 +25,7 @@ import (
 //	Echo-Header: Location: /elsewhere   (can be repeated)
 //	Echo-Body: text                     (default: the name of the backend)
 //	Echo-Hang: B1                       (that backend does not respond)
+//	Echo-Hold: 1                        (the response waits for a value from release)
 //	Echo-Raw: Content-Length: 2         (status 204 with this header)
 //	Echo-Login: ann                     (all requests of the connection report this user)
 type backend struct {
@@ -34,13 +35,16 @@ type backend struct {
 	health atomic.Int32
 	// requests counts the requests for other paths.
 	requests atomic.Int32
-	conns    sync.Map // *sniffed by remote address
+	// begun counts the requests whose headers have arrived.
+	begun   atomic.Int32
+	release chan struct{}
+	conns   sync.Map // *sniffed by remote address
 }
 
 func startBackend(t *testing.T, name, network, address string, certificate tls.Certificate) *backend {
 	l, err := new(net.ListenConfig).Listen(t.Context(), network, address)
 	must(t, err)
-	b := &backend{name: name}
+	b := &backend{name: name, release: make(chan struct{}, 16)}
 	b.server = &http.Server{Handler: b, Protocols: new(http.Protocols), ReadHeaderTimeout: patience, ErrorLog: log.New(io.Discard, "", 0)}
 	b.server.Protocols.SetHTTP1(true)
 	b.server.Protocols.SetUnencryptedHTTP2(true)
@@ -55,7 +59,14 @@ func startBackend(t *testing.T, name, network, address string, certificate tls.C
 func (b *backend) stop() { _ = b.server.Close() }
 
 func (b *backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	b.begun.Add(1)
 	size, _ := io.Copy(io.Discard, r.Body)
+	if r.Header.Get("Echo-Hold") != "" {
+		select {
+		case <-b.release:
+		case <-r.Context().Done():
+		}
+	}
 	seen := observation{"backend": b.name, "method": r.Method, "uri": r.RequestURI, "host": r.Host, "size": strconv.FormatInt(size, 10), "protocol": r.Proto}
 	if c, ok := b.conns.Load(r.RemoteAddr); ok {
 		seen["proxy-protocol"], seen["tls"] = c.(*sniffed).client, c.(*sniffed).secure

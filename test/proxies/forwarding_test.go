@@ -32,9 +32,10 @@ server {
     location ~ ^/word/\S+$ { return 403; }
 }`
 
-func TestNginx_Paths(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: nginxPaths, files: map[string]string{"www/files/a/b.gif": "file"}})
+func TestNginx_Paths(t *testing.T) { onEachEngine(t, testNginxPaths) }
+
+func testNginxPaths(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: nginxPaths, files: map[string]string{"www/files/a/b.gif": "file"}})
 	for backend, paths := range map[string][]string{
 		"B1": {"/a//b%2Fc?d=//", "//", "/a%5Cb", "/a?b=%2F", "/one/a%2Fb", "/n/123456789", "/word/a%20b"},
 		"B2": {"/api/v1/group%2Fproject", "//api///v1%2fx", "/one//a", "/files//none", "/wiki/a%20b", "/n/caf%C3%A9"},
@@ -61,7 +62,9 @@ func TestNginx_Paths(t *testing.T) {
 			{"request.x-uri", "/x/..%2Fapi/v1/", "/api/v1/", "forwarded in its normalized form"},
 		}},
 		request{path: "/word/%zz", want: refused("400")},
-		request{path: "/wrong//", want: observation{"backend": ""}, differs: []difference{{"status", "403", "307", "redirected to its normalized form"}}},
+		byEngine(e,
+			request{path: "/wrong//", want: observation{"backend": ""}, differs: []difference{{"status", "403", "307", "redirected to its normalized form"}}},
+			request{path: "/wrong//", want: refused("403")}),
 	)
 }
 
@@ -100,7 +103,9 @@ func (p *pair) ordinaryTraffic() {
 	if got := p.gateway.observe(p.t.Context(), request{path: "/kept", method: "delete"}); got["status"] != "400" {
 		p.t.Errorf("a method in lower case: %v", got)
 	}
-	p.cases("204 with a length", request{headers: []string{"Echo-Raw: Content-Length: 2"}, differs: []difference{{"status", "204", "502", "status 204"}}})
+	p.cases("204 with a length", byEngine(p.engine,
+		request{headers: []string{"Echo-Raw: Content-Length: 2"}, differs: []difference{{"status", "204", "502", "status 204"}}},
+		request{headers: []string{"Echo-Raw: Content-Length: 2"}, want: observation{"status": "204"}}))
 	p.cases("an appended parameter", request{path: "/role?role=admin", want: reaches("B1", "/role?role=admin&role=guest")})
 	p.cases("the original header", request{
 		path: "/origin", headers: []string{"Origin: https://out.example", "Cookie: theme=dark"},
@@ -109,9 +114,10 @@ func (p *pair) ordinaryTraffic() {
 	p.cases("a hung server", slices.Repeat([]request{{path: "/pair", headers: []string{"Echo-Hang: B2"}, want: at("B1")}}, 2)...)
 }
 
-func TestNginx_Forwarding(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: nginxForwarding})
+func TestNginx_Forwarding(t *testing.T) { onEachEngine(t, testNginxForwarding) }
+
+func testNginxForwarding(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: nginxForwarding})
 	p.ordinaryTraffic()
 	p.cases("the hung server is ejected", slices.Repeat([]request{{method: "POST", path: "/pair", headers: []string{"Echo-Hang: B2"}, want: at("B1")}}, 2)...)
 	p.cases("a backup", slices.Repeat([]request{{path: "/standby", headers: []string{"Echo-Hang: B2"}, want: at("B1")}}, 10)...)
@@ -126,9 +132,10 @@ func TestNginx_Forwarding(t *testing.T) {
 	}, 3)...)
 }
 
-func TestNginx_AuthRequestHeaders(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: `
+func TestNginx_AuthRequestHeaders(t *testing.T) { onEachEngine(t, testNginxAuthRequestHeaders) }
+
+func testNginxAuthRequestHeaders(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: `
 server {
     listen 127.0.0.1:@P1@;
     location / { auth_request /auth; proxy_pass http://127.0.0.1:@B1@; }
@@ -156,9 +163,10 @@ server {
 	)
 }
 
-func TestHAProxy_Forwarding(t *testing.T) {
-	t.Parallel()
-	p := start(t, "haproxy", scenario{config: `
+func TestHAProxy_Forwarding(t *testing.T) { onEachEngine(t, testHAProxyForwarding) }
+
+func testHAProxyForwarding(t *testing.T, e engine) {
+	p := e.start(t, "haproxy", scenario{config: `
 defaults
     mode http
     timeout connect 5s

@@ -3,9 +3,6 @@ package proxies
 import (
 	"context"
 	"testing"
-
-	"supercluster/internal/testutil/need"
-	"supercluster/internal/testutil/procs"
 )
 
 // awaitGateway repeats a request until the gateway produces its wanted values.
@@ -73,10 +70,10 @@ spec:
 
 func TestImportGatewayAPI_Envoy(t *testing.T) {
 	t.Parallel()
-	p := prepare(t, scenario{config: gatewayManifests, files: map[string]string{
+	p := envoy.prepare(t, scenario{config: gatewayManifests, files: map[string]string{
 		"instance.yaml": "{kind: instance, service: web, id: pod, address: 127.0.0.1, port: @B1@, ports: {http: @B1@, admin: @B2@, rpc: @B3@}}",
 	}})
-	p.startGateway("gateway-api", need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy"), 8)
+	p.startGateway("gateway-api", 8)
 	t.Cleanup(p.explain)
 	mustRun(t, "apply", "-n", p.namespace, "-f", p.gateway.path("instance.yaml"))
 	rpc := request{host: "own.test", method: "POST", path: "/a.Shop/Buy", want: observation{"backend": "B3", "protocol": "HTTP/2.0"}}

@@ -96,8 +96,10 @@ listen proxied
   server a 127.0.0.1:@B1@
 `
 
-func TestHAProxy_Directives(t *testing.T) {
-	p := start(t, "haproxy", scenario{config: haproxyDirectives, files: map[string]string{
+func TestHAProxy_Directives(t *testing.T) { onEachEngine(t, testHAProxyDirectives) }
+
+func testHAProxyDirectives(t *testing.T, e engine) {
+	p := e.start(t, "haproxy", scenario{config: haproxyDirectives, files: map[string]string{
 		"office.lst": "# the office\r\n127.0.0.2\r\n",
 		"sorry.http": "HTTP/1.0 503 Unavailable\r\nContent-Type: text/plain\r\nContent-Length: 5\r\n\r\nsorry",
 	}})
@@ -165,8 +167,10 @@ func TestHAProxy_Directives(t *testing.T) {
 	})
 }
 
-func TestHAProxy_Passwords(t *testing.T) {
-	p := start(t, "haproxy", scenario{config: `
+func TestHAProxy_Passwords(t *testing.T) { onEachEngine(t, testHAProxyPasswords) }
+
+func testHAProxyPasswords(t *testing.T, e engine) {
+	p := e.start(t, "haproxy", scenario{config: `
 userlist staff
   user ann insecure-password sesame
 listen web
@@ -176,8 +180,7 @@ listen web
   http-request auth realm Staff if { path_beg /admin } !{ http_auth(staff) }
   server a 127.0.0.1:@B1@
 `})
-	_, err := p.group.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", "127.0.0.1:"+p.freePort())
-	must(t, err)
+	p.startAuth()
 	as := func(user string) []string {
 		return []string{"Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user))}
 	}

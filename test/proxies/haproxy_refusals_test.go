@@ -23,8 +23,10 @@ listen web
   server a 127.0.0.1:@B1@ cookie a
 `
 
-func TestHAProxy_Refusals(t *testing.T) {
-	p := start(t, "haproxy", scenario{config: haproxyRefusals})
+func TestHAProxy_Refusals(t *testing.T) { onEachEngine(t, testHAProxyRefusals) }
+
+func testHAProxyRefusals(t *testing.T, e engine) {
+	p := e.start(t, "haproxy", scenario{config: haproxyRefusals})
 	both := func(r request, key, want string) {
 		t.Helper()
 		for _, s := range []*side{p.old, p.gateway} {

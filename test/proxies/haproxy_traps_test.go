@@ -83,8 +83,10 @@ backend sticky
 
 func at(backend string) observation { return observation{"backend": backend} }
 
-func TestHAProxy_Traps(t *testing.T) {
-	p := start(t, "haproxy", scenario{config: haproxyTraps, files: map[string]string{
+func TestHAProxy_Traps(t *testing.T) { onEachEngine(t, testHAProxyTraps) }
+
+func testHAProxyTraps(t *testing.T, e engine) {
+	p := e.start(t, "haproxy", scenario{config: haproxyTraps, files: map[string]string{
 		"paths.map": "/unchecked unchecked\n/checked checked\n/backups backups\n/weights weights\n/sticky sticky\n",
 	}})
 	p.cases("01_DefaultModeIsTCP",

@@ -111,9 +111,10 @@ server {
     location = /health { default_type application/json; return 200 '{"ok":true}'; }
 }`
 
-func TestNginx_Rules(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: nginxRules})
+func TestNginx_Rules(t *testing.T) { onEachEngine(t, testNginxRules) }
+
+func testNginxRules(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: nginxRules})
 	p.cases("Hosts",
 		request{host: "www.bot.test", path: "/a?b=1", want: movedTo("301", "https://www.bot.test/a?b=1")},
 		request{host: "old.bot.test", path: "/a?b=1", want: movedTo("308", "http://bot.test/a?b=1")},
@@ -275,9 +276,10 @@ server {
     location / { proxy_set_header X-Client $remote_addr; proxy_pass http://127.0.0.1:@B1@; }
 }`
 
-func TestNginx_Content(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: nginxContent, manual: 2, files: map[string]string{
+func TestNginx_Content(t *testing.T) { onEachEngine(t, testNginxContent) }
+
+func testNginxContent(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: nginxContent, manual: 2, files: map[string]string{
 		"www/index.html": "app shell", "www/app/a.css": "a", "www/old/a.css": "a", "www/docs/start.html": "start", "www/php/index.php": "<?php secret",
 		"build/b.css": "b", "build/robots": "robots", "build/people.txt": "people", "media/m.css": "m", "www/manual/start.html": "manual",
 		"www/site/blog.html": "blog", "www/site/blog/index.html": "posts", "www/site/secret.html": "secret", "www/site/staff/a.html": "secret",
@@ -287,7 +289,7 @@ func TestNginx_Content(t *testing.T) {
 		request{path: "/deep/link?x=1", want: file("app shell")},
 		request{
 			path: "/assets/b.css", want: observation{"body": "b", "response.content-type": "text/css", "response.expires": "Thu, 31 Dec 2037 23:55:55 GMT"},
-			differs: []difference{{"response.cache-control", "max-age=315360000 | public", "max-age=315360000,public", "in one line"}},
+			differs: byEngine(e, []difference{{"response.cache-control", "max-age=315360000 | public", "max-age=315360000,public", "in one line"}}, nil),
 		},
 		request{path: "/assets/none.css", want: observation{"status": "404", "response.expires": ""}},
 		request{path: "/assets/../build/b.css", want: file("app shell")},
@@ -341,12 +343,13 @@ func TestNginx_Content(t *testing.T) {
 
 const streamModule = "/usr/lib/nginx/modules/ngx_stream_module.so"
 
-func TestNginx_Stream(t *testing.T) {
-	t.Parallel()
+func TestNginx_Stream(t *testing.T) { onEachEngine(t, testNginxStream) }
+
+func testNginxStream(t *testing.T, e engine) {
 	if _, err := os.Stat(streamModule); err != nil {
 		need.Program(t, "tools/install.sh --all", streamModule)
 	}
-	p := start(t, "nginx", scenario{config: `load_module ` + streamModule + `;
+	p := e.start(t, "nginx", scenario{config: `load_module ` + streamModule + `;
 events {}
 stream {
     upstream first { server 127.0.0.1:@B1@; }
@@ -365,11 +368,12 @@ stream {
 	)
 }
 
-func TestNginx_Passwords(t *testing.T) {
-	t.Parallel()
+func TestNginx_Passwords(t *testing.T) { onEachEngine(t, testNginxPasswords) }
+
+func testNginxPasswords(t *testing.T, e engine) {
 	hash, err := bcrypt.GenerateFromPassword([]byte("open sesame"), bcrypt.MinCost)
 	must(t, err)
-	p := start(t, "nginx", scenario{files: map[string]string{"staff": "Ann:" + string(hash) + "\n", "guests": "bob:$apr1$abc./XYZ$xKj4BfhPBAzzSczYma6qU.\n"}, config: `
+	p := e.start(t, "nginx", scenario{files: map[string]string{"staff": "Ann:" + string(hash) + "\n", "guests": "bob:$apr1$abc./XYZ$xKj4BfhPBAzzSczYma6qU.\n"}, config: `
 server {
     listen 127.0.0.1:@P1@;
     auth_basic "Staff only";
@@ -378,8 +382,7 @@ server {
     location /guests { auth_basic_user_file @DIR@/guests; satisfy any; allow 127.0.0.2; deny all; proxy_pass http://127.0.0.1:@B1@; }
     location /public { auth_basic off; proxy_pass http://127.0.0.1:@B1@; }
 }`})
-	_, err = p.group.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", "127.0.0.1:"+p.freePort())
-	must(t, err)
+	p.startAuth()
 	credentials := func(user string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(user)) }
 	as := func(user string) []string { return []string{"Authorization: " + credentials(user)} }
 	p.eventually(request{headers: as("Ann:open sesame"), want: reaches("B1", "/")})

@@ -23,9 +23,10 @@ server {
     location /once { limit_req zone=once; proxy_pass http://127.0.0.1:@B1@; }
 }`
 
-func TestNginx_Details(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: nginxDetails, files: map[string]string{
+func TestNginx_Details(t *testing.T) { onEachEngine(t, testNginxDetails) }
+
+func testNginxDetails(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: nginxDetails, files: map[string]string{
 		"www/index.html": "app", "www/logo.gif": "logo", "www/assets/a.gif": "a", "uploads/u.html": "upload",
 	}})
 	status := func(old, gateway, note string) []difference { return []difference{{"status", old, gateway, note}} }

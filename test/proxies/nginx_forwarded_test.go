@@ -2,9 +2,10 @@ package proxies
 
 import "testing"
 
-func TestNginx_ForwardedProto(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: `server {
+func TestNginx_ForwardedProto(t *testing.T) { onEachEngine(t, testNginxForwardedProto) }
+
+func testNginxForwardedProto(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: `server {
     listen 127.0.0.1:@P1@;
     if ($http_x_forwarded_proto = http) { return 301 https://$host$request_uri; }
     proxy_set_header X-Client $remote_addr;

@@ -94,9 +94,10 @@ server {
     location /right { limit_req zone=apart; proxy_pass http://127.0.0.1:@B2@; }
 }`
 
-func TestNginx_Traps(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: nginxTraps, files: map[string]string{"www/error.html": "our page"}})
+func TestNginx_Traps(t *testing.T) { onEachEngine(t, testNginxTraps) }
+
+func testNginxTraps(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: nginxTraps, files: map[string]string{"www/error.html": "our page"}})
 	nginxRoutingTraps(p)
 	nginxHeaderTraps(p)
 	nginxRefusalTraps(p)

@@ -131,6 +131,12 @@ func (s *side) survey(ctx context.Context) observation {
 	return all
 }
 
+// droppedValue is a value of a directive that the import for an engine does not need.
+type droppedValue struct {
+	engine engine
+	value  string
+}
+
 // A directive is not needed only if the gateway agrees with the old proxy in all that the directive affects.
 func TestNotNeeded(t *testing.T) {
 	for _, c := range []struct {
@@ -140,25 +146,32 @@ func TestNotNeeded(t *testing.T) {
 	}{{"nginx", nginxPlain, ";", nginxNotNeeded, nginx.Import}, {"haproxy", haproxyPlain, "", haproxyNotNeeded, haproxy.Import}} {
 		t.Run(c.format, func(t *testing.T) {
 			t.Parallel()
-			p := start(t, c.format, scenario{config: c.config, files: map[string]string{"files/a.txt": "a", "files/a.css": "a"}})
-			plain, gateway := p.old.survey(t.Context()), p.gateway.survey(t.Context())
+			var p *pair
+			gateways := map[engine]observation{}
+			for _, e := range engines {
+				p = e.start(t, c.format, scenario{config: c.config, files: map[string]string{"files/a.txt": "a", "files/a.css": "a"}})
+				gateways[e] = p.gateway.survey(t.Context())
+			}
+			plain := p.old.survey(t.Context())
 			for place, rows := range c.table {
 				line := 1 + strings.Count(c.config[:strings.Index(c.config, place)], "\n")
 				for row := range strings.SplitSeq(rows, ",") {
 					name, values, _ := strings.Cut(strings.TrimSpace(row), " ")
-					all, dropped := []observation{plain}, map[string]observation{}
+					all, dropped := []observation{plain}, map[droppedValue]observation{}
 					for value := range strings.SplitSeq(values, "|") {
 						p.restartOld(c.format, strings.Replace(c.config, place, name+" "+value+c.end, 1))
 						all = append(all, p.old.survey(t.Context()))
-						r, err := c.convert(p.old.path(configName), conversion.Options{})
-						must(t, err)
-						if slices.ContainsFunc(r.Directives, func(d *conversion.Directive) bool { return d.Line == line && d.Verdict == conversion.NotNeeded }) {
-							dropped[value] = all[len(all)-1]
+						for _, e := range engines {
+							r, err := c.convert(p.old.path(configName), conversion.Options{Builtin: e == builtin})
+							must(t, err)
+							if slices.ContainsFunc(r.Directives, func(d *conversion.Directive) bool { return d.Line == line && d.Verdict == conversion.NotNeeded }) {
+								dropped[droppedValue{e, value}] = all[len(all)-1]
+							}
 						}
 					}
-					for value, old := range dropped {
-						if lost := lostEffects(all, old, gateway); len(lost) > 0 {
-							t.Errorf("`%s %s` is needed: %q", name, value, lost)
+					for d, old := range dropped {
+						if lost := lostEffects(all, old, gateways[d.engine]); len(lost) > 0 {
+							t.Errorf("`%s %s` is needed with %s: %q", name, d.value, d.engine, lost)
 						}
 					}
 				}

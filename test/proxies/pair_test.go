@@ -3,10 +3,8 @@ package proxies
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -39,6 +37,7 @@ type scenario struct {
 // pair is the old proxy and the gateway with the import of its configuration.
 type pair struct {
 	t            *testing.T
+	engine       engine
 	group        *procs.Group
 	namespace    string
 	old, gateway *side
@@ -75,14 +74,12 @@ func (s *side) mask(text string) string {
 }
 
 // start runs a scenario in both proxies. format is nginx or haproxy.
-func start(t *testing.T, format string, s scenario) *pair {
+func (e engine) start(t *testing.T, format string, s scenario) *pair {
 	t.Helper()
-	useRegion(t)
 	proxy := need.Program(t, "tools/install.sh --all", format, "/usr/sbin/"+format)
-	envoy := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
-	p := prepare(t, s)
+	p := e.prepare(t, s)
 	p.startOld(format, proxy)
-	p.startGateway(format, envoy, s.manual)
+	p.startGateway(format, s.manual)
 	for _, side := range []*side{p.old, p.gateway} {
 		for name, port := range side.values {
 			if name[1] == 'P' {
@@ -95,12 +92,12 @@ func start(t *testing.T, format string, s scenario) *pair {
 }
 
 // prepare starts the backends of a scenario and writes its files.
-func prepare(t *testing.T, s scenario) *pair {
+func (e engine) prepare(t *testing.T, s scenario) *pair {
 	t.Helper()
 	useRegion(t)
 	group := procs.GroupFor(t)
 	p := &pair{
-		t: t, group: group, namespace: fmt.Sprint("case-", namespaces.Add(1)), backends: map[string]*backend{},
+		t: t, engine: e, group: group, namespace: fmt.Sprint("case-", namespaces.Add(1)), backends: map[string]*backend{},
 		old: &side{values: map[string]string{}}, gateway: &side{values: map[string]string{}}, output: filepath.Join(group.Dir, "out"),
 	}
 	certificate := testca.New().Issue(testca.Names("*.test", "localhost", "127.0.0.1"))
@@ -192,38 +189,6 @@ func (p *pair) startOld(format, proxy string) {
 	must(p.t, err)
 }
 
-func (p *pair) startGateway(format, envoy string, manual int) {
-	t := p.t
-	t.Helper()
-	stdout, stderr, code := run(t, "import", format, p.gateway.path(configName), "--out", p.output, "-o", "json")
-	var report struct {
-		Summary    struct{ Manual int }
-		AllowPaths []string `json:"allow_paths"`
-	}
-	if json.Unmarshal([]byte(stdout), &report) != nil || report.Summary.Manual != manual || (code == 0) != (manual == 0) {
-		t.Fatalf("import: exit code %d, want %d manual steps\n%s%s", code, manual, stdout, stderr)
-	}
-	p.report = stdout
-	mustRun(t, "namespace", "create", p.namespace)
-	mustRun(t, "apply", "-n", p.namespace, "-f", p.output)
-
-	admin := "127.0.0.1:" + p.freePort()
-	args := []string{"proxy", "bootstrap", p.namespace, "-n", p.namespace, "--gateway", "imported", "--admin", admin}
-	for _, path := range report.AllowPaths {
-		args = append(args, "--allow-path", path)
-	}
-	var err error
-	p.gateway.process, err = procs.StartEnvoy(p.group, "envoy", envoy, mustRun(t, args...))
-	must(t, err)
-	p.await(p.gateway, "Envoy", func(ctx context.Context) bool {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/ready", nil)
-		must(t, err)
-		req.Close = true
-		res, err := http.DefaultClient.Do(req)
-		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
-	})
-}
-
 func accepts(ctx context.Context, port string) bool {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+port)
 	return err == nil && conn.Close() == nil
@@ -246,5 +211,5 @@ func (p *pair) explain() {
 		content, _ := os.ReadFile(file)
 		p.t.Logf("%s:\n%s", filepath.Base(file), p.gateway.mask(string(content)))
 	}
-	p.t.Logf("old proxy:\n%s\nEnvoy:\n%s", p.old.process.Tail(), p.gateway.process.Tail())
+	p.t.Logf("old proxy:\n%s\ngateway:\n%s", p.old.process.Tail(), p.gateway.process.Tail())
 }

@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-func TestImportVerify_Nginx(t *testing.T) {
-	t.Parallel()
-	p := start(t, "nginx", scenario{config: `server {
+func TestImportVerify_Nginx(t *testing.T) { onEachEngine(t, testImportVerifyNginx) }
+
+func testImportVerifyNginx(t *testing.T, e engine) {
+	p := e.start(t, "nginx", scenario{config: `server {
 	listen 127.0.0.1:@P1@;
 	server_name a.test;
 	location /api/ { proxy_pass http://127.0.0.1:@B1@; }
@@ -35,7 +36,7 @@ func TestImportVerify_Nginx(t *testing.T) {
 	verify(0, "--from", "nginx:"+p.old.path(configName))
 
 	p.gateway.writeFile(t, "wrong.yaml", "{kind: route, name: wrong, hosts: [a.test], prefix: /api/x, priority: 1000000, answer: {status: 418}}")
-	mustRun(t, "apply", "-n", p.namespace, "-f", p.gateway.path("wrong.yaml"))
+	p.apply(p.gateway.path("wrong.yaml"))
 	p.awaitGateway(request{path: "/api/x", want: observation{"status": "418"}})
 	if out := strings.Join(strings.Fields(verify(5, log...)), " "); !strings.Contains(out, "GET a.test/api/x?key=* "+log[1]+":1 different status 200 418") {
 		t.Error(out)

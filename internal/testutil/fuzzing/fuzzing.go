@@ -14,10 +14,16 @@ import (
 
 // Seeds returns the string literals in the tests of the current package that match a regular
 // expression, so that each case of a table test is also a seed.
-func Seeds(f *testing.F, pattern string) (all []string) {
+func Seeds(f *testing.F, pattern string) []string {
+	f.Helper()
+	return SeedsIn(f, ".", pattern)
+}
+
+// SeedsIn is Seeds for the package in a directory.
+func SeedsIn(f testing.TB, directory, pattern string) (all []string) {
 	f.Helper()
 	wanted := regexp.MustCompile(pattern)
-	files, _ := filepath.Glob("*_test.go") // fails only for a malformed pattern
+	files, _ := filepath.Glob(filepath.Join(directory, "*_test.go")) // fails only for a malformed pattern
 	for _, file := range files {
 		source, err := os.ReadFile(file)
 		if err != nil {

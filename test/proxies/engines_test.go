@@ -1,0 +1,119 @@
+package proxies
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"supercluster/internal/testutil/need"
+	"supercluster/internal/testutil/procs"
+)
+
+// engine is a value of --engine. Envoy is configured by the shared region, and the built-in proxy by the imported files.
+type engine string
+
+const (
+	envoy   engine = "envoy"
+	builtin engine = "builtin"
+)
+
+var engines = []engine{envoy, builtin}
+
+func onEachEngine(t *testing.T, test func(*testing.T, engine)) {
+	t.Parallel()
+	for _, e := range engines {
+		t.Run(string(e), func(t *testing.T) { test(t, e) })
+	}
+}
+
+// byEngine returns the expectation for an engine.
+func byEngine[T any](e engine, ofEnvoy, ofBuiltin T) T {
+	if e == builtin {
+		return ofBuiltin
+	}
+	return ofEnvoy
+}
+
+// importArgs returns the command that imports the gateway's configuration into a directory.
+func (p *pair) importArgs(format, out string) []string {
+	return append([]string{"import", format, p.gateway.path(configName), "--out", out, "-o", "json"},
+		byEngine(p.engine, nil, []string{"--engine", "builtin", "-n", p.namespace})...)
+}
+
+func (p *pair) startGateway(format string, manual int) {
+	t := p.t
+	t.Helper()
+	stdout, stderr, code := run(t, p.importArgs(format, p.output)...)
+	var report struct {
+		Summary    struct{ Manual int }
+		AllowPaths []string `json:"allow_paths"`
+		Steps      []string `json:"next_steps"`
+	}
+	if json.Unmarshal([]byte(stdout), &report) != nil || report.Summary.Manual != manual || (code == 0) != (manual == 0) {
+		t.Fatalf("import: exit code %d, want %d manual steps\n%s%s", code, manual, stdout, stderr)
+	}
+	p.report = stdout
+	if p.engine == builtin {
+		p.startBuiltin(report.Steps[0])
+	} else {
+		p.startEnvoy(report.AllowPaths)
+	}
+}
+
+// startBuiltin runs the command that the import has printed.
+func (p *pair) startBuiltin(command string) {
+	args := strings.Fields(command)
+	args[0] = region.binary
+	var err error
+	p.gateway.process, err = p.group.Start("builtin", args...)
+	must(p.t, err)
+	p.await(p.gateway, "the built-in proxy", func(context.Context) bool { return strings.Contains(p.gateway.process.Output(), " is ready: ") })
+}
+
+func (p *pair) startEnvoy(paths []string) {
+	t := p.t
+	program := need.Program(t, "make tools", procs.FindEnvoy("", "../.."), "envoy")
+	mustRun(t, "namespace", "create", p.namespace)
+	p.apply(p.output)
+
+	admin := "127.0.0.1:" + p.freePort()
+	args := []string{"proxy", "bootstrap", p.namespace, "-n", p.namespace, "--gateway", "imported", "--admin", admin}
+	for _, path := range paths {
+		args = append(args, "--allow-path", path)
+	}
+	var err error
+	p.gateway.process, err = procs.StartEnvoy(p.group, "envoy", program, mustRun(t, args...))
+	must(t, err)
+	p.await(p.gateway, "Envoy", func(ctx context.Context) bool {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+admin+"/ready", nil)
+		must(t, err)
+		req.Close = true
+		res, err := http.DefaultClient.Do(req)
+		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
+	})
+}
+
+// startAuth starts the process that verifies passwords for Envoy.
+func (p *pair) startAuth() {
+	if p.engine == envoy {
+		_, err := p.group.Start("auth", region.binary, "--server", region.grpc, "auth", "--listen", "127.0.0.1:"+p.freePort())
+		must(p.t, err)
+	}
+}
+
+// apply adds a file or a directory to the region. For the built-in proxy, it adds the file or replaces all files.
+func (p *pair) apply(path string) {
+	switch {
+	case p.engine == envoy:
+		mustRun(p.t, "apply", "-n", p.namespace, "-f", path)
+	case filepath.Ext(path) == ".yaml":
+		must(p.t, os.Rename(path, filepath.Join(p.output, filepath.Base(path))))
+	default:
+		must(p.t, os.Rename(p.output, path+".previous"))
+		must(p.t, os.Rename(path, p.output))
+	}
+}
