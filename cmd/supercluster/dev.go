@@ -49,9 +49,9 @@ tenant, and the "default" namespace is federated with its home in dc1. --delay a
 between regions. The subcommands partition, stop and restart regions.
 
 With --demo, the command loads an example shop into the "default" namespace: services with loopback backends and health
-checks, a gateway, routes, policies, configuration and secrets. If envoy is on the PATH, it also runs Envoy as the
-gateway and as two sidecars, and sends light traffic. With --data-dir, a restart keeps your changes to the routes,
-policies, configuration and secrets.`,
+checks, a gateway, routes, policies, configuration and secrets. It also sends light traffic. If envoy is on the PATH,
+Envoy runs as the gateway and as two sidecars. Otherwise the gateway is the built-in proxy, and there are no sidecars.
+With --data-dir, a restart keeps your changes to the routes, policies, configuration and secrets.`,
 		Example: "  supercluster dev\n  supercluster dev --demo --regions 3\n  supercluster dev --data-dir ./data --port-offset 100\n  supercluster dev --regions 3 --delay 40ms",
 		Args:    cli.UnknownCommand,
 	}

@@ -20,7 +20,7 @@ type demoFlags struct{ enabled, traffic bool }
 
 func (f *demoFlags) add(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.enabled, "demo", false, "load an example shop with backends, routes, policies and configuration")
-	cmd.Flags().BoolVar(&f.traffic, "demo-traffic", true, "with --demo, start Envoy if it is on the PATH and send it requests")
+	cmd.Flags().BoolVar(&f.traffic, "demo-traffic", true, "with --demo, start a gateway and send it requests: Envoy if it is on the PATH, or else the built-in proxy")
 }
 
 func (f *demoFlags) check(cmd *cobra.Command) error {
@@ -41,7 +41,7 @@ func (f *demoFlags) run(cmd *cobra.Command, regions []config.Server, announce fu
 	first := regions[0]
 	cfg := demo.Config{
 		Dir: filepath.Join(first.DataDir, "demo"), GatewayPort: portOf(first.Listen.HTTP) + demoGatewayOffset,
-		Traffic: f.traffic, Warnings: cmd.ErrOrStderr(), DNS: first.Listen.DNS, Domain: first.DNS.Domain,
+		Traffic: f.traffic, Version: version, Warnings: cmd.ErrOrStderr(), DNS: first.Listen.DNS, Domain: first.DNS.Domain,
 	}
 	for _, c := range regions {
 		cfg.Regions = append(cfg.Regions, demo.Region{Name: c.Region, GRPC: c.Listen.GRPC})

@@ -146,6 +146,27 @@ func TestDemo_RegionsFailOverThroughEnvoy(t *testing.T) {
 	}
 }
 
+func TestDemo_BuiltinProxyWithoutEnvoy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: it waits for a report of the proxy: omit -short")
+	}
+	t.Parallel()
+	d := startDemo(t, "")
+	d.expect(d.out.String(), `The built-in proxy serves it at http://`+d.gateway()+`.*\nThere are no sidecars`)
+	// The first four have a transform, a limit, an access policy and the firewall. The backends fail some requests.
+	for path, service := range map[string]string{"/": "web", "/api/search": "search", "/api/reviews": "reviews", "/login": "web", "/api/orders": "orders"} {
+		d.until(path+" is served", func() bool { return strings.Contains(fetchOnce(t, d.gateway(), path), `"service":"`+service+`"`) })
+	}
+	if body := fetchOnce(t, d.gateway(), "/login?user=admin"); strings.Contains(body, `"service"`) {
+		t.Errorf("the firewall does not block the request: %s", body)
+	}
+	d.until("the firewall reports the request", func() bool { return strings.Contains(d.cli(1, "waf events"), "/login") })
+	d.until("the proxy reports the visitors' requests", func() bool { return strings.Contains(d.cli(1, "traffic top --once"), "\ncatalog ") })
+	if err := d.end(syscall.SIGTERM); err != nil || strings.Contains(d.out.String(), "warning") {
+		t.Errorf("the demo does not stop cleanly: %v\n%s", err, d.out.String())
+	}
+}
+
 func fetchOnce(t *testing.T, address, path string) string {
 	t.Helper()
 	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + address + path)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -37,14 +36,16 @@ type Config struct {
 	Dir string
 	// GatewayPort is the preferred port of the gateway. If it is in use, a free port is chosen.
 	GatewayPort int
-	// Traffic starts Envoy, if it is on the PATH, and sends requests to it.
+	// Traffic starts the gateway and sends requests to it. The gateway is Envoy if that is on the PATH,
+	// and otherwise the built-in proxy, which reports Version.
 	Traffic bool
-	// Warnings receives a line if Envoy exits by itself.
+	Version string
+	// Warnings receives a line if a proxy exits by itself.
 	Warnings io.Writer
 }
 
 // Run loads the shop, calls ready, and serves until ctx ends. It returns nil if ctx ended. A
-// failure of Envoy is reported in the summary or as a warning, and is not an error.
+// failure of a proxy is reported in the summary or as a warning, and is not an error.
 func Run(ctx context.Context, cfg Config, ready func(Summary)) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -61,7 +62,8 @@ func Run(ctx context.Context, cfg Config, ready func(Summary)) error {
 		}
 	}
 	releasePorts := func() {}
-	if _, err := exec.LookPath("envoy"); err == nil && cfg.Traffic {
+	envoy := findEnvoy()
+	if envoy != "" && cfg.Traffic {
 		if releasePorts, err = reserveSidecarPorts(backends); err != nil {
 			return err
 		}
@@ -80,9 +82,9 @@ func Run(ctx context.Context, cfg Config, ready func(Summary)) error {
 	if err != nil {
 		return fmt.Errorf("cannot load the demo: %w", err)
 	}
-	summary := Summary{backends: backends, gateway: gateway.String()}
+	summary := Summary{backends: backends, gateway: gateway.String(), builtin: envoy == ""}
 	if cfg.Traffic {
-		summary.traffic, summary.problem = true, startTraffic(life, cfg, backends, gateway.String(), &running)
+		summary.traffic, summary.problem = true, startTraffic(life, envoy, cfg, backends, gateway.String(), &running)
 	}
 	if ctx.Err() == nil {
 		ready(summary)
@@ -143,16 +145,16 @@ func load(ctx context.Context, cfg Config, backends []*backend, gatewayPort int)
 	return nil
 }
 
-// startTraffic starts the gateway and, once it serves, the sidecars and the visitors.
-func startTraffic(ctx context.Context, cfg Config, backends []*backend, gateway string, running *sync.WaitGroup) error {
-	program, err := exec.LookPath("envoy")
-	if err != nil {
-		return errNoEnvoy
-	}
+// startTraffic starts the gateway and, once it serves, the sidecars and the visitors. program is Envoy, or empty.
+func startTraffic(ctx context.Context, program string, cfg Config, backends []*backend, gateway string, running *sync.WaitGroup) error {
 	ctx, stop := context.WithCancel(ctx)
 	exited := make(chan error, 1)
 	running.Go(func() {
 		defer stop()
+		if program == "" {
+			exited <- runBuiltin(ctx, cfg)
+			return
+		}
 		exited <- runEnvoy(ctx, program, cfg, "envoy", resources.EnvoyBootstrapOptions{ID: proxyID, Gateway: gatewayName})
 	})
 	if err := awaitGateway(ctx, gateway); err != nil {

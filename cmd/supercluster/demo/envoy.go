@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,7 +17,13 @@ import (
 
 const proxyID = "shop-1"
 
-var errNoEnvoy = errors.New("envoy is not on the PATH")
+// findEnvoy returns the path of Envoy, or "" if it is not on the PATH.
+func findEnvoy() string {
+	if program, err := exec.LookPath("envoy"); err == nil {
+		return program
+	}
+	return ""
+}
 
 // runEnvoy runs a proxy in the first region. Its files are NAME.yaml and NAME.log. It returns nil if ctx ended it.
 func runEnvoy(ctx context.Context, program string, cfg Config, name string, options resources.EnvoyBootstrapOptions) error {

@@ -1,7 +1,6 @@
 package demo
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 )
@@ -10,6 +9,8 @@ import (
 type Summary struct {
 	backends []*backend
 	gateway  string
+	// builtin is true if Envoy is missing.
+	builtin bool
 	// traffic is true if traffic was requested, and problem is the reason if there is none.
 	traffic bool
 	problem error
@@ -25,19 +26,26 @@ func (s Summary) Text(cli string) string {
 	lines := []string{fmt.Sprintf("Demo: a shop with %d services and %d instances on loopback. Two instances are unhealthy on purpose.",
 		len(services), len(s.backends))}
 	next := []string{cli + " service ls", cli + " lookup payments --explain", cli + " config history shop/checkout"}
-	manual := fmt.Sprintf("  %s proxy bootstrap %s --gateway %s > envoy.yaml && envoy -c envoy.yaml\n  curl http://%s/api/catalog",
-		cli, proxyID, gatewayName, s.gateway)
+	engine, start := "Envoy", fmt.Sprintf("proxy bootstrap %s --gateway %s > envoy.yaml && envoy -c envoy.yaml", proxyID, gatewayName)
+	if s.builtin {
+		engine, start = "The built-in proxy", fmt.Sprintf("proxy run %s --engine builtin --gateway %s", proxyID, gatewayName)
+	}
+	manual := fmt.Sprintf("  %s %s\n  curl http://%s/api/catalog", cli, start, s.gateway)
 	switch {
 	case !s.traffic:
-		lines = append(lines, "Traffic is off. To send some yourself, start Envoy as the gateway:", manual)
-	case errors.Is(s.problem, errNoEnvoy):
-		lines = append(lines, "There is no traffic, because envoy is not on the PATH. Install Envoy and restart the demo, or run:", manual)
+		lines = append(lines, "Traffic is off. To send some yourself, start the gateway:", manual)
 	case s.problem != nil:
-		lines = append(lines, fmt.Sprintf("There is no traffic: %v. To start Envoy yourself, run:", s.problem), manual)
+		lines = append(lines, fmt.Sprintf("There is no traffic: %v. To start the gateway yourself, run:", s.problem), manual)
 	default:
-		lines = append(lines, fmt.Sprintf("Envoy serves it at http://%s and gets about %d requests per second (--demo-traffic=false turns this off).",
-			s.gateway, visitRate))
-		next = append(next, cli+" traffic top", cli+" mesh graph", "curl http://"+s.gateway+"/api/payments")
+		lines = append(lines, fmt.Sprintf("%s serves it at http://%s and gets about %d requests per second (--demo-traffic=false turns this off).",
+			engine, s.gateway, visitRate))
+		next = append(next, cli+" traffic top")
+		if s.builtin {
+			lines = append(lines, "There are no sidecars or calls between services, because envoy is not on the PATH.")
+		} else {
+			next = append(next, cli+" mesh graph")
+		}
+		next = append(next, "curl http://"+s.gateway+"/api/payments")
 	}
 	return strings.Join(lines, "\n") + "\n\nNext:\n  " + strings.Join(next, "\n  ") + "\n"
 }

@@ -19,7 +19,7 @@ const (
 	visitRate = 20
 	// maxVisits limits the requests in flight.
 	maxVisits = 32
-	// startTimeout limits the time until Envoy opens the gateway's port.
+	// startTimeout limits the time until the proxy opens the gateway's port.
 	startTimeout = 30 * time.Second
 )
 
@@ -38,7 +38,7 @@ var pages = []struct {
 	{5, http.MethodPost, "/api/payments"},
 }
 
-// awaitGateway waits until the gateway accepts connections. Envoy opens the port after it has
+// awaitGateway waits until the gateway accepts connections. The proxy opens the port after it has
 // received its routes.
 func awaitGateway(ctx context.Context, gateway string) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
@@ -49,7 +49,7 @@ func awaitGateway(ctx context.Context, gateway string) error {
 			return conn.Close()
 		}
 		if !lifecycle.Sleep(ctx, pollInterval) {
-			return fmt.Errorf("envoy did not listen on %s within %s", gateway, startTimeout)
+			return fmt.Errorf("the gateway did not listen on %s within %s", gateway, startTimeout)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func visit(ctx context.Context, gateway string) {
 	}
 }
 
-// request fetches a random page. Failures show in Envoy's metrics.
+// request fetches a random page. Failures show in the gateway's metrics.
 func request(ctx context.Context, transport http.RoundTripper, gateway string) {
 	n, i := rand.IntN(100), 0
 	for ; i < len(pages)-1 && n >= pages[i].share; i++ {
