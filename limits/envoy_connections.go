@@ -15,7 +15,7 @@ import (
 	"supercluster/limits/rule"
 )
 
-// maxStreams bounds the connections that one node counts. Each takes two goroutines.
+// maxStreams bounds the connections that one node counts for a tenant; see rule.Capacity. Each takes two goroutines.
 const maxStreams = 50_000
 
 // connectionServer counts connections. Envoy keeps an ext_proc stream for as long as a request lasts, so the count is right however it
@@ -28,14 +28,16 @@ type connectionServer struct {
 // Process admits or refuses one request, and counts it until the stream ends.
 func (c connectionServer) Process(stream extprocv3.ExternalProcessor_ProcessServer) error {
 	s, ctx := c.s, stream.Context()
-	defer s.streams.Add(-1)
-	if s.streams.Add(1) > maxStreams {
-		return fault.New(fault.Busy, "this server has reached its limit of %d tracked connections", maxStreams)
-	}
 	all, err := s.connectionsOf(ctx)
 	if err != nil {
 		return err
 	}
+	tenant := all[len(all)-1].rule.Tenant // of the most specific policy
+	if s.streams.Full(tenant) {
+		return fault.New(fault.Busy, "this server has reached its limit of tracked connections for tenant %q", tenant)
+	}
+	s.streams.Add(tenant, 1)
+	defer s.streams.Add(tenant, -1)
 	ok, err := s.connect(ctx, all)
 	if err != nil {
 		return err

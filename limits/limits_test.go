@@ -111,7 +111,7 @@ func TestRate_SurvivesARollingRestart(t *testing.T) {
 		time.Sleep(rate.Per + 2*keepTable)
 		synctest.Wait()
 		for n := range 3 {
-			if s := r.node(n); s.keys.Load() != 0 || len(s.tables) != 0 {
+			if s := r.node(n); s.keys.Load() != 0 || s.rules.Load() != 0 || len(s.tables) != 0 {
 				t.Errorf("%s still has %d keys in %d tables", s.cfg.Node, s.keys.Load(), len(s.tables))
 			}
 		}
@@ -156,6 +156,27 @@ func TestRate_FloodOfKeys(t *testing.T) {
 			t.Errorf("%d keys, and ann's is %v", n, ann.counters[ann.key])
 		}
 		clear(ann.counters) // the last sweep would copy them
+	})
+}
+
+func TestRate_AFullTenantLeavesRoom(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegion(t)
+		s := r.node(0)
+		s.keys.Add("other", 3*maxKeys)
+		s.rules.Add("other", maxRules)
+		if _, err := s.tableOf("other;n;p;1;1;1;;", func(string) error { return nil }); err == nil {
+			t.Error("the full tenant got another table")
+		}
+		x := r.charges(s, "ann", rateOf(5, time.Hour))[0]
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		for k := range 2 * minRuleKeys {
+			s.counterOf(x.table, key{byte(k)})
+		}
+		if n := len(x.counters); n != 2*minRuleKeys {
+			t.Errorf("%d keys are tracked, want %d", n, 2*minRuleKeys)
+		}
 	})
 }
 

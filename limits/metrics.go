@@ -15,7 +15,7 @@ type metrics struct {
 }
 
 func (s *Service) measure(m metric.Meter) error {
-	value := func(n *atomic.Int64) metric.Int64ObservableOption {
+	value := func(n interface{ Load() int64 }) metric.Int64ObservableOption {
 		return metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error { o.Observe(n.Load()); return nil })
 	}
 	var errs [4]error

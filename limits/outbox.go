@@ -14,8 +14,8 @@ import (
 const (
 	// maxBatch questions with the longest rule fit a call of the node channel.
 	maxBatch = 1000
-	// maxQueue bounds the questions that wait for one node. A sweep adds at most maxStreams and maxCopies.
-	maxQueue    = 100_000
+	// maxQueue bounds the questions that wait for one node. A sweep adds at most twice maxStreams, and maxCopies.
+	maxQueue    = 150_000
 	callTimeout = time.Second
 )
 

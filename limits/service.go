@@ -20,7 +20,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -28,6 +27,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/limits/rule"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -62,8 +62,9 @@ type Service struct {
 	started time.Time
 	outbox  outbox
 	metrics metrics
-	keys    atomic.Int64 // counters in all tables
-	streams atomic.Int64 // connections that are counted here
+	keys    rule.Capacity // counters in all tables
+	rules   rule.Capacity // tables
+	streams rule.Capacity // connections that are counted here
 	// stopping is closed when Run ends.
 	stopping chan struct{}
 
@@ -78,6 +79,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	s := &Service{
 		cfg: cfg, epoch: rand.Uint64() | 1, started: time.Now(), tables: map[string]*table{}, stopping: make(chan struct{}),
+		keys: rule.Capacity{PerTenant: maxKeys}, rules: rule.Capacity{PerTenant: maxRules}, streams: rule.Capacity{PerTenant: maxStreams},
 		outbox: outbox{nodes: cfg.Nodes, queues: map[string][]pending{}},
 	}
 	return s, s.measure(cfg.Meter)

@@ -54,6 +54,7 @@ func (s *Service) sweep() {
 		s.mu.Lock()
 		if s.now()-time.Duration(t.wanted.Load()) > keepTable {
 			delete(s.tables, t.text)
+			s.rules.Add(t.rule.Tenant, -1)
 		}
 		s.mu.Unlock()
 	}
@@ -71,7 +72,7 @@ func (w *sweeper) table(t *table) int {
 	for k, c := range t.counters {
 		if !visit(t, k, c, now) {
 			delete(t.counters, k)
-			w.keys.Add(-1)
+			w.keys.Add(t.rule.Tenant, -1)
 		}
 		if n++; n%sweepPart == 0 {
 			t.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"supercluster/limits/rule"
 )
 
-// Bounds of a node's memory. A key takes some 170 bytes.
+// Bounds of a node's memory. A key takes some 170 bytes. maxRules and maxKeys are for one tenant; see rule.Capacity.
 const (
 	maxRules    = 100_000
 	maxRuleKeys = 100_000
@@ -86,11 +86,12 @@ func (s *Service) tableOf(text string, may func(tenant string) error) (*table, e
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t = s.tables[text]; t == nil {
-		if len(s.tables) >= maxRules {
-			return nil, fault.New(fault.Busy, "this server has reached its limit of %d tracked rates", maxRules)
+		if s.rules.Full(r.Tenant) {
+			return nil, fault.New(fault.Busy, "this server has reached its limit of tracked rates for tenant %q", r.Tenant)
 		}
 		t = &table{text: text, rule: r, counters: map[key]*counter{}}
 		s.tables[text] = t
+		s.rules.Add(r.Tenant, 1)
 	}
 	t.wanted.Store(int64(s.now()))
 	return t, nil
@@ -103,12 +104,12 @@ func (s *Service) counterOf(t *table, k key) *counter {
 		return c
 	}
 	// Keys of connections are bounded by maxStreams.
-	if n := len(t.counters); t.rule.IsRate() && (n >= maxRuleKeys || n >= minRuleKeys && s.keys.Load() >= maxKeys) {
+	if n := len(t.counters); t.rule.IsRate() && (n >= maxRuleKeys || n >= minRuleKeys && s.keys.Full(t.rule.Tenant)) {
 		s.evict(t)
 	}
 	c = &counter{}
 	t.counters[k] = c
-	s.keys.Add(1)
+	s.keys.Add(t.rule.Tenant, 1)
 	return c
 }
 
@@ -125,6 +126,6 @@ func (s *Service) evict(t *table) {
 		}
 	}
 	delete(t.counters, fullest)
-	s.keys.Add(-1)
+	s.keys.Add(t.rule.Tenant, -1)
 	s.metrics.evicted.Add(1)
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/auth"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -32,6 +33,17 @@ func (r *registryOf) queueFor(t *testing.T, service string, pending uint32) {
 	}}})
 }
 
+// statusAs sends a consumer's request, and leaves the response open.
+func (e *envoy) statusAs(consumer, path string) int {
+	req, err := http.NewRequest("GET", "http://"+e.listen+path, nil)
+	check(err)
+	req.Host, req.Header = "shop.example", http.Header{"X-Api-Key": {consumer + "-key"}}
+	res, err := e.client.Transport.RoundTrip(req)
+	check(err)
+	e.t.Cleanup(func() { res.Body.Close() })
+	return res.StatusCode
+}
+
 func TestLimits_EnginesShareCounters(t *testing.T) {
 	envoyBinary(t)
 	r, id := newRegistry(t), newIssuer(t, "https://id.example")
@@ -40,10 +52,17 @@ func TestLimits_EnginesShareCounters(t *testing.T) {
 	r.limit(t, "key", globally+`rates {requests: 13 key: ["header:x-a", "client", "consumer", "header:x-b"]`+hourly+`}`)
 	r.limit(t, "jwt", globally+`rates {requests: 13 key: ["claim:org.id", "route"]`+hourly+`}`)
 	r.limit(t, "hold", globally+`connections {max: 1 key: ["client", "consumer"]}`)
-	r.guardRoutes(t, map[string]*pb.Access{"jwt": {Jwt: &pb.Jwt{Issuer: id.name, Jwks: id.keys()}}})
+	r.limit(t, "paid", globally+`rates {requests: 13 key: "consumer" plans: "gold"`+hourly+`}`)
+	consumers := []*pb.Consumer{consumerOf("default", "ann", "gold"), consumerOf("default", "bob", "gold")}
+	r.consumers(t, consumers...)
+	r.authenticator(t, auth.Config{}, consumers...) // for Envoy
+	r.guardRoutes(t, map[string]*pb.Access{"paid": {ApiKey: &pb.ApiKey{}}, "hold": {ApiKey: &pb.ApiKey{}}, "jwt": {Jwt: &pb.Jwt{Issuer: id.name, Jwks: id.keys()}}})
 	s := start(t, r)
 	first, second := readyEnvoy(t, s.address), builtinBeside(t, s.address)
+	wait.For(t, patience, "the consumers", func() bool { return second.statusAs("nobody", "/paid") == 401 })
 	for _, request := range [][]string{
+		{"/paid", "x-api-key: ann-key"},
+		{"/paid", "x-api-key: bob-key"},
 		{"/key", "x-a: 1"},
 		{"/key", "x-a: 1", "x-b: 2"},
 		{"/key", "x-a: ", "x-b: \xff"},
@@ -56,9 +75,8 @@ func TestLimits_EnginesShareCounters(t *testing.T) {
 			t.Errorf("%q: %s pass, want 10 3", request, got)
 		}
 	}
-	held, _ := first.hold("shop.example", false)
-	if other, _ := second.hold("shop.example", false); held != 200 || other != 429 {
-		t.Errorf("one connection at each engine: %d and %d", held, other)
+	if got := fmt.Sprint(first.statusAs("ann", "/hold"), second.statusAs("ann", "/hold"), second.statusAs("bob", "/hold"), first.statusAs("bob", "/hold")); got != "200 429 200 429" {
+		t.Errorf("two consumers with a connection at each engine: %s", got)
 	}
 	requireNoNacks(t, s)
 }

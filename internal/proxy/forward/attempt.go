@@ -26,7 +26,7 @@ type attempt struct {
 	err      error
 	// sent is set once the backend may have processed the request.
 	sent bool
-	// queued is set if it has waited for room in the cluster.
+	// queued is set if it or an earlier attempt has waited for room in the cluster.
 	queued bool
 	// retrying is set while it counts toward the cluster's limit of retries.
 	retrying bool
@@ -88,7 +88,8 @@ func (a *attempt) pick() error {
 	}
 	c.choice.Optional = a.earlier != nil && a.earlier.waiting // a hedge would only lengthen the queue
 	endpoint, waiter, err := c.cluster.Admit(&c.choice)
-	if a.queued = waiter != nil; a.queued {
+	a.queued = waiter != nil || a.earlier != nil && a.earlier.queued
+	if waiter != nil {
 		c.mu.Unlock()
 		endpoint, err = waiter.Wait(a.context())
 		c.mu.Lock()

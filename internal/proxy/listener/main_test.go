@@ -25,6 +25,7 @@ import (
 	"supercluster/internal/proxy/accesslog"
 	"supercluster/internal/proxy/certs"
 	"supercluster/internal/proxy/router"
+	"supercluster/internal/proxy/stats"
 	"supercluster/internal/proxy/upstream"
 	"supercluster/internal/testutil/testca"
 )
@@ -54,9 +55,10 @@ type fixture struct {
 
 func newFixture(t testing.TB) fixture {
 	log, store := slog.New(slog.DiscardHandler), certs.NewStore()
-	clusters := upstream.NewSet(store, nil, log)
+	counts := stats.New(0)
+	clusters := upstream.NewSet(store, counts, log)
 	logs := accesslog.NewSet(clusters, log)
-	f := fixture{NewSet(Config{ID: "edge", Certs: store, Clusters: clusters, Routes: router.New(clusters, nil), Logs: logs}), t}
+	f := fixture{NewSet(Config{ID: "edge", Certs: store, Clusters: clusters, Routes: router.New(clusters, nil), Logs: logs, Stats: counts}), t}
 	t.Cleanup(func() {
 		f.stop()
 		f.check(errors.Join(logs.Run(t.Context()), clusters.Run(t.Context())))

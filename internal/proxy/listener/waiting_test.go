@@ -1,15 +1,19 @@
 package listener
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"testing"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	"github.com/quic-go/quic-go/http3"
 
+	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -40,6 +44,34 @@ func TestMaxConnections(t *testing.T) {
 	f.put("a", address, "TCP max_connections:2", toEcho)
 	f.check(ping(third))
 	f.waiting(address, "ping") // a full listener can stop
+}
+
+func TestMaxConnections_HTTP3(t *testing.T) {
+	f, ca := newFixture(t), testca.New()
+	f.certificate("c", ca.Issue(testca.Names("127.0.0.1")))
+	address := f.put("a", freeAddress(), "HTTPS http3:true max_connections:1", `certificates:"c" unavailable:"test"`)
+	get := func() (io.Closer, <-chan error) {
+		transport, result := &http3.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool()}}, make(chan error, 1)
+		go func() {
+			res, err := (&http.Client{Transport: transport, Timeout: patience}).Get("https://" + address)
+			if err == nil {
+				err = res.Body.Close()
+			}
+			result <- err
+		}()
+		return transport, result
+	}
+	first, result := get()
+	f.check(<-result)
+	second, result := get()
+	defer second.Close()
+	select {
+	case err := <-result:
+		t.Fatalf("the second connection does not wait: %v", err)
+	case <-time.After(200 * time.Millisecond):
+	}
+	f.check(first.Close())
+	f.check(<-result)
 }
 
 func TestForward_WaitsForRoom(t *testing.T) {

@@ -26,7 +26,7 @@ type series struct {
 	micros  atomic.Int64 // the sum of the durations
 	buckets [len(bounds) + 1]atomic.Uint64
 
-	active, connections, ejected, retries, rejected atomic.Int64
+	active, queued, connections, ejected, retries, rejected atomic.Int64
 
 	reported totals
 }
@@ -103,6 +103,20 @@ func (s *Service) AddConnections(n int64) {
 func (s *Service) AddEjected(n int64) {
 	if s != nil {
 		s.ejected.Add(n)
+	}
+}
+
+// AddQueued changes the number of requests and TCP sessions in the queue.
+func (s *Service) AddQueued(n int64) {
+	if s != nil {
+		s.queued.Add(n)
+	}
+}
+
+// Rejected counts an attempt or a session that exceeded the bounds of the service.
+func (s *Service) Rejected() {
+	if s != nil {
+		s.rejected.Add(1)
 	}
 }
 

@@ -28,6 +28,8 @@ var (
 	serviceActive       = describe("supercluster_proxy_service_active_requests", "Requests and TCP sessions in flight.", "service")
 	serviceConnections  = describe("supercluster_proxy_service_connections", "Open connections to a service.", "service")
 	serviceEjected      = describe("supercluster_proxy_service_ejected_endpoints", "Endpoints that are ejected.", "service")
+	serviceQueued       = describe("supercluster_proxy_service_queued_requests", "Requests and TCP sessions in the queue of a service.", "service")
+	serviceRejected     = describe("supercluster_proxy_service_rejected_total", "Attempts and sessions that exceeded the bounds of a service.", "service")
 	serviceRetries      = describe("supercluster_proxy_service_retries_total", "Retries of requests to a service.", "service")
 )
 
@@ -37,7 +39,7 @@ func (*Registry) Describe(to chan<- *prometheus.Desc) {
 		to <- responses[k]
 		to <- durations[k]
 	}
-	for _, d := range []*prometheus.Desc{listenerConnections, listenerRejected, serviceActive, serviceConnections, serviceEjected, serviceRetries} {
+	for _, d := range []*prometheus.Desc{listenerConnections, listenerRejected, serviceActive, serviceConnections, serviceEjected, serviceQueued, serviceRejected, serviceRetries} {
 		to <- d
 	}
 }
@@ -56,6 +58,8 @@ func (r *Registry) Collect(to chan<- prometheus.Metric) {
 			value(serviceActive, prometheus.GaugeValue, &s.active)
 			value(serviceConnections, prometheus.GaugeValue, &s.connections)
 			value(serviceEjected, prometheus.GaugeValue, &s.ejected)
+			value(serviceQueued, prometheus.GaugeValue, &s.queued)
+			value(serviceRejected, prometheus.CounterValue, &s.rejected)
 			value(serviceRetries, prometheus.CounterValue, &s.retries)
 		}
 		s.collectResponses(to)

@@ -39,7 +39,7 @@ func TestReport_HasDeltasAndOutlivesRelease(t *testing.T) {
 }
 
 func TestCollect_FollowsTheLevel(t *testing.T) {
-	for level, want := range map[resources.StatsLevel]int{resources.StatsRoutes: 12, resources.StatsServices: 10, resources.StatsListeners: 4} {
+	for level, want := range map[resources.StatsLevel]int{resources.StatsRoutes: 14, resources.StatsServices: 12, resources.StatsListeners: 4} {
 		r, metrics := New(level), prometheus.NewPedanticRegistry()
 		metrics.MustRegister(r)
 		route, service, listener := r.Route("a", "shop"), r.Service("web"), r.Listener("http")

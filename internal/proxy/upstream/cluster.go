@@ -73,9 +73,15 @@ func (c *Cluster) Begin() error {
 	}
 	if !acquire(&c.requests, c.config.Load().maxRequests) {
 		c.dropped.Add(1)
-		return ErrOverflow
+		return c.overflow()
 	}
 	return nil
+}
+
+// overflow counts a rejection, and returns ErrOverflow.
+func (c *Cluster) overflow() error {
+	c.stats.Rejected()
+	return ErrOverflow
 }
 
 func (c *Cluster) sheds() bool {

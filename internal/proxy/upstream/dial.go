@@ -132,13 +132,13 @@ func (e *Endpoint) open(ctx context.Context, t *target, client *message.Conn) (*
 func (e *Endpoint) Dial(ctx context.Context, client *message.Conn) (*Conn, error) {
 	c, cfg := e.cluster, e.cluster.config.Load()
 	if !acquire(&c.pending, cfg.maxPending) {
-		return nil, ErrOverflow
+		return nil, c.overflow()
 	}
 	defer c.pending.Add(-1)
 	if cfg.queue.timeout > 0 { // Admit has applied the limit
 		c.connections.Add(1)
 	} else if !acquire(&c.connections, cfg.maxConnections) {
-		return nil, ErrOverflow
+		return nil, c.overflow()
 	}
 	evictions := e.sessions.evictions.Load()
 	conn, err := e.open(ctx, e.pool.Load().target, client)
@@ -156,7 +156,7 @@ func (e *Endpoint) DialUDP() (net.Conn, error) {
 		return nil, errors.New("an endpoint in the mesh or at a Unix socket cannot receive UDP")
 	}
 	if !acquire(&c.connections, c.config.Load().maxConnections) {
-		return nil, ErrOverflow
+		return nil, c.overflow()
 	}
 	conn, err := net.Dial("udp", e.address)
 	if err != nil {

@@ -96,7 +96,7 @@ func (e *Endpoint) reuse(c *Conn) bool {
 // reused. The error is ErrOverflow if too many requests are connecting or waiting.
 func (e *Endpoint) Connect(ctx context.Context, client *message.Conn) (*Conn, error) {
 	if !acquire(&e.cluster.pending, e.cluster.config.Load().maxPending) {
-		return nil, ErrOverflow
+		return nil, e.cluster.overflow()
 	}
 	defer e.cluster.pending.Add(-1)
 	for again := false; ; again = true {

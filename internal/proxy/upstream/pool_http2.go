@@ -92,7 +92,7 @@ func (p *pool) reserve() *http2.ClientConn {
 func (p *pool) awaitStream(ctx context.Context, client *message.Conn) (*http2.ClientConn, error) {
 	c := p.endpoint.cluster
 	if !acquire(&c.pending, c.config.Load().maxPending) {
-		return nil, ErrOverflow
+		return nil, c.overflow()
 	}
 	defer c.pending.Add(-1)
 	began, timeout := time.Now(), c.config.Load().queue.timeout
@@ -126,7 +126,7 @@ func (p *pool) awaitStream(ctx context.Context, client *message.Conn) (*http2.Cl
 		case replaced:
 			return nil, nil
 		case timeout > 0 && time.Since(began) >= timeout:
-			return nil, ErrOverflow
+			return nil, c.overflow()
 		}
 		time.Sleep(streamPoll)
 	}

@@ -46,9 +46,12 @@ func (cfg *config) parseQueue(m *clusterv3.Cluster) error {
 type queue struct {
 	// demand counts the waiters and those who may become one. They add to it before they look for room, and
 	// whoever makes room reads it afterwards, so no wakeup is lost.
-	demand  atomic.Int64
-	mu      sync.Mutex // taken before Cluster.mu
-	waiters list.List  // of *Waiter
+	demand atomic.Int64
+	mu     sync.Mutex // taken before Cluster.mu
+	// The waiters are in separate lines, so that one who needs a full endpoint does not block the others.
+	lines    map[lineKey]*list.List // of *Waiter, by turn; none is empty
+	balancer *balancer              // the one that the lines were formed for
+	arrivals int64
 }
 
 // Waiter is a place in the queue of a cluster.
@@ -56,6 +59,8 @@ type Waiter struct {
 	cluster  *Cluster
 	choice   Choice
 	timeout  time.Duration
+	turn     int64 // the lowest goes first
+	line     lineKey
 	position *list.Element
 	ready    chan *Endpoint
 }
@@ -76,23 +81,28 @@ func (c *Cluster) Admit(choice *Choice) (*Endpoint, *Waiter, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.demand.Add(1)
-	retry := len(choice.Tried) > 0 && !choice.Optional // it has had its turn, and goes first
-	if q.waiters.Len() == 0 || retry {
+	c.admitWaiters()
+	line := c.lineOf(choice)
+	if q.lines[line] == nil {
 		if e, full := c.occupy(choice); !full {
 			q.demand.Add(-1)
 			return e, nil, nil
 		}
 	}
-	if cfg.queue.timeout == 0 || choice.Optional || !retry && int64(q.waiters.Len()) >= cfg.queue.length {
+	q.arrivals++
+	turn, length := q.arrivals, cfg.queue.length
+	if len(choice.Tried) > 0 { // a retry has already had its turn, so it goes first and has extra places
+		turn, length = math.MinInt64+turn, 2*length
+	}
+	if choice.Optional || q.demand.Load() > length {
 		q.demand.Add(-1)
 		c.dropped.Add(1)
-		return nil, nil, ErrOverflow
+		return nil, nil, c.overflow()
 	}
-	w := &Waiter{cluster: c, choice: *choice, timeout: cfg.queue.timeout, ready: make(chan *Endpoint, 1)}
+	w := &Waiter{cluster: c, choice: *choice, timeout: cfg.queue.timeout, turn: turn, ready: make(chan *Endpoint, 1)}
 	w.choice.Tried = slices.Clone(choice.Tried)
-	if w.position = q.waiters.PushBack(w); retry {
-		q.waiters.MoveToFront(w.position)
-	}
+	q.join(w, line)
+	c.stats.AddQueued(1)
 	return nil, w, nil
 }
 
@@ -142,12 +152,7 @@ func (w *Waiter) Wait(ctx context.Context) (*Endpoint, error) {
 		return nil, ctx.Err()
 	}
 	c.dropped.Add(1)
-	return nil, ErrOverflow
-}
-
-func (q *queue) remove(w *Waiter) {
-	q.waiters.Remove(w.position)
-	q.demand.Add(-1)
+	return nil, c.overflow()
 }
 
 // dispatch admits waiters in order, as long as there is room.
@@ -158,15 +163,7 @@ func (c *Cluster) dispatch() {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for q.waiters.Len() > 0 {
-		w := q.waiters.Front().Value.(*Waiter)
-		e, full := c.occupy(&w.choice)
-		if full {
-			return
-		}
-		q.remove(w)
-		w.ready <- e
-	}
+	c.admitWaiters()
 }
 
 // changed follows a change of the endpoints, their health or the bounds. It requires c.mu.

@@ -3,9 +3,12 @@ package upstream
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"supercluster/internal/testutil/bubble"
 	"supercluster/xds/ir"
@@ -33,6 +36,17 @@ func (f fixture) overflows(choice Choice) {
 	equal(f.t, "overflows", errors.Is(err, ErrOverflow), true)
 }
 
+func (f fixture) metric(name string) float64 {
+	r := prometheus.NewPedanticRegistry()
+	r.MustRegister(f.stats)
+	for _, family := range must(r.Gather()) {
+		if m := family.GetMetric()[0]; family.GetName() == name {
+			return m.GetGauge().GetValue() + m.GetCounter().GetValue()
+		}
+	}
+	return -1
+}
+
 func TestQueue_FirstInFirstOut(t *testing.T) {
 	for _, tt := range []struct {
 		bound   string
@@ -50,11 +64,13 @@ func TestQueue_FirstInFirstOut(t *testing.T) {
 			_, err := leaves.Wait(gone)
 			equal(t, "a client that left", errors.Is(err, context.Canceled), true)
 			third, began := f.waits(choice), time.Now()
+			equal(t, "queued", f.metric("supercluster_proxy_service_queued_requests"), 2)
 			e.Leave(tt.session, false)
 			equal(t, "the next in the queue", must(second.Wait(t.Context())), e)
 			_, err = third.Wait(t.Context())
 			equal(t, "timed out", errors.Is(err, ErrOverflow) && time.Since(began) == 10*time.Second, true)
 			e.Leave(tt.session, false)
+			equal(t, "rejected", f.metric("supercluster_proxy_service_rejected_total"), 3)
 			equal(t, "still counted", c.queue.demand.Load()+c.requests.Load()+c.sessions.Load(), 0)
 		})
 	}
@@ -84,8 +100,40 @@ func TestQueue_RetryWaitsForAnotherInstance(t *testing.T) {
 	busy, broken := f.admitted(Choice{}), f.admitted(Choice{})
 	broken.Leave(false, true)
 	retry := f.waits(Choice{Tried: []*Endpoint{broken}})
+	equal(t, "a request behind the retry", f.admitted(Choice{}), broken)
 	busy.Leave(false, false)
 	equal(t, "endpoint", must(retry.Wait(t.Context())), busy)
+}
+
+func TestQueue_RetriesGoFirstAndAreBounded(t *testing.T) {
+	f := start(t)
+	f.put(ir.Cluster{}, queueOf(`"per_instance": 1, "pending": 2`), undialed(1, 1))
+	e := f.admitted(Choice{})
+	retry := Choice{Tried: []*Endpoint{e}}
+	third, fourth, first, second := f.waits(Choice{}), f.waits(Choice{}), f.waits(retry), f.waits(retry)
+	f.overflows(retry)
+	for _, w := range []*Waiter{first, second, third, fourth} {
+		e.Leave(false, false)
+		equal(t, "admitted in turn", len(w.ready), 1)
+	}
+}
+
+func TestQueue_KeepsAffinity(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f, sticky := start(t), Choice{Hashed: true}
+		f.put(ir.Cluster{}, policy("RING_HASH")+", "+queueOf(`"per_instance": 1`), undialed(1, 2))
+		own, first := f.admitted(sticky), f.waits(sticky)
+		other := f.admitted(Choice{})
+		passes, second, third := f.waits(Choice{}), f.waits(Choice{}), f.waits(sticky)
+		other.Leave(false, false)
+		equal(t, "a request without a session", must(passes.Wait(t.Context())), other)
+		for _, w := range []*Waiter{first, second} {
+			own.Leave(false, false)
+			equal(t, "in order of arrival", must(w.Wait(t.Context())), own)
+		}
+		ok(t, f.PutEndpoints(assignmentOf(undialed(3, 1))))
+		equal(t, "after its instance has left", must(third.Wait(t.Context())).Address(), "127.0.0.1:3")
+	})
 }
 
 func TestPerInstance_FillsEveryInstance(t *testing.T) {
@@ -98,12 +146,12 @@ func TestPerInstance_FillsEveryInstance(t *testing.T) {
 }
 
 func TestQueue_UnderContention(t *testing.T) {
-	c := start(t).put(ir.Cluster{}, queueOf(`"per_instance": 1`), undialed(1, 2))
+	c := start(t).put(ir.Cluster{}, policy("RING_HASH")+", "+queueOf(`"per_instance": 1`), undialed(1, 2))
 	var clients sync.WaitGroup
 	times(16, func() {
 		clients.Go(func() {
 			times(1000, func() {
-				e, w, _ := c.Admit(&Choice{})
+				e, w, _ := c.Admit(&Choice{Hash: rand.Uint64(), Hashed: rand.N(2) == 0})
 				if w != nil {
 					e = must(w.Wait(t.Context()))
 				}

@@ -17,6 +17,9 @@ func (c *Cluster) occupy(choice *Choice) (e *Endpoint, full bool) {
 		return nil, false
 	}
 	if limit := cfg.queue.perInstance; limit > 0 && (e.active.Load() >= limit || slices.Contains(choice.Tried, e)) {
+		if sticks(cfg, choice) {
+			return nil, true
+		}
 		if e = c.currentBalancer().leastLoaded(e, choice.Tried, limit); e == nil {
 			return nil, true
 		}
@@ -27,6 +30,11 @@ func (c *Cluster) occupy(choice *Choice) (e *Endpoint, full bool) {
 		c.requests.Add(1)
 	}
 	return e, false
+}
+
+// sticks reports whether a request waits for the endpoint that its hash selects, if that is full.
+func sticks(cfg *config, choice *Choice) bool {
+	return choice.Hashed && len(choice.Tried) == 0 && cfg.hashes() && cfg.queue.perInstance > 0 && cfg.queue.timeout > 0
 }
 
 func (c *Cluster) atBounds(cfg *config, session bool) bool {

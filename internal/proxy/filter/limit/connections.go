@@ -17,6 +17,7 @@ import (
 type connectionLimit struct {
 	*pb.BuiltinConnectionLimit
 	set     *Set
+	tenant  string
 	timeout time.Duration // for the servers
 }
 
@@ -26,10 +27,11 @@ func (s *Set) connections(m *pb.BuiltinLimits, _ *filter.Scope) (chain filter.Fi
 		return cmp.Compare(min(b.GetQueue(), 1), min(a.GetQueue(), 1))
 	})
 	for _, c := range all {
-		if _, err := rule.Parse(c.GetRule()); err != nil {
+		parsed, err := rule.Parse(c.GetRule())
+		if err != nil {
 			return nil, err
 		}
-		chain = then(chain, connectionLimit{c, s, m.GetTimeout().AsDuration()}.filter)
+		chain = then(chain, connectionLimit{c, s, parsed.Tenant, m.GetTimeout().AsDuration()}.filter)
 	}
 	return chain, nil
 }
@@ -44,7 +46,9 @@ func (l connectionLimit) filter(r *message.Request, next filter.Next) *message.R
 	if p == nil && l.GetQueue() > 0 {
 		prepareToWait(r)
 		waiting, cancel := context.WithTimeout(ctx, l.GetQueueTimeout().AsDuration())
+		end := l.set.metrics.beginWait(l.tenant, unitConnections)
 		p = queues.wait(waiting, counter, int(l.GetQueue()), occupy)
+		end()
 		cancel()
 	}
 	if p != nil {
@@ -54,6 +58,7 @@ func (l connectionLimit) filter(r *message.Request, next filter.Next) *message.R
 	case ctx.Err() != nil:
 		return r.Aborted(context.Cause(ctx))
 	case p == nil:
+		l.set.metrics.rejected.WithLabelValues(l.tenant, unitConnections).Inc()
 		return reject(r, http.StatusTooManyRequests, "too many connections\n", time.Second)
 	}
 	return next(r)

@@ -57,6 +57,8 @@ func TestRates_Delay(t *testing.T) {
 		for range 5 {
 			all = append(all, to.start(began))
 		}
+		equal(t, "waiting", valueOf(s.metrics.waiting.WithLabelValues("t", unitRequests)), 3)
+		equal(t, "rejected", valueOf(s.metrics.rejected.WithLabelValues("t", unitRequests)), 1)
 		all[2].Abort(message.ErrClientGone)
 		time.Sleep(time.Millisecond)
 		all = append(all, to.start(began), to.start(began))
@@ -70,12 +72,25 @@ func TestRates_NewKeysFreeNobody(t *testing.T) {
 	s := New(filter.Env{})
 	to := routeOf(s, "a", rateOf("local", 5, time.Hour, 5, byClient))
 	to.passes(5, "::1")
-	s.keys.Add(maxKeys - 1000) // of other rates
+	s.keys.Add("t", maxKeys-1000) // of other rates
 	for n, client := 0, netip.MustParseAddr("10.0.0.0"); n < 20_000; n, client = n+1, client.Next() {
 		to.passes(1, client.String())
 	}
 	equal(t, "keys", s.keys.Load(), maxKeys)
 	equal(t, "the client at its limit", to.passes(1, "::1"), 0)
+}
+
+func TestRates_AFullTenantLeavesRoom(t *testing.T) {
+	s := New(filter.Env{})
+	s.keys.Add("other", 3*maxKeys)
+	to, passed := routeOf(s, "a", rateOf("local", 1, time.Hour, 1, byClient)), 0
+	for n := range 2000 {
+		passed += to.passes(1, fmt.Sprintf("2001:db8:%x::", n%1000))
+	}
+	equal(t, "requests of 1000 clients", passed, 1000)
+	s.keys.Add("t", maxKeys/2-1000)
+	to.passes(1, "::1")
+	equal(t, "evicted at half of the remaining room", valueOf(s.metrics.evicted.WithLabelValues("t")), 1)
 }
 
 func TestLeases_KeepTheRate(t *testing.T) {
@@ -142,6 +157,8 @@ func TestConnections_Queue(t *testing.T) {
 		leaves.Abort(message.ErrClientGone)
 		equal(t, "a client that leaves", <-leaves.result, "0 0s")
 		last := to.start(began)
+		equal(t, "waiting", valueOf(s.metrics.waiting.WithLabelValues("t", unitConnections)), 3)
+		equal(t, "rejected", valueOf(s.metrics.rejected.WithLabelValues("t", unitConnections)), 1)
 		first.Finished(nil)
 		equal(t, "second", <-second.result, "200 0s")
 		time.Sleep(time.Until(began.Add(2 * time.Second)))

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -39,6 +41,12 @@ func equal[T comparable](t testing.TB, what string, got, want T) {
 	if got != want {
 		t.Errorf("%s: got %v, want %v", what, got, want)
 	}
+}
+
+func valueOf(m prometheus.Metric) float64 {
+	out := &dto.Metric{}
+	must(out, m.Write(out))
+	return out.GetGauge().GetValue() + out.GetCounter().GetValue()
 }
 
 // region is one server in memory.

@@ -84,19 +84,25 @@ func (l *rates) filter(r *message.Request, next filter.Next) *message.Response {
 	if err != nil || len(all) == 0 {
 		return next(r)
 	}
-	least, due := &all[0], time.Duration(0)
+	least, latest := &all[0], &all[0]
 	for n := range all {
 		x := &all[n]
 		if x.outcome == refused {
+			x.set.metrics.rejected.WithLabelValues(x.rule.Tenant, unitRequests).Inc()
 			return l.describe(reject(r, l.status, l.text, x.reset), x)
 		}
-		if due = max(due, x.due); x.remaining < least.remaining {
+		if x.due > latest.due {
+			latest = x
+		}
+		if x.remaining < least.remaining {
 			least = x
 		}
 	}
-	if due > 0 {
+	if latest.due > 0 {
 		prepareToWait(r)
-		if err := r.Sleep(due - least.set.now()); err != nil {
+		end := latest.set.metrics.beginWait(latest.rule.Tenant, unitRequests)
+		err := r.Sleep(latest.due - latest.set.now())
+		if end(); err != nil {
 			undo(slices.DeleteFunc(all, func(x charge) bool { return x.due == 0 }))
 			return r.Aborted(err)
 		}

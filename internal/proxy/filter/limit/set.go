@@ -16,7 +16,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -36,7 +35,8 @@ type Set struct {
 	queues  queues
 	seed    maphash.Seed
 	started time.Time
-	keys    atomic.Int64  // counters in all tables
+	metrics metrics
+	keys    rule.Capacity // counters in all tables
 	added   chan struct{} // wakes Run for a new table
 
 	mu     sync.Mutex
@@ -47,6 +47,7 @@ type Set struct {
 func New(env filter.Env) *Set {
 	s := &Set{seed: maphash.MakeSeed(), started: time.Now(), added: make(chan struct{}, 1), tables: map[tableID]*table{}}
 	s.servers = &servers{conn: env.Servers, log: env.Log, holder: rand.Uint64()}
+	s.keys.PerTenant, s.metrics = maxKeys, newMetrics(env.Metrics)
 	s.queues.byCounter = map[string]*queue{}
 	return s
 }

@@ -11,7 +11,7 @@ import (
 
 const (
 	maxRuleKeys = 100_000
-	// From maxKeys in all tables, only those with fewer than minRuleKeys grow.
+	// Once a tenant has its share of keys, at most maxKeys, only its tables with fewer than minRuleKeys grow.
 	maxKeys     = 500_000
 	minRuleKeys = 100
 	// evictAmong is the number of keys of which the least used one makes room.
@@ -61,13 +61,13 @@ func (t *table) counter(id uint64, now time.Duration) *counter {
 	if c := t.counters[id]; c != nil {
 		return c
 	}
-	if n := len(t.counters); n >= maxRuleKeys || n >= minRuleKeys && t.set.keys.Load() >= maxKeys {
+	if n := len(t.counters); n >= maxRuleKeys || n >= minRuleKeys && t.set.keys.Full(t.rule.Tenant) {
 		t.evict(now)
 	}
 	c := &counter{}
 	if t.counters != nil {
 		t.counters[id] = c
-		t.set.keys.Add(1)
+		t.set.keys.Add(t.rule.Tenant, 1)
 	}
 	return c
 }
@@ -85,18 +85,19 @@ func (t *table) evict(now time.Duration) {
 		}
 	}
 	t.forget(fullest)
+	t.set.metrics.evicted.WithLabelValues(t.rule.Tenant).Inc()
 }
 
 func (t *table) forget(id uint64) {
 	t.expireVacancies(t.counters[id], math.MaxInt64)
 	delete(t.counters, id)
-	t.set.keys.Add(-1)
+	t.set.keys.Add(t.rule.Tenant, -1)
 }
 
 func (t *table) retire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.set.keys.Add(-int64(len(t.counters)))
+	t.set.keys.Add(t.rule.Tenant, -len(t.counters))
 	t.counters = nil
 }
 

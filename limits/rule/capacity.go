@@ -1,0 +1,45 @@
+package rule
+
+import "sync"
+
+// Capacity divides the entries of a process's tables among tenants. There is room for twice PerTenant, and a tenant
+// may grow while it has fewer entries than remain free, so it always leaves some for others. It is safe for
+// concurrent use.
+type Capacity struct {
+	PerTenant int
+
+	mu       sync.Mutex
+	byTenant map[string]int
+	used     int // without the entries of a tenant beyond PerTenant
+}
+
+// Add changes the number of a tenant's entries, even if it is full.
+func (c *Capacity) Add(tenant string, n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byTenant == nil {
+		c.byTenant = map[string]int{}
+	}
+	had := c.byTenant[tenant]
+	c.used += min(had+n, c.PerTenant) - min(had, c.PerTenant)
+	if c.byTenant[tenant] = had + n; had+n == 0 {
+		delete(c.byTenant, tenant)
+	}
+}
+
+// Full reports whether a tenant has used up its share.
+func (c *Capacity) Full(tenant string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byTenant[tenant] >= 2*c.PerTenant-c.used
+}
+
+// Load returns the number of entries of all tenants.
+func (c *Capacity) Load() (sum int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, n := range c.byTenant {
+		sum += int64(n)
+	}
+	return sum
+}
