@@ -32,7 +32,7 @@ func builtinJobs() []builtinJob {
 		{"tls", "HTTP/1.1 with TLS", loadgen.Load{Path: "/", Body: "ok", TLS: true}},
 		{"http2", "HTTP/2", loadgen.Load{Path: "/", Body: "ok", TLS: true, HTTP2: true}},
 		{"grpc", "gRPC", loadgen.Load{Path: "/bench.Echo/Call", Body: loadgen.Message, TLS: true, HTTP2: true, GRPC: true}},
-		{"tcp", "TCP", loadgen.Load{Path: "/", Body: "ok"}},
+		{"tcp", "TCP, two passes", loadgen.Load{Path: "/", Body: "ok"}},
 		{"large", "64 KB responses", loadgen.Load{Path: largePath, Body: strings.Repeat("x", largeBody)}},
 	}
 }

@@ -30,6 +30,8 @@ type proxyConfig struct {
 	Hosts                                       []string
 	Web                                         []int
 	RPC, Plain, TLS, TCP, Admin                 int
+	// Hop is a second TCP listener, to which the first forwards. With one pass, the load would cost more than the proxy.
+	Hop int
 }
 
 func (c proxyConfig) path(file string) string { return filepath.Join(c.Dir, file) }
@@ -214,12 +216,12 @@ type pinnedProxy struct {
 
 // start starts a proxy with the current routes, and waits until it serves them.
 func (r *proxyRig) start(ctx context.Context, kind proxyKind) (pinnedProxy, error) {
-	ports, err := procs.FreePorts(4)
+	ports, err := procs.FreePorts(5)
 	if err != nil {
 		return pinnedProxy{}, err
 	}
 	c := r.shared
-	c.Plain, c.TLS, c.TCP, c.Admin = ports[0], ports[1], ports[2], ports[3]
+	c.Plain, c.TLS, c.TCP, c.Hop, c.Admin = ports[0], ports[1], ports[2], ports[3], ports[4]
 	c.Name, c.Hosts = fmt.Sprint("edge-", c.Plain), routeHosts(r.size)
 	c.Dir = filepath.Join(r.group.Dir, c.Name)
 	command, err := kind.configure(ctx, c)
