@@ -66,6 +66,25 @@ class Packages(unittest.TestCase):
         self.assertIn("is kept", machine.sh(page("getting-started/install.md", "purge")))
         machine.sh("test ! -e /etc/supercluster; test -e /var/lib/supercluster/identity.json")
 
+    def test_proxy(self):
+        machine = boot(self, 1)
+        machine.sh(page("getting-started/install.md", "deb"), "/dist")
+        machine.sh("""printf '%s\\n' '{kind: gateway, name: edge, listeners: [{name: web, port: 80}]}' --- \\
+            '{kind: route, name: site, hosts: ["*"], answer: {status: 200, body: first}}' > lb.yaml""", "/root")
+        get, file = "curl -fsS http://127.0.0.1/", "/etc/supercluster-proxy/edge/lb.yaml"
+        self.assertIn("first", machine.sh(page("getting-started/load-balancer.md", "unit") + get, "/root"))
+        machine.sh(f"sed -i s/first/second/ {file}; systemctl reload supercluster-proxy@edge")
+        machine.until(f"{get} | grep second")
+        machine.sh(f"""(for i in 1 2 3; do systemctl restart supercluster-proxy@edge; done) &
+            while kill -0 $! 2> /dev/null; do {get} > /dev/null; done; wait $!""")
+        machine.sh("systemctl kill --signal KILL supercluster-proxy@edge")
+        machine.until(get)
+        machine.sh(f"echo wrong >> {file}")
+        machine.until("journalctl -u supercluster-proxy@edge | grep lb.yaml:")
+        self.assertEqual("second", machine.sh(get))
+        machine.sh("! systemctl restart supercluster-proxy@edge")
+        self.assertEqual("failed", machine.sh("systemctl show supercluster-proxy@edge --value -p ActiveState"))
+
     def test_rpm(self):
         machine = boot(self, 1)
         # On Debian, rpm's database does not know that useradd is installed.
