@@ -3,10 +3,10 @@ package auth
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"sync"
-	"unique"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
@@ -36,7 +36,7 @@ func (s *Server) Compile(check *pb.AuthCheck, keysCluster string) *Policy {
 	if policy.ProxyVerifies(j) {
 		p.proxyToken = cmp.Or(j.GetHeader(), authorization)
 	}
-	p.tokens = &tokenRules{id: unique.Make(fmt.Sprintf("%#v %s", *rules, j.GetJwks())), get: sync.OnceValue(func() *oidc.Rules {
+	p.tokens = &tokenRules{id: sha256.Sum256(fmt.Appendf(nil, "%#v %s", *rules, j.GetJwks())), get: sync.OnceValue(func() *oidc.Rules {
 		if j.GetJwks() != "" {
 			rules.Keys = s.inlineKeys(j)
 		}

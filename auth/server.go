@@ -31,6 +31,8 @@ type Config struct {
 	Issuers http.RoundTripper
 	// FetchService fetches the keys of `jwt.keys.service` for Policy.Check.
 	FetchService func(ctx context.Context, from oidc.Service, limit int) ([]byte, error)
+	// MaxPending limits the requests that wait for one issuer. The default is 128.
+	MaxPending int
 	// AtOnce is how many passwords are hashed at a time; default one for every two processors, which leaves the others to keys and tokens.
 	AtOnce int
 	Now    func() time.Time
@@ -64,7 +66,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Meter == nil {
 		cfg.Meter = noop.Meter{}
 	}
-	issuers := oidc.NewProviders(oidc.Config{Transport: cfg.Issuers, FetchService: cfg.FetchService, Now: cfg.Now, OnError: func(issuer string, err error) {
+	issuers := oidc.NewProviders(oidc.Config{Transport: cfg.Issuers, FetchService: cfg.FetchService, MaxPending: cfg.MaxPending, Now: cfg.Now, OnError: func(issuer string, err error) {
 		cfg.Log.Warn("auth: cannot fetch the keys of an issuer", "issuer", issuer, "error", err)
 	}})
 	s := &Server{cfg: cfg, passwords: newPasswords(cfg.AtOnce), issuers: issuers, logged: rate.NewLimiter(1, 10)}

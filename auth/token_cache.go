@@ -1,9 +1,9 @@
 package auth
 
 import (
+	"crypto/sha256"
 	"strings"
 	"sync"
-	"unique"
 
 	"supercluster/internal/oidc"
 )
@@ -14,12 +14,12 @@ const tokenCacheBytes = 64 << 20
 // tokenRules are the compiled `jwt` settings of a policy.
 type tokenRules struct {
 	// id is equal for equal settings, so routes share their tokens and keep them across changes.
-	id  unique.Handle[string]
+	id  [sha256.Size]byte
 	get func() *oidc.Rules
 }
 
 type tokenKey struct {
-	rules unique.Handle[string]
+	rules [sha256.Size]byte
 	token string
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxKeys limits the keys of an issuer, because a token without a key ID is tried with each.
+	// maxKeys limits the keys with which one token is tried, and those that ParseKeys accepts.
 	maxKeys = 32
 	// maxRSABits limits the cost of verifying a signature.
 	maxRSABits = 8192
@@ -30,11 +30,11 @@ type keySet struct {
 	Keys []json.RawMessage `json:"keys"`
 }
 
-// usable returns the first maxKeys keys that can verify tokens.
+// usable returns the keys that can verify tokens.
 func (s keySet) usable() (keys Keys) {
 	for _, text := range s.Keys {
 		var k jose.JSONWebKey
-		if k.UnmarshalJSON(text) == nil && signs(&k) && len(keys) < maxKeys {
+		if k.UnmarshalJSON(text) == nil && signs(&k) {
 			keys = append(keys, k)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -40,7 +39,7 @@ type Source struct {
 	Service Service
 }
 
-// Provider is the discovery document of an issuer, and its keys. Its content is immutable.
+// Provider is the discovery document of an issuer, and its keys. It is immutable.
 type Provider struct {
 	Issuer              string   `json:"issuer"`
 	JWKS                string   `json:"jwks_uri"`
@@ -51,10 +50,8 @@ type Provider struct {
 	EndSession          string   `json:"end_session_endpoint"`
 	AuthMethods         []string `json:"token_endpoint_auth_methods_supported"`
 
-	keys []jose.JSONWebKey
-	// replaced is set once a later fetch has succeeded.
-	fetched  time.Time
-	replaced atomic.Bool
+	keys    []jose.JSONWebKey
+	version *keyVersion
 }
 
 // HasKeys reports whether the provider has any key that can verify tokens.
@@ -79,6 +76,8 @@ type Config struct {
 	Now       func() time.Time
 	// FetchService returns at most limit bytes of a key set. Only sources with a Service require it.
 	FetchService func(ctx context.Context, from Service, limit int) ([]byte, error)
+	// MaxPending limits the requests that wait for one issuer. The default is 128.
+	MaxPending int
 	// OnError is called for each failed fetch.
 	OnError func(issuer string, err error)
 }
@@ -101,6 +100,7 @@ func NewProviders(cfg Config) *Providers {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	cfg.MaxPending = cmp.Or(cfg.MaxPending, maxPending)
 	life, end := context.WithCancel(context.Background())
 	return &Providers{
 		cfg: cfg, client: newClient(cfg.Transport, requestTimeout), life: life, end: end,
@@ -197,8 +197,8 @@ func (i *Providers) Bounded(from Source, wait func() error) error {
 		return i.pending[from]
 	}
 	defer count(-1)
-	if count(1) > maxPending {
-		return fault.New(fault.Exhausted, "%d requests are already waiting for %s", maxPending, from.Issuer)
+	if count(1) > i.cfg.MaxPending {
+		return fault.New(fault.Exhausted, "%d requests are already waiting for %s", i.cfg.MaxPending, from.Issuer)
 	}
 	return wait()
 }
@@ -212,9 +212,9 @@ func (i *Providers) refresh(from Source, s *issuerState) {
 	defer i.mu.Unlock()
 	if s.tried, s.err = i.cfg.Now(), err; err == nil {
 		if s.known != nil {
-			s.known.replaced.Store(true)
+			s.known.version.replaced.Store(true)
 		}
-		s.known, s.fetched, p.fetched = p, s.tried, s.tried
+		s.known, s.fetched, p.version = p, s.tried, &keyVersion{fetched: s.tried}
 	}
 	close(s.fetching)
 	s.fetching = nil

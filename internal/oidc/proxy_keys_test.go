@@ -29,7 +29,7 @@ func FuzzParseProxyKeys(f *testing.F) {
 	f.Add(lenientKeys(f))
 	f.Add([]byte(`{"keys": []}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if keys, _, _ := ParseProxyKeys(text); keys == nil || len(keys) > maxKeys { // nil would enable discovery
+		if keys, _, _ := ParseProxyKeys(text); keys == nil { // nil would enable discovery
 			t.Errorf("got %v", keys)
 		}
 	})

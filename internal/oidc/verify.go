@@ -85,11 +85,15 @@ func (i *Providers) Prove(ctx context.Context, t Token, r *Rules, now time.Time,
 		if err != nil {
 			return nil, err
 		}
-		keys, proof.provider = p.keys, p
+		keys, proof.version = p.keys, p.version
 	}
+	tried := 0
 	for _, k := range keys {
 		if header.KeyID != "" && k.KeyID != "" && k.KeyID != header.KeyID || k.Algorithm != "" && k.Algorithm != header.Algorithm {
 			continue
+		}
+		if tried++; tried > maxKeys {
+			return nil, fault.New(fault.Unauthenticated, "the token matches more than %d of the issuer's keys: it needs a unique key ID", maxKeys)
 		}
 		if payload, err := t.signed.Verify(k.Key); err == nil {
 			return payload, r.checkClaims(payload, now, proof)
