@@ -47,6 +47,9 @@ func (st *stream) enter(c *client) (err error) {
 	if s.moved.returns(c) {
 		return errMoved
 	}
+	if err := st.checkLeader(); err != nil {
+		return err
+	}
 	st.asked.Store(true)
 	s.catchUp(st.grpc.Context()) // concurrent reads share one round trip to the leader
 	if st.turn, err = s.admission.Enter(st.grpc.Context(), c.namespace.Tenant); fault.Is(err, fault.Busy) {

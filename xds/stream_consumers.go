@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
 	"supercluster/registry"
@@ -30,6 +31,15 @@ func (s *Server) newConsumerFeed() *consumerfeed.Server {
 			return s.catchUp(ctx) && ctx.Err() == nil && leaderless() == 0 // Recent also returns without a quorum
 		},
 	})
+}
+
+// checkLeader rejects a proxy that is looking for a server with a leader, if this one has none.
+func (st *stream) checkLeader() error {
+	required := len(grpcmetadata.ValueFromIncomingContext(st.grpc.Context(), resources.BuiltinRequireLeader)) > 0
+	if leaderless := st.server.cfg.Leaderless; required && leaderless != nil && leaderless() > 0 {
+		return consumerfeed.ErrLeaderless
+	}
+	return nil
 }
 
 // findConsumerClient returns the built-in proxy with an ID whose stream has the connection and the caller of ctx, or nil.

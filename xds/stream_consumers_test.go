@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,8 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	grpcmetadata "google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/bubble"
@@ -68,7 +71,8 @@ func TestConsumerFeed_Scope(t *testing.T) {
 		}
 	}
 	conn := feedConnection(t, s)
-	ads := openBuiltinGateway(ctx, conn, s)
+	ads, err := openBuiltinGateway(ctx, conn, s)
+	check(err)
 	expect("another connection", follow(feedConnection(t, s), "edge-1"), "ended")
 	expect("another ID", follow(conn, "edge-2"), "ended")
 	next := follow(conn, "edge-1")
@@ -94,15 +98,30 @@ func feedConnection(t *testing.T, s *running) *grpc.ClientConn {
 	return conn
 }
 
-func openBuiltinGateway(ctx context.Context, conn *grpc.ClientConn, s *running) grpc.ClientStream {
+func openBuiltinGateway(ctx context.Context, conn *grpc.ClientConn, s *running) (grpc.ClientStream, error) {
 	node, err := resources.BuiltinNode(resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"}, "test")
 	check(err)
 	ads, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
 	check(err)
 	check(ads.Send(&discoveryv3.DeltaDiscoveryRequest{Node: node, TypeUrl: resources.Cluster.URL()}))
 	_, err = ads.Recv()
-	check(err)
-	return ads
+	return ads, err
+}
+
+func TestConsumerFeed_RequiredLeader(t *testing.T) {
+	r := newRegistry(t)
+	r.tenants(t)
+	r.serve(t, 1, &pb.ServedHosts{Tenant: "acme", Hosts: []string{"shop.example"}})
+	var leaderless atomic.Int64
+	s := start(t, r, func(c *Config) { c.Leaderless = func() time.Duration { return time.Duration(leaderless.Load()) } })
+	required := grpcmetadata.AppendToOutgoingContext(t.Context(), resources.BuiltinRequireLeader, "true")
+	_, withLeader := openBuiltinGateway(required, feedConnection(t, s), s)
+	leaderless.Store(1)
+	_, without := openBuiltinGateway(required, feedConnection(t, s), s)
+	_, ordinary := openBuiltinGateway(t.Context(), feedConnection(t, s), s)
+	if withLeader != nil || !strings.HasPrefix(status.Convert(without).Message(), resources.BuiltinNoLeader) || ordinary != nil {
+		t.Errorf("with a leader: %v; without: %v; not required: %v", withLeader, without, ordinary)
+	}
 }
 
 // fedProxy is both streams of a proxy, without a network.
@@ -160,6 +179,45 @@ func TestConsumerFeed_RoutesAndLeaders(t *testing.T) {
 			if got := fmt.Sprint(feedText(p.last.Load()), " connected=", ctx.Err() == nil); got != step.want {
 				t.Errorf("%s: %s, want %s", step.what, got, step.want)
 			}
+		}
+	})
+}
+
+// fedCall is a call that can end before the xDS stream.
+type fedCall struct {
+	*fedProxy
+	call context.Context
+}
+
+func (c fedCall) Context() context.Context { return c.call }
+
+// The next call of a proxy may overtake the end of the previous one. It needs no leader, and keeps a draining namespace.
+func TestConsumerFeed_Handover(t *testing.T) {
+	r := newRegistry(t)
+	r.consumers(t, consumerOf("default", "alice", ""))
+	bubble.Test(t, func(t *testing.T) {
+		p := &fedProxy{ctx: t.Context()}
+		s := consumerfeed.New(consumerfeed.Config{
+			Find: func(context.Context, string) consumerfeed.Proxy { return p }, Authorize: everyone,
+			CatchUp: func(context.Context) bool { return !p.leaderless.Load() }, Leaderless: func() time.Duration { return 0 },
+		})
+		s.Step(r.View(), registry.Changes{All: true})
+		follow := func(ctx context.Context) {
+			go func() {
+				_ = s.FollowProxyConsumers(&pb.FollowProxyConsumersRequest{Namespaces: []string{"default/default"}, Resume: true}, fedCall{p, ctx})
+			}()
+			synctest.Wait()
+		}
+		first, cancel := context.WithCancel(t.Context())
+		follow(first)
+		p.last.Store(nil)
+		p.leaderless.Store(true)
+		p.unrouted.Store(true)
+		follow(t.Context())
+		cancel()
+		synctest.Wait()
+		if got := feedText(p.last.Load()); got != "[default/default] [alice]" {
+			t.Errorf("the second call received %s", got)
 		}
 	})
 }

@@ -166,6 +166,10 @@ func ParseListen(field, text string) (netip.AddrPort, error) {
 const (
 	// BuiltinRole is the MetadataRole of a built-in proxy. Servers that only know Envoy reject it.
 	BuiltinRole = "builtin-edge"
+	// BuiltinNoLeader starts the error with which a server that has no leader sends a built-in proxy away.
+	BuiltinNoLeader = "this server has no leader"
+	// BuiltinRequireLeader is the gRPC metadata of a stream that such a server must reject.
+	BuiltinRequireLeader = "supercluster-require-leader"
 	// BuiltinClient is the `client` of a built-in proxy in the API.
 	BuiltinClient = "builtin"
 	// BuiltinAgent is its node.user_agent_name.

@@ -63,3 +63,24 @@ func TestClient_RotatesExplainsAndProtectsTheToken(t *testing.T) {
 		t.Errorf("log:\n%s", &log)
 	}
 }
+
+func TestLeaderSearch(t *testing.T) {
+	s, noLeader := leaderSearch{others: 2}, status.Error(codes.Unavailable, resources.BuiltinNoLeader)
+	for _, step := range []struct {
+		what               string
+		required, admitted bool
+		end                error
+	}{
+		{"the first server", false, true, noLeader},
+		{"the second has no leader either", true, false, noLeader},
+		{"the third is down", true, false, errSlow},
+		{"back at the first", false, true, noLeader},
+		{"the second has a leader, and stops later", true, true, errSlow},
+		{"an ordinary failover", false, true, errSlow},
+	} {
+		if _, required := metadata.FromOutgoingContext(s.mark(t.Context())); required != step.required {
+			t.Errorf("%s: requires a leader: %t", step.what, required)
+		}
+		s.streamEnded(step.admitted, step.end)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -13,6 +14,7 @@ import (
 	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/access"
+	"supercluster/xds/resources"
 )
 
 const (
@@ -21,37 +23,53 @@ const (
 	// routeDrain is how long a namespace stays in a feed after its last route, which the proxy may not have replaced yet.
 	routeDrain = 30 * time.Second
 	// Other nodes may know of revoked keys, so a proxy is disconnected after maxLeaderless without a leader. It waits for
-	// maxCatchUp at the next node, which keeps it from circling quickly while the whole region has no quorum.
+	// maxCatchUp when it returns, which keeps it from circling quickly while the whole region has no quorum.
 	maxLeaderless = 5 * time.Second
 	maxCatchUp    = 30 * time.Second
 )
 
 var (
-	errEnded      = fault.New(fault.Unavailable, "the xDS stream of the proxy has ended")
-	errLeaderless = fault.New(fault.Unavailable, "this server has no leader, and would not learn of revoked API keys").WithHint("connect to another server")
+	errEnded = fault.New(fault.Unavailable, "the xDS stream of the proxy has ended")
+	// ErrLeaderless makes a proxy look for a server that has a leader. If it finds none, it returns.
+	ErrLeaderless = fault.New(fault.Unavailable, resources.BuiltinNoLeader+", and would not learn of revoked API keys").WithHint("connect to another server")
 )
 
-// feed is the stream of one proxy.
+// feed serves the successive calls of one proxy.
 type feed struct {
 	server  *Server
 	proxy   Proxy
-	stream  grpc.ServerStreamingServer[pb.FollowProxyConsumersResponse]
 	wake    chan struct{}
 	pending registry.Changes // guarded by the lock of the server
 
+	// The call that has filled turn owns the remaining fields.
+	turn   chan struct{}
+	stream grpc.ServerStreamingServer[pb.FollowProxyConsumersResponse]
+	// listed is set once the proxy has had a list from this server, whose later lists cannot be older.
+	listed bool
 	// routed has the requested namespaces, and when each was last seen in a route.
 	routed map[registry.NamespaceKey]time.Time
-	// caller and covered are those of the last list.
+	// caller and covered are those of the last list of this call. Before the first, covered is nil.
 	caller  access.Principal
 	covered map[registry.NamespaceKey]bool
+}
+
+// attach starts a call. A namespace whose routes are draining stays in the feed.
+func (f *feed) attach(stream grpc.ServerStreamingServer[pb.FollowProxyConsumersResponse], namespaces []string) {
+	routed := map[registry.NamespaceKey]time.Time{}
+	for _, name := range namespaces {
+		tenant, namespace, _ := strings.Cut(name, "/")
+		in := registry.NamespaceKey{Tenant: tenant, Namespace: namespace}
+		routed[in] = f.routed[in]
+	}
+	f.stream, f.routed, f.covered = stream, routed, nil
 }
 
 func (f *feed) run(ctx context.Context, resume bool) error {
 	began, tick := time.Now(), time.NewTicker(time.Second)
 	defer tick.Stop()
-	for resume && !f.server.cfg.CatchUp(ctx) {
+	for resume && !f.listed && !f.server.cfg.CatchUp(ctx) {
 		if time.Since(began) >= maxCatchUp {
-			f.proxy.Disconnect(errLeaderless)
+			f.proxy.Disconnect(ErrLeaderless)
 		}
 		if !lifecycle.Await(ctx, tick.C) {
 			return errEnded
@@ -66,7 +84,7 @@ func (f *feed) run(ctx context.Context, resume bool) error {
 		case <-f.wake:
 		case <-tick.C: // the routes may have changed
 			if min(time.Since(began), f.server.cfg.Leaderless()) >= maxLeaderless {
-				f.proxy.Disconnect(errLeaderless)
+				f.proxy.Disconnect(ErrLeaderless)
 			}
 		}
 	}
@@ -78,8 +96,8 @@ func (f *feed) flush(ctx context.Context) error {
 	v, changes := f.server.take(f)
 	caller := f.server.cfg.Authorize(ctx)
 	covered := f.scope(&caller)
-	replace := changes.All || caller != f.caller || !maps.Equal(covered, f.covered)
-	f.caller, f.covered = caller, covered
+	replace := changes.All || f.covered == nil || caller != f.caller || !maps.Equal(covered, f.covered)
+	f.caller, f.covered, f.listed = caller, covered, true
 	if !replace {
 		return f.send(false, nil, f.changed(v, changes))
 	}

@@ -7,7 +7,6 @@ package consumerfeed
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +23,8 @@ const (
 	maxNamespaces = 10_000
 	// maxPending bounds the changes that wait for a slow proxy. After more, it receives a new list.
 	maxPending = 10_000
+	// maxHandover is how long a call waits for the previous one, which the proxy cancels when it needs more namespaces.
+	maxHandover = time.Second
 )
 
 // ErrOtherCredential ends an xDS stream whose proxy has replaced its token, so that it reconnects with the new one.
@@ -101,34 +102,35 @@ func (s *Server) FollowProxyConsumers(req *pb.FollowProxyConsumersRequest, strea
 	if proxy == nil {
 		return fault.New(fault.NotFound, "the caller has no built-in proxy with this ID on this connection").WithHint("open its xDS stream first")
 	}
-	f := &feed{server: s, proxy: proxy, stream: stream, wake: make(chan struct{}, 1), routed: map[registry.NamespaceKey]time.Time{}, pending: registry.Changes{All: true}}
-	for _, name := range req.GetNamespaces() {
-		tenant, namespace, _ := strings.Cut(name, "/")
-		f.routed[registry.NamespaceKey{Tenant: tenant, Namespace: namespace}] = time.Time{}
-	}
-	if !s.add(f) {
-		return fault.New(fault.Busy, "the proxy is already following consumers").WithHint("end the other stream")
-	}
-	defer s.remove(f)
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	defer context.AfterFunc(proxy.Context(), cancel)()
+	f := s.feedOf(proxy)
+	select {
+	case f.turn <- struct{}{}:
+		defer func() { <-f.turn }()
+	case <-time.After(maxHandover):
+		return fault.New(fault.Busy, "the proxy is already following consumers").WithHint("end the other stream")
+	case <-ctx.Done():
+		return errEnded
+	}
+	f.attach(stream, req.GetNamespaces())
 	return f.run(ctx, req.GetResume())
 }
 
-func (s *Server) add(f *feed) bool {
+// feedOf returns the feed of a proxy, which lasts as long as its xDS stream.
+func (s *Server) feedOf(proxy Proxy) *feed {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.feeds[f.proxy] == nil {
-		s.feeds[f.proxy] = f
+	if s.feeds[proxy] == nil {
+		s.feeds[proxy] = &feed{server: s, proxy: proxy, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+		context.AfterFunc(proxy.Context(), func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			delete(s.feeds, proxy)
+		})
 	}
-	return s.feeds[f.proxy] == f
-}
-
-func (s *Server) remove(f *feed) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.feeds, f.proxy)
+	return s.feeds[proxy]
 }
 
 // take returns the newest view, and the changes that a feed has not seen.

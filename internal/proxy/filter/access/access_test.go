@@ -11,6 +11,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -52,6 +53,7 @@ func (s signer) token() string {
 type issuer struct{ atomic.Int32 }
 
 func (i *issuer) RoundTrip(*http.Request) (*http.Response, error) {
+	time.Sleep(time.Millisecond)
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(signer(i.Load()).jwks()))}, nil
 }
 
@@ -122,6 +124,52 @@ func TestCachedTokens(t *testing.T) {
 		time.Sleep(time.Hour)
 		expect("after the expiry", inline, 401)
 	})
+}
+
+func TestRequestsWaitForTheFirstKeys(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, token := newSet(t, filter.Env{}, &issuer{}), signer(0).token()
+		var requests sync.WaitGroup
+		var failed atomic.Int32
+		for range 300 {
+			status := route(t, s, remoteJWT)
+			requests.Go(func() {
+				if status(token) != http.StatusOK {
+					failed.Add(1)
+				}
+			})
+		}
+		if requests.Wait(); failed.Load() > 0 {
+			t.Errorf("%d requests failed", failed.Load())
+		}
+	})
+}
+
+// The right key follows 40 others. Only those with the ID of the token count toward the limit.
+func TestManyKeys(t *testing.T) {
+	s := newSet(t, filter.Env{}, nil)
+	for id, want := range map[string]int{"2": 200, "1": 401} {
+		other := fmt.Sprintf(`{"kty": "OKP", "crv": "Ed25519", "kid": %q, "x": %q},`, id, encode(signer(1).key()[32:]))
+		keys := strings.Replace(signer(0).jwks(), "[", "["+strings.Repeat(other, 40), 1)
+		if got := route(t, s, inlineJWT, keys, "shop")(signer(0).token()); got != want {
+			t.Errorf("other keys with ID %s: status %d, want %d", id, got, want)
+		}
+	}
+}
+
+func TestRemovedNamespace(t *testing.T) {
+	f := newSet(t, filter.Env{}, nil).consumers
+	var kept, removed filter.Scope
+	f.needs.hold("a/kept", &kept)
+	f.needs.hold("a/removed", &removed)
+	wanted := f.needs.snapshot()
+	removed.Release()
+	if f.received(t.Context(), wanted, []string{"a/kept"}); !f.needs.within(wanted) || strings.Contains(f.state, withoutRole) {
+		t.Errorf("keeps its stream: %t, logged %q", f.needs.within(wanted), f.state)
+	}
+	if f.needs.hold("a/removed", &removed); f.needs.within(wanted) {
+		t.Error("a namespace that returns gets no list")
+	}
 }
 
 func TestSavedConsumers(t *testing.T) {

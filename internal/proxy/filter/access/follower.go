@@ -154,8 +154,10 @@ func (f *follower) follow(ctx context.Context, wanted map[string]*need) (listed 
 	return listed, err
 }
 
+// awaitOtherNeeds returns when the routes need another namespace, or none. One that they no longer need stays until the
+// server drops it, because requests may still be passing its routes.
 func (f *follower) awaitOtherNeeds(ctx context.Context, wanted map[string]*need) {
-	for ctx.Err() == nil && maps.Equal(wanted, f.needs.snapshot()) {
+	for ctx.Err() == nil && f.needs.within(wanted) {
 		lifecycle.Await(ctx, f.needs.changed)
 	}
 }
@@ -165,10 +167,11 @@ func (f *follower) received(ctx context.Context, wanted map[string]*need, covere
 	const maxLogged = 10
 	slices.Sort(covered)
 	var missing []string
+	needed := f.needs.snapshot()
 	for name, n := range wanted {
 		_, found := slices.BinarySearch(covered, name)
 		n.current.Store(found)
-		if n.settle(); !found {
+		if n.settle(); !found && needed[name] == n {
 			missing = append(missing, name)
 		}
 	}

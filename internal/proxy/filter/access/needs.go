@@ -67,6 +67,18 @@ func (s *needs) snapshot() map[string]*need {
 	return maps.Clone(s.all)
 }
 
+// within reports whether there are needs, and an earlier snapshot has them all.
+func (s *needs) within(earlier map[string]*need) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for name, n := range s.all {
+		if earlier[name] != n {
+			return false
+		}
+	}
+	return len(s.all) > 0
+}
+
 // outdated counts the namespaces whose changes the proxy does not receive.
 func (s *needs) outdated() (count float64) {
 	for _, n := range s.snapshot() {

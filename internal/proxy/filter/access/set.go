@@ -18,6 +18,10 @@ import (
 	"supercluster/internal/proxy/message"
 )
 
+// maxPending limits the requests that wait for one issuer. A proxy that starts under load has no keys yet, so all its
+// requests wait for the first fetch.
+const maxPending = 16_384
+
 // Config configures the access policies of a proxy. The zero value is valid.
 type Config struct {
 	// Secrets are required for logins. Reloads, if set, delivers their replacements.
@@ -43,7 +47,9 @@ func New(env filter.Env, c Config) *Set {
 		c.Issuers = auth.IssuerTransport(nil)
 	}
 	s := &Set{reloads: c.Reloads, services: services{env.Clusters}}
-	s.auth, _ = auth.New(auth.Config{Secrets: c.Secrets, Issuers: c.Issuers, FetchService: s.services.fetchKeys, Now: c.Now, Log: env.Log}) // only a meter can fail
+	s.auth, _ = auth.New(auth.Config{ // only a meter can fail
+		Secrets: c.Secrets, Issuers: c.Issuers, FetchService: s.services.fetchKeys, MaxPending: maxPending, Now: c.Now, Log: env.Log,
+	})
 	s.consumers = newFollower(env, s.auth)
 	return s
 }
