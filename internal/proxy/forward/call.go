@@ -190,6 +190,9 @@ func (c *call) backOff() {
 // conclude returns what the client receives for the last attempt.
 func (c *call) conclude(a *attempt) *message.Response {
 	c.chosen = a
+	if stored, ok := c.request.Body.(*message.Stored); ok {
+		_ = stored.Close() // no attempt follows, and the response may take long
+	}
 	if a.endpoint != nil {
 		c.request.Endpoint = a.endpoint.Address()
 	}

@@ -7,6 +7,10 @@ import (
 	"net/http"
 )
 
+// MaxInlineBody is the size up to which a filter may turn the body of a request into Bytes. It fits in the buffers
+// of a socket. A larger body must be sent while the response is awaited.
+const MaxInlineBody = 16 << 10
+
 // Rejection is an error with which the body of a request ends that request with a certain response.
 type Rejection struct {
 	Status int
@@ -80,7 +84,7 @@ func (r *Request) Peek(limit int) (data []byte, whole bool, err error) {
 		}
 		data = append(data, piece...)
 	}
-	if whole && len(r.Body.Trailer()) == 0 {
+	if whole && len(data) <= MaxInlineBody && len(r.Body.Trailer()) == 0 {
 		r.Body = Bytes(data)
 	} else {
 		r.Body = &peeked{r.Body, data, whole}

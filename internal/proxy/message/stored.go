@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-var errUnreadable = &Rejection{Status: http.StatusInternalServerError, Text: "the buffered request body cannot be read"}
+var errUnreadable = &Rejection{Status: http.StatusServiceUnavailable, Text: "the buffered request body cannot be read"}
 
 // Stored is a request body that has been received completely, so that each attempt and mirror can read it at
 // its own pace. Any goroutine may call Close.
@@ -19,15 +19,17 @@ type Stored struct {
 }
 
 type storage struct {
-	data    io.ReaderAt
+	// data is nil once it has been released, because the request can live much longer.
+	data    atomic.Pointer[io.ReaderAt]
 	size    int64
 	open    atomic.Int64
 	release func()
 }
 
-// Store replaces the body of a request. release, if set, is called once the request and its copies have ended.
+// Store replaces the body of a request. release, if set, is called once the body and its copies are closed.
 func (r *Request) Store(data io.ReaderAt, size int64, release func()) {
-	body := (&storage{data: data, size: size, release: release}).Open(r)
+	body := (&storage{size: size, release: release}).Open(r)
+	body.data.Store(&data)
 	r.Body, r.Length = body, size
 	r.OnFinish(func(*Response) { _ = body.Close() })
 }
@@ -38,17 +40,25 @@ func (s *storage) Open(r *Request) *Stored {
 	return &Stored{storage: s, reader: r}
 }
 
-// Next implements Body.
+// Next implements Body. It closes the body with the last piece.
 func (s *Stored) Next() ([]byte, error) {
+	if s.offset == s.size {
+		return nil, io.EOF
+	}
+	data := s.data.Load()
+	if data == nil || s.closed.Load() {
+		return nil, errUnreadable
+	}
 	if s.buffer == nil {
 		s.buffer = make([]byte, min(s.size, maxPiece))
 	}
 	piece := s.buffer[:min(s.size-s.offset, maxPiece)]
-	if n, _ := s.data.ReadAt(piece, s.offset); n < len(piece) || s.closed.Load() {
+	if n, _ := (*data).ReadAt(piece, s.offset); n < len(piece) {
 		return nil, errUnreadable
 	}
 	s.reader.Touch()
 	if s.offset += int64(len(piece)); s.offset == s.size {
+		_ = s.Close()
 		return piece, io.EOF
 	}
 	return piece, nil
@@ -62,7 +72,7 @@ func (*Stored) Trailer() Header { return nil }
 
 // Close ends this use of the body. Further calls have no effect.
 func (s *Stored) Close() error {
-	if !s.closed.Swap(true) && s.open.Add(-1) == 0 && s.release != nil {
+	if !s.closed.Swap(true) && s.open.Add(-1) == 0 && s.data.Swap(nil) != nil && s.release != nil {
 		s.release()
 	}
 	return nil

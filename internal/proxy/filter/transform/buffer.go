@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"os"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -21,7 +22,8 @@ const (
 	// totalMemory and totalDisk bound all buffered bodies of a proxy together.
 	totalMemory = 256 << 20
 	totalDisk   = 2 * policy.MaxSpooledBody
-	// spoolMemory is the size above which `spool` moves a body to a file.
+	// spoolMemory is the size above which `spool` moves a body to a file. Like the read-ahead of a streamed
+	// body, it does not count toward totalMemory, so small requests never depend on the shared space.
 	spoolMemory = 64 << 10
 )
 
@@ -30,16 +32,17 @@ var errNotStored = &message.Rejection{Status: http.StatusServiceUnavailable, Tex
 // Buffers is the memory and the disk space in which a proxy keeps request bodies.
 type Buffers struct {
 	// dir is empty for the system's temporary directory.
-	dir          string
-	memory, disk *semaphore.Weighted
-	log          *slog.Logger
-	warnings     rate.Sometimes
+	dir      string
+	memory   *semaphore.Weighted
+	disk     disk
+	log      *slog.Logger
+	warnings rate.Sometimes
 }
 
 // NewBuffers returns the buffers of a proxy.
 func NewBuffers(env filter.Env) *Buffers {
 	return &Buffers{
-		dir: env.DataDir, memory: semaphore.NewWeighted(totalMemory), disk: semaphore.NewWeighted(totalDisk),
+		dir: env.DataDir, memory: semaphore.NewWeighted(totalMemory), disk: disk{free: totalDisk, files: map[*os.File]*usage{}},
 		log: env.Log, warnings: rate.Sometimes{Interval: time.Minute},
 	}
 }
@@ -95,7 +98,7 @@ func (b *Buffers) store(r *message.Request, limit, inMemory int64) error {
 	switch {
 	case err != nil:
 		s.release()
-	case s.file == nil && s.size <= inlineBytes:
+	case s.file == nil && s.size <= message.MaxInlineBody:
 		setBody(r, s.data)
 		s.release()
 	default:

@@ -14,6 +14,7 @@ import (
 
 	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/testutil/bubble"
 	"supercluster/registry/policy"
 )
 
@@ -22,9 +23,9 @@ const testMemory, testDisk = 200_000, 400_000
 // smallBuffers checks at the end of the test that all space has been returned.
 func smallBuffers(t *testing.T) *Buffers {
 	b := NewBuffers(filter.Env{DataDir: t.TempDir(), Log: slog.New(slog.DiscardHandler)})
-	b.memory, b.disk = semaphore.NewWeighted(testMemory), semaphore.NewWeighted(testDisk)
+	b.memory, b.disk.free = semaphore.NewWeighted(testMemory), testDisk
 	t.Cleanup(func() {
-		equal(t, "all space is free", b.memory.TryAcquire(testMemory) && b.disk.TryAcquire(testDisk), true)
+		equal(t, "all space is free", b.memory.TryAcquire(testMemory) && b.disk.free == testDisk && len(b.disk.files) == 0, true)
 	})
 	return b
 }
@@ -51,8 +52,9 @@ func TestBuffer_ReceivesTheBodyFirst(t *testing.T) {
 		{"SPOOL max_body_size: 100000", 100_001, 413, false, nil},
 		{"SPOOL", 100_000, message.StatusGone, false, io.ErrUnexpectedEOF},
 		{"SPOOL", 10, 400, false, message.ErrBadBody},
-		{"BUFFER", testMemory, 200, true, nil},
-		{"BUFFER", testMemory + 1, 200, false, nil},
+		{"BUFFER", spoolMemory + testMemory, 200, true, nil},
+		{"BUFFER", spoolMemory + testMemory + 1, 503, true, nil},
+		{"BUFFER", spoolMemory + testMemory + 1, 200, false, nil},
 		{"DROP max_body_size: 10", 11, 413, false, nil},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
@@ -72,12 +74,13 @@ func TestBuffer_ReceivesTheBodyFirst(t *testing.T) {
 }
 
 func TestBuffer_ACopyOutlivesTheRequest(t *testing.T) {
-	text := strings.Repeat("a", testDisk)
+	b, text := smallBuffers(t), strings.Repeat("a", testDisk)
 	r := request(t, &stream{rest: text})
-	res := buffered(t, smallBuffers(t), "SPOOL", r)
+	res := buffered(t, b, "SPOOL", r)
 	mirrored := r.Body.(*message.Stored).Open(r)
 	r.Finished(res)
 	equal(t, "the copy", read(t, mirrored), text)
+	equal(t, "free space after the last piece", b.disk.free, testDisk)
 	check(t, mirrored.Close())
 }
 
@@ -104,4 +107,40 @@ func TestBuffer_DoesNotWaitForever(t *testing.T) {
 		equal(t, fmt.Sprint(c), res.Status, c.status)
 		equal(t, fmt.Sprint(c, " is forwarded"), !res.Local, c.status == 200)
 	}
+}
+
+func TestBuffer_SlowRequestsDoNotKeepOthersOut(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		b := smallBuffers(t)
+		send := func(mode string, size int) *message.Response {
+			return buffered(t, b, mode, request(t, &stream{rest: strings.Repeat("a", size)}))
+		}
+		send("BUFFER", spoolMemory+testMemory)
+		small, stalled := send("SPOOL", testDisk/4), &spool{buffers: b}
+		defer stalled.release()
+		check(t, stalled.write(make([]byte, testDisk*3/4)))
+		equal(t, "a small body while all space is used", send("SPOOL", spoolMemory).Status, 200)
+		equal(t, "a large body while all files are new", send("SPOOL", testDisk/2).Status, 503)
+
+		time.Sleep(evictAfter)
+		unread := send("SPOOL", testDisk/2)
+		equal(t, "a large body later", unread.Status, 200)
+		equal(t, "the stalled upload", stalled.write(nil), errDiskLimit)
+		equal(t, "the smaller file", len(read(t, small.Body)), testDisk/4)
+
+		time.Sleep(evictAfter)
+		equal(t, "a body that needs all space", send("SPOOL", testDisk).Status, 200)
+		_, err := unread.Body.Next()
+		equal(t, "a body that no service has read", fmt.Sprint(err), "the buffered request body cannot be read")
+	})
+}
+
+func TestBuffer_CountsABodyThatAFilterHasRead(t *testing.T) {
+	b, text := smallBuffers(t), strings.Repeat("a", testDisk)
+	r := request(t, &stream{rest: text})
+	_, _, err := r.Peek(testDisk)
+	check(t, err)
+	res := buffered(t, b, "SPOOL", r)
+	equal(t, "free space", b.disk.free, 0)
+	equal(t, "body", read(t, res.Body), text)
 }

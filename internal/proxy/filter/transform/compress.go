@@ -39,6 +39,9 @@ func Compress(p *pb.BuiltinPolicies, _ *filter.Scope) (filter.Filter, error) {
 		}
 		c.with = append(c.with, codings[kind])
 	}
+	if slices.Contains(m.GetWith(), pb.Compression_COMPRESSION_GZIP) {
+		c.with = append(c.with, statelessGzip)
+	}
 	if len(m.GetTypes()) > 0 {
 		c.types = m.GetTypes()
 	}
@@ -59,8 +62,7 @@ func (c *compression) serve(r *message.Request, next filter.Next) *message.Respo
 	} else if !message.HasToken(vary, "accept-encoding") {
 		res.Header.Set("vary", vary+", Accept-Encoding")
 	}
-	n := slices.IndexFunc(c.with, func(with *coding) bool { return (with.streams || res.Length >= 0) && accepts(offered, with.name) })
-	if n < 0 || isExcerpt(res) || res.Body != nil && !c.with[n].encode(res) {
+	if isExcerpt(res) || !c.encode(res, offered) {
 		return res
 	}
 	removeDigests(&res.Header)
@@ -69,6 +71,16 @@ func (c *compression) serve(r *message.Request, next filter.Next) *message.Respo
 		res.Header.Set("etag", "W/"+etag)
 	}
 	return res
+}
+
+// encode applies the first coding that is acceptable and available, and reports whether there is one.
+func (c *compression) encode(res *message.Response, offered string) bool {
+	for _, with := range c.with {
+		if (with.streams || res.Length >= 0) && accepts(offered, with.name) && (res.Body == nil || with.encode(res)) {
+			return true
+		}
+	}
+	return false
 }
 
 // isExcerpt reports whether a response refers to content that it does not contain in full.

@@ -43,32 +43,40 @@ type coding struct {
 	name string
 	// streams is set if it is used for responses of unknown length.
 	streams bool
-	create  func() (compressor, error)
-	idle    sync.Pool
+	// weight is what an encoder counts toward maxEncoders.
+	weight int64
+	create func() (compressor, error)
+	idle   sync.Pool
 }
 
 var codings = map[pb.Compression]*coding{
-	pb.Compression_COMPRESSION_GZIP: {name: "gzip", streams: true, create: func() (compressor, error) {
+	pb.Compression_COMPRESSION_GZIP: {name: "gzip", weight: 1, streams: true, create: func() (compressor, error) {
 		return gzip.NewWriter(nil), nil
 	}},
-	pb.Compression_COMPRESSION_BROTLI: {name: "br", streams: true, create: func() (compressor, error) {
+	pb.Compression_COMPRESSION_BROTLI: {name: "br", weight: 1, streams: true, create: func() (compressor, error) {
 		return brrr.NewWriterOptions(nil, brotliQuality, brrr.WriterOptions{LGWin: windowBits})
 	}},
-	pb.Compression_COMPRESSION_ZSTD: {name: "zstd", create: func() (compressor, error) {
+	pb.Compression_COMPRESSION_ZSTD: {name: "zstd", weight: 1, create: func() (compressor, error) {
 		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<windowBits), zstd.WithLowerEncoderMem(true))
 	}},
 }
 
+// statelessGzip compresses each piece separately, which saves less. It holds no tables between pieces, so it is
+// available however many slow responses there are.
+var statelessGzip = &coding{name: "gzip", streams: true, create: func() (compressor, error) {
+	return gzip.NewWriterLevel(nil, gzip.StatelessCompression)
+}}
+
 // encode compresses the body of a response. It returns false, and changes nothing, if no encoder is available.
 func (c *coding) encode(res *message.Response) bool {
-	if !activeEncoders.TryAcquire(1) {
+	if !activeEncoders.TryAcquire(c.weight) {
 		return false
 	}
 	e, _ := c.idle.Get().(*encoder)
 	if e == nil {
 		created, err := c.create()
 		if err != nil {
-			activeEncoders.Release(1)
+			activeEncoders.Release(c.weight)
 			return false
 		}
 		e = &encoder{compressor: created}
@@ -117,7 +125,7 @@ func (c *compressed) Next() ([]byte, error) {
 func (c *compressed) Close() error {
 	c.coding.idle.Put(c.encoder)
 	c.encoder = nil
-	if activeEncoders.Release(1); c.source == nil {
+	if activeEncoders.Release(c.coding.weight); c.source == nil {
 		return nil
 	}
 	return c.source.Close()

@@ -69,10 +69,26 @@ func TestCompress_LeavesResponsesUnchanged(t *testing.T) {
 	const text = "text"
 	equal(t, "without Accept-Encoding", read(t, compress(t, message.Bytes(text)).Body), text)
 	equal(t, "already compressed", read(t, compress(t, message.Bytes(text), "accept-encoding: gzip", "content-encoding: br").Body), text)
+}
+
+func TestCompress_AtTheLimitOfEncoders(t *testing.T) {
+	text := strings.Repeat("0123456789", 10_000)
 	if !activeEncoders.TryAcquire(maxEncoders) {
 		t.Fatal("an earlier response has not released its encoder")
 	}
 	defer activeEncoders.Release(maxEncoders)
-	res := compress(t, message.Bytes(text), "accept-encoding: gzip")
-	equal(t, "at the limit of encoders", res.Header.Get("content-encoding")+read(t, res.Body), text)
+	for _, body := range []message.Body{message.Bytes(text), &stream{rest: text}} {
+		res := compress(t, body, "accept-encoding: br, gzip")
+		equal(t, "coding", res.Header.Get("content-encoding"), "gzip")
+		got, err := decompress(t, "gzip", []byte(read(t, res.Body)))
+		check(t, err)
+		equal(t, "body", got, text)
+		res.Close()
+	}
+	piece, err := compress(t, &stream{rest: "first"}, "accept-encoding: gzip").Body.Next()
+	check(t, err)
+	plain, _ := decompress(t, "gzip", piece)
+	equal(t, "the first piece of a stream", plain, "first")
+	res := compress(t, message.Bytes(text), "accept-encoding: br")
+	equal(t, "without gzip", res.Header.Get("content-encoding")+read(t, res.Body), text)
 }

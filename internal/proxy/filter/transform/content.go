@@ -8,12 +8,8 @@ import (
 	"supercluster/internal/proxy/message"
 )
 
-const (
-	// pieceBytes is the most that is compressed in one step.
-	pieceBytes = 32 << 10
-	// inlineBytes fit in the buffers of a socket. A larger request must be sent while the response is awaited.
-	inlineBytes = 16 << 10
-)
+// pieceBytes is the most that is compressed in one step.
+const pieceBytes = 32 << 10
 
 var errPayloadTooLarge = &message.Rejection{Status: http.StatusRequestEntityTooLarge, Text: "Payload Too Large"}
 
@@ -55,7 +51,7 @@ func setBody(r *message.Request, data []byte) {
 	switch r.Header.Del("trailer"); {
 	case len(data) == 0:
 		r.Body, r.Length = nil, 0
-	case len(data) <= inlineBytes:
+	case len(data) <= message.MaxInlineBody:
 		r.Body, r.Length = message.Bytes(data), int64(len(data))
 	default:
 		r.Store(bytes.NewReader(data), int64(len(data)), nil)

@@ -2,55 +2,41 @@ package transform
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"os"
 )
 
-var errDiskLimit = errors.New("the temporary files of all requests have reached their limit")
-
 // spool holds one body, either in data or in a file without a name. It takes its share of the buffers as the
 // bytes arrive, so a client cannot reserve space by declaring a length.
 type spool struct {
-	buffers      *Buffers
-	inMemory     int64
-	size, onDisk int64
-	data         []byte
-	file         *os.File
+	buffers        *Buffers
+	inMemory, size int64
+	// shared is the part of data that counts toward totalMemory.
+	shared int64
+	data   []byte
+	file   *os.File
 }
 
 func (s *spool) write(piece []byte) error {
-	if s.size += int64(len(piece)); s.file != nil {
-		return s.writeFile(piece)
+	if s.size += int64(len(piece)); s.file == nil {
+		more := max(s.size-spoolMemory, 0) - s.shared
+		if s.size <= s.inMemory && s.buffers.memory.TryAcquire(more) {
+			s.data, s.shared = append(s.data, piece...), s.shared+more
+			return nil
+		}
+		if err := s.moveToFile(); err != nil {
+			return err
+		}
 	}
-	if s.size <= s.inMemory && s.buffers.memory.TryAcquire(int64(len(piece))) {
-		s.data = append(s.data, piece...)
-		return nil
-	}
-	if err := s.moveToFile(); err != nil {
-		return err
-	}
-	return s.writeFile(piece)
+	return s.buffers.disk.write(s.file, piece)
 }
 
 func (s *spool) moveToFile() (err error) {
-	if s.file, err = os.CreateTemp(s.buffers.dir, "request-body-"); err != nil {
-		return err
-	}
-	if err := os.Remove(s.file.Name()); err != nil {
+	if s.file, err = s.buffers.disk.create(s.buffers.dir); err != nil {
 		return err
 	}
 	defer s.releaseMemory()
-	return s.writeFile(s.data)
-}
-
-func (s *spool) writeFile(piece []byte) error {
-	if !s.buffers.disk.TryAcquire(int64(len(piece))) {
-		return errDiskLimit
-	}
-	s.onDisk += int64(len(piece))
-	_, err := s.file.Write(piece)
-	return err
+	return s.buffers.disk.write(s.file, s.data)
 }
 
 func (s *spool) content() io.ReaderAt {
@@ -61,13 +47,12 @@ func (s *spool) content() io.ReaderAt {
 }
 
 func (s *spool) releaseMemory() {
-	s.buffers.memory.Release(int64(len(s.data)))
-	s.data = nil
+	s.buffers.memory.Release(s.shared)
+	s.data, s.shared = nil, 0
 }
 
 func (s *spool) release() {
 	if s.releaseMemory(); s.file != nil {
-		_ = s.file.Close()
-		s.buffers.disk.Release(s.onDisk)
+		s.buffers.disk.release(s.file)
 	}
 }
