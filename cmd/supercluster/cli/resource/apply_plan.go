@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -120,7 +121,8 @@ func (r *applyRun) check(ctx context.Context, part checkPart, found *problems) (
 		x.warnings = append(slices.Clip(x.ownWarnings), result.GetWarnings()...)
 		if e := result.GetError(); e != nil {
 			kind, _ := fault.KindNamed(e.GetKind())
-			found.add(x, &fault.Error{Kind: kind, Field: e.GetField(), Message: e.GetMessage(), Hint: e.GetHint()}, r.dry)
+			hint := cmp.Or(r.renameHint(ctx, x, e.GetMessage()), e.GetHint())
+			found.add(x, &fault.Error{Kind: kind, Field: e.GetField(), Message: e.GetMessage(), Hint: hint}, r.dry)
 		}
 	}
 	var steps []applyStep

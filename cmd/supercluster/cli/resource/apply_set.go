@@ -162,6 +162,9 @@ func (r *applyRun) runSet(ctx context.Context, steps []applyStep) (err error) {
 	if r.prune {
 		obsolete, err = r.set.obsolete(ctx, p.documents)
 	}
+	if err == nil {
+		err = p.checkMovedGuards(ctx, obsolete)
+	}
 	if err == nil && !r.dry { // this checks the permissions for all documents
 		err = r.set.update(ctx, announceMembers, refs)
 	}

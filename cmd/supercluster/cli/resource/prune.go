@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -23,6 +24,9 @@ const (
 	resultAbsent      = "absent"   // it was already deleted
 )
 
+// progressStep is the number of members between two reports of progress.
+const progressStep = 50
+
 // pruner deletes the members of a set that the files no longer contain. It uses the ordinary calls, so
 // permissions, forwarding and the audit log apply as they do to `delete`.
 type pruner struct {
@@ -34,6 +38,7 @@ type pruner struct {
 	exposed []*candidate
 	// obsolete is sorted by comparePruning.
 	obsolete []registry.Ref
+	progress *cli.Progress
 }
 
 // comparePruning orders deletions: routes, then gateways, then the rest in reverse write order. A proxy
@@ -48,9 +53,13 @@ func comparePruning(a, b registry.Ref) int {
 func (p *pruner) prune(ctx context.Context, obsolete []registry.Ref) error {
 	slices.SortFunc(obsolete, comparePruning)
 	p.rolling = slices.ContainsFunc(p.r.results, func(x applyResult) bool { return x.Result == resultRolling })
-	p.obsolete = obsolete
+	p.obsolete, p.progress = obsolete, p.r.a.NewProgress()
+	defer p.progress.Clear()
 	var leaving []registry.Ref
 	for i, ref := range obsolete {
+		if i > 0 && i%progressStep == 0 && p.r.a.Flags.Output != cli.OutputTable { // a table has a line for each member
+			p.progress.Show("pruning: %d of %d", i, len(obsolete))
+		}
 		var err error
 		if i == 0 || ref.Kind != obsolete[i-1].Kind {
 			err = p.awaitForwarded(ctx)
@@ -178,6 +187,9 @@ func (p *pruner) report(x *candidate, h *pb.WriteHeader) {
 		Kind: x.Kind.Name(), Tenant: x.Tenant, Namespace: x.Namespace, Name: x.Name, Result: x.result, Reason: x.reason,
 		Region: h.GetRegion(), Revision: h.GetRevision(), Warnings: x.warnings,
 	})
+	if len(x.warnings) > 0 {
+		p.progress.Clear()
+	}
 	p.r.a.Warn(x.Kind.Name(), x.Name, x.warnings)
 	text := x.result
 	switch {
