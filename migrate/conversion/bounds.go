@@ -1,6 +1,7 @@
 package conversion
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -17,22 +18,31 @@ type ServerLimit struct {
 	// Max is 0 if there is no limit.
 	Max    uint32
 	Backup bool
+	// Draining is set if the server receives no new requests.
+	Draining bool
 }
 
-// PerInstance returns the value of `bounds.per_instance` for the servers of a service, or 0 for none. It is the
-// lowest limit of the servers that are not backups. It records a difference for each server with another limit.
-func PerInstance(servers []ServerLimit) uint32 {
-	onlyBackups := !slices.ContainsFunc(servers, func(s ServerLimit) bool { return !s.Backup })
-	var limits []uint32
-	for _, s := range servers {
-		if !s.Backup || onlyBackups {
-			limits = append(limits, s.Max)
-		}
+// rank is lowest for the servers that receive requests first.
+func (s ServerLimit) rank() int {
+	switch {
+	case s.Draining:
+		return 2
+	case s.Backup:
+		return 1
 	}
-	if len(limits) == 0 {
+	return 0
+}
+
+// NoteSeparateLimits is the difference of a server with a limit that is an instance of several services.
+const NoteSeparateLimits = "The server is in several services. Each has this limit for itself, so together they can exceed it."
+
+// PerInstance returns the value of `bounds.per_instance` for the servers of a service, or 0 for none. It is the
+// lowest limit of the servers that normally receive requests. It records a difference for each server with another limit.
+func PerInstance(servers []ServerLimit) uint32 {
+	if len(servers) == 0 {
 		return 0
 	}
-	limit := slices.Min(limits)
+	limit := slices.MinFunc(servers, func(a, b ServerLimit) int { return cmp.Or(a.rank()-b.rank(), cmp.Compare(a.Max, b.Max)) }).Max
 	for _, s := range servers {
 		switch {
 		case s.Max == limit:

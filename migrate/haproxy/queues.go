@@ -83,12 +83,24 @@ func (r *resilience) limitInstances(p *proxy, servers []*server) {
 	var from []*line
 	for _, s := range servers {
 		l := cmp.Or(s.options["maxconn"].line, s.line)
-		limits = append(limits, conversion.ServerLimit{From: l.Directive, Max: s.options.number("maxconn", 0), Backup: s.options.has("backup")})
+		limits = append(limits, conversion.ServerLimit{
+			From: l.Directive, Max: s.options.number("maxconn", 0), Backup: s.options.has("backup"),
+			Draining: s.options.has("disabled") || s.options.number("weight", 1) == 0,
+		})
 		from = append(from, l)
 	}
 	limit := conversion.PerInstance(limits)
 	if limit == 0 {
 		return
+	}
+	for i, s := range servers {
+		if s.limited {
+			from[i].Differs(conversion.NoteSeparateLimits)
+		}
+		s.limited = true
+		if s.options.has("minconn") {
+			s.options["minconn"].line.Differs("The limit does not fall toward `minconn` at low load.")
+		}
 	}
 	bounds := &pb.Bounds{PerInstance: &limit, QueueTimeout: durationpb.New(conversion.MaxQueueTimeout)}
 	for _, l := range []*line{p.settings["timeout queue"], p.settings["timeout connect"]} {

@@ -98,6 +98,8 @@ type server struct {
 	address address
 	err     error
 	options options
+	// limited is set once a service limits the requests to the server.
+	limited bool
 }
 
 func (c *converter) parseServer(p *proxy, l *line) *server {

@@ -91,11 +91,13 @@ func (r *request) bodyForwarding() pb.BodyForwarding {
 		r.result.Default("Without request buffering, a request with a body above 1 MiB is not retried, even if its instance is down.")
 		return pb.BodyForwarding_BODY_FORWARDING_UNSPECIFIED
 	}
-	if r.Builtin && !r.block.disabled("proxy_request_buffering") && *r.bodyLimit() <= policy.MaxSpooledBody {
-		if *r.bodyLimit() == 0 {
-			r.block.setting("client_max_body_size").Differs("A buffered body above 1 GiB receives status 413. Set a higher limit, or turn off proxy_request_buffering.")
+	if r.Builtin && !r.block.disabled("proxy_request_buffering") {
+		if limit := *r.bodyLimit(); limit > 0 && limit <= policy.MaxSpooledBody {
+			return pb.BodyForwarding_BODY_FORWARDING_SPOOL
 		}
-		return pb.BodyForwarding_BODY_FORWARDING_SPOOL
+		r.block.setting("client_max_body_size").Differs("The gateway can buffer %d GiB, so it streams these bodies: a chunked body arrives without Content-Length, "+
+			"and retries are limited to bodies of 1 MiB. If that matters, set a limit of at most that size and import again.", policy.MaxSpooledBody>>30)
+		return pb.BodyForwarding_BODY_FORWARDING_UNSPECIFIED
 	}
 	if limit := *r.bodyLimit(); limit == 0 || limit > policy.MaxBufferedBody {
 		r.block.setting("client_max_body_size").Differs("The gateway can buffer %d MiB, so it streams these bodies: a chunked body arrives without Content-Length, "+

@@ -60,6 +60,9 @@ func (c *converter) boundsOf(upstream *node) *pb.Bounds {
 		return nil
 	}
 	for _, s := range limits {
+		if c.served[upstream] {
+			s.From.Differs(conversion.NoteSeparateLimits)
+		}
 		if s.Backup {
 			s.From.Differs("A backup receives requests when the other instances fail, but not when they are full.")
 		}

@@ -69,9 +69,28 @@ func TestBuiltin_Bounds(t *testing.T) {
 	}
 }
 
+func TestBuiltin_SpoolsOnlyIfEveryBodyFits(t *testing.T) {
+	for size, want := range map[string]bool{"1m": true, "4g": true, "5g": false, "0": false} {
+		r, got := convertForBuiltin(t, "server { client_max_body_size "+size+"; location / { proxy_pass http://a; } }"), false
+		for _, transform := range documents[*pb.Transform](r) {
+			got = got || transform.GetForwardBody() == pb.BodyForwarding_BODY_FORWARDING_SPOOL
+		}
+		if got != want {
+			t.Errorf("with a limit of %s, spooling is %t", size, got)
+		}
+	}
+}
+
+func TestBuiltin_RepeatedServers(t *testing.T) {
+	r := convertForBuiltin(t, `upstream u { server a max_conns=5; server a:80 max_conns=5; }
+		server { location / { proxy_pass http://u; } location /rpc { grpc_pass u; } }`)
+	r.wantNote("server a ", conversion.Different, "several services")
+	r.wantNote("server a:80", conversion.Different, "do not add up")
+}
+
 func TestBuiltin_Gaps(t *testing.T) {
 	r := convertForBuiltin(t, "server { client_max_body_size 0; location / { access_by_lua_file a; sub_filter a b; proxy_pass http://a; } }")
-	r.wantNote("client_max_body_size", conversion.Different, "above 1 GiB")
+	r.wantNote("client_max_body_size", conversion.Different, "can buffer 4 GiB")
 	r.wantNote("sub_filter", conversion.Manual, "require Envoy")
 	if first := documents[*pb.Route](r)[0]; first.GetAnswer().GetStatus() != 403 {
 		t.Errorf("a location with access_by_lua is open: %v", first)

@@ -90,10 +90,10 @@ func (c *converter) addService(definition *pb.Service, n, upstream *node, only *
 		return c.addBackend(only, n)
 	}
 	upstream.Converted()
-	c.served[upstream] = true
 	c.addInstances(definition.GetName(), upstream)
 	balance, by := balanceOf(upstream)
 	outliers, bounds := outliersOf(upstream, definition.GetProtocol()), c.boundsOf(upstream)
+	c.served[upstream] = true
 	if balance != nil || outliers != nil || bounds != nil {
 		c.addBackend(&pb.Resilience{
 			Name: c.result.Name("resilience", definition.GetName()), Balance: balance, Outliers: outliers, Bounds: bounds,
@@ -124,6 +124,9 @@ func (c *converter) addInstances(service string, upstream *node) {
 		}
 		c.judgeServerOptions(n)
 		if first := added[address]; first != nil {
+			if c.Builtin && n.option("max_conns") != "" {
+				n.Differs("The servers with this address are one instance, so their limits do not add up.")
+			}
 			if each := cmp.Or(instance.GetWeight(), 100); first.GetBackup() == instance.GetBackup() {
 				first.Weight = min(cmp.Or(first.GetWeight(), 100)+each, 65535)
 			}
