@@ -88,6 +88,7 @@ func (s *side) observe(ctx context.Context, r request) observation {
 		return observation{"status": "closed"}
 	}
 	defer func() { _ = conn.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	method := cmp.Or(r.method, "GET")
 	lines := append([]string{method + " " + cmp.Or(r.path, "/") + " HTTP/" + cmp.Or(r.version, "1.1"), "Host: " + cmp.Or(r.host, "a.test")}, r.headers...)
 	if r.body != "" && !slices.Contains(r.headers, "Transfer-Encoding: chunked") {

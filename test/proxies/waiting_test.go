@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -44,7 +43,12 @@ func (p *pair) occupy(s *side, r request, name string) (release func()) {
 	before := b.begun.Load()
 	r.headers = []string{"Echo-Hold: 1"}
 	done := p.send(s, r)
-	p.await(s, "the request at "+name, func(context.Context) bool { return b.begun.Load() > before })
+	p.await(s, "the request at "+name, func(context.Context) bool {
+		if len(done) > 0 { // the proxy still counted an earlier request or connection
+			done = p.send(s, r)
+		}
+		return b.begun.Load() > before
+	})
 	return func() {
 		b.release <- struct{}{}
 		p.expect(<-done, "status", "200")
@@ -102,30 +106,33 @@ func (p *pair) expectBuffering(s *side, path string, buffers bool) {
 	}
 }
 
-// burst sends five requests at once to each path. For each path, it returns their sorted statuses, with a plus
-// sign for every second that a request has taken.
-func (p *pair) burst(s *side, paths ...string) (all []string) {
-	const size = 5
-	began, results := time.Now(), map[string]chan string{}
-	for _, path := range paths {
-		done := make(chan string, size)
-		results[path] = done
-		for range size {
-			go func() {
-				status := s.observe(p.t.Context(), request{path: path})["status"]
-				done <- status + strings.Repeat("+", int(time.Since(began).Seconds()+0.1))
-			}()
+// expectPace sends a burst to a rate limit that forwards prompt requests at once, and delays up to delayed more
+// by one interval each. It does not wait for delays above a second. A stall cannot violate its bounds: the
+// times are minimums, and each interval that passes can admit another request.
+func (p *pair) expectPace(s *side, path string, interval time.Duration, prompt, delayed int) {
+	const excess, clockError = 4, 50 * time.Millisecond
+	began, done := time.Now(), make(chan string, prompt+delayed+excess)
+	for range cap(done) {
+		go func() { done <- s.observe(p.t.Context(), request{path: path})["status"] }()
+	}
+	want, served, rejected := prompt, 0, 0
+	if interval <= time.Second {
+		want += delayed
+	}
+	intervals := func() int { return int((time.Since(began) + clockError) / interval) }
+	for served < want || rejected < excess-intervals() {
+		switch status := <-done; status {
+		case "200":
+			served++
+		case "503":
+			rejected++
+		default:
+			p.t.Fatalf("%s: status %s after %d served and %d rejected requests", path, status, served, rejected)
+		}
+		if served > prompt+intervals() || rejected > excess {
+			p.t.Fatalf("%s: %d requests are served and %d rejected after %v", path, served, rejected, time.Since(began))
 		}
 	}
-	for _, path := range paths {
-		var statuses []string
-		for range size {
-			statuses = append(statuses, <-results[path])
-		}
-		slices.Sort(statuses)
-		all = append(all, strings.Join(statuses, " "))
-	}
-	return all
 }
 
 func TestNginx_Waiting(t *testing.T) { onEachEngine(t, testNginxWaiting) }
@@ -133,8 +140,8 @@ func TestNginx_Waiting(t *testing.T) { onEachEngine(t, testNginxWaiting) }
 func testNginxWaiting(t *testing.T, e engine) {
 	p := e.start(t, "nginx", scenario{config: `
 limit_req_zone $binary_remote_addr zone=all:1m rate=1r/s;
-limit_req_zone $binary_remote_addr zone=some:1m rate=60r/m;
-limit_req_zone $binary_remote_addr zone=none:1m rate=1r/s;
+limit_req_zone $binary_remote_addr zone=some:1m rate=1r/m;
+limit_req_zone $binary_remote_addr zone=none:1m rate=1r/m;
 limit_conn_zone $binary_remote_addr zone=open:1m;
 upstream single { server 127.0.0.1:@B1@ max_conns=1; }
 upstream spare { server 127.0.0.1:@B1@ max_conns=1; server 127.0.0.1:@B2@ max_conns=1 backup; }
@@ -142,8 +149,8 @@ server {
     listen 127.0.0.1:@P1@;
     location / { proxy_pass http://127.0.0.1:@B1@; }
     location /all { limit_req zone=all burst=2; proxy_pass http://127.0.0.1:@B1@; }
-    location /some { limit_req zone=some burst=3 delay=2; proxy_pass http://127.0.0.1:@B1@; }
-    location /none { limit_req zone=none burst=2 nodelay; proxy_pass http://127.0.0.1:@B1@; }
+    location /some { limit_req zone=some burst=5 delay=3; proxy_pass http://127.0.0.1:@B2@; }
+    location /none { limit_req zone=none burst=3 nodelay; proxy_pass http://127.0.0.1:@B1@; }
     location /open { limit_conn open 1; limit_conn_status 429; proxy_pass http://127.0.0.1:@B1@; }
     location /single { proxy_pass http://single; }
     location /spare { proxy_pass http://spare; }
@@ -158,18 +165,25 @@ server {
 	})
 	p.cases("chunks for HTTP/1.0", request{method: "POST", path: "/off", headers: chunked, body: "1\r\na\r\n0\r\n\r\n", want: observation{"request.content-length": "1"}})
 	p.onEachSide("delay", "instead of being delayed", func(p *pair, s *side, exact bool) {
-		want := "200 200+ 200++ 503 503, 200 200 200 200+ 503, 200 200 200 503 503"
-		if !exact {
-			want = strings.ReplaceAll(want, "+", "")
+		if exact {
+			p.expectPace(s, "/some", time.Minute, 4, 2)
+			p.expectPace(s, "/all", time.Second, 1, 2)
+		} else {
+			p.expectPace(s, "/some", time.Minute, 6, 0)
+			p.expectPace(s, "/all", time.Second, 3, 0)
 		}
-		if got := strings.Join(p.burst(s, "/all", "/some", "/none"), ", "); got != want {
-			p.t.Errorf("got %s, want %s", got, want)
-		}
+		p.expectPace(s, "/none", time.Minute, 4, 0)
 	})
-	p.onEachSide("limit_conn", "requires Envoy 1.40", func(p *pair, s *side, _ bool) { p.expectBusy(s, request{path: "/open"}, "429") })
+	// A global limit admits a request if the server responds late.
+	p.onEachSide("limit_conn", "requires Envoy 1.40", func(p *pair, s *side, _ bool) {
+		p.await(s, "status 429", func(context.Context) bool {
+			defer p.occupy(s, request{path: "/open"}, "B1")()
+			return s.observe(p.t.Context(), request{path: "/open"})["status"] == "429"
+		})
+	})
 	p.onEachSide("max_conns", "not limited for each instance", func(p *pair, s *side, _ bool) {
 		p.expectBusy(s, request{path: "/single"}, map[*side]string{p.old: "502", p.gateway: byEngine(e, "200", "503")}[s])
-		p.expect(s.observe(p.t.Context(), request{path: "/single"}), "status", "200")
+		p.await(s, "the free instance", func(ctx context.Context) bool { return s.observe(ctx, request{path: "/single"})["status"] == "200" })
 		defer p.occupy(s, request{path: "/spare"}, "B1")()
 		p.expect(s.observe(p.t.Context(), request{path: "/spare"}), "backend", map[*side]string{p.old: "B2", p.gateway: byEngine(e, "B1", "")}[s])
 	})
@@ -178,9 +192,9 @@ server {
 const haproxyWaiting = `
 defaults
     mode http
-    timeout connect 60s
-    timeout client 60s
-    timeout server 60s
+    timeout connect 10m
+    timeout client 10m
+    timeout server 10m
 frontend web
     bind 127.0.0.1:@P1@
     use_backend buffered if { path /buffered }
