@@ -108,7 +108,8 @@ func TestFiles_Check(t *testing.T) {
 	var documents, wants []string
 	for i, c := range [][2]string{
 		{"{kind: config, name: a, value: b}", "config a: this kind has no effect"},
-		{"{kind: route, name: a, hosts: [a.example], files: {root: /srv}}", "route a: the built-in proxy does not support"},
+		{"{kind: route, name: a, hosts: [a.example], files: {root: /srv}}", "route a: its files are not in an allowed directory"},
+		{"{kind: transform, name: a, target: {kind: namespace}, ext_proc: {service: a}}", "transform a: the built-in proxy does not support ext_proc"},
 		{"{kind: instance, service: a, id: a, address: 127.0.0.1, port: 1, checks: [{type: ttl}]}", "instance a/a: checks: "},
 		{"{kind: instance, service: a, id: b, address: 127.0.0.1, port: 1, sidecar_port: 2}", "instance a/b: sidecar_port: requires servers"},
 		{"{kind: instance, service: b, id: c, address: 'unix:/absent/a'}", "instance b/c: address: /absent/a is not in an allowed"},
@@ -135,7 +136,7 @@ func TestFlags_Rejected(t *testing.T) {
 		"--engine builtin --gateway edge":  "cannot be used with a gateway",
 		"--engine builtin -- -l info":      "only valid for Envoy",
 		"-f lb.yaml --engine envoy":        "requires the built-in proxy",
-		"-f lb.yaml --data-dir data":       "--data-dir: cannot be used with --file",
+		"--secrets login.yaml":             "--secrets: requires --engine builtin",
 		"-f lb.yaml --server " + r.address: "--server: cannot be used with --file",
 		"-f -":                             "cannot be reloaded",
 	} {

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	"supercluster/api/document"
@@ -13,6 +14,8 @@ import (
 type Document struct {
 	registry.Item
 	Warnings []string
+	// Repeated is set if the files have another document for the same record.
+	Repeated bool
 	file     string
 	line     int
 }
@@ -33,13 +36,34 @@ func Read(a *cli.App, paths []string, scope document.Scope) ([]Document, error) 
 	if err != nil {
 		return nil, err
 	}
+	count := map[registry.Ref]int{}
+	for _, x := range all {
+		count[x.item().Ref]++
+	}
 	if all, err = (&applyRun{a: a}).distinct(all); err != nil {
 		return nil, err
 	}
 	docs := make([]Document, len(all))
 	for i, x := range all {
-		docs[i] = Document{x.item(), x.warnings, x.file, x.line}
+		docs[i] = Document{x.item(), x.warnings, count[x.item().Ref] > 1, x.file, x.line}
 	}
 	slices.SortStableFunc(docs, func(x, y Document) int { return registry.CompareDocuments(x.Kind, y.Kind) })
 	return docs, nil
+}
+
+// anchor matches what may be a YAML anchor, to which later documents can refer.
+var anchor = regexp.MustCompile(`(?:^|[\s,:?\[{])&`)
+
+// ReadPart reads the documents of a part of a file, which starts on a line. It returns nil if one is invalid, or if
+// the rest of the file could depend on them.
+func ReadPart(file string, part []byte, line int, scope document.Scope) (docs []Document) {
+	parsed, err := document.Parse(file, part)
+	if err != nil || anchor.Match(part) {
+		return nil
+	}
+	all, _ := prepare(&cli.Client{Tenant: scope.Tenant, Namespace: scope.Namespace}, parsed)
+	for _, x := range all {
+		docs = append(docs, Document{Item: x.item(), Warnings: x.warnings, file: file, line: line + x.line - 1})
+	}
+	return docs
 }

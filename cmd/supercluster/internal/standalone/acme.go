@@ -31,7 +31,7 @@ func (r acmeRegion) check(c *configuration) error {
 	if r.cfg.CheckOnly {
 		return nil
 	}
-	pending, own := map[string]bool{}, r.cfg.Proxy.Namespace
+	pending, own := map[registry.Ref]bool{}, r.cfg.Proxy.Namespace
 	for key, certificate := range registry.ACMECertificates(c.view) {
 		if r.cfg.DataDir == "" {
 			return fault.Field("--data-dir", "is required, because certificate %q uses `acme`", key.Name).
@@ -45,11 +45,10 @@ func (r acmeRegion) check(c *configuration) error {
 		if err = cmp.Or(err, lock.Close()); err != nil {
 			return err
 		}
-		if in, _ := c.view.NamespaceNamed(key.Tenant, key.Namespace); in == own {
-			pending[key.Name] = saved.Certificate.GetChain() == ""
-		}
+		in, _ := c.view.NamespaceNamed(key.Tenant, key.Namespace)
+		pending[registry.CertificateRef(in, key.Name)] = saved.Certificate.GetChain() == ""
 	}
-	usable := func(s *pb.ServedCertificate) bool { return !pending[s.GetCertificate()] }
+	usable := func(s *pb.ServedCertificate) bool { return !pending[registry.CertificateRef(own, s.GetCertificate())] }
 	if g, ok := c.view.Gateway(registry.GatewayKey{NamespaceKey: own, Name: r.cfg.Proxy.Gateway}); ok {
 		for _, l := range g.Message.GetListeners() {
 			if len(l.GetCertificates()) > 0 && !slices.ContainsFunc(l.GetCertificates(), usable) {

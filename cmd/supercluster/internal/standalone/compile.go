@@ -22,6 +22,12 @@ type configuration struct {
 	Report
 	ordered []record.Record
 	keys    map[record.Key]bool
+	// partial is set if ordered and keys have only the records that differ from the previous version.
+	partial bool
+	// texts is nil unless the contents of the files are known.
+	texts []fileText
+	// repeated has the records with more than one document.
+	repeated map[registry.Ref]bool
 	// view has no results of health checks.
 	view *registry.View
 	// lastID is the highest ID that a tenant or a namespace has had.
@@ -42,13 +48,16 @@ func randomID() (id [16]byte) {
 
 // compile validates documents, which are in write order, and converts them to records.
 func compile(docs []resource.Document, p Proxy, key *envelope.Key, previous *configuration) (*configuration, error) {
-	c := &configuration{keys: map[record.Key]bool{}, lastID: previous.lastID, sealed: map[registry.Ref]sealedCertificate{}}
+	c := &configuration{keys: map[record.Key]bool{}, repeated: map[registry.Ref]bool{}, lastID: previous.lastID, sealed: map[registry.Ref]sealedCertificate{}}
 	c.addNamespaces(docs, p.Namespace, previous.view)
 	// The write has no time, so a certificate that has expired is a warning and does not prevent a restart.
 	draft := registry.NewDraft(c.view, true, registry.Write{NewID: randomID, Secrets: key})
 	var problems []string
 	for i := range docs {
 		d := &docs[i]
+		if d.Repeated {
+			c.repeated[d.Ref] = true
+		}
 		if err := c.add(draft, d, p, previous); err != nil {
 			problems = append(problems, d.Describe(document.WithoutKind(d.Kind.Name(), cli.ErrorText(err))))
 		}

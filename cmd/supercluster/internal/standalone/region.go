@@ -41,6 +41,8 @@ type Config struct {
 	// Paths are files and directories, as for `apply`.
 	Paths []string
 	Proxy Proxy
+	// DataDir keeps the certificates that are ordered with ACME.
+	DataDir string
 	// CheckOnly is set if Run will not be called. Paths can then include pipes.
 	CheckOnly bool
 	// Reload makes the region read the files at once.
@@ -101,12 +103,29 @@ func (r *Region) load(files snapshot) (*configuration, error) {
 	if err := files.check(r.cfg.CheckOnly); err != nil {
 		return nil, err
 	}
-	in := r.cfg.Proxy.Namespace
-	docs, err := resource.Read(r.cfg.App, r.cfg.Paths, document.Scope{Tenant: in.Tenant, Namespace: in.Namespace})
+	var texts []fileText
+	if !r.cfg.CheckOnly {
+		texts = files.texts()
+	}
+	if c := r.edited(texts); c != nil {
+		return c, nil
+	}
+	docs, err := resource.Read(r.cfg.App, r.cfg.Paths, r.scope())
 	if err != nil {
 		return nil, err
 	}
-	return compile(docs, r.cfg.Proxy, r.key, r.current)
+	c, err := compile(docs, r.cfg.Proxy, r.key, r.current)
+	if err != nil {
+		return nil, err
+	}
+	if files.equal(examine(r.cfg.Paths)) {
+		c.texts = texts
+	}
+	return c, acmeRegion{r}.check(c)
+}
+
+func (r *Region) scope() document.Scope {
+	return document.Scope{Tenant: r.cfg.Proxy.Namespace.Tenant, Namespace: r.cfg.Proxy.Namespace.Namespace}
 }
 
 // Ready is closed when the health checks have their first results, and the proxy can connect.
@@ -123,6 +142,11 @@ func (r *Region) Run(ctx context.Context) error {
 	server := grpc.NewServer(xds.ServerOptions()...)
 	r.xds.Register(server)
 	g, ctx := errgroup.WithContext(ctx)
+	for _, run := range []func(context.Context) error{r.serveLimits(server), r.serveACME(server)} {
+		if run != nil {
+			g.Go(func() error { return run(ctx) })
+		}
+	}
 	g.Go(func() error { return checks.Run(ctx) })
 	g.Go(func() error { return r.xds.Run(ctx) })
 	g.Go(func() error {

@@ -19,6 +19,8 @@ type records map[record.Key]record.Record
 type store struct {
 	// latest has every commit, and is for the health checks. served is for the proxy, and lags behind during a hold.
 	latest, served *views
+	// complete, if set, adds to a record of the files what the region has stored for it.
+	complete func(record.Record) record.Record
 
 	mu       sync.Mutex
 	records  records
@@ -43,8 +45,11 @@ func (s *store) replace(next *configuration, keep func(record.Key) bool) (change
 	defer s.mu.Unlock()
 	var events []record.Event
 	for key := range s.records {
+		if next.partial {
+			break
+		}
 		switch {
-		case next.continues(s.latest.View(), key):
+		case key.Kind == record.KindACMEChallenge, next.continues(s.latest.View(), key):
 		case keep(key):
 			kept++
 		default:
@@ -53,6 +58,9 @@ func (s *store) replace(next *configuration, keep func(record.Key) bool) (change
 		}
 	}
 	for _, r := range next.ordered {
+		if s.complete != nil {
+			r = s.complete(r)
+		}
 		if old, ok := s.records[r.Key]; !ok || !bytes.Equal(old.Value, r.Value) {
 			events = append(events, s.put(r))
 		}

@@ -24,6 +24,9 @@ type Proxy struct {
 	// Gateway is empty for a proxy with --listen.
 	Gateway string
 	Paths   envoyconf.AllowedPaths
+	// HasSecrets is set with --secrets, and RuleSets are the names in --rules.
+	HasSecrets bool
+	RuleSets   []string
 }
 
 const serversHint = "remove it, or apply the documents to a region and run the proxy without -f"
@@ -31,7 +34,7 @@ const serversHint = "remove it, or apply the documents to a region and run the p
 // fileKinds are the kinds that can mean something without servers. A new kind is rejected until it is listed.
 var fileKinds = []record.Kind{
 	record.KindTenant, record.KindNamespace, record.KindService, record.KindInstance, record.KindRoute, record.KindGateway, record.KindCertificate,
-	record.KindResilience, record.KindTelemetry, record.KindAccess, record.KindLimit, record.KindTransform, record.KindFault, record.KindWAF,
+	record.KindResilience, record.KindTelemetry, record.KindAccess, record.KindLimit, record.KindTransform, record.KindFault, record.KindWAF, record.KindConsumer,
 }
 
 func checkKind(kind record.Kind) error {
@@ -51,6 +54,9 @@ func (p Proxy) check(x registry.Item) error {
 		return fault.New(fault.Invalid, "the built-in proxy does not support %s", strings.Join(lacks, ", ")).
 			WithHint("remove it, or use a region and Envoy")
 	}
+	if (resources.Dialect{Paths: p.Paths}).DeniesFiles(x.Message) {
+		return fault.New(fault.Invalid, "its files are not in an allowed directory").WithHint("specify their directory with --allow-path")
+	}
 	switch m := x.Message.(type) {
 	case *pb.Instance:
 		return p.checkInstance(m)
@@ -64,6 +70,7 @@ func (p Proxy) check(x registry.Item) error {
 		if m.GetRollout() != nil {
 			return needsServers("rollout")
 		}
+		return p.checkFlags(x.Resource())
 	}
 	return nil
 }
@@ -121,7 +128,7 @@ func checkKeyPair(field, certificate, key string) error {
 // checkCertificates rejects a gateway that names a certificate without a document.
 func (c *configuration) checkCertificates(x registry.Item) error {
 	for _, name := range registry.CertificatesOf(x.Resource().GetGateway()) {
-		if _, ok := c.sealed[registry.RefTo(record.KindCertificate, x.Tenant, x.Namespace, name)]; !ok {
+		if _, ok := c.sealed[registry.CertificateRef(registry.NamespaceOf(x.Tenant, x.Namespace), name)]; !ok {
 			return fault.New(fault.Invalid, "the files have no certificate %q", name).
 				WithHint("add a document with `kind: certificate`, or specify the absolute paths of a certificate and its key")
 		}

@@ -3,6 +3,7 @@ package standalone
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ func warnings(v *registry.View, docs []resource.Document, p Proxy) []string {
 	}
 	overlaps := map[registry.NamespaceKey]ir.Overlaps{}
 	for in, all := range routes {
-		overlaps[in] = ir.OverlapsOf(all, slices.Values(all))
+		overlaps[in] = ir.OverlapsOf(all, neighbors(v, in, all))
 	}
 	served := []registry.NamespaceKey{p.Namespace}
 	if g, ok := v.Gateway(registry.GatewayKey{NamespaceKey: p.Namespace, Name: p.Gateway}); ok {
@@ -52,12 +53,24 @@ func warnings(v *registry.View, docs []resource.Document, p Proxy) []string {
 			})...)
 		}
 		for _, text := range found {
-			if !strings.Contains(text, "gRPC clients") { // none can connect to this region
+			if !strings.Contains(text, "gRPC clients") && !strings.Contains(text, "re2.max_program_size") && !strings.HasPrefix(text, "for Envoy only") { // neither can connect to this region
 				all = append(all, d.Describe(text))
 			}
 		}
 	}
 	return bounded(all)
+}
+
+// neighbors returns the routes that can affect some. A redirect can lead to any host.
+func neighbors(v *registry.View, in registry.NamespaceKey, some []*pb.Route) iter.Seq[*pb.Route] {
+	if len(some) == 1 && some[0].GetRedirect() == nil {
+		return v.RoutesOnHosts(in, some[0].GetHosts())
+	}
+	var all []*pb.Route
+	for r := range v.Routes(in.Tenant, in.Namespace) {
+		all = append(all, r.Route)
+	}
+	return slices.Values(all)
 }
 
 func targets(v *registry.View, in registry.NamespaceKey) ir.Targets {

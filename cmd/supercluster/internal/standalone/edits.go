@@ -1,0 +1,101 @@
+package standalone
+
+import (
+	"bytes"
+	"os"
+	"slices"
+
+	"supercluster/cmd/supercluster/cli/resource"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// Most reloads only edit routes, on which the validity of no other document depends. Such a reload parses and validates
+// only the documents that differ. In any doubt, and for every error, all files are loaded instead.
+
+// fileText is the content of a file.
+type fileText struct {
+	path string
+	data []byte
+}
+
+// texts returns the contents of the files, or nil if one cannot be read.
+func (s snapshot) texts() (all []fileText) {
+	const maxSize = 16 << 20
+	for _, f := range s {
+		if f.info == nil || f.info.Size() > maxSize {
+			return nil
+		}
+		data, err := os.ReadFile(f.path)
+		if err != nil {
+			return nil
+		}
+		all = append(all, fileText{f.path, data})
+	}
+	return all
+}
+
+// edited returns a partial configuration if the files differ from the current ones only by edits of routes, or else nil.
+func (r *Region) edited(texts []fileText) *configuration {
+	was := r.current
+	if !slices.EqualFunc(was.texts, texts, func(a, b fileText) bool { return a.path == b.path }) {
+		return nil
+	}
+	c := *was
+	c.partial, c.texts, c.ordered, c.keys = true, texts, nil, map[record.Key]bool{}
+	draft := registry.NewDraft(c.view, true, registry.Write{NewID: randomID})
+	var all []resource.Document
+	for n, text := range texts {
+		if bytes.Equal(was.texts[n].data, text.data) {
+			continue
+		}
+		before, after, line := differingDocuments(was.texts[n].data, text.data)
+		old, docs := resource.ReadPart(text.path, before, line, r.scope()), resource.ReadPart(text.path, after, line, r.scope())
+		sameRoute := func(a, b resource.Document) bool {
+			return a.Kind == record.KindRoute && a.Ref == b.Ref && !c.repeated[a.Ref]
+		}
+		if len(docs) == 0 || !slices.EqualFunc(old, docs, sameRoute) {
+			return nil
+		}
+		for i := range docs {
+			if c.add(draft, &docs[i], r.cfg.Proxy, was) != nil {
+				return nil
+			}
+		}
+		all = append(all, docs...)
+	}
+	if len(all) == 0 { // a reload without a change checks the certificate files again
+		return nil
+	}
+	c.view = draft.View()
+	c.Warnings = warnings(c.view, all, r.cfg.Proxy)
+	return &c
+}
+
+// differingDocuments cuts two versions of a file to the documents from the first difference to the last, and returns
+// the line on which they start.
+func differingDocuments(a, b []byte) (_, _ []byte, line int) {
+	const block = 512
+	shorter, start, end := min(len(a), len(b)), 0, 0
+	for _, step := range []int{block, 1} {
+		for start+step <= shorter && bytes.Equal(a[start:start+step], b[start:start+step]) {
+			start += step
+		}
+	}
+	separator := []byte("\n---\n")
+	if bytes.Contains(a[:min(len(a), block)], []byte("\r\n")) {
+		separator = []byte("\n---\r\n")
+	}
+	start = bytes.LastIndex(a[:start], separator) + 1
+	for _, step := range []int{block, 1} {
+		for start+end+step <= shorter && bytes.Equal(a[len(a)-end-step:len(a)-end], b[len(b)-end-step:len(b)-end]) {
+			end += step
+		}
+	}
+	if at := bytes.Index(a[len(a)-end:], separator); at >= 0 {
+		end -= at + 1
+	} else {
+		end = 0
+	}
+	return a[start : len(a)-end], b[start : len(b)-end], 1 + bytes.Count(a[:start], []byte("\n"))
+}

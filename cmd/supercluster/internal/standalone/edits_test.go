@@ -1,0 +1,140 @@
+package standalone
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"supercluster/cmd/supercluster/cli"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func routes(count int) (text string) {
+	all := []string{"{kind: instance, service: web, address: 127.0.0.1, port: 1}\n"}
+	for n := range count {
+		all = append(all, fmt.Sprintf("kind: route\nname: r%d\nhosts: [h%[1]d.example]\nservice: web\n", n))
+	}
+	return strings.Join(all, "---\n")
+}
+
+func write(t testing.TB, path, text string) {
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(path string) (*Region, error) {
+	r, _, err := New(Config{App: &cli.App{Err: io.Discard}, Paths: []string{path}, Proxy: Proxy{Namespace: registry.NamespaceOf("", "")}, Log: slog.New(slog.DiscardHandler)})
+	if err == nil {
+		r.store.replace(r.current, nil)
+	}
+	return r, err
+}
+
+func (r *Region) reload() error {
+	next, err := r.load(examine(r.cfg.Paths))
+	if err == nil {
+		r.current = next
+		r.store.replace(next, func(record.Key) bool { return false })
+	}
+	return err
+}
+
+func TestEdits_EqualANewStart(t *testing.T) {
+	edits := [][2]string{
+		{"[h", "[hh"}, {"[h", "[x"}, {"service: web", "service: api"}, {"[h", "[!h"}, {"name: r", "name: q"}, {"---\n", ""}, {"---\n", "---\n---\n"},
+		{"kind: route", "# note\nkind: route"}, {"port: 1", "port: 2"}, {"name: r1", "name: r0"}, {"service: web", "service: &s web"}, {"service: web", "service: *s"},
+		{"&s web", "&s api"}, {"service: web\n", "answer:\n  status: 200\n  body: |+\n    ---\n\n"}, {"\n---", "\n\n---"}, {"---", "--- "}, {"hosts", "namespace: x\nhosts"},
+	}
+	partial := 0
+	for seed := range uint64(10) {
+		rng, dir, text := rand.New(rand.NewPCG(seed, 0)), t.TempDir(), routes(15)
+		save := func(text string) {
+			write(t, filepath.Join(dir, "a.yaml"), strings.ReplaceAll(text, "\n", []string{"\n", "\r\n"}[seed%2]))
+		}
+		save(text)
+		write(t, filepath.Join(dir, "b.yaml"), "{kind: route, name: r3, hosts: [later.example], service: web}")
+		r, err := open(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 25 {
+			at, edit := rng.IntN(len(text)), edits[rng.IntN(len(edits))]
+			next := text[:at] + strings.Replace(text[at:], edit[0], edit[1], 1)
+			save(next)
+			fresh, want := open(dir)
+			if got := r.reload(); fmt.Sprint(got) != fmt.Sprint(want) {
+				t.Fatalf("seed %d: error %v, want %v\n%s", seed, got, want, next)
+			}
+			if want != nil {
+				continue
+			}
+			if !maps.EqualFunc(r.store.records, fresh.store.records, func(a, b record.Record) bool { return bytes.Equal(a.Value, b.Value) }) {
+				t.Fatalf("seed %d: the records differ after %q\n%s", seed, edit, next)
+			}
+			if slices.ContainsFunc(r.current.Warnings, func(w string) bool { return !slices.Contains(fresh.current.Warnings, w) }) {
+				t.Fatalf("seed %d: warnings %q, want some of %q", seed, r.current.Warnings, fresh.current.Warnings)
+			}
+			if text = next; r.current.partial {
+				partial++
+			}
+		}
+	}
+	if partial < 50 {
+		t.Errorf("only %d reloads were partial", partial)
+	}
+}
+
+// editor returns a function that changes one route of a table, and one that reloads it.
+func editor(t testing.TB, size int) (edit, reload func()) {
+	path, text := filepath.Join(t.TempDir(), "lb.yaml"), routes(size)
+	write(t, path, text)
+	r, err := open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	version := 0
+	edit = func() { version++; write(t, path, strings.Replace(text, "[h5.", fmt.Sprintf("[v%d.", version), 1)) }
+	return edit, func() {
+		if err := r.reload(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestEdits_AllocationsDoNotGrowWithTheTable(t *testing.T) {
+	cost := func(size int) float64 {
+		edit, reload := editor(t, size)
+		return testing.AllocsPerRun(5, func() { edit(); reload() })
+	}
+	if small, large := cost(10), cost(1000); large > 1.5*small {
+		t.Errorf("%.0f allocations among 10 routes, and %.0f among 1,000", small, large)
+	}
+}
+
+func BenchmarkEdit(b *testing.B) {
+	for _, size := range []int{100, 9999} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			edit, reload := editor(b, size)
+			for b.Loop() {
+				b.StopTimer()
+				edit()
+				b.StartTimer()
+				reload()
+			}
+		})
+	}
+}
