@@ -2,6 +2,7 @@ package waf
 
 import (
 	"encoding/base64"
+	"maps"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -12,29 +13,29 @@ import (
 	"supercluster/waf/rules"
 )
 
-// maxEngines bounds the policies with different rules that are in use at a time. Each takes some 10 MB.
+// maxEngines is how many policies with different rules a tenant can keep compiled by holding them. It is also the size of
+// the cache for all others. Each takes some 10 MB.
 const maxEngines = 64
-
-var errCrowded = fault.New(fault.Exhausted, "more than %d policies with different rules are in use", maxEngines)
 
 // engines are those of the policies that requests came with, by the encoded policy.
 type engines struct {
+	reloading sync.Mutex // taken before mu
+
 	mu    sync.Mutex
 	files map[string]*rules.Set
 	all   map[string]*made
-	held  map[string]int // the number of holders
+	held  map[string]map[string]int // the number of holders, by tenant and encoded policy
 	clock uint64
 }
 
 // made is an engine that is made once, by the first request that needs it.
 type made struct {
 	once   sync.Once
-	build  func() (*engine.Engine, error)
+	policy *pb.Waf
+	files  map[string]*rules.Set
 	engine *engine.Engine
 	err    error
 	used   uint64
-	// usesFiles: the policy names rule sets, so the engine is outdated when they are replaced.
-	usesFiles bool
 }
 
 func (e *engines) of(encoded string) (*engine.Engine, error) {
@@ -47,8 +48,7 @@ func (e *engines) of(encoded string) (*engine.Engine, error) {
 			e.mu.Unlock()
 			return nil, err
 		}
-		files := e.files
-		m = &made{usesFiles: len(p.GetRuleSets()) > 0, build: func() (*engine.Engine, error) { return engine.New(p, files) }}
+		m = &made{policy: p, files: e.files, used: e.clock}
 		e.all[encoded] = m
 		e.shrink()
 	}
@@ -58,7 +58,7 @@ func (e *engines) of(encoded string) (*engine.Engine, error) {
 }
 
 func (m *made) get() (*engine.Engine, error) {
-	m.once.Do(func() { m.engine, m.err = m.build() })
+	m.once.Do(func() { m.engine, m.err = engine.New(m.policy, m.files) })
 	return m.engine, m.err
 }
 
@@ -74,54 +74,82 @@ func decodePolicy(encoded string) (*pb.Waf, error) {
 	return p, nil
 }
 
-// setFiles replaces the rule sets, and drops the engines that were made of the previous ones.
+// setFiles replaces the rule sets. Each engine that uses any keeps serving until its successor is compiled.
 func (e *engines) setFiles(files map[string]*rules.Set) {
-	var outdated []*made
+	e.reloading.Lock()
+	defer e.reloading.Unlock()
 	e.mu.Lock()
 	e.files = files
-	for key, m := range e.all {
-		if m.usesFiles {
-			outdated = append(outdated, m)
-			delete(e.all, key)
-		}
-	}
+	previous := maps.Clone(e.all)
 	e.mu.Unlock()
-	for _, m := range outdated {
-		if old, err := m.get(); err == nil {
-			_ = old.Close()
+	for key, old := range previous {
+		if len(old.policy.GetRuleSets()) == 0 {
+			continue
 		}
+		next := &made{policy: old.policy, files: files}
+		_, _ = next.get() // each request gets the error again
+		unused := next
+		e.mu.Lock()
+		if e.all[key] == old {
+			e.all[key], next.used, unused = next, old.used, old
+		}
+		e.mu.Unlock()
+		unused.close()
 	}
 }
 
-// shrink gives up the engine that was not needed for longest. Requests that it judges go on.
+// shrink drops the least recently used engines, except those of tenants that hold at most maxEngines.
 func (e *engines) shrink() {
 	if len(e.all) <= maxEngines {
 		return
 	}
-	oldest, key := e.clock+1, ""
-	for k, m := range e.all {
-		if m.used > 0 && m.used < oldest {
-			oldest, key = m.used, k
+	cached := maps.Clone(e.all)
+	for _, held := range e.held {
+		if len(held) <= maxEngines {
+			for key := range held {
+				delete(cached, key)
+			}
 		}
 	}
-	e.drop(key)
-}
-
-// hold counts a holder of a policy, and reports whether its engine would displace no other.
-func (e *engines) hold(encoded string) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.held[encoded]++
-	return len(e.all) < maxEngines
-}
-
-func (e *engines) release(encoded string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.held[encoded]--; e.held[encoded] == 0 {
-		delete(e.held, encoded)
-		e.drop(encoded)
+	for len(cached) > maxEngines {
+		oldest, key := e.clock+1, ""
+		for k, m := range cached {
+			if m.used < oldest {
+				oldest, key = m.used, k
+			}
+		}
+		delete(cached, key)
+		e.drop(key)
 	}
+}
+
+// hold counts a holder of a policy, and reports whether its engine is safe from eviction.
+func (e *engines) hold(p Policy) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.held[p.Tenant] == nil {
+		e.held[p.Tenant] = map[string]int{}
+	}
+	e.held[p.Tenant][p.encoded]++
+	return len(e.held[p.Tenant]) <= maxEngines
+}
+
+func (e *engines) release(p Policy) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	own := e.held[p.Tenant]
+	if own[p.encoded]--; own[p.encoded] > 0 {
+		return
+	}
+	if delete(own, p.encoded); len(own) == 0 {
+		delete(e.held, p.Tenant)
+	}
+	for _, held := range e.held {
+		if held[p.encoded] > 0 {
+			return
+		}
+	}
+	e.drop(p.encoded)
 }
 
 func (e *engines) drop(key string) {
@@ -130,10 +158,12 @@ func (e *engines) drop(key string) {
 		return
 	}
 	delete(e.all, key)
-	go func() {
-		old.once.Do(func() { old.err = errCrowded }) // waits for one that is being made
-		if old.engine != nil {
-			_ = old.engine.Close()
-		}
-	}()
+	go old.close()
+}
+
+// close frees the engine once it is compiled. Requests that already have it can still use it.
+func (m *made) close() {
+	if e, err := m.get(); err == nil {
+		_ = e.Close()
+	}
 }

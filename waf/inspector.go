@@ -41,9 +41,11 @@ func NewInspector(cfg Config) *Inspector {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	places := fairqueue.New(cfg.AtOnce, cfg.Waiting)
+	places.Turn = cfg.Turn
 	return &Inspector{
-		cfg: cfg, engines: engines{files: cfg.Files, all: map[string]*made{}, held: map[string]int{}},
-		places: fairqueue.New(cfg.AtOnce, cfg.Waiting), loadError: rate.Sometimes{First: 10, Interval: time.Second},
+		cfg: cfg, engines: engines{files: cfg.Files, all: map[string]*made{}, held: map[string]map[string]int{}},
+		places: places, loadError: rate.Sometimes{First: 10, Interval: time.Second},
 	}
 }
 
@@ -64,13 +66,13 @@ func NewPolicy(p *pb.BuiltinWaf) (Policy, error) {
 
 func (p Policy) String() string { return p.Tenant + "/" + p.Namespace + "/" + p.Name }
 
-// Hold compiles a policy ahead of its first request, unless the cache is full. The compiled rules are
+// Hold compiles a policy ahead of its first request, unless its tenant has too many. The compiled rules are
 // freed when all holders have called release.
 func (i *Inspector) Hold(p Policy) (release func()) {
-	if i.engines.hold(p.encoded) {
+	if i.engines.hold(p) {
 		_, _ = i.engineOf(p) // each request gets the error again
 	}
-	return func() { i.engines.release(p.encoded) }
+	return func() { i.engines.release(p) }
 }
 
 func (i *Inspector) engineOf(p Policy) (*engine.Engine, error) {

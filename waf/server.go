@@ -37,8 +37,11 @@ type Config struct {
 	// Waiting is how many more of one tenant may wait; default 100 for each of those. Others are answered at once that the firewall is busy, and the policy
 	// says what becomes of them.
 	Waiting int
-	Log     *slog.Logger
-	Meter   metric.Meter // nil: none
+	// Turn is how long an inspection keeps other tenants waiting. After that, AtOnce counts it only for its own tenant.
+	// The default is no limit.
+	Turn  time.Duration
+	Log   *slog.Logger
+	Meter metric.Meter // nil: none
 }
 
 // Event is a request that is refused or suspect.

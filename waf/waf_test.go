@@ -106,11 +106,42 @@ func TestSetRuleSets(t *testing.T) {
 // A proxy whose policies keep changing must not accumulate their compiled rules.
 func TestHold(t *testing.T) {
 	i := NewInspector(Config{})
-	old, successor := i.Hold(Policy{}), i.Hold(Policy{Name: "other"})
+	old, successor := i.Hold(Policy{}), i.Hold(Policy{Tenant: "other"})
 	if old(); len(i.engines.all) != 1 {
 		t.Errorf("%d engines for one holder", len(i.engines.all))
 	}
 	if successor(); len(i.engines.all)+len(i.engines.held) != 0 {
 		t.Error("an engine outlives its holders")
+	}
+}
+
+// holdWithRuleSet holds a policy that takes no time to compile while its rule set is missing.
+func holdWithRuleSet(t *testing.T, i *Inspector, tenant, set string) Policy {
+	p, err := NewPolicy(&pb.BuiltinWaf{Tenant: tenant, Rules: &pb.Waf{RuleSets: []string{set}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(i.Hold(p))
+	return p
+}
+
+func TestHold_IsolatesTenants(t *testing.T) {
+	i := NewInspector(Config{})
+	early := holdWithRuleSet(t, i, "early", "a")
+	for n := range 3 * maxEngines {
+		_, _ = i.engineOf(holdWithRuleSet(t, i, "large", fmt.Sprint(n)))
+	}
+	late := holdWithRuleSet(t, i, "late", "b")
+	if all := i.engines.all; all[early.encoded] == nil || all[late.encoded] == nil || len(all) != maxEngines+2 {
+		t.Errorf("%d engines, of which the small tenants have %p and %p", len(all), all[early.encoded], all[late.encoded])
+	}
+}
+
+func TestSetRuleSets_CompilesAheadOfRequests(t *testing.T) {
+	i := NewInspector(Config{})
+	p := holdWithRuleSet(t, i, "acme", "own")
+	i.SetRuleSets(map[string]*rules.Set{"own": {}})
+	if m := i.engines.all[p.encoded]; m == nil || m.engine == nil {
+		t.Error("the next request has to compile the rules")
 	}
 }

@@ -4,6 +4,7 @@ package fairqueue
 import (
 	"context"
 	"sync"
+	"time"
 
 	"supercluster/internal/fault"
 )
@@ -11,6 +12,10 @@ import (
 // Places bounds the work that is done at a time. Each tenant has a queue of its own, of which only as many as there are places
 // stand in the common one. So a flood of one tenant delays another by one round.
 type Places struct {
+	// Turn, if set before the first use, is how long work keeps other tenants waiting. After that, it counts only
+	// against its own tenant.
+	Turn time.Duration
+
 	all     chan struct{}
 	waiting int // the most of one tenant
 
@@ -19,7 +24,7 @@ type Places struct {
 	total  int
 }
 
-// crowds is how many tenants may have a full queue at a time.
+// crowds is the capacity for all tenants together, in full queues.
 const crowds = 4
 
 type queue struct {
@@ -39,15 +44,32 @@ func (p *Places) With(ctx context.Context, tenant string, work func() error) err
 		return fault.New(fault.Exhausted, "%d requests are already waiting for a CPU", p.waiting).WithHint("limit the request rate per client, or run more instances of this program")
 	}
 	defer p.leave(tenant, q)
-	for _, turn := range []chan struct{}{q.front, p.all} {
-		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
-		case <-ctx.Done():
-			return fault.Wrap(fault.Unavailable, ctx.Err(), "the request timed out waiting for a CPU")
-		}
+	if err := enter(ctx, q.front); err != nil {
+		return err
 	}
+	defer func() { <-q.front }()
+	if err := enter(ctx, p.all); err != nil {
+		return err
+	}
+	var turn *time.Timer
+	if p.Turn > 0 {
+		turn = time.AfterFunc(p.Turn, func() { <-p.all })
+	}
+	defer func() {
+		if turn == nil || turn.Stop() {
+			<-p.all
+		}
+	}()
 	return work()
+}
+
+func enter(ctx context.Context, places chan<- struct{}) error {
+	select {
+	case places <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fault.Wrap(fault.Unavailable, ctx.Err(), "the request timed out waiting for a CPU")
+	}
 }
 
 func (p *Places) join(tenant string) *queue {
@@ -57,7 +79,7 @@ func (p *Places) join(tenant string) *queue {
 	if q == nil {
 		q = &queue{front: make(chan struct{}, cap(p.all))}
 	}
-	if q.requests >= most || p.total >= crowds*most {
+	if q.requests >= min(most, crowds*most-p.total) { // a tenant leaves as much room as it takes
 		return nil
 	}
 	p.queues[tenant] = q

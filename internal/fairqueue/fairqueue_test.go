@@ -36,3 +36,24 @@ func TestPlaces_Flood(t *testing.T) {
 		}
 	})
 }
+
+func TestPlaces_SlowFloodsOfSeveralTenants(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := New(1, 10)
+		p.Turn = time.Millisecond
+		var flood sync.WaitGroup
+		for _, tenant := range []string{"a", "b", "c", "d", "e"} {
+			for range 11 {
+				flood.Go(func() { _ = p.With(t.Context(), tenant, func() error { time.Sleep(time.Minute); return nil }) })
+			}
+			synctest.Wait()
+		}
+		began := time.Now()
+		if err := p.With(t.Context(), "quiet", func() error { return nil }); err != nil || time.Since(began) != 5*p.Turn {
+			t.Errorf("another tenant: %v after %v", err, time.Since(began))
+		}
+		if flood.Wait(); len(p.all) != 0 || time.Since(began) < 11*time.Minute {
+			t.Errorf("%d places are taken after %v", len(p.all), time.Since(began))
+		}
+	})
+}

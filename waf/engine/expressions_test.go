@@ -15,7 +15,8 @@ func randomPattern(random *rand.Rand, depth int) (pattern string) {
 		if depth > 0 && random.IntN(3) == 0 {
 			pattern += pick(random, "(", "(?:", "(?i:") + randomPattern(random, depth-1) + pick(random, "|", "") + randomPattern(random, depth-1) + ")"
 		} else {
-			pattern += pick(random, "a", "A", "k", "S", "ak", "ask", "é", "\u017f", "\u212a", `\xe9`, `\x00`, ".", `\W`, `\b`, "^", "[ak]", "[aA]", "[^a]", "[é<]", "<")
+			pattern += pick(random, "a", "A", "k", "S", "ak", "ask", "é", "\u017f", "\u212a", `\xe9`, `\x00`, ".", `\W`, `\b`, "^", "[ak]", "[aA]", "[^a]", "[é<]", "<",
+				"[kK]", "[s\u017f]", `\351`, `[\x80-\xff]`, `[^\x00-\x7f]`, `[^\x80-\xff]`, "[[:^lower:]]", `\Qa<\E`)
 		}
 		pattern += pick(random, "", "", "", "", "?", "*", "+", "{2}", "{0,2}", "{0}")
 	}
@@ -35,7 +36,7 @@ func admitsEveryMatch(t *testing.T, random *rand.Rand) {
 		for range 40 {
 			text := pick(random, "", strings.Repeat("_", prefilter.LongText))
 			for range random.IntN(8) {
-				text += pick(random, "a", "A", "k", "K", "s", "S", "ask", "é", "É", "\u017f", "\u212a", "\xe9", "\xc3", "\x00", "<", "\n")
+				text += pick(random, "a", "A", "k", "K", "s", "S", "ask", "é", "É", "\u017f", "\u212a", "\xe9", "\xc3", "\xe0\x81\xa1", "\x00", "<", "\n")
 			}
 			switch admitted, matched := e.filter.Admits(new(prefilter.Summarize(text))), e.re.MatchString(text); {
 			case matched && !admitted:

@@ -13,11 +13,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
-	"golang.org/x/sync/semaphore"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/sourcelimit"
 	"supercluster/waf"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"
@@ -27,13 +27,16 @@ import (
 // responseFlag is what Envoy logs for a request that the firewall did not let pass.
 const responseFlag = "UAEX"
 
+// turn is how long an inspection keeps other tenants waiting. Its own timeout can be far longer than theirs.
+const turn = 20 * time.Millisecond
+
 // Set is the firewall of all routes of a proxy.
 type Set struct {
 	env       filter.Env
 	reloads   <-chan map[string]*rules.Set
 	inspector *waf.Inspector
 	events    *events
-	memory    *semaphore.Weighted
+	memory    *budget
 	durations *prometheus.HistogramVec
 }
 
@@ -41,8 +44,8 @@ type Set struct {
 func New(env filter.Env, c Config) *Set {
 	events := newEvents(env, c.Event)
 	return &Set{
-		env: env, reloads: c.Reloads, events: events, memory: semaphore.NewWeighted(sharedMemory),
-		inspector: waf.NewInspector(waf.Config{Files: c.RuleSets, AtOnce: c.AtOnce, Log: env.Log, Event: events.take}),
+		env: env, reloads: c.Reloads, events: events, memory: newBudget(sharedMemory),
+		inspector: waf.NewInspector(waf.Config{Files: c.RuleSets, AtOnce: c.AtOnce, Turn: turn, Log: env.Log, Event: events.take}),
 		durations: promauto.With(env.Metrics).NewHistogramVec(prometheus.HistogramOpts{
 			Name: "supercluster_proxy_waf_duration_seconds", Help: "Time that requests waited for the firewall.", Buckets: waf.DurationBuckets(),
 		}, []string{"tenant", "result"}),
@@ -75,12 +78,9 @@ func (s *Set) Inspect(p *pb.BuiltinPolicies, scope *filter.Scope) (filter.Filter
 		return nil, err
 	}
 	scope.OnRelease(s.inspector.Hold(policy))
-	if len(w.GetRules().GetRuleSets()) > 0 {
-		scope.OnRelease(s.inspector.Hold(waf.Policy{})) // keeps the core rules compiled during a reload
-	}
 	f := &route{
 		set: s, policy: policy, maxBody: rules.BodyLimit(w.GetRules()), timeout: w.GetTimeout().AsDuration(),
-		allowOnError: w.GetAllowOnError(), grpc: p.GetGrpc(),
+		allowOnError: w.GetAllowOnError(), grpc: p.GetGrpc(), detects: w.GetRules().GetMode() == pb.WafMode_WAF_MODE_DETECT,
 	}
 	return f.serve, nil
 }
@@ -92,6 +92,7 @@ type route struct {
 	maxBody            int
 	timeout            time.Duration
 	allowOnError, grpc bool
+	detects            bool
 }
 
 type outcome struct {
@@ -100,7 +101,7 @@ type outcome struct {
 }
 
 func (f *route) serve(r *message.Request, next filter.Next) *message.Response {
-	in, body := requestOf(r), buffer{memory: f.set.memory}
+	in, body := requestOf(r), buffer{memory: f.set.memory, tenant: f.policy.Tenant, client: sourcelimit.Source(r.Client.Addr())}
 	defer body.release()
 	// A gRPC stream may have no end. For other services, the content type must not exempt a body.
 	if in.Call = f.grpc && strings.HasPrefix(r.Header.Get("content-type"), "application/grpc"); !in.Call {
@@ -126,6 +127,7 @@ func (f *route) serve(r *message.Request, next filter.Next) *message.Response {
 			out.status = http.StatusForbidden
 		}
 		return r.Fail(responseFlag, out.status, in.BlockedText())
+	case body.exhausted && !f.detects: // whatever on_error says: idle uploads must not turn the firewall off
 	case out.result == waf.Passed || f.allowOnError:
 		return next(r)
 	}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -127,12 +126,30 @@ func TestInspect_Bodies(t *testing.T) {
 
 func TestInspect_BoundsMemory(t *testing.T) {
 	s := New(quiet, Config{})
-	s.memory = semaphore.NewWeighted(ownMemory)
-	for allow, want := range map[bool]string{false: "503 0", true: "200 200000"} {
-		f := build(t, s, &pb.BuiltinWaf{Rules: &pb.Waf{MaxBody: 1 << 20}, AllowOnError: allow})
+	s.memory = newBudget(2 * ownMemory)
+	for mode, want := range map[pb.WafMode]string{pb.WafMode_WAF_MODE_UNSPECIFIED: "503 0", pb.WafMode_WAF_MODE_DETECT: "200 200000"} {
+		f := build(t, s, &pb.BuiltinWaf{Rules: &pb.Waf{MaxBody: 1 << 20, Mode: mode}, AllowOnError: true})
 		equal(t, "above the bound", send(f, "PUT / HTTP/2", &chunks{data: make([]byte, 200_000)}, binary), want)
 		equal(t, "afterwards", send(f, "PUT / HTTP/2", &chunks{data: make([]byte, 100_000)}, binary), "200 100000")
 	}
+}
+
+func TestBudget_LeavesRoomForOthers(t *testing.T) {
+	b := newBudget(256)
+	t.Cleanup(func() { equal(t, "at the end", fmt.Sprint(b.free, len(b.tenants), len(b.clients)), "256 0 0") })
+	fill := func(tenant, address string) string {
+		n, client := 0, netip.MustParsePrefix(address+"/32")
+		for b.take(tenant, client, 1) {
+			n++
+		}
+		t.Cleanup(func() { b.take(tenant, client, -n) })
+		return fmt.Sprint(n)
+	}
+	equal(t, "a client", fill("a", "192.0.2.1"), "128")
+	equal(t, "the same client at another tenant", fill("b", "192.0.2.1"), "0")
+	equal(t, "a second client", fill("a", "192.0.2.2"), "64")
+	equal(t, "a third client", fill("a", "192.0.2.3"), "0")
+	equal(t, "another tenant", fill("b", "192.0.2.3"), "32")
 }
 
 func TestInspect_TimesOutWhileAllPlacesAreTaken(t *testing.T) {
@@ -146,6 +163,7 @@ func TestInspect_TimesOutWhileAllPlacesAreTaken(t *testing.T) {
 		f := build(t, s, &pb.BuiltinWaf{Timeout: durationpb.New(20 * time.Millisecond), AllowOnError: allow})
 		equal(t, "the next", send(f, "GET / HTTP/2", nil), want)
 	}
+	equal(t, "another tenant", send(build(t, s, &pb.BuiltinWaf{Tenant: "other"}), "GET / HTTP/2", nil), "200 0")
 	close(free)
 	first.Wait()
 }
