@@ -199,6 +199,7 @@ func OpenKey(k *envelope.Key, in NamespaceKey, m *pb.TLSCertificate) (string, er
 // certificate notes that the gateways differ which name a certificate.
 func (s *step) certificate(p *contentsStep, name string) {
 	s.indexACME(p, name)
+	s.guestCertificate(Ref{p.key, record.KindCertificate, name})
 	prefix := policyIndex(record.KindGateway, "")
 	tree.Of(p.policies).Ascend(prefix, func(at string, g policyView) bool {
 		if !strings.HasPrefix(at, prefix) {
@@ -212,12 +213,13 @@ func (s *step) certificate(p *contentsStep, name string) {
 	})
 }
 
-// CertificatesOf lists the certificates of its namespace that a gateway names.
+// CertificatesOf lists the stored certificates that a gateway names. CertificateRef resolves them.
 func CertificatesOf(g *pb.Gateway) (names []string) {
+	seen := map[string]bool{}
 	for _, l := range g.GetListeners() {
 		for _, c := range l.GetCertificates() {
-			if policy.IsCertificateName(c.GetCertificate()) && !slices.Contains(names, c.GetCertificate()) {
-				names = append(names, c.GetCertificate())
+			if name := c.GetCertificate(); policy.IsCertificateName(name) && !seen[name] {
+				names, seen[name] = append(names, name), true
 			}
 		}
 	}
@@ -343,7 +345,10 @@ func SecretProblems(v *View, key *envelope.Key) (problems []string) {
 
 // decryptionFailure says why a private key cannot be decrypted; empty if it can.
 func decryptionFailure(key *envelope.Key, in NamespaceKey, m *pb.TLSCertificate) string {
-	needed := m.GetSealed().GetKey()
+	needed, replace := m.GetSealed().GetKey(), "upload the private key again"
+	if m.GetAcme() != nil {
+		replace = "delete the certificate and apply it again"
+	}
 	key, err := key.Resolve(needed)
 	switch {
 	case err != nil:
@@ -351,10 +356,10 @@ func decryptionFailure(key *envelope.Key, in NamespaceKey, m *pb.TLSCertificate)
 	case key == nil:
 		return fmt.Sprintf("secrets.key is not set; set it to the file with key %s", needed)
 	case key.ID() != needed:
-		return fmt.Sprintf("secrets.key contains key %s; set it to the file with key %s, or upload the private key again", key.ID(), needed)
+		return fmt.Sprintf("secrets.key contains key %s; set it to the file with key %s, or %s", key.ID(), needed, replace)
 	}
 	if _, err := OpenKey(key, in, m); err != nil {
-		return "secrets.key is correct, but the stored data is corrupt; upload the private key again"
+		return "secrets.key is correct, but the stored data is corrupt; " + replace
 	}
 	return ""
 }

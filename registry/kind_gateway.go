@@ -2,12 +2,14 @@ package registry
 
 import (
 	"cmp"
+	"encoding/hex"
 	"iter"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/tree"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
@@ -91,7 +93,101 @@ func normalGateway(m *pb.Gateway) error {
 			sockets[s] = i
 		}
 	}
+	return checkGuestCertificates(m)
+}
+
+// CertificateRef resolves the name of a certificate in a gateway of a namespace: [[TENANT/]NAMESPACE/]NAME.
+func CertificateRef(own NamespaceKey, name string) Ref {
+	switch parts := strings.SplitN(name, "/", 3); len(parts) {
+	case 2:
+		own.Namespace, name = parts[0], parts[1]
+	case 3:
+		own, name = NamespaceOf(parts[0], parts[1]), parts[2]
+	}
+	return Ref{own, record.KindCertificate, name}
+}
+
+// GuestCertificates lists the certificates of other namespaces that a gateway names.
+func GuestCertificates(g *pb.Gateway) []string {
+	return slices.DeleteFunc(CertificatesOf(g), valid.IsLabel)
+}
+
+func namesTenant(certificate string) bool { return strings.Count(certificate, "/") == 2 }
+
+func checkGuestCertificates(m *pb.Gateway) error {
+	own := NamespaceOf(m.GetTenant(), m.GetNamespace())
+	served := ServedNamespaces(own, m)
+	for _, name := range GuestCertificates(m) {
+		if in := CertificateRef(own, name).NamespaceKey; !slices.Contains(served, in) || namesTenant(name) && in.Tenant == own.Tenant {
+			return fault.Field("gateway.listeners", "%q is not a valid reference to a certificate of a namespace in `serves`", name).
+				WithHint("use NAME in the gateway's namespace, NAMESPACE/NAME in its tenant, TENANT/NAMESPACE/NAME in another tenant, or an absolute file path")
+		}
+	}
 	return nil
+}
+
+// WhyUnused returns the reason why a gateway must not use a certificate of another namespace, or "" if it may.
+// Proxies select certificates by their names, so all of those must belong to that namespace.
+func WhyUnused(v *View, k GatewayKey, name string) string {
+	g, ok := v.Gateway(k)
+	if !ok || valid.IsLabel(name) {
+		return ""
+	}
+	ref := CertificateRef(k.NamespaceKey, name)
+	c, ok := v.Certificate(ref.NamespaceKey, ref.Name)
+	switch {
+	case !ok || c.Message.GetChain() == "":
+		return "it does not exist in this region, or has not been issued yet"
+	case g.Origin != nil && (namesTenant(name) || !trustsWithKey(v, k, g.Origin.Home, c.Message)):
+		return "the gateway's home is another region, which requires the same tenant and a link with --accept-access"
+	case !slices.ContainsFunc(c.Message.GetNames(), valid.IsResolvable) && !slices.ContainsFunc(c.Message.GetNames(), isWildcardName):
+		return "it has no DNS name" // Envoy would select it by its common name
+	}
+	assigned := v.OwnersOf(k).assignsAll(ref.NamespaceKey)
+	for _, host := range c.Message.GetNames() {
+		if !assigned(valid.CanonicalHost(host)) {
+			return "the gateway does not assign " + valid.Quote(host) + " to its namespace alone"
+		}
+	}
+	return ""
+}
+
+func isWildcardName(name string) bool { return strings.HasPrefix(name, "*.") }
+
+// trustsWithKey reports whether the home of a gateway may decide which proxies of this region receive a private key.
+func trustsWithKey(v *View, k GatewayKey, home [16]byte, c *pb.TLSCertificate) bool {
+	tenant, _, _ := v.NamespaceIDs(k.Tenant, k.Namespace)
+	id := hex.EncodeToString(home[:])
+	return c.GetOrigin() == id || slices.Contains(c.GetRegions(), id) || acceptsCertificates(v, tenant, id)
+}
+
+// assignsAll returns a function that reports whether every host that a name in a certificate matches belongs to a namespace.
+func (o *HostOwners) assignsAll(in NamespaceKey) func(name string) bool {
+	// Only wildcards need this set of those that match a host of another namespace.
+	var mixed map[string]bool
+	return func(name string) bool {
+		if mixed == nil && isWildcardName(name) {
+			mixed = map[string]bool{}
+			for host, s := range o.hosts {
+				if _, parent, _ := strings.Cut(host, "."); servedBy(o.own, s) != in {
+					mixed["*."+parent] = true
+				}
+			}
+		}
+		owner, _ := o.Of(name)
+		return owner == in && !mixed[name] && valid.IsHostName(strings.TrimPrefix(name, "*."))
+	}
+}
+
+// guestCertificate notes that the shared gateways differ which name a certificate of a served namespace.
+func (s *step) guestCertificate(ref Ref) {
+	tree.Of(s.next.sharing).Scan(func(_ string, g sharedGateway) bool {
+		own, ok := s.next.NamespaceNamed(g.in.tenant, g.in.namespace)
+		if ok && slices.ContainsFunc(g.certificates, func(name string) bool { return CertificateRef(own, name) == ref }) {
+			s.changes.gateway(GatewayKey{own, g.name})
+		}
+		return true
+	})
 }
 
 func socketsOf(l *pb.GatewayListener) []socket {

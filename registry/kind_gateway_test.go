@@ -7,6 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/region/record"
 )
 
 func TestServes_Validation(t *testing.T) {
@@ -61,6 +62,14 @@ func TestHostOwners(t *testing.T) {
 			t.Errorf("%s belongs to %s, want %s", host, got, want)
 		}
 	}
+	for name, want := range map[string]bool{
+		"acme.example": true, "*.b.acme.example": true, "*.acme.example": false, "blog.acme.example": false, "*.example": false,
+		"b*.acme.example": false, ".acme.example": false, "*": false,
+	} {
+		if o.assignsAll(NamespaceOf("acme", ""))(name) != want {
+			t.Errorf("a certificate for %s: want %t", name, want)
+		}
+	}
 	// In another region a tenant of that name may be another one.
 	o.imported = true
 	if in, _ := o.Of("acme.example"); in != (NamespaceKey{}) {
@@ -68,5 +77,23 @@ func TestHostOwners(t *testing.T) {
 	}
 	if in, _ := o.Of("blog.acme.example"); in.Namespace != "blog" {
 		t.Errorf("what another region wrote gives a host of the tenant itself to %v", in)
+	}
+}
+
+func TestGuestCertificates_Validation(t *testing.T) {
+	v := newStore(t).view
+	for name, want := range map[string]bool{
+		"blog/a": true, "guest/default/a": true, "other/a": false, "default/a": false, "default/blog/a": false, "guest/blog/a": false, "blog/": false, "guest/default/a/b": false,
+	} {
+		op, _, err := PutResourceOp(v, ResourceOf(record.KindGateway, &pb.Gateway{
+			Name: "edge", Proxies: []string{"*"},
+			Serves: []*pb.ServedHosts{{Namespace: "blog", Hosts: []string{"blog.example"}}, {Tenant: "guest", Hosts: []string{"shop.example"}}},
+			Listeners: []*pb.GatewayListener{
+				{Name: "web", Port: 443, Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS, Certificates: []*pb.ServedCertificate{{Certificate: name}}},
+			},
+		}), Condition{}, Write{})
+		if (err == nil) != want || want && op.Level() != record.LevelRecovery {
+			t.Errorf("%s: %v; want it accepted at level 7: %t", name, err, want)
+		}
 	}
 }

@@ -70,6 +70,8 @@ type sharedGateway struct {
 	serves   []*pb.ServedHosts
 	hosts    map[string]*pb.ServedHosts
 	imported bool
+	// certificates is the result of GuestCertificates.
+	certificates []string
 }
 
 func sharingIndex(in namespaceIDs, name string) string {
@@ -89,7 +91,7 @@ func (s *step) share(k *record.Key, now policyView) {
 		tree.Of(s.next.sharing).Delete(sharingIndex(in, k.Name))
 		return
 	}
-	x := sharedGateway{in, k.Name, g.Message.GetProxies(), g.Message.GetServes(), map[string]*pb.ServedHosts{}, g.Origin != nil}
+	x := sharedGateway{in, k.Name, g.Message.GetProxies(), g.Message.GetServes(), map[string]*pb.ServedHosts{}, g.Origin != nil, GuestCertificates(g.Message)}
 	for _, e := range g.Message.GetServes() {
 		for _, h := range e.GetHosts() {
 			x.hosts[h] = e
@@ -311,10 +313,11 @@ func mayValidate(v *View, challenge record.Key, g *GatewayView) bool {
 	if !known {
 		return false
 	}
-	if region.IsLocal() || g.Origin != nil && g.Origin.Home == region.ID {
-		return true
-	}
-	ceiling := v.policy.Ceiling(challenge.Tenant, region.idText())
+	return region.IsLocal() || g.Origin != nil && g.Origin.Home == region.ID || acceptsCertificates(v, challenge.Tenant, region.idText())
+}
+
+func acceptsCertificates(v *View, tenant uint32, region string) bool {
+	ceiling := v.policy.Ceiling(tenant, region)
 	return ceiling != nil && ceiling.AllowsAll(access.VerbPut, record.KindCertificate)
 }
 

@@ -41,7 +41,9 @@ func (p *publisher) stepGateway(g *gateway, diffs map[string]ir.Diff, c registry
 	_, all := c.Targets[g.target()]
 	all = all || c.All
 	challenged := g.followChallenges(p.view, c)
-	if _, changed := c.Gateways[g.key]; changed || c.All || len(challenged) > 0 || listenersTouched(p.view, c, g.key) || s.datagramsSwitched(c) {
+	_, changed := c.Gateways[g.key]
+	changed = changed || g.hasGuestKeys && (c.Policy || c.Regions || c.Tenancy)
+	if changed || c.All || len(challenged) > 0 || listenersTouched(p.view, c, g.key) || s.datagramsSwitched(c) {
 		all = s.record() || all
 	}
 	plain := g.plain
@@ -299,7 +301,8 @@ func (s *gatewayStep) record() bool {
 		proxies := v.Message.GetProxies()
 		g.proxies.Store(&proxies)
 		g.dismiss()
-		certificate := func(name string) *resources.Resource { return s.p.certificate(&s.b, g.key.NamespaceKey, name) }
+		g.hasGuestKeys = len(registry.GuestCertificates(v.Message)) > 0
+		certificate := func(name string) *resources.Resource { return s.p.certificate(&s.b, g, name) }
 		observed := func(listener string) resources.Observed {
 			o := observedIn(s.p.view, g.key.NamespaceKey, g.key.Name, listener)
 			o.ProxyProtocol, o.Challenges = g.proxied.Load(), g.challenges

@@ -41,6 +41,8 @@ type gateway struct {
 	given  map[registry.NamespaceKey][]string
 	// challenges are the ACME challenges that it answers. Their hosts are among the given ones.
 	challenges registry.HostChallenges
+	// hasGuestKeys is set if it names certificates of other namespaces.
+	hasGuestKeys bool
 	// clients are those that are connected.
 	clients map[*client]struct{}
 	// proxies are those that may be the gateway, as in its record. Sessions read it.
@@ -126,11 +128,26 @@ func (p *publisher) leaveGateway(ks *kindState, g *gateway, c *client) {
 	}
 }
 
+// certificateSecret returns the empty secret for a certificate of a gateway, and the reason if the gateway must not
+// use it. Such a secret has another name, because proxies keep the last content of one that is only missing.
+func certificateSecret(v *registry.View, g registry.GatewayKey, name string) (_ *resources.Resource, unused string) {
+	if unused = registry.WhyUnused(v, g, name); unused != "" {
+		name += " (not usable)"
+	}
+	return &resources.Resource{Name: resources.CertificateName(g.Namespace, name)}, unused
+}
+
 // certificate gives the secret with a certificate. One that this server cannot decrypt keeps the last form that it could.
-func (p *publisher) certificate(b *batch, in registry.NamespaceKey, name string) *resources.Resource {
-	secret := &resources.Resource{Name: resources.CertificateName(in.Namespace, name)}
-	c, ok := p.view.Certificate(in, name)
-	if !ok || c.Message.GetChain() == "" { // the CA has not issued it yet
+func (p *publisher) certificate(b *batch, g *gateway, name string) *resources.Resource {
+	secret, unused := certificateSecret(p.view, g.key, name)
+	ref := registry.CertificateRef(g.key.NamespaceKey, name)
+	in := ref.NamespaceKey
+	c, ok := p.view.Certificate(in, ref.Name)
+	issued := ok && c.Message.GetChain() != ""
+	if issued && unused != "" {
+		p.log.Warn("xds: a gateway does not use a certificate", "tenant", g.key.Tenant, "namespace", g.key.Namespace, "gateway", g.key.Name, "certificate", name, "reason", unused)
+	}
+	if !issued || unused != "" {
 		b.drops = append(b.drops, drop{resources.Secret, secret.Name})
 		return secret
 	}

@@ -301,7 +301,8 @@ func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 	}
 	if g, ok := q.view.Gateway(key); ok {
 		certificate := func(name string) *resources.Resource {
-			return &resources.Resource{Name: resources.CertificateName(key.Namespace, name)}
+			secret, _ := certificateSecret(q.view, key, name)
+			return secret
 		}
 		logs := func(listener string) resources.Observed {
 			o := observedIn(q.view, in, key.Name, listener)

@@ -226,7 +226,7 @@ func (p piece) eachShaper(s *subscriber, shapers *ir.Shapers, visit func(registr
 		}
 	case resources.Secret:
 		if namespace, certificate, ok := resources.ParseCertificateName(name); ok {
-			visit(registry.RefTo(record.KindCertificate, s.client.namespace.Tenant, namespace, certificate))
+			visit(registry.CertificateRef(registry.NamespaceOf(s.client.namespace.Tenant, namespace), certificate))
 		}
 		for _, u := range p.users {
 			if u.typ == resources.Cluster {

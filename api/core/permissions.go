@@ -58,6 +58,12 @@ func tenantWide(verb access.Verb, ref registry.Ref) access.Request {
 	return access.Request{Verb: verb, Kind: ref.Kind, Tenant: ref.Tenant, Name: ref.Name}
 }
 
+// toServeKey returns the permissions to send the private key of a certificate to a gateway of another namespace.
+// With them, the caller could do the same within the certificate's namespace.
+func toServeKey(certificate registry.Ref, gateway string) []access.Request {
+	return []access.Request{About(access.VerbPut, certificate), On(access.VerbPut, record.KindGateway, certificate.Tenant, certificate.Namespace, gateway)}
+}
+
 // Implied returns the permissions that the content of a record requires in addition to a verb on the
 // record itself, because the record reaches beyond its namespace. m may be nil.
 func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Message) (all []access.Request) {
@@ -66,6 +72,9 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 		for _, in := range registry.ServedNamespaces(ref.NamespaceKey, m) {
 			all = append(all, On(access.VerbList, access.KindRoute, in.Tenant, in.Namespace, ""),
 				On(access.VerbList, access.KindService, in.Tenant, in.Namespace, ""))
+		}
+		for _, name := range registry.GuestCertificates(m) {
+			all = append(all, toServeKey(registry.CertificateRef(ref.NamespaceKey, name), ref.Name)...)
 		}
 	case *pb.Route: // it exposes its backends, and its warnings describe them
 		reach := func(namespace, service string) {

@@ -41,6 +41,9 @@ func servedAtHome(own registry.NamespaceKey, g *pb.Gateway) (all []access.Reques
 	for _, in := range registry.ServedNamespaces(own, g) {
 		all = append(all, On(access.VerbList, access.KindRoute, own.Tenant, in.Namespace, ""), On(access.VerbList, access.KindService, own.Tenant, in.Namespace, ""))
 	}
+	for _, name := range registry.GuestCertificates(g) {
+		all = append(all, toServeKey(registry.CertificateRef(own, name), g.GetName())...)
+	}
 	return all
 }
 

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -35,6 +36,17 @@ func TestMayWrite_GatewayThatServesOthers(t *testing.T) {
 		err := mayImply(tt.caller, access.VerbPut, ref, &pb.Gateway{Name: "edge", Serves: tt.serves})
 		if got := errorText(err); tt.want == "" && err != nil || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestImplied_GatewayWithTheKeyOfAnotherNamespace(t *testing.T) {
+	ref := registry.RefTo(record.KindGateway, "shop", "", "edge")
+	g := &pb.Gateway{Name: "edge", Listeners: []*pb.GatewayListener{{Certificates: []*pb.ServedCertificate{{Certificate: "own"}, {Certificate: "blog/site"}}}}}
+	want := []access.Request{On(access.VerbPut, record.KindCertificate, "shop", "blog", "site"), On(access.VerbPut, record.KindGateway, "shop", "blog", "edge")}
+	for _, got := range [][]access.Request{Implied(nil, access.VerbPut, ref, g), servedAtHome(ref.NamespaceKey, g)} {
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v, want %v", got, want)
 		}
 	}
 }

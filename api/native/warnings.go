@@ -60,7 +60,7 @@ func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []s
 			return ok
 		})
 	case *pb.Gateway:
-		return append(missingCertificates(v, m), missingNamespaces(ctx, v, m)...)
+		return append(missingCertificates(ctx, v, m), missingNamespaces(ctx, v, m)...)
 	case *pb.TLSCertificate:
 		return registry.CertificateWarnings(m, time.Now())
 	case *pb.Flag:
@@ -86,11 +86,18 @@ func missingNamespaces(ctx context.Context, v *registry.View, g *pb.Gateway) (al
 	return all
 }
 
-// missingCertificates says which certificates a gateway names that this region does not have.
-func missingCertificates(v *registry.View, g *pb.Gateway) (all []string) {
+// missingCertificates says which certificates a gateway names that this region does not have, or that it must not use.
+func missingCertificates(ctx context.Context, v *registry.View, g *pb.Gateway) (all []string) {
+	key := registry.GatewayKey{NamespaceKey: registry.NamespaceOf(g.GetTenant(), g.GetNamespace()), Name: g.GetName()}
 	for _, name := range registry.CertificatesOf(g) {
-		if _, ok := v.Certificate(registry.NamespaceOf(g.GetTenant(), g.GetNamespace()), name); !ok {
+		ref := registry.CertificateRef(key.NamespaceKey, name)
+		if !mayName(ctx, key.Tenant, record.KindCertificate)(ref.NamespaceKey) {
+			continue
+		}
+		if _, ok := v.Certificate(ref.NamespaceKey, ref.Name); !ok {
 			all = append(all, fmt.Sprintf("certificate %q does not exist in this region: its hosts are served without it", name))
+		} else if why := registry.WhyUnused(v, key, name); why != "" {
+			all = append(all, fmt.Sprintf("certificate %q is not used: %s", name, why))
 		}
 	}
 	return all

@@ -3,6 +3,7 @@ package acme
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mholt/acmez/v3/acme"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -241,7 +243,7 @@ func withoutRenewalInfo(r *rig) {
 		req.Body = io.NopCloser(bytes.NewReader(body))
 		next.ServeHTTP(w, req)
 	})
-	m.Status.RenewAt.Seconds = time.Now().Unix() // no leader is reading the view
+	m.Status.RenewAt.Seconds = time.Now().Add(-time.Minute).Unix() // no leader is reading the view
 	r.lead()
 	r.issued(m)
 }
@@ -324,5 +326,25 @@ func TestPauseAfter_StaysWithinTheLimitOfFailedValidations(t *testing.T) {
 		if last := pauseAfter(reject(""), 1000, valid, 0); attempts != 5 || last > maxRejectionPause {
 			t.Errorf("with %v left: %d attempts in the first hour, and finally a pause of %v", valid, attempts, last)
 		}
+	}
+}
+
+func TestSchedule_RenewsBeforeTheAlert(t *testing.T) {
+	const lifetime = 6 * 24 * time.Hour
+	now, late := time.Now(), &acme.RenewalInfo{}
+	leaf := &x509.Certificate{NotBefore: now, NotAfter: now.Add(lifetime)}
+	late.SuggestedWindow.Start, late.SuggestedWindow.End = leaf.NotAfter.Add(-time.Hour), leaf.NotAfter
+	if at, _ := schedule(leaf, late, now); leaf.NotAfter.Sub(at) <= lifetime/5 {
+		t.Errorf("it is renewed %v before it expires", leaf.NotAfter.Sub(at))
+	}
+}
+
+func TestDirectories_AreLimitedForEachTenant(t *testing.T) {
+	d := New(Config{}).cfg.directories
+	for i := range maxDirectories {
+		d.admit(1, strconv.Itoa(i))
+	}
+	if another, known, other := d.admit(1, "new"), d.admit(1, "0"), d.admit(2, "new"); another || !known || !other {
+		t.Errorf("another directory: %t, a known one: %t, another tenant: %t", another, known, other)
 	}
 }

@@ -56,8 +56,8 @@ func schedule(leaf *x509.Certificate, info *acme.RenewalInfo, now time.Time) (re
 	const positions = 1 << 16
 	window := info.SuggestedWindow
 	suggested := window.Start.Add(window.End.Sub(window.Start) / positions * time.Duration(crc32.ChecksumIEEE(leaf.Raw)%positions))
-	// Keep time for retries, and for the proxies to receive the result.
-	margin := max(lifetime/6, min(lifetime/3, time.Hour))
+	// Keep time for retries, and for the proxies to receive the result. The alert on expiry starts with the last fifth.
+	margin := max(lifetime/4, min(lifetime/3, time.Hour))
 	return leaf.NotAfter.Add(-min(max(leaf.NotAfter.Sub(suggested), margin), lifetime)), now.Add(interval)
 }
 

@@ -44,13 +44,18 @@ type Config struct {
 	// IsServer reports whether an address belongs to a server of the region. It may be nil.
 	IsServer func(netip.AddrPort) bool
 	Log      *slog.Logger
+
+	directories *directories
 }
 
 // Runner starts an attempt for each certificate that is due.
 type Runner struct{ cfg Config }
 
 // New returns a Runner. It starts nothing.
-func New(cfg Config) *Runner { return &Runner{cfg} }
+func New(cfg Config) *Runner {
+	cfg.directories = &directories{byTenant: map[uint32][]string{}}
+	return &Runner{cfg}
+}
 
 // term is the state of one call of Lead. Only that goroutine uses its maps.
 type term struct {

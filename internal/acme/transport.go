@@ -12,8 +12,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -31,6 +33,7 @@ const (
 	maxResponse    = 64 << 10
 	maxURL         = 2048
 	maxDirectory   = 4096
+	maxDirectories = 1000
 	// maxRequests limits an attempt, whatever the CA responds.
 	maxRequests   = 2000
 	maxRetryAfter = 7 * 24 * time.Hour
@@ -86,11 +89,31 @@ func (a *attempt) connect(ctx context.Context) error {
 	if err != nil || d.NewNonce == "" || d.NewOrder == "" || len(a.transport.directory) > maxDirectory {
 		return fault.New(fault.Unavailable, "the response from acme.directory is not an ACME directory")
 	}
+	name := fmt.Sprintf("memory://%x", sha256.Sum256(a.transport.directory))
+	if !a.cfg.directories.admit(a.key.Tenant, name) {
+		return fault.New(fault.Unavailable, "the tenant has used %d different ACME directories since this server started, which is the limit", maxDirectories)
+	}
 	a.hasARI, a.client = d.RenewalInfo != "", &acme.Client{
-		Directory:  fmt.Sprintf("memory://%x", sha256.Sum256(a.transport.directory)),
+		Directory:  name,
 		HTTPClient: &http.Client{Transport: a.transport}, UserAgent: userAgent, PollInterval: time.Second,
 	}
 	return nil
+}
+
+// directories limits what each tenant adds to the library's cache, which never evicts an entry.
+type directories struct {
+	mu       sync.Mutex
+	byTenant map[uint32][]string
+}
+
+func (d *directories) admit(tenant uint32, name string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	known := d.byTenant[tenant]
+	if len(known) < maxDirectories && !slices.Contains(known, name) {
+		d.byTenant[tenant] = append(known, name)
+	}
+	return slices.Contains(d.byTenant[tenant], name)
 }
 
 // transport bounds the exchange with a CA. Users choose its address and can read the errors, so

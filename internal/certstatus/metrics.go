@@ -23,6 +23,8 @@ type sample struct {
 	in                         registry.NamespaceKey
 	name                       string
 	expires, expiring, failing int64
+	// rank is the number of more urgent certificates of the tenant.
+	rank int
 }
 
 // Measure registers the metrics of the certificates in the current view.
@@ -32,7 +34,7 @@ func Measure(m metric.Meter, view func() *registry.View) error {
 	expiring, err2 := m.Int64ObservableGauge("supercluster.gateway.certificate.expiring", metric.WithDescription(
 		"1 if a stored certificate has expired, or has less than 14 days and less than a fifth of its lifetime left; otherwise 0."))
 	failed, err3 := m.Int64ObservableGauge("supercluster.gateway.certificate.failing", metric.WithDescription(
-		"1 if a certificate with ACME has not been issued yet, or its last order failed; otherwise 0."))
+		"1 if a certificate with ACME has not been issued yet, its renewal is overdue, or its last order failed; otherwise 0."))
 	_, err4 := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		for _, s := range mostUrgent(samples(view(), time.Now())) {
 			labels := metric.WithAttributes(attribute.String("tenant", s.in.Tenant), attribute.String("namespace", s.in.Namespace), attribute.String("name", s.name))
@@ -69,15 +71,24 @@ func sampleOf(in registry.NamespaceKey, name string, c *pb.TLSCertificate, now t
 	if v := ValidityOf(c, now); v == Expiring || v == Expired {
 		s.expiring = 1
 	}
-	if failing(c) {
+	if failing(c, now) {
 		s.failing = 1
 	}
 	return s
 }
 
+// mostUrgent prefers certificates with a problem, and takes turns among tenants so that one cannot hide the alerts of others.
 func mostUrgent(all []sample) []sample {
 	slices.SortStableFunc(all, func(a, b sample) int {
 		return cmp.Or(cmp.Compare(b.expiring, a.expiring), cmp.Compare(b.failing, a.failing), cmp.Compare(a.expires, b.expires))
+	})
+	counts := map[string]int{}
+	for i, s := range all {
+		all[i].rank = counts[s.in.Tenant]
+		counts[s.in.Tenant]++
+	}
+	slices.SortStableFunc(all, func(a, b sample) int {
+		return cmp.Or(cmp.Compare(b.expiring|b.failing, a.expiring|a.failing), cmp.Compare(a.rank, b.rank))
 	})
 	return all[:min(len(all), maxSeries)]
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/acmespec"
 )
 
 // Validity says whether clients accept the dates of a certificate.
@@ -47,8 +48,13 @@ func notice(c *pb.TLSCertificate) time.Duration {
 	return maxNotice
 }
 
-// failing reports whether a certificate with ACME has not been issued, or its last order failed. It
-// stays true during a retry.
-func failing(c *pb.TLSCertificate) bool {
-	return c.GetStatus().GetLastError() != "" || c.GetAcme() != nil && c.GetExpires() == nil
+// Overdue reports whether the renewal of a certificate should have started, as happens while the leader is sealed or paused.
+func Overdue(c *pb.TLSCertificate, now time.Time) bool {
+	return c.GetStatus().GetState() == pb.ACMEState_ACME_STATE_ISSUED && now.Sub(c.GetStatus().GetRenewAt().AsTime()) > time.Minute
+}
+
+// failing reports whether a certificate with ACME has not been issued for its settings, is overdue, or its last
+// order failed. It stays true during a retry.
+func failing(c *pb.TLSCertificate, now time.Time) bool {
+	return c.GetAcme() != nil && (c.GetStatus().GetLastError() != "" || !acmespec.Issued(c) || Overdue(c, now))
 }

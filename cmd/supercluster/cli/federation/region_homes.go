@@ -40,6 +40,7 @@ had appear in ` + "`federation superseded`.",
 			} else if done {
 				t.Note("took over region %s; if it returns, check `supercluster federation superseded`", args[0])
 			}
+			noteCertificates(t, args[0])
 		}
 		return o.run()
 	}
@@ -94,12 +95,18 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 				t.Note("only in %s: %s in %s/%s%s", args[0], cli.CountText(n.GetCount(), n.GetKind()+" record"), n.GetTenant(), n.GetNamespace(), namesText(n))
 			}
 			if done {
-				t.Note("all peers have removed region %s; copies of its certificates keep working, and must now be renewed in each region", args[0])
+				t.Note("all peers have removed region %s", args[0])
 			}
+			noteCertificates(t, args[0])
 		}
 		return o.run()
 	}
 	return cmd
+}
+
+func noteCertificates(t *cli.Table, origin string) {
+	t.Note("copies of the certificates of %s keep working but are not renewed, even with ACME: in each other region, "+
+		"find them with `supercluster certificate status` and apply their original documents without `regions`", origin)
 }
 
 // namesText returns the names of some records as the end of a line.

@@ -77,6 +77,11 @@ func describeCertificates(all []*pb.Resource, now time.Time) ([]certificateStatu
 		if s.LastError != "" {
 			t.Note("%s: last error: %s", s.Name, s.LastError)
 		}
+		if s.Origin != "" {
+			t.Note("%s: only region %s renews this copy; if it is lost or retired, apply the original document here, without `regions`", s.Name, s.Origin)
+		} else if certstatus.Overdue(r.GetCertificate(), now) {
+			t.Note("%s: the renewal is overdue; check that the leader is not sealed, has the right secrets.key, and does not set webhooks.paused", s.Name)
+		}
 	}
 	if len(all) == 0 {
 		t = &cli.Table{Notes: []string{"no certificates"}}

@@ -29,7 +29,8 @@ func TestCertificateStatus(t *testing.T) {
 		{-5, 1, &pb.TLSCertificate{Acme: acme, Status: failed}, ` expiring .* failed, retry at .*\n+shop: last error: no\\[ -~]+\\nline %s\n$`},
 		{-350, 15, &pb.TLSCertificate{}, ` valid .* manual`},
 		{-350, 13, &pb.TLSCertificate{}, ` expiring .* manual`},
-		{-90, -1, &pb.TLSCertificate{Origin: "eu"}, ` expired .* by region eu`},
+		{-90, -1, &pb.TLSCertificate{Origin: "eu"}, ` expired .* by region eu\n+shop: .* apply the original document`},
+		{-4, 2, &pb.TLSCertificate{Acme: acme, Status: &pb.ACMEStatus{State: issued.GetState(), RenewAt: timestamppb.New(now.Add(-time.Hour))}}, `is overdue`},
 	} {
 		if c.certificate.Name = "shop"; c.until != 0 {
 			leaf := ca.Issue(testca.Valid(now.AddDate(0, 0, c.from), now.AddDate(0, 0, c.until)))
