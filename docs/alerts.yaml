@@ -69,7 +69,7 @@ groups:
         expr: max by (job, tenant, namespace, name) (supercluster_gateway_certificate_expiry_seconds and supercluster_gateway_certificate_expiring == 1)
         for: 5m
         annotations:
-          summary: "Certificate {{ $labels.tenant }}/{{ $labels.namespace }}/{{ $labels.name }} of {{ $labels.job }} expires at {{ $value | humanizeTimestamp }}"
+          summary: "Certificate {{ $labels.tenant }}/{{ $labels.namespace }}/{{ $labels.name }} of {{ $labels.job }} expires at {{ $value | humanizeTimestamp }}; if it is a copy from a lost region, apply its original document here, without `regions`"
           runbook: docs/operations/runbook.md#gateway-certificate-expiring-or-not-renewed
       - alert: CertificateOrderFailing
         expr: max by (job, tenant, namespace, name) (supercluster_gateway_certificate_failing) == 1

@@ -17473,7 +17473,8 @@ components:
                     type: string
                     description: |-
                         The name of a `certificate` resource, or the absolute path of a PEM file with the certificate
-                         chain, server certificate first.
+                         chain, server certificate first. `NAMESPACE/NAME` and `TENANT/NAMESPACE/NAME` refer to a
+                         certificate of a namespace in `serves`.
                          Required.
                          Limit: at most 1,024 characters.
                 key:
@@ -18240,7 +18241,7 @@ components:
                         The region in which the resource was written, and the age of the local copy.
                          Output only.
             description: |-
-                A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
+                A certificate holds a TLS certificate chain and its private key. Gateways that serve its namespace
                  refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
                  A certificate stays in its region unless it names other `regions`. With `acme`, the region
                  obtains and renews the certificate itself.

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -14,7 +15,9 @@ import (
 func HasLevel7Forwarding(m proto.Message) bool {
 	switch m := m.(type) {
 	case *pb.Gateway:
-		return slices.ContainsFunc(m.GetListeners(), func(l *pb.GatewayListener) bool { return l.GetKeepSlashes() || l.GetMaxConnections() > 0 })
+		return slices.ContainsFunc(m.GetListeners(), func(l *pb.GatewayListener) bool {
+			return l.GetKeepSlashes() || l.GetMaxConnections() > 0 || slices.ContainsFunc(l.GetCertificates(), isInOtherNamespace)
+		})
 	case *pb.Limit:
 		return m.GetConnections().GetQueue() > 0 || slices.ContainsFunc(m.GetRates(), func(r *pb.Rate) bool { return r.GetDelay() != nil })
 	case *pb.Route:
@@ -29,4 +32,8 @@ func HasLevel7Forwarding(m proto.Message) bool {
 		return m.GetForwardBody() != 0 || len(policy.OriginalHeaders(m)) > 0
 	}
 	return false
+}
+
+func isInOtherNamespace(c *pb.ServedCertificate) bool {
+	return policy.IsCertificateName(c.GetCertificate()) && strings.Contains(c.GetCertificate(), "/")
 }

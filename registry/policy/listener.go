@@ -87,9 +87,11 @@ func fitsProtocol(field string, l *pb.GatewayListener) error {
 	return nil
 }
 
-// IsCertificateName reports whether a listener refers to a certificate record in its namespace,
-// rather than to a file.
-func IsCertificateName(certificate string) bool { return valid.IsLabel(certificate) }
+// IsCertificateName reports whether a listener refers to a certificate record, as
+// [[TENANT/]NAMESPACE/]NAME, rather than to a file.
+func IsCertificateName(certificate string) bool {
+	return !slices.ContainsFunc(strings.SplitN(certificate, "/", 3), func(part string) bool { return !valid.IsLabel(part) })
+}
 
 func normalCertificates(field string, l *pb.GatewayListener) error {
 	if n := len(l.GetCertificates()); n > maxServed {

@@ -87,7 +87,7 @@ func (ACMEState) EnumDescriptor() ([]byte, []int) {
 	return file_supercluster_v1_certificate_proto_rawDescGZIP(), []int{0}
 }
 
-// A certificate holds a TLS certificate chain and its private key. Gateways in the same namespace
+// A certificate holds a TLS certificate chain and its private key. Gateways that serve its namespace
 // refer to it by name. The key is encrypted at rest, which requires `secrets.key` on every server.
 // A certificate stays in its region unless it names other `regions`. With `acme`, the region
 // obtains and renews the certificate itself.

@@ -590,7 +590,8 @@ func (x *GatewayListener) GetMaxConnections() uint32 {
 type ServedCertificate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of a `certificate` resource, or the absolute path of a PEM file with the certificate
-	// chain, server certificate first.
+	// chain, server certificate first. `NAMESPACE/NAME` and `TENANT/NAMESPACE/NAME` refer to a
+	// certificate of a namespace in `serves`.
 	// Required.
 	// Limit: at most 1,024 characters.
 	Certificate string `protobuf:"bytes,1,opt,name=certificate,proto3" json:"certificate,omitempty"`
