@@ -97,8 +97,8 @@ require (
 
 require (
 	github.com/letsencrypt/challtestsrv v1.4.2 // indirect
-	github.com/letsencrypt/pebble/v2 v2.10.3 // indirect
-	github.com/mholt/acmez/v3 v3.1.7 // indirect
+	github.com/letsencrypt/pebble/v2 v2.10.3
+	github.com/mholt/acmez/v3 v3.1.7
 	github.com/molecule-man/go-brrr v1.3.1
 	github.com/valyala/bytebufferpool v1.0.0 // indirect
 )

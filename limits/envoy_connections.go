@@ -15,7 +15,7 @@ import (
 	"supercluster/limits/rule"
 )
 
-// maxStreams bounds the connections that one node counts for a tenant; see rule.Capacity. Each takes two goroutines.
+// maxStreams bounds the connections that one node counts for a tenant; see capacity.Shares. Each takes two goroutines.
 const maxStreams = 50_000
 
 // connectionServer counts connections. Envoy keeps an ext_proc stream for as long as a request lasts, so the count is right however it

@@ -25,9 +25,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"supercluster/internal/capacity"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
-	"supercluster/limits/rule"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -62,9 +62,9 @@ type Service struct {
 	started time.Time
 	outbox  outbox
 	metrics metrics
-	keys    rule.Capacity // counters in all tables
-	rules   rule.Capacity // tables
-	streams rule.Capacity // connections that are counted here
+	keys    capacity.Shares // counters in all tables
+	rules   capacity.Shares // tables
+	streams capacity.Shares // connections that are counted here
 	// stopping is closed when Run ends.
 	stopping chan struct{}
 
@@ -79,7 +79,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	s := &Service{
 		cfg: cfg, epoch: rand.Uint64() | 1, started: time.Now(), tables: map[string]*table{}, stopping: make(chan struct{}),
-		keys: rule.Capacity{PerTenant: maxKeys}, rules: rule.Capacity{PerTenant: maxRules}, streams: rule.Capacity{PerTenant: maxStreams},
+		keys: capacity.Shares{PerTenant: maxKeys}, rules: capacity.Shares{PerTenant: maxRules}, streams: capacity.Shares{PerTenant: maxStreams},
 		outbox: outbox{nodes: cfg.Nodes, queues: map[string][]pending{}},
 	}
 	return s, s.measure(cfg.Meter)

@@ -10,7 +10,7 @@ import (
 	"supercluster/limits/rule"
 )
 
-// Bounds of a node's memory. A key takes some 170 bytes. maxRules and maxKeys are for one tenant; see rule.Capacity.
+// Bounds of a node's memory. A key takes some 170 bytes. maxRules and maxKeys are for one tenant; see capacity.Shares.
 const (
 	maxRules    = 100_000
 	maxRuleKeys = 100_000

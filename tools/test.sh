@@ -116,6 +116,7 @@ seeds_tier() {
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
 	SUPERCLUSTER_LEAF_ROTATIONS=1000 run -run TestMeshCA_RotationUnderLoad ./cmd/supercluster
 	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./test/differential
+	SUPERCLUSTER_WAF_SEEDS=30 run -run TestPrefilter ./waf/engine
 	SUPERCLUSTER_MOVE_SEEDS=3000 run ./federation/internal/move
 	SUPERCLUSTER_ENGINE_SEEDS=40 run -run TestEngines_Differential ./xds
 	SUPERCLUSTER_PROXY_BODY_MB=5120 run ./internal/proxy/httpserver

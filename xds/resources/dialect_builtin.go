@@ -3,7 +3,6 @@ package resources
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"slices"
 	"time"
@@ -68,7 +67,7 @@ func builtinHost(host ir.Host, retry retries, has func(cluster string) bool) (_ 
 	if host.Unmatched == nil {
 		return vh, missing, nil
 	}
-	last := &routev3.Route{Match: prefix("/"), Action: answering(http.StatusNotFound, "")}
+	last := &routev3.Route{Match: prefix("/"), Action: answering(404, "")}
 	vh.Routes = append(vh.Routes, last)
 	if reason := builtinRefusal(host.Unmatched); reason != "" {
 		last.Action = answering(envoyconf.StatusUnavailable, reason)

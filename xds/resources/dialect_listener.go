@@ -35,7 +35,10 @@ func (d Dialect) GatewayListeners(
 		if d.before(40) && checksQUICClients(l) {
 			l.Http3, missing[name] = false, FeatureHTTP3Clients
 		}
-		if l.GetMaxConnections() > 0 || len(l.GetForward()) > 0 && observed(l.GetName()).queues() {
+		queues := func(f *pb.Forward) bool {
+			return EnvoyWarning(observed(l.GetName()).Forwarding[f.GetService()].Resilience) != ""
+		}
+		if l.GetMaxConnections() > 0 || slices.ContainsFunc(l.GetForward(), queues) {
 			missing[name] |= FeatureQueues
 		}
 	}
@@ -45,16 +48,6 @@ func (d Dialect) GatewayListeners(
 		}
 		take(name, r, err)
 	})
-}
-
-// queues reports whether a policy for forwarded connections has an EnvoyWarning.
-func (o Observed) queues() bool {
-	for _, f := range o.Forwarding {
-		if EnvoyWarning(f.Resilience) != "" {
-			return true
-		}
-	}
-	return false
 }
 
 func checksQUICClients(l *pb.GatewayListener) bool { return l.GetHttp3() && l.GetClients() != nil }

@@ -40,7 +40,7 @@ func rpcs(t *testing.T) []string {
 
 // servicesFiles list the services of the native API with their authorization rows.
 var servicesFiles = []string{
-	"api/native/services.go", "api/native/federation.go", "api/kv/rows.go", "api/discovery/service.go",
+	"api/native/services.go", "api/native/federation.go", "api/native/consumers.go", "api/kv/rows.go", "api/discovery/service.go",
 	"api/internal/past/service.go", "api/internal/batches/service.go",
 	"api/internal/applyset/service.go",
 	"api/internal/drains/service.go", "api/internal/move/service.go", "api/internal/override/service.go", "api/internal/regionloss/service.go",

@@ -7,6 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/sourcelimit"
 	"supercluster/limits/rule"
 )
 
@@ -64,8 +65,7 @@ func (p *keyPart) appendTo(b []byte, r *message.Request) []byte {
 	switch {
 	case p.client:
 		var room [64]byte
-		address := r.Client.Addr().Unmap()
-		network, _ := address.Prefix(min(address.BitLen(), 64)) // empty for the clients of a Unix socket
+		network := sourcelimit.Source(r.Client.Addr()) // empty for the clients of a Unix socket
 		return rule.AppendPart(b, network.AppendTo(room[:0]))
 	case len(p.claim) > 0:
 		claims, last := r.Caller(p.level).Claims, len(p.claim)-1

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/capacity"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/proxy/filter"
@@ -36,8 +37,8 @@ type Set struct {
 	seed    maphash.Seed
 	started time.Time
 	metrics metrics
-	keys    rule.Capacity // counters in all tables
-	added   chan struct{} // wakes Run for a new table
+	keys    capacity.Shares // counters in all tables
+	added   chan struct{}   // wakes Run for a new table
 
 	mu     sync.Mutex
 	tables map[tableID]*table

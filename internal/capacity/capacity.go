@@ -1,11 +1,11 @@
-package rule
+// Package capacity keeps one tenant from filling a table that all share. It is safe for concurrent use.
+package capacity
 
 import "sync"
 
-// Capacity divides the entries of a process's tables among tenants. There is room for twice PerTenant, and a tenant
-// may grow while it has fewer entries than remain free, so it always leaves some for others. It is safe for
-// concurrent use.
-type Capacity struct {
+// Shares divides the entries of a process's tables among tenants. There is room for twice PerTenant, and a tenant
+// may grow while it has fewer entries than remain free, so it always leaves some for others.
+type Shares struct {
 	PerTenant int
 
 	mu       sync.Mutex
@@ -14,7 +14,7 @@ type Capacity struct {
 }
 
 // Add changes the number of a tenant's entries, even if it is full.
-func (c *Capacity) Add(tenant string, n int) {
+func (c *Shares) Add(tenant string, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byTenant == nil {
@@ -28,14 +28,14 @@ func (c *Capacity) Add(tenant string, n int) {
 }
 
 // Full reports whether a tenant has used up its share.
-func (c *Capacity) Full(tenant string) bool {
+func (c *Shares) Full(tenant string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.byTenant[tenant] >= 2*c.PerTenant-c.used
 }
 
 // Load returns the number of entries of all tenants.
-func (c *Capacity) Load() (sum int64) {
+func (c *Shares) Load() (sum int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, n := range c.byTenant {
