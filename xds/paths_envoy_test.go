@@ -69,6 +69,7 @@ const (
 func TestEnvoy_GuardsHoldOnEveryRoute(t *testing.T) {
 	envoyBinary(t)
 	r := newRegistry(t)
+	r.addNamespace(t, 1, "bank", 9)
 	r.authenticator(t, auth.Config{}, aliceOf("default"), aliceOf("bank"))
 	r.firewall(t, waf.Config{})
 	web := runBackend(t, "web")
@@ -117,6 +118,9 @@ func TestEnvoy_GuardsHoldOnEveryRoute(t *testing.T) {
 		answers(t, 401, "answer.example", "/")
 		answers(t, 200, "answer.example", "/open")
 		answers(t, 400, "answer.example", "/open/..%3B/")
+		if got, want := statusAsWritten(t, e.listen, "answer.example", "/open/%2e%2e;/x"), byEngine(t, 400, 401); got != want {
+			t.Errorf("escaped dots with a parameter: status %d, want %d", got, want)
+		}
 	})
 	t.Run("a mirror", func(t *testing.T) { mirrorsAreGuarded(t, r, e) })
 	t.Run("spellings", func(t *testing.T) { spellingsAreGuarded(t, r, e) })

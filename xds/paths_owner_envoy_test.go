@@ -21,7 +21,6 @@ func aliceOf(namespace string) *pb.Consumer {
 // them afterwards.
 func ownersChooseTheIdentity(t *testing.T, r *registryOf, e *envoy) {
 	trusted, own := newIssuer(t, "https://id.example"), newIssuer(t, "https://id.example")
-	r.addNamespace(t, 1, "bank", 9)
 	r.register(t, "judge", runWhoami(t), inNamespace("bank"))
 	for service, rule := range map[string]string{
 		"claims": `allow {claims {key: "role" value: "admin"}}`, "consumers": `allow {consumers: "alice"}`, "plans": `allow {plans: "gold"}`,

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc/metadata"
@@ -58,6 +59,7 @@ func TestAuthorization_Authenticator(t *testing.T) {
 		switch r.fullName {
 		case pb.ConsumerService_FollowConsumers_FullMethodName, pb.RegistryService_RegisterInstance_FullMethodName, pb.RegistryService_DeregisterInstance_FullMethodName,
 			pb.RegistryService_SetMaintenance_FullMethodName, pb.ProxyConsumerService_FollowProxyConsumers_FullMethodName:
+		case pb.ApplySetService_ListApplySet_FullMethodName, pb.ApplySetService_GetApplySet_FullMethodName: // see TestAuthorization_AuthenticatorAndSets
 		default:
 			anyKind := r.Kind == nil && (r.Class == core.ClassWrite || r.OrVerb == access.VerbPut)
 			if got := h.tries(t, r.fullName); !r.Public && r.Kind != access.KindSelf && !anyKind && got != "deny" {
@@ -74,5 +76,37 @@ func TestAuthorization_Authenticator(t *testing.T) {
 		t.Errorf("an instance of another service: %v", err)
 	}
 	_, err = pb.NewResourceServiceClient(served.conn).DeleteResource(t.Context(), &pb.DeleteResourceRequest{Kind: "service", Name: access.AuthService})
+	_ = wantFault(t, err, fault.Denied, "")
+}
+
+// The role may delete its own instances, and so reaches the calls for sets. It can neither read nor change other members.
+func TestAuthorization_AuthenticatorAndSets(t *testing.T) {
+	var authenticator atomic.Bool
+	h := newHarness(t, func(c *Config) {
+		c.Principal = func(ctx context.Context) (access.Principal, error) {
+			if authenticator.Load() {
+				return as(access.RoleAuthenticator)(ctx)
+			}
+			return as(access.RoleOperator)(ctx)
+		}
+	})
+	sets, ctx := pb.NewApplySetServiceClient(h.conn), t.Context()
+	set, member := &pb.ApplySet{Name: "web"}, &pb.ApplySetMember{Kind: "instance", Name: "web/a"}
+	started, err := sets.StartApplySet(ctx, &pb.StartApplySetRequest{Set: set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	add := &pb.UpdateApplySetRequest{Set: set, Run: started.GetRun(), Action: pb.ApplySetAction_APPLY_SET_ACTION_CONFIRM, Members: []*pb.ApplySetMember{member}}
+	if _, err := sets.UpdateApplySet(ctx, add); err != nil {
+		t.Fatal(err)
+	}
+	authenticator.Store(true)
+	_, err = sets.ListApplySet(ctx, &pb.ListApplySetRequest{Set: set})
+	_ = wantFault(t, err, fault.Denied, "")
+	_, err = sets.GetApplySet(ctx, &pb.GetApplySetRequest{Set: set, Member: member})
+	_ = wantFault(t, err, fault.Denied, "")
+	_, err = sets.StartApplySet(ctx, &pb.StartApplySetRequest{Set: set})
+	_ = wantFault(t, err, fault.Denied, "")
+	_, err = sets.UpdateApplySet(ctx, add)
 	_ = wantFault(t, err, fault.Denied, "")
 }

@@ -251,6 +251,7 @@ var samples = []sample{
 	{"AggregatedDiscoveryService/DeltaAggregatedResources as web", `{` + sidecarNode + `,` + clusters + `}`, "assume workload web"},
 	{"AggregatedDiscoveryService/StreamAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
 	{"AggregatedDiscoveryService/DeltaAggregatedResources", `{` + envoyNode + `,` + clusters + `}`, "discover xds edge"},
+	// The request names no tenant, so the rival passes and gets not_found. TestConsumerFeed_Scope in xds checks what a proxy receives.
 	{"ProxyConsumerService/FollowProxyConsumers", `{"proxy":"edge"}`, ""},
 	{"LoadReportingService/StreamLoadStats", `{"node":{"user_agent_name":"envoy",` + envoyNode[len(`"node":{`):] + `}`, "discover xds edge"},
 	{"MetricsService/StreamMetrics", `{"identifier":{` + envoyNode + `}}`, "discover xds edge"},

@@ -145,10 +145,12 @@ func (c *Client) Run(ctx context.Context) error {
 func (c *Client) rotate(ctx context.Context) {
 	servers := c.source.Bootstrap.Servers
 	backoff := retry.Backoff{First: 50 * time.Millisecond, Max: 4 * time.Second}
+	search := leaderSearch{others: len(servers) - 1}
 	c.started = time.Now()
 	for next, failed := rand.N(len(servers)), 0; ; next++ { //nolint:gosec // it only spreads load
 		server, began := servers[next%len(servers)], time.Now()
-		err := c.follow(ctx, server)
+		err := c.follow(search.mark(ctx), server)
+		search.streamEnded(c.Connected(), err)
 		c.servers.streamEnded(c.Connected(), err)
 		if c.connected.Swap(false) && time.Since(began) >= stableStream {
 			backoff.Reset()
