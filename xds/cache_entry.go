@@ -24,6 +24,7 @@ type encoded struct {
 	host    *hostSource         // what a virtual host was built from; guarded by the lock of the cache
 
 	intentions *intention.Policy // see resources.Resource
+	expires    int64             // see resources.Resource
 	// expand is set instead of the bytes of a sidecar's own resource, which is large and rarely sent twice.
 	expand func() *resources.Resource
 }
@@ -31,7 +32,7 @@ type encoded struct {
 func encodedOf(r *resources.Resource) *encoded {
 	e := &encoded{
 		version: r.Version, delta: mem.SliceBuffer(r.Delta), sotw: mem.SliceBuffer(r.SotW), message: r.Message, zones: formsOf(r.Zones),
-		marks: r.Marks, missing: r.Missing, intentions: r.Intentions, expand: r.Expand,
+		marks: r.Marks, missing: r.Missing, intentions: r.Intentions, expires: r.Expires, expand: r.Expand,
 	}
 	if r.Plain != nil {
 		e.plain = encodedOf(r.Plain)

@@ -156,6 +156,7 @@ func (p *publisher) certificate(b *batch, g *gateway, name string) *resources.Re
 		p.log.Error("xds: cannot load a certificate; gateways use the previous version, if any", "tenant", in.Tenant, "namespace", in.Namespace, "certificate", name, "error", err)
 		return secret
 	}
+	made.Expires = c.Message.GetExpires().GetSeconds()
 	return made
 }
 

@@ -74,7 +74,7 @@ func (set *slotSet) wanted(entries []*entry) []certificate {
 	for n, e := range entries {
 		var res *encoded
 		switch r, rejected := set.rejected[e.name]; {
-		case !e.exists:
+		case !e.exists || set.withholds(n, e):
 		case !rejected || r.retry || r.version != e.res.version:
 			res = e.res
 		case !resources.HasFiles(e.name) && e.good.Load() != nil && e.good.Load().version != r.version:
@@ -83,6 +83,13 @@ func (set *slotSet) wanted(entries []*entry) []certificate {
 		all[n] = certificateOf(e.name, res)
 	}
 	return all
+}
+
+// withholds reports whether a certificate has expired and its slot has another version of it. After a
+// restore, that version is newer and may still be valid.
+func (set *slotSet) withholds(n int, e *entry) bool {
+	has := set.slots[n]
+	return e.res.expires != 0 && e.res.expires <= time.Now().Unix() && has.holds == resources.SecretMark(e.name) && has.version != e.res.version
 }
 
 // filler returns a certificate for slots without one of their own, if possible one that is loaded.
@@ -118,7 +125,7 @@ func (set *slotSet) due(wanted []certificate) (all []offer) {
 			if has.slotContent != own.slotContent || has.stale || r.retry {
 				all = append(all, offer{n, own})
 			}
-		case own.name != "" && has.holds == own.holds: // deleted, or its renewal is rejected: it stays
+		case own.name != "" && has.holds == own.holds: // deleted, withheld, or its renewal is rejected: it stays
 		case !current[has.slotContent] && filler.res != nil:
 			all = append(all, offer{n, filler})
 		}

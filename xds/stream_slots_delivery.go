@@ -204,6 +204,7 @@ func (st *slotStream) lacks(to []piece) []piece {
 			case !e.exists:
 			case set == nil:
 				to = append(to, s.tenant.pieceOf(resources.Secret, e, nil))
+			case set.withholds(n, e):
 			case set.rejected[e.name].version == e.res.version:
 				to = append(to, s.tenant.pieceOf(resources.Secret, e, set.rejected[e.name].rejection))
 			case set.slots[n].slotContent != certificateOf(e.name, e.res).slotContent:

@@ -83,25 +83,28 @@ func (s *Survey) certificates(c *Check) {
 		}
 	}
 	if len(ends) == 0 {
-		c.Pass("none in use: the API is on loopback only")
+		c.Pass("the servers use none: the API is on loopback only")
 		return
 	}
-	c.Pass("the earliest expiry is %s", slices.MinFunc(ends, time.Time.Compare).Format(time.DateOnly))
+	c.Pass("the earliest expiry of the servers' own certificates is %s", slices.MinFunc(ends, time.Time.Compare).Format(time.DateOnly))
 }
 
 // gatewayCertificates reports only numbers, because the caller may not be allowed to list certificates.
 func (s *Survey) gatewayCertificates(c *Check) {
-	const advice = "run `supercluster certificate status` in their namespaces, which are the labels of the metric "
-	var expiring, failing float64
-	for _, n := range s.Nodes {
-		expiring, failing = max(expiring, n.total(gatewayExpiring)), max(failing, n.total(gatewayFailing))
+	const status = "run `supercluster certificate status --tenant TENANT -n NAMESPACE`"
+	report := func(result Result, metric, what, action string) {
+		var count float64
+		for _, n := range s.Nodes {
+			count = max(count, n.total(metric))
+		}
+		if count > 0 {
+			c.Add(result, "list them with `curl -s API_URL/metrics | grep '^"+metric+".* 1$'` as a region-wide reader, then "+action, "%s: %.0f", what, count)
+		}
 	}
-	if expiring > 0 {
-		c.Add(Warning, advice+gatewayExpiring, "gateway certificates that have expired or expire soon: %.0f", expiring)
-	}
-	if failing > 0 {
-		c.Add(Warning, advice+gatewayFailing, "gateway certificates that ACME has not issued or renewed: %.0f", failing)
-	}
+	report(Failed, gatewayExpired, "expired certificates that gateways use", status)
+	report(Warning, gatewayMissing, "gateways that name a missing certificate", "apply the certificate or remove it from the gateway")
+	report(Warning, gatewayExpiring, "gateway certificates that have expired or expire soon", status)
+	report(Warning, gatewayFailing, "gateway certificates that ACME has not issued or renewed", status)
 }
 
 func (s *Survey) peers(c *Check) {

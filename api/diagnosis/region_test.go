@@ -50,6 +50,8 @@ func TestRegion_FindsEachFaultAndNothingElse(t *testing.T) {
 		{"certificates warning", metric("supercluster_mesh_ca_rotation_wait_seconds 7200")},
 		{"certificates warning", metric("supercluster_mesh_ca_unconfirmed 1")},
 		{"certificates warning", metric("supercluster_mesh_ca_rejected_peers 1")},
+		{"certificates failed", metric(gatewayExpired + " 1")},
+		{"certificates warning", metric(gatewayMissing + " 1")},
 		{"ports warning", func(s *Survey) { s.Nodes[1].Err = errors.New("refused") }},
 		{"clock warning", func(s *Survey) { s.Nodes[1].Date = s.Now.Add(3 * time.Second) }},
 		{"clock warning", func(s *Survey) { s.Nodes[1].Date = s.Now.Add(-3 * time.Second) }},

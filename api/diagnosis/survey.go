@@ -68,6 +68,8 @@ const (
 	overridesActive     = "supercluster_overrides_active"
 	gatewayExpiring     = "supercluster_gateway_certificate_expiring"
 	gatewayFailing      = "supercluster_gateway_certificate_failing"
+	gatewayExpired      = "supercluster_gateway_certificate_expired"
+	gatewayMissing      = "supercluster_gateway_certificate_missing"
 	meshRotationWait    = "supercluster_mesh_ca_rotation_wait_seconds"
 	meshUnconfirmed     = "supercluster_mesh_ca_unconfirmed"
 	meshRejectedPeers   = "supercluster_mesh_ca_rejected_peers"
@@ -76,7 +78,7 @@ const (
 var gauges = []string{
 	diskFree, diskReserve, maxFiles, openFiles, rbacInitialized, administratorExpiry, rotationFailing,
 	meshRotationWait, meshUnconfirmed, meshRejectedPeers, discoveryFailing, discoveryHeld, overridesActive,
-	gatewayExpiring, gatewayFailing,
+	gatewayExpiring, gatewayFailing, gatewayExpired, gatewayMissing,
 }
 
 // gauge finds the first sample of a metric.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/certstatus"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/compat"
@@ -42,6 +43,21 @@ func (api *API) routeWarnings(ctx context.Context, v *registry.View, m *pb.Route
 // leftBehind names the policies whose target has been deleted.
 func (api *API) leftBehind(deleted registry.Ref) []string {
 	return ir.LeftBehind(api.cfg.Views.View(), deleted)
+}
+
+// stillNamed warns of the gateways that name a deleted certificate.
+func stillNamed(ctx context.Context, v *registry.View, deleted registry.Ref) (all []string) {
+	if deleted.Kind != record.KindCertificate {
+		return nil
+	}
+	for _, g := range certstatus.Uses(v)[deleted] {
+		gateway := "a gateway of another tenant"
+		if mayName(ctx, deleted.Tenant, record.KindGateway)(g.NamespaceKey) {
+			gateway = fmt.Sprintf("gateway %q in %s/%s", g.Name, g.Tenant, g.Namespace)
+		}
+		all = append(all, gateway+" still names this certificate, so HTTPS for its hosts fails at the latest when a proxy restarts: apply the certificate again, or remove it from the gateway")
+	}
+	return ir.Bounded(slices.Compact(all))
 }
 
 // ownWarnings returns the warnings that depend on the kind of a record.

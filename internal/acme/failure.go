@@ -76,12 +76,12 @@ func (a *attempt) fail(ctx context.Context, cause error) error {
 // pauseAfter returns the pause after a number of failures. valid is the remaining lifetime of the present
 // certificate, and asked is the CA's Retry-After.
 func pauseAfter(cause error, failures int, valid, asked time.Duration) time.Duration {
-	first, limit := firstOutagePause, maxOutagePause
+	first, limit, least := firstOutagePause, maxOutagePause, time.Second
 	if isRejection(cause) || isRateLimit(cause) && asked == 0 {
-		first, limit = firstRejectionPause, maxRejectionPause
+		first, limit, least = firstRejectionPause, maxRejectionPause, 16*firstRejectionPause
 	}
-	if valid > 0 {
-		limit = min(limit, max(valid/4, 16*first))
+	if valid != 0 { // attempts are most frequent just before and after the expiry
+		limit = min(limit, max(valid.Abs()/4, least))
 	}
 	return max(retry.Pause(first, limit, failures), asked)
 }

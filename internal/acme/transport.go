@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -173,8 +174,8 @@ func withBody(resp *http.Response, body []byte) *http.Response {
 // unreachable describes a request without a valid response, and repeats nothing that the peer sent.
 func unreachable(ctx context.Context, peer string, err error) error {
 	cause, known := signedhook.LocalCause(err)
-	if ctx.Err() != nil {
-		cause = "it did not respond in time"
+	if e, ok := errors.AsType[net.Error](err); ctx.Err() != nil || ok && e.Timeout() {
+		cause = "the request timed out"
 	} else if !known {
 		cause = "it did not send a valid response"
 	}

@@ -93,10 +93,11 @@ func (s State) keepCredentials(old State) error {
 	if destination(a.GetDns()) == destination(was.GetDns()) && !adds(a.GetHosts(), was.GetHosts()) && !adds(s.Certificate.GetRegions(), old.Certificate.GetRegions()) {
 		s.Secrets.Dns = cmp.Or(s.Secrets.GetDns(), old.Secrets.GetDns())
 	}
-	const dnsHint = "provide it when you create the certificate, change where records are published, or add a host or a region"
+	const apply = "apply the original document with its secrets; `get` and `rollback` omit them, and this one is required to create the certificate, "
+	const dnsHint = apply + "change where records are published, or add a host or a region"
 	switch {
 	case a.GetExternalAccount() != nil && s.Secrets.GetExternalAccount() == "":
-		return fault.Field(field+"external_account.secret", "is missing").WithHint("provide it when you create the certificate, or change key_id or the directory")
+		return fault.Field(field+"external_account.secret", "is missing").WithHint(apply + "or to change key_id or the directory")
 	case a.GetDns().GetRfc2136() != nil && s.Secrets.GetDns() == "":
 		return fault.Field(field+"dns.rfc2136.secret", "is missing").WithHint(dnsHint)
 	case a.GetDns().GetWebhook() != nil && s.Secrets.GetDns() == "":

@@ -33,3 +33,22 @@ func TestFailing_WithoutAnAttempt(t *testing.T) {
 		t.Errorf("on time: %t, overdue: %t, with other settings: %t", onTime, overdue, failing(c, now))
 	}
 }
+
+func TestSampleOf_ExpiredOnlyIfUsed(t *testing.T) {
+	now := time.Now()
+	expired := func(left time.Duration, used bool) int64 {
+		return sampleOf(registry.NamespaceKey{}, "shop", &pb.TLSCertificate{Expires: timestamppb.New(now.Add(left))}, used, now).expired
+	}
+	if got := [3]int64{expired(-time.Hour, true), expired(-time.Hour, false), expired(time.Hour, true)}; got != [3]int64{1, 0, 0} {
+		t.Errorf("expired and used, unused, expiring: %v", got)
+	}
+}
+
+func TestFailing_DuringAnOrder(t *testing.T) {
+	for _, last := range []string{"", "cannot reach the CA"} {
+		c := &pb.TLSCertificate{Acme: &pb.ACME{}, Status: &pb.ACMEStatus{State: pb.ACMEState_ACME_STATE_ORDERING, LastError: last}}
+		if got := failing(c, time.Now()); got != (last != "") {
+			t.Errorf("with the last error %q: %t", last, got)
+		}
+	}
+}

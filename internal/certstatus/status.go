@@ -53,8 +53,9 @@ func Overdue(c *pb.TLSCertificate, now time.Time) bool {
 	return c.GetStatus().GetState() == pb.ACMEState_ACME_STATE_ISSUED && now.Sub(c.GetStatus().GetRenewAt().AsTime()) > time.Minute
 }
 
-// failing reports whether a certificate with ACME has not been issued for its settings, is overdue, or its last
+// failing reports whether a certificate with ACME waits for an order to start, is overdue, or its last
 // order failed. It stays true during a retry.
 func failing(c *pb.TLSCertificate, now time.Time) bool {
-	return c.GetAcme() != nil && (c.GetStatus().GetLastError() != "" || !acmespec.Issued(c) || Overdue(c, now))
+	waits := !acmespec.Issued(c) && c.GetStatus().GetState() != pb.ACMEState_ACME_STATE_ORDERING
+	return c.GetAcme() != nil && (c.GetStatus().GetLastError() != "" || waits || Overdue(c, now))
 }

@@ -80,7 +80,7 @@ func (a *admin) stop() {
 }
 
 func (e *engine) adminHandler() http.Handler {
-	e.metrics.MustRegister(e.stats, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	e.metrics.MustRegister(e.stats, e.certs, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	metrics := promhttp.HandlerFor(e.metrics, promhttp.HandlerOpts{MaxRequestsInFlight: adminScrapes})
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /ready", e.serveReady)

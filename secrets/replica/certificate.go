@@ -150,7 +150,7 @@ func hashOf(value []byte) []byte {
 
 // send updates the replica of a certificate of this region.
 func (c *certificateStep) send(ctx context.Context) error {
-	var contents []byte // the chain determines the key
+	var contents []byte           // the chain determines the key
 	if c.local.GetChain() == "" { // the CA has not issued it yet
 		c.recipients = nil
 	}
@@ -161,7 +161,11 @@ func (c *certificateStep) send(ctx context.Context) error {
 	rec := decode(c.replica)
 	switch {
 	case unchanged && !bytes.Equal(sent, hashOf(c.replica)):
-		c.problem = "it was changed or withdrawn after the restored backup, so the copies are left as they are: apply its current version"
+		advice := "apply its current version"
+		if c.local.GetAcme() != nil {
+			advice = "change `acme.reissue` to order a new certificate"
+		}
+		c.problem = "it was changed or withdrawn after the restored backup, so the copies are left as they are: " + advice
 		return nil
 	case unchanged && addressedTo(rec, c.recipients):
 		return nil

@@ -86,6 +86,8 @@ type Resource struct {
 	Missing Features
 	// Intentions are what the TCP ports of a sidecar's listener enforce; nil for other resources.
 	Intentions *intention.Policy
+	// Expires is the Unix time at which a stored certificate expires; 0 for other resources.
+	Expires int64
 }
 
 // VersionText formats a version for responses.

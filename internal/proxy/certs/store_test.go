@@ -16,6 +16,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -127,5 +128,20 @@ func TestVerifyWorkload(t *testing.T) {
 		if s.VerifyWorkload(chain, "missing", ids) == nil || s.VerifyWorkload(chain, "roots", nil) == nil {
 			t.Errorf("%s: accepted without roots or identities", name)
 		}
+	}
+}
+
+func TestCollect_ReportsTheExpiry(t *testing.T) {
+	s, metrics, path := NewStore(), prometheus.NewPedanticRegistry(), filepath.Join(t.TempDir(), "web")
+	c := testca.New().Issue(testca.Names("shop.example"))
+	testca.Write(path, c)
+	must(t, s.Put(pairSecret(file(path+".pem"), file(path+".key"))))
+	must(t, metrics.Register(s))
+	families, err := metrics.Gather()
+	if err != nil || len(families) != 1 {
+		t.Fatalf("got %v, %v", families, err)
+	}
+	if m := families[0].GetMetric()[0]; m.GetGauge().GetValue() != float64(c.Leaf.NotAfter.Unix()) || m.GetLabel()[0].GetValue() != "shop.example" {
+		t.Errorf("got %v, want shop.example until %v", m, c.Leaf.NotAfter)
 	}
 }

@@ -39,6 +39,8 @@ type pruner struct {
 	// obsolete is sorted by comparePruning.
 	obsolete []registry.Ref
 	progress *cli.Progress
+	// gateways is read before the first certificate is pruned.
+	gateways *gatewayUses
 }
 
 // comparePruning orders deletions: routes, then gateways, then the rest in reverse write order. A proxy
@@ -63,6 +65,9 @@ func (p *pruner) prune(ctx context.Context, obsolete []registry.Ref) error {
 		var err error
 		if i == 0 || ref.Kind != obsolete[i-1].Kind {
 			err = p.awaitForwarded(ctx)
+		}
+		if err == nil && ref.Kind == record.KindCertificate && p.gateways == nil {
+			err = p.readGateways(ctx)
 		}
 		x := &candidate{Item: registry.Item{Ref: ref}}
 		if err == nil {

@@ -25,6 +25,8 @@ func (p *pruner) reasonToKeep(ctx context.Context, x *candidate) (string, error)
 		if m.GetStatus().GetVersion() != 0 {
 			return "its values would be destroyed; use `supercluster delete secret`", nil
 		}
+	case *pb.TLSCertificate:
+		return p.reasonToKeepCertificate(x.Ref), nil
 	case *pb.Namespace:
 		return p.reasonToKeepNamespace(ctx, registry.NamespaceOf(x.Tenant, x.Name))
 	case registry.TrafficPolicy, *pb.Intention:

@@ -1,0 +1,54 @@
+package xds
+
+import (
+	"testing"
+	"time"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/testca"
+	"supercluster/secrets/envelope"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+func TestSlots_AnExpiredCertificateReplacesNoOtherVersion(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const listener = "gateway.default.edge.web"
+		key, err := envelope.Parse(envelope.NewKey(randomID))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, ca, slot := newRegistry(t), testca.New(), resources.SlotName(listener, 0)
+		r.gateway(t, httpsListener("web", 443, &pb.ServedCertificate{Certificate: "shop"}))
+		store := func(lifetime time.Duration) {
+			r.certificate(t, key, "shop", ca.Issue(testca.Names("shop.example"), testca.Valid(time.Now(), time.Now().Add(lifetime))))
+		}
+		connect := func(versions map[string]string) *driver {
+			b, gateway := newBench(t, r), node(ir.RoleEdge)
+			b.pub.secrets, gateway.Metadata.Fields[resources.MetadataGateway] = key, structpb.NewStringValue("edge")
+			d := b.connectNode(gateway, true)
+			d.send(lds)
+			d.expectAcked("listener [" + listener + "]")
+			d.send(sds, add(slot), func(r *discoveryv3.DeltaDiscoveryRequest) { r.InitialResourceVersions = versions })
+			return d
+		}
+		store(time.Hour)
+		valid := connect(nil).next().versions
+		store(time.Second)
+		time.Sleep(time.Minute)
+
+		connect(nil).expectAcked("secret [" + slot + "]")
+		running := connect(valid)
+		running.nothing()
+		if lacks := running.s.slots.lacks(nil); len(lacks) > 0 {
+			t.Errorf("the proxy counts as outdated: %v", lacks)
+		}
+		store(time.Hour)
+		running.publish()
+		running.expectAcked("secret [" + slot + "]")
+	})
+}
