@@ -87,6 +87,8 @@ type consumers struct {
 	mu      sync.RWMutex
 	current index  // without maps before the first whole list
 	next    *index // a list that is still arriving
+	// kept are the namespaces for which that list takes the current consumers, because the server's may be older.
+	kept map[registry.NamespaceKey]bool
 }
 
 // Update takes a message of a server, and reports whether a list or change is complete with it. Calls must not overlap.
@@ -119,6 +121,7 @@ func (s *Server) update(m *pb.FollowConsumersResponse, covers map[string]bool) b
 	defer all.mu.Unlock()
 	if m.GetReplace() {
 		all.next = &index{map[registry.ConsumerKey]*consumer{}, map[credential][]*consumer{}, map[registry.NamespaceKey]int{}, covers}
+		all.kept = map[registry.NamespaceKey]bool{}
 	}
 	into := all.next
 	if into == nil {
@@ -128,6 +131,9 @@ func (s *Server) update(m *pb.FollowConsumersResponse, covers map[string]bool) b
 		return false // a change without a list before it
 	}
 	for _, message := range m.GetConsumers() {
+		if all.next != nil && all.skips(message) {
+			continue
+		}
 		c := &consumer{Consumer: message}
 		if old := all.current.byName[keyOf(message)]; old != nil && old.GetPasswordHash() == c.GetPasswordHash() {
 			c.verified.Store(old.verified.Load())
@@ -137,8 +143,27 @@ func (s *Server) update(m *pb.FollowConsumersResponse, covers map[string]bool) b
 	if m.GetMore() {
 		return false
 	}
+	if all.next != nil && len(all.kept) > 0 {
+		for key, c := range all.current.byName {
+			if all.kept[key.NamespaceKey] {
+				into.put(c)
+			}
+		}
+	}
 	all.current, all.next = *into, nil
 	all.following.Store(1)
+	return true
+}
+
+// skips reports whether to ignore an entry of a list. A healing region starts its list with an entry without a name for
+// each namespace that may be outdated. Such a namespace is kept if the current list covers it.
+func (all *consumers) skips(m *pb.Consumer) bool {
+	in := keyOf(m).NamespaceKey
+	if m.GetName() != "" {
+		return all.kept[in]
+	}
+	covers := all.current.covers
+	all.kept[in] = all.current.byName != nil && (covers == nil || covers[in.Tenant+"/"+in.Namespace])
 	return true
 }
 

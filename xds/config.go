@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
 
+	"supercluster/internal/outdated"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -60,6 +61,8 @@ type Config struct {
 	Recent func(ctx context.Context) record.Positions
 	// Leaderless returns for how long this server has known no leader. If nil, it always knows one.
 	Leaderless func() time.Duration
+	// Store tells whether the region is healing after a restore. If nil, it never is.
+	Store outdated.Store
 	// Level returns the feature level of the region. If nil, it is the newest.
 	Level func() uint32
 	// Secrets decrypts the private keys of certificates; nil: the server has no key for that.

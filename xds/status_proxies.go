@@ -34,7 +34,7 @@ func (s *Server) ProxiesWhere(wanted func(id string) bool) []*pb.Proxy {
 	for _, st := range streams {
 		p := st.proxy(now)
 		p.Warnings = append(needs.warnings(st.session.Load()), s.loadWarnings(st.session.Load().client)...)
-		p.Warnings = append(p.Warnings, consumerClient{st}.warnings()...)
+		p.Warnings = slices.Concat(p.Warnings, consumerClient{st}.warnings(), healingWarnings(st.session.Load()))
 		s.describeIdentity(st.session.Load(), p)
 		proxies = append(proxies, p)
 	}

@@ -11,6 +11,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
@@ -33,6 +34,7 @@ type client struct {
 	agent     string
 	version   string // of an Envoy, such as 1.40.0; empty if it is not known
 	dialect   resources.Dialect
+	flags     policyFlags
 	// claim is what it asks to be in the mesh, and identity what it has been granted; nil for none.
 	claim    meshClaim
 	identity *identity
@@ -45,6 +47,8 @@ type client struct {
 	reportsLoad bool
 	// returning is set if its first request lists resources of an earlier stream.
 	returning bool
+	// outdated are the namespaces in which it may have newer configuration than this region.
+	outdated outdated.Namespaces
 	// filter is nil if the client may subscribe to every resource in its tables.
 	filter *namespaceFilter
 	// discoverable are the namespaces that a mesh gateway may discover when it connects.
@@ -124,7 +128,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 	if c.role == "" && strings.HasPrefix(strings.ToLower(agent), "grpc") {
 		c.role = ir.RoleGRPC
 	}
-	if err := cmp.Or(c.readPaths(n), c.readStats(n), c.readClaim(n), c.readScope(n, limits)); err != nil {
+	if err := cmp.Or(c.readPaths(n), c.flags.read(n), c.readStats(n), c.readClaim(n), c.readScope(n, limits)); err != nil {
 		return nil, err
 	}
 	c.asService = c.claim.service != "" && !p.Allows(c.discover(c.namespace.Namespace))

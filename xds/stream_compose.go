@@ -168,6 +168,7 @@ func (s *session) compose(sub *subscription, upserts, removals bool, now time.Ti
 		sub.sendAll, sub.mustAnswer = false, false
 	}
 	c.entries = sub.withoutKeptCertificate(c.entries)
+	withheld := s.acceptance.enforced.withholdHosts(sub, &c)
 	sub.holdBack(&c)
 	if sub.typ == resources.Listener && s.client.role != ir.RoleGRPC {
 		s.withdrawListeners(sub, &c)
@@ -184,7 +185,7 @@ func (s *session) compose(sub *subscription, upserts, removals bool, now time.Ti
 		if !must {
 			return nil
 		}
-		if sub.typ == resources.VirtualHost && s.hosts != nil {
+		if sub.typ == resources.VirtualHost && s.hosts != nil && !withheld {
 			// Envoy's listener waits for virtual hosts, and an empty response does not tell it that there are none.
 			c.removed = []string{s.hosts.Name("*")}
 		}

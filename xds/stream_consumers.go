@@ -11,6 +11,7 @@ import (
 	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"supercluster/internal/outdated"
 	"supercluster/registry"
 	"supercluster/xds/internal/consumerfeed"
 	"supercluster/xds/resources"
@@ -68,6 +69,8 @@ func (c consumerClient) Context() context.Context { return c.grpc.Context() }
 
 func (c consumerClient) Disconnect(reason error) { c.end(reason) }
 
+func (c consumerClient) Outdated() outdated.Namespaces { return c.session.Load().client.outdated }
+
 func (c consumerClient) Namespaces() namespaceSet {
 	s := c.session.Load()
 	s.cache.mu.RLock()
@@ -94,10 +97,11 @@ func (c consumerClient) warnings() []string {
 	if len(denied) == 0 {
 		return nil
 	}
+	advice := roleAdvice(p.Identity, denied)
 	if more := len(denied) - maxNamed; more > 0 {
 		denied = append(denied[:maxNamed], fmt.Sprintf("and %d more", more))
 	}
-	return []string{fmt.Sprintf("routes that require an API key or a password return 503: give %q the role authenticator in %s", p.Name, strings.Join(denied, ", "))}
+	return []string{fmt.Sprintf("routes that require an API key or a password return 503: "+advice, p.Name, strings.Join(denied, ", "))}
 }
 
 // consumerNamespaces returns the namespaces whose consumers the virtual hosts of a set accept. The caller holds the lock

@@ -14,6 +14,7 @@ import (
 	"supercluster/api/rpc"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -43,7 +44,17 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 	defer running.Wait()
 	ctx, cancel := core.UntilStop(stream.Context(), c.api.cfg.Stopping, nil)
 	defer cancel()
+	var kept outdated.Namespaces
 	if req.GetResume() {
+		if store, ok := c.api.cfg.Region.(outdated.Store); ok {
+			var err error
+			if kept, err = outdated.Read(store, c.api.cfg.Views.View()); err != nil {
+				return err
+			}
+			if len(kept) > 0 {
+				running.Go(func() { _ = outdated.AwaitHealed(ctx, store); cancel() })
+			}
+		}
 		if err := c.api.core.Reads.CatchUp(ctx); err != nil {
 			return err
 		}
@@ -55,22 +66,37 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 		if now := core.CallFrom(ctx).Current(); now != who {
 			who, changes.All = now, true
 		}
-		replace := changes.All
-		list := slices.DeleteFunc(consumersIn(v, changes), func(m *pb.Consumer) bool {
-			return !who.Allows(core.On(access.VerbDiscover, access.KindConsumer, m.GetTenant(), m.GetNamespace(), m.GetName()))
-		})
-		for replace || len(list) > 0 {
-			n := min(len(list), consumersPerMessage)
-			if err := stream.Send(&pb.FollowConsumersResponse{Replace: replace, Consumers: list[:n], More: n < len(list)}); err != nil {
-				return err
-			}
-			replace, list = false, list[n:]
+		if err := sendConsumers(stream, who, kept, v, changes); err != nil || !changes.All || len(kept) == 0 {
+			return err
 		}
-		return nil
+		return sendConsumers(stream, who, nil, v, registry.Changes{Consumers: changes.Consumers}) // the follower skips them in the list
 	}); err != nil || stream.Context().Err() != nil {
 		return err
 	}
-	return fault.New(fault.Unavailable, "this node is stopping or has no leader").WithHint("connect to another node")
+	return fault.New(fault.Unavailable, "this node is stopping or has no leader, or its region has healed").WithHint("connect to another node")
+}
+
+// sendConsumers sends a list or a change, as far as the follower may see it.
+func sendConsumers(stream pb.ConsumerService_FollowConsumersServer, who *access.Principal, kept outdated.Namespaces, v *registry.View, changes registry.Changes) error {
+	replace := changes.All
+	list := slices.DeleteFunc(consumersIn(v, changes), func(m *pb.Consumer) bool {
+		return !who.Allows(core.On(access.VerbDiscover, access.KindConsumer, m.GetTenant(), m.GetNamespace(), m.GetName()))
+	})
+	if replace {
+		list = append(kept.Markers(func(in registry.NamespaceKey) bool {
+			r := core.On(access.VerbDiscover, access.KindConsumer, in.Tenant, in.Namespace, "")
+			r.Match = access.MatchAny
+			return who.Allows(r)
+		}), list...)
+	}
+	for replace || len(list) > 0 {
+		n := min(len(list), consumersPerMessage)
+		if err := stream.Send(&pb.FollowConsumersResponse{Replace: replace, Consumers: list[:n], More: n < len(list)}); err != nil {
+			return err
+		}
+		replace, list = false, list[n:]
+	}
+	return nil
 }
 
 // awaitLeaderless returns when ctx ends or the node has had no leader for followLeaderless.

@@ -24,12 +24,17 @@ var inspectedKinds = []record.Kind{
 	record.KindAuthority, record.KindSecret, record.KindDiscovery, record.KindRegion,
 }
 
+// trafficKinds show that proxies use the region.
+var trafficKinds = []record.Kind{record.KindRoute, record.KindGateway, record.KindConsumer, record.KindAccess}
+
 // inspectedRows keeps the newest version of each such record.
 type inspectedRows struct {
 	rows *rowstate.Memory
 	last record.Key
 	// hasKeys is set if the backup has keys or leases.
 	hasKeys bool
+	// hasTraffic is set if it has routes, gateways, consumers or access policies.
+	hasTraffic bool
 }
 
 func newInspectedRows() *inspectedRows { return &inspectedRows{rows: rowstate.NewMemory()} }
@@ -42,6 +47,7 @@ func (r *inspectedRows) add(key, value []byte) error {
 	}
 	k, _, err := record.DecodeVersionKey(key)
 	r.hasKeys = r.hasKeys || k.Kind == record.KindKV
+	r.hasTraffic = r.hasTraffic || slices.Contains(trafficKinds, k.Kind)
 	if err != nil || k == r.last || !slices.Contains(inspectedKinds, k.Kind) {
 		return err
 	}
@@ -81,7 +87,13 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 		all = append(all, fmt.Sprintf("tokens, roles and bindings are restored as of %s, so any that were revoked or removed later are valid again; "+
 			"review `supercluster token list` and the bindings before clients can reach the region", h.Time.UTC().Format(time.RFC3339)))
 	}
-	all = append(all, peerWarnings(view)...)
+	peers := peerWarnings(view)
+	if r.hasTraffic || len(peers) > 0 {
+		all = append(all, fmt.Sprintf("API keys, passwords and access policies are restored as of %s, so proxies can accept credentials that were revoked "+
+			"later, and serve routes without the policies that were added later; before proxies and `supercluster auth` can reach the region, "+
+			"wait for any fence to end, and repeat the changes that no peer has returned; see docs/operations/backup.md", h.Time.UTC().Format(time.RFC3339)))
+	}
+	all = append(all, peers...)
 	if r.hasKeys {
 		all = append(all, "the backup has keys or leases, whose revisions and fencing tokens will repeat; before clients can reach the region, stop those that "+
 			"hold locks, run `supercluster kv advance-revision --by 1000000000`, and then `supercluster kv compact --current -t TENANT -n NAMESPACE` "+
@@ -100,7 +112,8 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 	return append(all, r.keyWarnings(ctx, c, view)...), nil
 }
 
-// peerWarnings lists the peers that the restored region trusts and waits for.
+// peerWarnings lists the peers that the restored region trusts and waits for. It mentions sets even if the backup
+// has none, because the first one may have been created later.
 func peerWarnings(view *registry.View) []string {
 	var peers []string
 	for region := range view.Regions() {
@@ -112,6 +125,10 @@ func peerWarnings(view *registry.View) []string {
 		return nil
 	}
 	slices.Sort(peers)
-	return []string{fmt.Sprintf("the backup has the peers %s, and the region stays fenced until all of them have responded; a peer that was removed "+
-		"later is trusted again unless another peer knows of the removal, so review `supercluster region peer ls`", strings.Join(peers, ", "))}
+	return []string{
+		fmt.Sprintf("the backup has the peers %s, and the region stays fenced until all of them have responded; a peer that was removed "+
+			"later is trusted again unless another peer knows of the removal, so review `supercluster region peer ls`", strings.Join(peers, ", ")),
+		"peers return resources but not their membership in a set, so `apply --prune` ignores those that were added after the backup; when the " +
+			"fence has ended, apply the current files of each set once with --set, before you remove any; see docs/guides/pruning.md",
+	}
 }

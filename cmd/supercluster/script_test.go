@@ -49,6 +49,7 @@ func TestMain(m *testing.M) {
 //	waitfor FILE REGEXP       wait until the file matches
 //	fetch URL [NAME]          print an HTTP answer, status line and body; over TLS with ca.pem and the certificate NAME
 //	answers STATUS URL [FILE] ask until the status comes, with the API key that a file has
+//	awaitbody URL REGEXP      wait until the body of an HTTP response matches
 //	resolve NAME              print the addresses that DNS has for a name
 //	ports N                   set P1..PN to free ports
 //	proxy ID                  connect over xDS as an Envoy does and ask for all clusters
@@ -125,7 +126,7 @@ func commands() map[string]func(ts *testscript.TestScript, neg bool, args []stri
 		"dev": cmdDev, "start": cmdStart, "serve": cmdServe, "halt": cmdHalt, "crash": cmdCrash, "ended": cmdEnded, "said": cmdSaid, "silent": cmdSilent, "backend": cmdBackend, "eventually": cmdEventually,
 		"watch": cmdWatch, "waitfor": cmdWaitFor, "fetch": cmdFetch, "resolve": cmdResolve, "ports": cmdPorts, "certs": cmdCerts,
 		"proxy": cmdProxy, "ack": cmdACK, "nack": cmdNACK, "sources": cmdSources, "envoy": cmdEnvoy,
-		"hangup": cmdHangup, "join": cmdJoin, "answers": cmdAnswers, "requests": cmdRequests,
+		"hangup": cmdHangup, "join": cmdJoin, "answers": cmdAnswers, "requests": cmdRequests, "awaitbody": cmdAwaitBody,
 	}
 }
 
@@ -453,5 +454,24 @@ func cmdPorts(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	for i, p := range ports {
 		ts.Setenv(fmt.Sprintf("P%d", i+1), strconv.Itoa(p))
+	}
+}
+
+func cmdAwaitBody(ts *testscript.TestScript, _ bool, args []string) {
+	want, err := regexp.Compile(args[1])
+	ts.Check(err)
+	client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	var body []byte
+	done := func() bool {
+		var r *http.Response
+		if r, err = client.Get(args[0]); err != nil {
+			return false
+		}
+		defer r.Body.Close()
+		body, err = io.ReadAll(r.Body)
+		return want.Match(body)
+	}
+	if !wait.Until(15*time.Second, 10*time.Millisecond, done) {
+		ts.Fatalf("%s never matched %q: %v\n%s", args[0], args[1], err, body)
 	}
 }

@@ -19,7 +19,7 @@ func (p *process) makeXDS() error {
 	p.connections = connections.NewTable(all, t.Log().With("part", "api"))
 	cfg := xds.Config{
 		Views: p.live, Reaches: p.reaches(), Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
-		Secrets: p.secrets, Synced: p.synced, Recent: p.recent, Leaderless: p.region.Leaderless,
+		Secrets: p.secrets, Synced: p.synced, Recent: p.recent, Leaderless: p.region.Leaderless, Store: p.region,
 		Level:     func() uint32 { return p.region.Status().FeatureLevel },
 		Authority: p.mesh.CA, OpenProxy: p.openProxy, Connections: p.connections,
 		Limits:  xds.Limits{Streams: streams, NewStreams: float64(c.XDS.NewStreamRate)},

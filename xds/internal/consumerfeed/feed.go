@@ -102,14 +102,18 @@ func (f *feed) flush(ctx context.Context) error {
 		return f.send(false, nil, f.changed(v, changes))
 	}
 	var names []string
-	var list []*pb.Consumer
+	list := f.proxy.Outdated().Markers(func(in registry.NamespaceKey) bool { return covered[in] })
+	marked := len(list) > 0
 	for in := range covered {
 		names = append(names, in.Tenant+"/"+in.Namespace)
 		for c := range v.Consumers(in) {
 			list = append(list, c.Message)
 		}
 	}
-	return f.send(true, names, list)
+	if err := f.send(true, names, list); err != nil || !marked {
+		return err
+	}
+	return f.send(false, nil, f.changed(v, changes)) // the proxy skips them in the list
 }
 
 func (f *feed) scope(caller *access.Principal) map[registry.NamespaceKey]bool {
@@ -141,7 +145,7 @@ func (f *feed) changed(v *registry.View, changes registry.Changes) (list []*pb.C
 
 func (f *feed) send(replace bool, namespaces []string, list []*pb.Consumer) error {
 	list = slices.DeleteFunc(list, func(c *pb.Consumer) bool {
-		return !f.caller.Allows(discover(registry.NamespaceOf(c.GetTenant(), c.GetNamespace()), c.GetName()))
+		return c.GetName() != "" && !f.caller.Allows(discover(registry.NamespaceOf(c.GetTenant(), c.GetNamespace()), c.GetName()))
 	})
 	for replace || len(list) > 0 {
 		n := min(len(list), perMessage)

@@ -15,6 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
+	"supercluster/internal/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -36,6 +37,8 @@ type Proxy interface {
 	Context() context.Context
 	// Namespaces returns those whose consumers the routes of the proxy accept.
 	Namespaces() map[registry.NamespaceKey]bool
+	// Outdated returns the namespaces in which the proxy may have newer consumers than the region.
+	Outdated() outdated.Namespaces
 	// Disconnect ends the stream, after which the proxy tries another server.
 	Disconnect(reason error)
 }
