@@ -111,6 +111,10 @@ func TestEnvoyDialect_NamesTheFieldsOfTheBuiltinProxy(t *testing.T) {
 		if got := warnings(settledEdge(newBench(t, r), "hosts")); !strings.Contains(got, "`"+field+"` requires the built-in proxy") {
 			t.Errorf("%s with Envoy: %q", field, got)
 		}
+		envoy := settledEdge(newBench(t, r), "hosts")
+		if got := envoy.applied([]*driver{envoy}, strings.Fields(text)[0]+" x"); got != "1/1" { // rollouts use the same count
+			t.Errorf("%s with Envoy has the traffic status %s", field, got)
+		}
 		if got := warnings(settledBuiltin(t, r)); got != "" {
 			t.Errorf("%s with the built-in proxy: %q", field, got)
 		}

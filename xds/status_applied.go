@@ -3,7 +3,6 @@ package xds
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -65,6 +64,7 @@ type audienceKey struct {
 	own       ownSets
 	hosts     bool // they have routes
 	gateway   *gateway
+	flags     policyFlags // set only by needs.unmet
 }
 
 // concerned are the records that concern a client, by the type of the resources that they shape.
@@ -119,18 +119,13 @@ func (q *tally) count(s *session) *variant {
 		}
 	}
 	for ref, features := range q.needs.unmet(s) {
-		if n, asked := q.rows[ref]; asked && features.Essential() != 0 {
-			text := strings.Join(slices.Collect(features.Essential().Requirements()), "; ")
-			if features.engine != "" {
-				text = features.engine
-			} else if features.Essential() != resources.FeaturePaths {
-				text = "the proxy runs Envoy " + s.client.version + ": " + text
-			}
+		if n, asked := q.rows[ref]; asked && (features.Essential() != 0 || len(features.flags) > 0) {
 			t := resources.VirtualHost
 			if features.Features&(resources.FeatureLogText|resources.FeatureHTTP3Clients) != 0 {
 				t = resources.Listener
 			}
-			q.lack(n, s, piece{typ: t, why: &rejection{text: text, at: s.started}})
+			// It has no time, because it follows from the configuration and not from a response of the proxy.
+			q.lack(n, s, piece{typ: t, why: &rejection{text: features.reason(s.client)}})
 		}
 	}
 	return s.variant
@@ -151,7 +146,10 @@ func (q *tally) reject(n int, s *session, p piece) {
 	if p.why == nil || len(x.GetRejections()) == maxRejections || p.typ == resources.VirtualHost && x.GetKind() == record.KindService.Name() {
 		return
 	}
-	r := &pb.TrafficRejection{Proxy: s.client.id, Node: s.node, Type: p.typ.String(), Reason: p.why.text, Time: timestamppb.New(p.why.at)}
+	r := &pb.TrafficRejection{Proxy: s.client.id, Node: s.node, Type: p.typ.String(), Reason: p.why.text}
+	if !p.why.at.IsZero() {
+		r.Time = timestamppb.New(p.why.at)
+	}
 	if p.entry != nil {
 		r.Resource = p.entry.name
 	}

@@ -92,6 +92,21 @@ type shortfall struct {
 	resources.Features
 	// engine is the warning for FeatureBuiltin or FeatureQueues.
 	engine string
+	// flags are the warnings about the flags that a built-in proxy lacks.
+	flags []string
+}
+
+// reason says why the record does not take effect on a proxy.
+func (f shortfall) reason(c *client) string {
+	all := slices.Collect(f.Essential().Requirements())
+	if f.Features&resources.FeatureBuiltin != 0 {
+		all = append(all, f.engine)
+	}
+	text := strings.Join(append(all, f.flags...), "; ")
+	if f.Essential()&c.dialect.Lacks() != 0 {
+		return "the proxy runs Envoy " + c.version + ": " + text
+	}
+	return text
 }
 
 // unmet returns the features that each policy lacks on a proxy. The caller holds placeMu.
@@ -100,7 +115,7 @@ func (q *needs) unmet(s *session) map[registry.Ref]shortfall {
 		return nil
 	}
 	s.mu.Lock()
-	key := audienceKey{wildcards: s.wildcards, own: s.own, gateway: s.gateway, hosts: s.needsHosts()}
+	key := audienceKey{wildcards: s.wildcards, own: s.own, gateway: s.gateway, hosts: s.needsHosts(), flags: s.client.flags}
 	s.mu.Unlock()
 	if q.found[key] != nil {
 		return q.found[key]
@@ -112,14 +127,23 @@ func (q *needs) unmet(s *session) map[registry.Ref]shortfall {
 	}
 	unmet := map[registry.Ref]shortfall{}
 	for _, p := range s.list(inventory.gets, nil) {
-		if p.missing == 0 {
+		flags := key.flags.missingOn(p.host)
+		if p.missing == 0 && len(flags) == 0 {
 			continue
 		}
 		for _, tenant := range tenantsOf(s, p.host) {
 			if q.shapers[tenant] == nil {
 				q.shapers[tenant] = ir.NewShapers(v, tenant, q.now)
 			}
-			note := func(ref registry.Ref) { q.note(unmet, ref, p.missing, s.client.dialect) }
+			note := func(ref registry.Ref) {
+				q.note(unmet, ref, p.missing, s.client.dialect)
+				key.flags.eachMissing(q.policies[ref], func(text string) {
+					if found := unmet[ref]; flags[text] && !slices.Contains(found.flags, text) {
+						found.flags = append(found.flags, text)
+						unmet[ref] = found
+					}
+				})
+			}
 			p.eachShaper(&s.subscriber, q.shapers[tenant], note)
 			if p.missing&resources.FeatureBuiltin != 0 {
 				q.shapers[tenant].Unmatched(s.client.namespace, s.client.gateway, note)
@@ -208,7 +232,7 @@ func (q *needs) warnings(s *session) (all []string) {
 		if text := unmet[ref].engine; text != "" {
 			all = append(all, recordTextIn(s.client.namespace, ref)+": "+text)
 		}
-		for text := range unmet[ref].Requirements() {
+		for _, text := range append(slices.Collect(unmet[ref].Requirements()), unmet[ref].flags...) {
 			all = append(all, fmt.Sprintf("%s: %s", recordTextIn(s.client.namespace, ref), text))
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -44,6 +46,8 @@ type Config struct {
 	Log                    *slog.Logger
 	// Ready, if set, is called once the first configuration is served.
 	Ready func(listeners []listener.Address, admin string)
+	// Listening, if set, is called once after Ready, when the proxy has a listener.
+	Listening func(addresses []listener.Address, admin string)
 	// Force ends a drain at once.
 	Force <-chan struct{}
 	// Reopen makes the proxy reopen its log files.
@@ -115,6 +119,7 @@ func newEngine(c Config) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.Bootstrap.RuleSets, c.Bootstrap.HasSecrets = slices.Sorted(maps.Keys(c.Firewall.RuleSets)), c.Access.Secrets != nil
 	e := &engine{Config: c, metrics: prometheus.NewRegistry(), certs: certs.NewStore(), stats: stats.New(level)}
 	e.certs.Log = c.Log
 	e.clusters = upstream.NewSet(e.certs, e.stats, c.Log)
@@ -135,9 +140,24 @@ func newEngine(c Config) (*engine, error) {
 	return e, nil
 }
 
+// reportListening calls Config.Listening. If there is no listener yet, it returns a channel that says when to try again.
+func (e *engine) reportListening(ctx context.Context, admin string) <-chan time.Time {
+	const interval = 100 * time.Millisecond
+	if e.Listening == nil || ctx.Err() != nil {
+		return nil
+	}
+	addresses := e.listeners.Addresses()
+	if len(addresses) == 0 {
+		return time.After(interval)
+	}
+	e.Listening(addresses, admin)
+	return nil
+}
+
 // serve returns when it is time to drain.
 func (e *engine) serve(ctx, running context.Context, admin string) error {
 	configured, reopen := e.client.Ready(), e.Reopen
+	var recheck <-chan time.Time
 	for {
 		select {
 		case <-configured:
@@ -154,6 +174,9 @@ func (e *engine) serve(ctx, running context.Context, admin string) error {
 			if e.Ready != nil {
 				e.Ready(e.listeners.Addresses(), admin)
 			}
+			recheck = e.reportListening(ctx, admin)
+		case <-recheck:
+			recheck = e.reportListening(ctx, admin)
 		case _, open := <-reopen:
 			if e.logs.Reopen(); !open {
 				reopen = nil

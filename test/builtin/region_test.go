@@ -24,6 +24,7 @@ func (r *rig) region() *procs.Region {
 	testca.Write(r.path("ca"), ca.Certificate)
 	testca.Write(r.path("ops"), ops)
 	testca.Write(r.path("edge"), ca.Issue(testca.Names("edge.example")))
+	testca.Write(r.path("unlisted"), ca.Issue(testca.Names("unlisted.example")))
 	testca.Write(r.path("node"), ca.Issue(testca.Names("n1", "127.0.0.1")))
 	region, err := r.group.StartRegionAt(r.Context(), r.binary, 1, procs.Place{
 		TLS: &tls.Config{RootCAs: ca.Pool(), Certificates: []tls.Certificate{ops}},

@@ -34,6 +34,10 @@ const (
 	// the sidecar reaches its instance. Both default to the address of the instance.
 	MetadataSidecarBind = "sc.sidecar-bind"
 	MetadataAppAddress  = "sc.app-address"
+	// MetadataRuleSets has the names in --rules of a built-in proxy, separated by commas. MetadataSecrets is
+	// "true" if it has --secrets.
+	MetadataRuleSets = "sc.rule-sets"
+	MetadataSecrets  = "sc.secrets"
 )
 
 // TLS names the files that a client uses for TLS to the servers. A client with a token needs only CA.
@@ -194,6 +198,7 @@ func BuiltinNode(o EnvoyBootstrapOptions, version string) (*corev3.Node, error) 
 	if metadata[MetadataLoad] = "true"; o.Stats != "" {
 		metadata[MetadataStats] = o.Stats
 	}
+	metadata[MetadataRuleSets], metadata[MetadataSecrets] = strings.Join(o.RuleSets, ","), strconv.FormatBool(o.HasSecrets)
 	text, err := json.Marshal(metadata)
 	if err != nil {
 		return nil, err

@@ -57,6 +57,9 @@ type EnvoyBootstrapOptions struct {
 	// CapBackoff makes Envoy notice a vanished host sooner; see cappedBackoff. It requires that Envoy's
 	// machine has BackoffSysctl. On any other, connections fail.
 	CapBackoff bool
+	// RuleSets and HasSecrets describe --rules and --secrets. Only BuiltinNode uses them.
+	RuleSets   []string
+	HasSecrets bool
 }
 
 // object is a JSON object. The bootstrap is written as plain data, as in Envoy's documentation, and then validated

@@ -65,7 +65,9 @@ var features = []struct {
 }
 
 // Essential returns the features without which a policy does not take effect.
-func (f Features) Essential() Features { return f &^ (FeatureRetryAfter | FeatureLowerHost) }
+func (f Features) Essential() Features {
+	return f &^ (FeatureRetryAfter | FeatureLowerHost | FeatureQueues)
+}
 
 // Requirements yields a sentence for each feature: the version that it needs, and what happens on
 // older ones.

@@ -125,7 +125,7 @@ func (b *bootstrapFlags) generate(ctx context.Context, a *cli.App, c *cli.Client
 		if err != nil {
 			return nil, err
 		}
-		r.Role = strings.Join(otherRoles(self.GetRoles()), ", ")
+		r.Role = strings.Join(b.otherRoles(self.GetRoles()), ", ")
 	}
 	if b.tokenSecret != "" && who.token != nil {
 		who.token = &resources.Token{Secret: b.tokenSecret}

@@ -47,6 +47,7 @@ type builtinRun struct {
 
 func (r *proxyRun) runBuiltin(cmd *cobra.Command) error {
 	heapgoal.StartForProxy()
+	r.builtin = true
 	log := slog.New(slog.NewTextHandler(r.app.Err, &slog.HandlerOptions{Level: r.engine.level}))
 	b := &builtinRun{proxyRun: r, log: log, notifier: lifecycle.NewNotifier(os.Getenv, log), signals: watchSignals()}
 	defer b.signals.stop()
@@ -126,9 +127,10 @@ func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
 	err := proxy.Run(ctx, proxy.Config{
 		Source: source, Admin: b.envoy.Admin, DrainTimeout: b.config.DrainTimeout, MinDrain: b.config.MinDrain,
 		Log: b.log, Force: b.signals.force, Reopen: b.signals.reopen, Access: b.access, Firewall: b.firewall,
-		Ready: func(addresses []listener.Address, admin string) {
+		Listening: b.announce,
+		Ready: func(addresses []listener.Address, _ string) {
 			slow.Stop()
-			if incomplete = b.announce(addresses, admin); incomplete != nil {
+			if incomplete = b.checkListeners(addresses); incomplete != nil {
 				cancel()
 				return
 			}
@@ -143,11 +145,20 @@ func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
 	}
 }
 
-// announce prints the ready line, unless a required listener is not open.
-func (b *builtinRun) announce(addresses []listener.Address, admin string) error {
-	listeners, open := make([]envoy.Listener, len(addresses)), map[string]bool{}
+// announce prints the ready line.
+func (b *builtinRun) announce(addresses []listener.Address, admin string) {
+	listeners := make([]envoy.Listener, len(addresses))
 	for i, a := range addresses {
-		listeners[i], open[a.Name] = envoy.Listener{Name: a.Name, Address: a.Address}, true
+		listeners[i] = envoy.Listener{Name: a.Name, Address: a.Address}
+	}
+	b.printReady(listeners, admin)
+}
+
+// checkListeners fails if a required listener is not open, and warns if there is none.
+func (b *builtinRun) checkListeners(addresses []listener.Address) error {
+	open := map[string]bool{}
+	for _, a := range addresses {
+		open[a.Name] = true
 	}
 	if len(open) < b.required {
 		return fault.New(fault.Conflict, "cannot open %s of gateway %q", cli.CountText(b.required-len(open), "listener"), b.envoy.Gateway).
@@ -156,6 +167,5 @@ func (b *builtinRun) announce(addresses []listener.Address, admin string) error 
 	if len(open) == 0 {
 		b.app.Remark("warning: the proxy has no listener yet; check that its gateway exists, and see `supercluster proxy status`")
 	}
-	b.printReady(listeners, admin)
 	return nil
 }

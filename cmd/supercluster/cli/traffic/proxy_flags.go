@@ -30,6 +30,8 @@ type bootstrapFlags struct {
 	files resources.TLS
 	// tokenSecret is set by `proxy run`: the file through which it passes the token to Envoy.
 	tokenSecret string
+	// builtin is set by `proxy run` for the built-in engine.
+	builtin bool
 	// instance is the registration of --instance, once checkSidecar has found it.
 	instance *pb.Instance
 	// resolved is envoy with the settings from the servers and the credential, once renderBootstrap has run.

@@ -1,7 +1,6 @@
 package traffic
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -277,7 +276,7 @@ func (r *proxyRun) printReady(listeners []envoy.Listener, admin string) {
 	}
 	slices.Sort(addresses)
 	var t cli.Table
-	where := cmp.Or(strings.Join(slices.Compact(addresses), ", "), "no address")
+	where := strings.Join(slices.Compact(addresses), ", ")
 	if admin != "" {
 		where += ", admin interface at " + admin
 	}

@@ -75,7 +75,7 @@ func (b *bootstrapFlags) identity(ctx context.Context, a *cli.App, c *cli.Client
 	if err != nil {
 		return who, err
 	}
-	return who, who.embed(ctx, c, id, b.envoy.Service, token, self)
+	return who, who.embed(ctx, c, b, id, token, self)
 }
 
 // scopeFromCertificate completes the tenant and namespace from the bindings of the command's certificate.
@@ -96,7 +96,8 @@ func xdsName(id, service string, self *pb.WhoAmIResponse) string {
 }
 
 // embed puts the token of the command into the bootstrap, if it may be this proxy.
-func (who *proxyIdentity) embed(ctx context.Context, c *cli.Client, id, service, token string, self *pb.WhoAmIResponse) error {
+func (who *proxyIdentity) embed(ctx context.Context, c *cli.Client, b *bootstrapFlags, id, token string, self *pb.WhoAmIResponse) error {
+	service := b.envoy.Service
 	tenant, namespace := cli.OnlyScope(self.GetRoles(), who.tenant)
 	who.tenant, who.namespace = cmp.Or(who.tenant, tenant, "default"), cmp.Or(who.namespace, namespace, "default")
 	check, err := pb.NewRBACServiceClient(c.Conn).CheckAccess(ctx, &pb.CheckAccessRequest{
@@ -118,7 +119,10 @@ func (who *proxyIdentity) embed(ctx context.Context, c *cli.Client, id, service,
 	}
 	who.token = &resources.Token{Value: token}
 	who.remarks = []string{embeddedRemark + self.GetName() + ": keep it secret, or use --proxy-token-file"}
-	if others := otherRoles(self.GetRoles()); len(others) > 0 {
+	if others := b.otherRoles(self.GetRoles()); len(others) > 0 && b.builtin {
+		who.remarks = append(who.remarks, "warning: the token has more than the roles proxy and authenticator ("+strings.Join(others, ", ")+
+			"): give the proxy a token with only those roles")
+	} else if len(others) > 0 {
 		who.remarks = append(who.remarks, "warning: the token has more than the role proxy ("+strings.Join(others, ", ")+
 			"), and so does anyone who reads the bootstrap: give the proxy a token with only that role")
 	}
@@ -128,10 +132,11 @@ func (who *proxyIdentity) embed(ctx context.Context, c *cli.Client, id, service,
 	return nil
 }
 
-// otherRoles lists the roles other than proxy and those of services.
-func otherRoles(roles []*pb.RoleGrant) (names []string) {
+// otherRoles lists the roles other than proxy, those of services and, for the built-in proxy, authenticator.
+func (b *bootstrapFlags) otherRoles(roles []*pb.RoleGrant) (names []string) {
 	for _, r := range roles {
-		if r.GetRole() != "proxy" && !strings.HasPrefix(r.GetRole(), access.ServicePrefix) && !slices.Contains(names, r.GetRole()) {
+		needed := r.GetRole() == "proxy" || strings.HasPrefix(r.GetRole(), access.ServicePrefix) || b.builtin && r.GetRole() == "authenticator"
+		if !needed && !slices.Contains(names, r.GetRole()) {
 			names = append(names, r.GetRole())
 		}
 	}

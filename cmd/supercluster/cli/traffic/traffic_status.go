@@ -153,7 +153,7 @@ func printStatuses(a *cli.App, r *pb.ListTrafficStatusResponse, named bool) erro
 				t.Note("%s: another policy has the same target, and the first by name takes precedence: %s", what, strings.Join(x.GetConflicts(), ", "))
 			}
 			for _, w := range x.GetRejections() {
-				t.Note("%s: %s has been rejecting %s since %s: %s", what, w.GetProxy(), strings.TrimSpace(w.GetType()+" "+w.GetResource()), cli.TimeText(w.GetTime()), strings.Join(strings.Fields(w.GetReason()), " "))
+				t.Note("%s: %s", what, trafficRejectionText(w))
 				if w.GetHeldBack() {
 					t.Note("%s", heldBackText(w))
 				}
@@ -178,4 +178,13 @@ func printStatuses(a *cli.App, r *pb.ListTrafficStatusResponse, named bool) erro
 
 func stateText(s pb.TrafficState) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(s.String(), "TRAFFIC_STATE_")), "_", "-")
+}
+
+// trafficRejectionText describes a rejection. One without a time is something that the proxy lacks.
+func trafficRejectionText(r *pb.TrafficRejection) string {
+	reason := strings.Join(strings.Fields(r.GetReason()), " ")
+	if r.GetTime() == nil {
+		return r.GetProxy() + " cannot apply it: " + reason
+	}
+	return r.GetProxy() + " has been rejecting " + strings.TrimSpace(r.GetType()+" "+r.GetResource()) + " since " + cli.TimeText(r.GetTime()) + ": " + reason
 }

@@ -1,0 +1,71 @@
+package builtin
+
+import (
+	"encoding/base64"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"supercluster/internal/testutil/procs"
+)
+
+func TestRegion_StatusNamesWhatTheProxyLacks(t *testing.T) {
+	r := newRig(t)
+	r.region()
+	r.write("login.yaml", "session_keys: ["+base64.StdEncoding.EncodeToString([]byte(strings.Repeat("a", 32)))+"]")
+	r.write("own.conf", `SecRule REQUEST_URI "@streq /a" "id:10001,phase:1,deny,status:403"`)
+	ports, err := procs.FreePorts(1)
+	r.must(err)
+	const flags = "--engine builtin --token-file edge.token "
+	r.proxy(flags + "--rules owner=own.conf")
+	complete := r.start(fmt.Sprintf("proxy run lb-%d %s --listen 127.0.0.1:%[1]d --rules own=own.conf --secrets login.yaml", ports[0], flags))
+	r.prints(complete, 0, "is ready")
+	r.write("next.yaml", route("script", "/script", "web"),
+		"{kind: transform, name: x, target: {kind: route, name: script}, lua: 'function envoy_on_request(h) end'}",
+		"{kind: access, name: x, target: {kind: route, name: site}, login: {issuer: 'https://"+r.address+"', client_id: shop}}",
+		"{kind: waf, name: x, target: {kind: route, name: site}, rule_sets: [own]}")
+	r.run(operator+"apply -f next.yaml", 0)
+	for kind, want := range map[string]string{"transform": "`lua`", "access": "with --secrets", "waf": "--rules own=FILE"} {
+		out := r.run(operator+"traffic status "+kind+" x", 0, "rejected", r.id+" cannot apply it: ", want)
+		if strings.Contains(out, " since ") || kind != "transform" && strings.Count(out, "cannot apply") != 1 {
+			t.Errorf("the status has a time, or names the proxy with the flags:\n%s", out)
+		}
+		r.run(operator+"proxy status "+r.id, 0, kind+" x: ", want)
+	}
+}
+
+func TestRegion_GatewayForAnotherTenant(t *testing.T) {
+	r := newRig(t)
+	r.region()
+	apply := func(flags string, documents ...string) {
+		r.write("next.yaml", documents...)
+		r.run(operator+"apply -f next.yaml "+flags, 0)
+	}
+	apply("", "{kind: tenant, name: shop}", "{kind: tenant, name: blog}")
+	apply("-t blog", respond("ok"), requireKey, consumerWithKey("key"))
+	apply("-t shop", "{kind: binding, name: edge, namespaces: [default], roles: [proxy, authenticator], subjects: [{token: edge}, {certificate: unlisted.example}]}")
+	r.write("shop.token", regexp.MustCompile(`sct_\S+`).FindString(r.run(operator+"token create edge -t shop", 0)))
+	r.run("proxy bootstrap envoy --gateway edge --token-file shop.token", 0, "more than the role proxy (authenticator)")
+
+	p := r.start("proxy run " + r.id + " --engine builtin --gateway edge --token-file shop.token")
+	r.prints(p, 0, "no listener yet")
+	apply("-t shop", fmt.Sprintf("{kind: gateway, name: edge, proxies: ['shop/token:edge', 'certificate:unlisted.example'], serves: [{tenant: blog, hosts: ['*']}], "+
+		"listeners: [{name: web, address: 127.0.0.1, port: %d}]}", r.port))
+	r.prints(p, 0, "is ready: listening on "+r.address)
+	if out := p.Output(); strings.Count(out, "is ready:") != 1 || strings.Contains(out, "the token has more") {
+		t.Errorf("the proxy was ready without a listener, or warns about its roles:\n%s", out)
+	}
+	r.awaitKey("key", 503)
+	r.run(operator+"proxy status -t shop "+r.id, 0, `replace "shop/token:edge" with a client certificate`, "authenticator in blog/default")
+	p.Stop()
+
+	apply("-t blog", "{kind: binding, name: shop-edge, namespaces: [default], roles: [authenticator], subjects: [{certificate: unlisted.example}]}")
+	r.run("whoami --cert unlisted.pem --key unlisted.key", 0, "certificate:unlisted.example")
+	p = r.proxy("--engine builtin --gateway edge --tenant shop --cert unlisted.pem --key unlisted.key")
+	r.expectKey("key", 200)
+	r.expectKey("wrong", 401)
+	if strings.Contains(p.Output(), "a key with the role") {
+		t.Errorf("the proxy warns about its roles:\n%s", p.Output())
+	}
+}
