@@ -18,7 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/letsencrypt/pebble/v2/acme"
 	"github.com/letsencrypt/pebble/v2/ca"
+	"github.com/letsencrypt/pebble/v2/core"
 	"github.com/letsencrypt/pebble/v2/db"
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
@@ -62,6 +64,8 @@ type CA struct {
 	mu           sync.Mutex
 	requests     map[string]int
 	interceptors map[string]Interceptor
+	// downloaded are the certificates that clients have received.
+	downloaded []*core.Certificate
 }
 
 // Start runs a CA until the test ends. It sends HTTP-01 requests to a port of 127.0.0.1.
@@ -92,9 +96,14 @@ func must(t testing.TB, err error) {
 }
 
 func (c *CA) serve(w http.ResponseWriter, r *http.Request) {
-	endpoint, _, _ := strings.Cut(r.URL.Path[1:], "/")
+	endpoint, id, _ := strings.Cut(r.URL.Path[1:], "/")
 	c.mu.Lock()
 	c.requests[endpoint]++
+	if issued := c.Store.GetCertificateByID(id); endpoint == Download && issued != nil {
+		c.downloaded = append(c.downloaded, issued)
+	} else if endpoint == NewOrder {
+		c.forgetValidations()
+	}
 	intercept := c.interceptors[endpoint]
 	c.mu.Unlock()
 	if intercept != nil {
@@ -102,6 +111,21 @@ func (c *CA) serve(w http.ResponseWriter, r *http.Request) {
 	} else {
 		c.pebble.ServeHTTP(w, r)
 	}
+}
+
+// forgetValidations makes a renewal validate its hosts again. Even with PEBBLE_AUTHZREUSE=0, Pebble reuses one
+// authorization in a hundred.
+func (c *CA) forgetValidations() {
+	for _, issued := range c.downloaded {
+		for _, host := range issued.Cert.DNSNames {
+			if a := c.Store.FindValidAuthorization(issued.AccountID, acme.Identifier{Type: acme.IdentifierDNS, Value: host}); a != nil {
+				a.Lock()
+				a.Identifier.Value += ".invalid"
+				a.Unlock()
+			}
+		}
+	}
+	c.downloaded = nil
 }
 
 // Requests counts the requests to an endpoint.
