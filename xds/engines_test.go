@@ -189,17 +189,6 @@ func byEngine[T any](t testing.TB, envoy, builtin T) T {
 	return builtin
 }
 
-// envoyOnly marks a subtest that needs a policy which the built-in proxy lacks.
-func envoyOnly[Rig any](policy string, test func(*testing.T, Rig)) func(*testing.T, Rig) {
-	return func(t *testing.T, rig Rig) {
-		if !onEnvoy(t) {
-			t.Logf("not applicable: the built-in proxy has no %s policies", policy) // a skip would report a missing program
-			return
-		}
-		test(t, rig)
-	}
-}
-
 // builtinEdits has the arguments of configureBuiltin by the name of the test.
 var builtinEdits sync.Map
 

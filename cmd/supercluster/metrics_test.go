@@ -1,7 +1,10 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -15,6 +18,11 @@ import (
 
 	"supercluster/agent/consul"
 	"supercluster/auth"
+	"supercluster/internal/proxy/certs"
+	"supercluster/internal/proxy/filter"
+	"supercluster/internal/proxy/filter/access"
+	proxywaf "supercluster/internal/proxy/filter/firewall"
+	"supercluster/internal/proxy/filter/limit"
 	"supercluster/internal/proxy/stats"
 	"supercluster/internal/telemetry"
 )
@@ -76,7 +84,7 @@ func TestMetrics(t *testing.T) {
 		known[i.Name] = true
 	}
 	ofProxy := make(chan *prometheus.Desc, 100) // likewise
-	new(stats.Registry).Describe(ofProxy)
+	proxyMetrics(t).Describe(ofProxy)
 	for len(ofProxy) > 0 {
 		known[metricName.FindString((<-ofProxy).String())] = true
 	}
@@ -95,6 +103,19 @@ func TestMetrics(t *testing.T) {
 	if found < len(known)/2+10 {
 		t.Errorf("only %d names were found", found)
 	}
+}
+
+// proxyMetrics returns the metrics of all parts of the built-in proxy.
+func proxyMetrics(t *testing.T) *prometheus.Registry {
+	all := prometheus.NewRegistry()
+	all.MustRegister(new(stats.Registry), certs.NewStore())
+	env := filter.Env{Metrics: all, Log: slog.New(slog.DiscardHandler)}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := errors.Join(limit.New(env).Run(ended), proxywaf.New(env, proxywaf.Config{}).Run(ended), access.New(env, access.Config{}).Run(ended)); err != nil {
+		t.Fatal(err)
+	}
+	return all
 }
 
 const metricsPage = `# Metrics

@@ -55,9 +55,23 @@ func (r *Region) reload() error {
 
 func TestEdits_EqualANewStart(t *testing.T) {
 	edits := [][2]string{
-		{"[h", "[hh"}, {"[h", "[x"}, {"service: web", "service: api"}, {"[h", "[!h"}, {"name: r", "name: q"}, {"---\n", ""}, {"---\n", "---\n---\n"},
-		{"kind: route", "# note\nkind: route"}, {"port: 1", "port: 2"}, {"name: r1", "name: r0"}, {"service: web", "service: &s web"}, {"service: web", "service: *s"},
-		{"&s web", "&s api"}, {"service: web\n", "answer:\n  status: 200\n  body: |+\n    ---\n\n"}, {"\n---", "\n\n---"}, {"---", "--- "}, {"hosts", "namespace: x\nhosts"},
+		{"[h", "[hh"},
+		{"[h", "[x"},
+		{"service: web", "service: api"},
+		{"[h", "[!h"},
+		{"name: r", "name: q"},
+		{"---\n", ""},
+		{"---\n", "---\n---\n"},
+		{"kind: route", "# note\nkind: route"},
+		{"port: 1", "port: 2"},
+		{"name: r1", "name: r0"},
+		{"service: web", "service: &s web"},
+		{"service: web", "service: *s"},
+		{"&s web", "&s api"},
+		{"service: web\n", "answer:\n  status: 200\n  body: |+\n    ---\n\n"},
+		{"\n---", "\n\n---"},
+		{"---", "--- "},
+		{"hosts", "namespace: x\nhosts"},
 	}
 	partial := 0
 	for seed := range uint64(10) {
