@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"time"
 
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 
@@ -68,7 +69,7 @@ func (s *Store) put(m *tlsv3.Secret) error {
 		s.watched[m.GetName()] = w
 		return s.reload(m.GetName(), w)
 	case pair != nil:
-		secret, err = loadPair(pair)
+		secret, err = s.loadUnexpired(m.GetName(), pair)
 	case m.GetValidationContext() != nil:
 		secret, err = loadDomains(m.GetValidationContext())
 	default:
@@ -79,6 +80,16 @@ func (s *Store) put(m *tlsv3.Secret) error {
 		s.secrets.Store(m.GetName(), secret)
 	}
 	return err
+}
+
+// loadUnexpired returns the current certificate if it is valid and its replacement has expired, as can happen after a restore.
+func (s *Store) loadUnexpired(name string, m *tlsv3.TlsCertificate) (*tls.Certificate, error) {
+	pair, err := loadPair(m)
+	if current, now := s.Certificate(name), time.Now(); err == nil && current != nil && now.After(pair.Leaf.NotAfter) && now.Before(current.Leaf.NotAfter) {
+		s.Log.Warn("keeping a certificate, because its replacement has expired", "secret", name)
+		return current, nil
+	}
+	return pair, err
 }
 
 func loadPair(m *tlsv3.TlsCertificate) (*tls.Certificate, error) {

@@ -145,3 +145,16 @@ func TestCollect_ReportsTheExpiry(t *testing.T) {
 		t.Errorf("got %v, want shop.example until %v", m, c.Leaf.NotAfter)
 	}
 }
+
+func TestPut_AnExpiredCertificateReplacesNoValidOne(t *testing.T) {
+	s, ca := NewStore(), testca.New()
+	expired, valid, renewed := ca.Issue(testca.Valid(time.Now().Add(-time.Hour), time.Now().Add(-time.Minute))), ca.Issue(), ca.Issue()
+	for n, step := range []struct{ put, want tls.Certificate }{{expired, expired}, {valid, valid}, {expired, valid}, {renewed, renewed}} {
+		der, err := x509.MarshalPKCS8PrivateKey(step.put.PrivateKey)
+		must(t, err)
+		must(t, s.Put(pairSecret(inline("CERTIFICATE", step.put.Leaf.Raw), inline("PRIVATE KEY", der))))
+		if !s.Certificate("web").Leaf.Equal(step.want.Leaf) {
+			t.Errorf("step %d serves the wrong certificate", n)
+		}
+	}
+}
