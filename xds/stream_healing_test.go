@@ -37,3 +37,15 @@ func TestHealing_KeepsHost(t *testing.T) {
 		}
 	}
 }
+
+func TestHealing_FindsTheChangesThatAListSkips(t *testing.T) {
+	r, in := newRegistry(t), registry.NamespaceOf("", "")
+	r.consumers(t, consumerOf(in.Tenant, "same", ""), consumerOf(in.Tenant, "changed", ""), consumerOf(in.Tenant, "deleted", ""))
+	before := r.View()
+	r.consumers(t, consumerOf(in.Tenant, "changed", "gold"), consumerOf(in.Tenant, "added", ""))
+	r.forget(t, "consumer", in.Tenant, "deleted")
+	got := outdated.Namespaces{in: true}.Changes(before, r.View()).Consumers
+	if _, same := got[registry.ConsumerKey{NamespaceKey: in, Name: "same"}]; same || len(got) != 3 {
+		t.Errorf("changed consumers: %v", got)
+	}
+}

@@ -61,15 +61,18 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 	}
 	running.Go(func() { c.awaitLeaderless(ctx); cancel() })
 	var who *access.Principal
+	var sent *registry.View
 	if err := c.api.cfg.Views.Follow(ctx, func(v *registry.View, changes registry.Changes) error {
 		// With other roles, the follower must drop the consumers that it may no longer see.
 		if now := core.CallFrom(ctx).Current(); now != who {
 			who, changes.All = now, true
 		}
+		before := sent
+		sent = v
 		if err := sendConsumers(stream, who, kept, v, changes); err != nil || !changes.All || len(kept) == 0 {
 			return err
 		}
-		return sendConsumers(stream, who, nil, v, registry.Changes{Consumers: changes.Consumers}) // the follower skips them in the list
+		return sendConsumers(stream, who, nil, v, kept.Changes(before, v))
 	}); err != nil || stream.Context().Err() != nil {
 		return err
 	}

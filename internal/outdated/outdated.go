@@ -7,6 +7,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
@@ -74,4 +76,25 @@ func (n Namespaces) Markers(visible func(registry.NamespaceKey) bool) (markers [
 		}
 	}
 	return markers
+}
+
+// Changes returns the consumers of the namespaces that differ between two views. A follower skips these namespaces in a
+// list, so it needs their changes afterwards. before is nil for its first list.
+func (n Namespaces) Changes(before, after *registry.View) registry.Changes {
+	changed := map[registry.ConsumerKey]struct{}{}
+	compare := func(in registry.NamespaceKey, one, other *registry.View) {
+		for c := range one.Consumers(in) {
+			key := registry.ConsumerKey{NamespaceKey: in, Name: c.Message.GetName()}
+			if o, ok := other.Consumer(key); !ok || !proto.Equal(o.Message, c.Message) {
+				changed[key] = struct{}{}
+			}
+		}
+	}
+	for in := range n {
+		if before != nil {
+			compare(in, before, after)
+			compare(in, after, before)
+		}
+	}
+	return registry.Changes{Consumers: changed}
 }

@@ -44,8 +44,8 @@ type feed struct {
 	// The call that has filled turn owns the remaining fields.
 	turn   chan struct{}
 	stream grpc.ServerStreamingServer[pb.FollowProxyConsumersResponse]
-	// listed is set once the proxy has had a list from this server, whose later lists cannot be older.
-	listed bool
+	// sent is the last view that the proxy has had from this server, whose later lists cannot be older.
+	sent *registry.View
 	// routed has the requested namespaces, and when each was last seen in a route.
 	routed map[registry.NamespaceKey]time.Time
 	// caller and covered are those of the last list of this call. Before the first, covered is nil.
@@ -67,7 +67,7 @@ func (f *feed) attach(stream grpc.ServerStreamingServer[pb.FollowProxyConsumersR
 func (f *feed) run(ctx context.Context, resume bool) error {
 	began, tick := time.Now(), time.NewTicker(time.Second)
 	defer tick.Stop()
-	for resume && !f.listed && !f.server.cfg.CatchUp(ctx) {
+	for resume && f.sent == nil && !f.server.cfg.CatchUp(ctx) {
 		if time.Since(began) >= maxCatchUp {
 			f.proxy.Disconnect(ErrLeaderless)
 		}
@@ -97,7 +97,8 @@ func (f *feed) flush(ctx context.Context) error {
 	caller := f.server.cfg.Authorize(ctx)
 	covered := f.scope(&caller)
 	replace := changes.All || f.covered == nil || caller != f.caller || !maps.Equal(covered, f.covered)
-	f.caller, f.covered, f.listed = caller, covered, true
+	before := f.sent
+	f.caller, f.covered, f.sent = caller, covered, v
 	if !replace {
 		return f.send(false, nil, f.changed(v, changes))
 	}
@@ -113,7 +114,7 @@ func (f *feed) flush(ctx context.Context) error {
 	if err := f.send(true, names, list); err != nil || !marked {
 		return err
 	}
-	return f.send(false, nil, f.changed(v, changes)) // the proxy skips them in the list
+	return f.send(false, nil, f.changed(v, f.proxy.Outdated().Changes(before, v)))
 }
 
 func (f *feed) scope(caller *access.Principal) map[registry.NamespaceKey]bool {
