@@ -5,13 +5,18 @@ import (
 	"os"
 	"slices"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/region/record"
 	"supercluster/registry"
+	"supercluster/xds/ir"
 )
 
 // Most reloads only edit routes, on which the validity of no other document depends. Such a reload parses and validates
 // only the documents that differ. In any doubt, and for every error, all files are loaded instead.
+
+// maxEdited bounds the documents of such a reload, each of which is compared with all routes of its hosts.
+const maxEdited = 16
 
 // fileText is the content of a file.
 type fileText struct {
@@ -64,12 +69,28 @@ func (r *Region) edited(texts []fileText) *configuration {
 		}
 		all = append(all, docs...)
 	}
-	if len(all) == 0 { // a reload without a change checks the certificate files again
+	if len(all) == 0 || len(all) > maxEdited { // a reload without a change checks all certificate files again
+		return nil
+	}
+	p := r.cfg.Proxy
+	if g, ok := c.view.Gateway(registry.GatewayKey{NamespaceKey: p.Namespace, Name: p.Gateway}); ok && p.checkGateway(g.Message) != nil {
 		return nil
 	}
 	c.view = draft.View()
-	c.Warnings = warnings(c.view, all, r.cfg.Proxy)
+	if slices.ContainsFunc(all, c.losesGuard) {
+		return nil
+	}
+	c.Warnings = warnings(c.view, all, p)
 	return &c
+}
+
+// losesGuard reports whether another route takes requests from an edited one without its policies. The warning
+// belongs to the document of that other route.
+func (c *configuration) losesGuard(d resource.Document) bool {
+	edited := d.Resource().GetRoute()
+	others := slices.Collect(c.view.RoutesOnHosts(d.NamespaceKey, edited.GetHosts()))
+	overlaps := ir.OverlapsOf([]*pb.Route{edited}, slices.Values(others))
+	return slices.ContainsFunc(others, func(r *pb.Route) bool { return len(overlaps.Unguarded(c.view, r)) > 0 })
 }
 
 // differingDocuments cuts two versions of a file to the documents from the first difference to the last, and returns

@@ -152,3 +152,21 @@ func BenchmarkEdit(b *testing.B) {
 		})
 	}
 }
+
+func TestEdits_WarnOfALostPolicy(t *testing.T) {
+	const text = `{kind: access, name: a, target: {kind: route, name: a}, api_key: {}}
+---
+{kind: route, name: a, hosts: [a.example], service: web, priority: 10}
+---
+{kind: route, name: b, hosts: [a.example], service: web, priority: 5}`
+	path := filepath.Join(t.TempDir(), "lb.yaml")
+	write(t, path, text)
+	r, err := open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	write(t, path, strings.Replace(text, "10", "1", 1))
+	if err := r.reload(); err != nil || !strings.Contains(fmt.Sprint(r.current.Warnings), "takes over") {
+		t.Errorf("error %v, warnings %q", err, r.current.Warnings)
+	}
+}
