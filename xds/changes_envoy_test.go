@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -79,7 +77,7 @@ func TestEnvoy_ChangesFailNoRequest(t *testing.T) {
 	last := ""
 	for range changes {
 		name, change := trafficChange(rnd, plain, uint32(other))
-		for !onEnvoy(t) && !slices.Contains([]string{"route", "gateway", "resilience", "telemetry"}, strings.Fields(name)[0]) {
+		for !onEnvoy(t) && change.GetTransform().GetLua() != "" {
 			name, change = trafficChange(rnd, plain, uint32(other))
 		}
 		if there[name] && rnd.IntN(3) == 0 && name != "gateway edge" && name != "route shop" {

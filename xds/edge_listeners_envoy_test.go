@@ -71,7 +71,7 @@ func testTrustedNetworks(t *testing.T, g *edgeRig) {
 	g.policy(t, fromText(t, &pb.Resource{}, `access {name: "guarded" target {kind: TARGET_KIND_ROUTE name: "guarded"} allow {clients: ["198.51.100.0/24", "10.1.0.0/16"]}}`))
 	proxy, stranger := visitor{from: "127.0.0.2"}, visitor{from: "127.0.0.3"}
 	for _, address := range []string{listed, single} {
-		proxy.awaits(t, byEngine(t, "403", "503"), address, "guarded/")
+		proxy.awaits(t, "403", address, "guarded/")
 		proxy.awaits(t, "others", address, "who/")
 	}
 	for _, tt := range []struct {
@@ -96,7 +96,7 @@ func testTrustedNetworks(t *testing.T, g *edgeRig) {
 		}
 		tt.gets(t, tt.client, tt.address, showClient, tt.header)
 		tt.gets(t, route, tt.address, "who/", tt.header)
-		tt.gets(t, byEngine(t, access, "503"), tt.address, "guarded/", tt.header)
+		tt.gets(t, access, tt.address, "guarded/", tt.header)
 	}
 	for _, address := range []string{listed, single} {
 		proxy.gets(t, "https", address, "show/header/x-forwarded-proto", "x-forwarded-proto: https")
@@ -111,8 +111,8 @@ func testTrustedNetworks(t *testing.T, g *edgeRig) {
 
 	g.route(t, "limited", "limited", "/", "show")
 	g.limit(t, "limited", `target {kind: TARGET_KIND_ROUTE name: "limited"} rates {requests: 1`+hourly+`key: "client"}`)
-	proxy.awaits(t, byEngine(t, "429", "503"), listed, "limited/", "x-forwarded-for: 192.0.2.1")
-	proxy.gets(t, byEngine(t, "/", "503"), listed, "limited/", "x-forwarded-for: 192.0.2.2")
+	proxy.awaits(t, "429", listed, "limited/", "x-forwarded-for: 192.0.2.1")
+	proxy.gets(t, "/", listed, "limited/", "x-forwarded-for: 192.0.2.2")
 	wait.For(t, patience, "the client in the log", func() bool {
 		proxy.get(listed, "show/", "x-forwarded-for: 192.0.2.77")
 		text, _ := os.ReadFile(log)

@@ -67,14 +67,13 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 	s := start(t, r)
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	e.listen = fmt.Sprintf("127.0.0.1:%d", port)
-	const closed = "503 for a policy that the built-in proxy lacks"
 	answers := func(host, path, want string) {
 		t.Helper()
 		last := ""
 		wait.For(t, patience, host+path+" answers "+want, func() bool {
 			code, body := e.get(host, path)
 			last = fmt.Sprint(code, " ", body)
-			return last == want || want == closed && code == 503
+			return last == want
 		})
 	}
 	owned := func() {
@@ -93,7 +92,7 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Fault{Fault: &pb.Fault{
 		Name: "drill", Tenant: "acme", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_TENANT}, Status: 418, Until: until, Locked: []string{"status"},
 	}}})
-	answers("acme.example", "/", byEngine(t, "418 fault filter abort", closed))
+	answers("acme.example", "/", "418 fault filter abort")
 	answers("beta.example", "/", "200 beta/default /")
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Fault{Fault: &pb.Fault{
 		Name: "edge", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_GATEWAY, Name: "edge"}, Status: 429, Until: until, Locked: []string{"status"},
@@ -102,7 +101,7 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 		Name: "web", Tenant: "beta", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"}, Status: 500, Until: until,
 	}}})
 	for _, host := range []string{"acme.example", "beta.example", "blog.example", "other.example"} {
-		answers(host, "/", byEngine(t, "429 fault filter abort", closed))
+		answers(host, "/", "429 fault filter abort")
 	}
 	for name, tenant := range map[string]string{"drill": "acme", "edge": "", "web": "beta"} {
 		r.forget(t, "fault", tenant, name)
@@ -117,10 +116,10 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 	r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{
 		Name: "users", Tenant: "acme", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, Jwt: &pb.Jwt{Issuer: id.name, Keys: &pb.KeyService{Service: "id"}},
 	}}})
-	answers("acme.example", "/", byEngine(t, "401 Jwt is missing", closed))
+	answers("acme.example", "/", byEngine(t, "401 Jwt is missing", "401 credentials are missing\n"))
 	wait.For(t, patience, "a token of the tenant", func() bool {
 		res, _ := e.exchangeAt("acme.example", "GET", "/", "", id.token(t, nil))
-		return res.StatusCode == byEngine(t, 200, 503)
+		return res.StatusCode == 200
 	})
 	r.forget(t, "access", "acme", "users")
 	owned()

@@ -146,12 +146,10 @@ func testPoliciesOfABackendsNamespace(t *testing.T, s *edgeSite) {
 	hash, headers := hashing(laneCookie()), responseHeaders(&pb.HeaderChange{Set: map[string]string{"x-space": "far"}})
 	hash.Namespace, headers.Namespace = "far", "far"
 	s.attach(t, onNamespace, "", hash)
-	if onEnvoy(t) { // transform
-		s.attach(t, onNamespace, "", headers)
-	}
+	s.attach(t, onNamespace, "", headers)
 	s.sync(t)
 	s.requireSticky(t, "/far", "cookie: lane=")
-	if res, _ := s.exchange("GET", "/far", ""); onEnvoy(t) && res.Header.Get("x-space") != "far" {
+	if res, _ := s.exchange("GET", "/far", ""); res.Header.Get("x-space") != "far" {
 		t.Errorf("the response has the headers %v", res.Header)
 	}
 }
