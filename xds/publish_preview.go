@@ -68,8 +68,8 @@ type preview struct {
 	changed registry.Changes
 	mesh    *ir.Mesh
 	diff    ir.Diff
-	// certificates are the secrets of changed certificates.
-	certificates map[string]string
+	// certificates are those that change.
+	certificates []registry.Ref
 	audiences    map[audienceKey]map[change]bool
 	clients      map[change]uint32
 	// before is the view without the records, and guarded says for which services they change the intentions.
@@ -105,7 +105,7 @@ func (p *publisher) previewWith(trust *workload.Trust, tenant string, records []
 	if size > maxPreviewed {
 		return nil, fault.New(fault.Unsupported, "tenant %q has %d services and routes; the preview is limited to %d", tenant, size, maxPreviewed)
 	}
-	q := &preview{tenant: tenant, certificates: map[string]string{}, audiences: map[audienceKey]map[change]bool{}, clients: map[change]uint32{}}
+	q := &preview{tenant: tenant, audiences: map[audienceKey]map[change]bool{}, clients: map[change]uint32{}}
 	q.before, q.guarded = view, map[registry.ServiceKey]bool{}
 	var err error
 	if q.view, q.changed, err = view.With(q.plannable(view, records)); err != nil {
@@ -117,21 +117,6 @@ func (p *publisher) previewWith(trust *workload.Trust, tenant string, records []
 	q.mesh.Step(view, reach, registry.Changes{All: true})
 	q.diff = q.mesh.Step(q.view, reach, q.changed)
 	return q, nil
-}
-
-// plannable returns the records that a plan depends on, and notes the certificates.
-func (q *preview) plannable(v *registry.View, records []*pb.Resource) []*pb.Resource {
-	return slices.DeleteFunc(slices.Clone(records), func(r *pb.Resource) bool {
-		c := r.GetCertificate()
-		if c == nil {
-			return false
-		}
-		in := registry.NamespaceOf(c.GetTenant(), c.GetNamespace())
-		if old, ok := v.Certificate(in, c.GetName()); !ok || c.GetAcme() == nil && old.Message.GetChain() != c.GetChain() || c.GetKey() != "" {
-			q.certificates[resources.CertificateName(in.Namespace, c.GetName())] = c.GetName()
-		}
-		return true
-	})
 }
 
 // count counts a client for what changes for it.
@@ -180,11 +165,7 @@ func (q *preview) visit(s *session, visit func(kind, name string)) {
 	}
 	q.visitHosts(s, visit)
 	q.visitListeners(s, visit)
-	for secret, name := range q.certificates {
-		if s.serves(secret) {
-			visit("certificate", name)
-		}
-	}
+	q.visitCertificates(s, visit)
 }
 
 // visitServed does it for the gateway of another tenant that serves this one.
@@ -197,6 +178,7 @@ func (q *preview) visitServed(s *session, visit func(kind, name string)) {
 		}
 	}
 	q.visitHosts(s, visit)
+	q.visitCertificates(s, visit)
 }
 
 // visitCalls does it for a gRPC client.

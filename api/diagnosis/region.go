@@ -102,7 +102,7 @@ func (s *Survey) gatewayCertificates(c *Check) {
 		}
 	}
 	report(Failed, gatewayExpired, "expired certificates that gateways use", status)
-	report(Warning, gatewayMissing, "gateways that name a missing certificate", "apply the certificate or remove it from the gateway")
+	report(Warning, gatewayMissing, "gateways that name a missing or unusable certificate", "apply the certificate or remove it from the gateway")
 	report(Warning, gatewayExpiring, "gateway certificates that have expired or expire soon", status)
 	report(Warning, gatewayFailing, "gateway certificates that ACME has not issued or renewed", status)
 }

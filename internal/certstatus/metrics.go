@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -44,7 +45,7 @@ func Measure(m metric.Meter, view func() *registry.View) error {
 	expired, err4 := m.Int64ObservableGauge("supercluster.gateway.certificate.expired", metric.WithDescription(
 		"1 if a stored certificate has expired and a gateway names it; otherwise 0."))
 	missing, err5 := m.Int64ObservableGauge("supercluster.gateway.certificate.missing", metric.WithDescription(
-		"1 for each gateway that names a certificate that this region does not have, by tenant, namespace and name of the gateway."))
+		"1 for each gateway that names a certificate that this region does not have or that it must not use, by tenant, namespace and name of the gateway."))
 	_, err6 := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		v := view()
 		uses := Uses(v)
@@ -68,12 +69,16 @@ func Measure(m metric.Meter, view func() *registry.View) error {
 	return nil
 }
 
-// incompleteGateways returns a sample for each gateway that names a missing certificate.
+// incompleteGateways returns a sample for each gateway that names a missing certificate, or one that it must not use.
 func incompleteGateways(v *registry.View, uses map[registry.Ref][]registry.GatewayKey) (all []sample) {
 	var keys []registry.GatewayKey
 	for ref, gateways := range uses {
-		if _, ok := v.Certificate(ref.NamespaceKey, ref.Name); !ok {
-			keys = append(keys, gateways...)
+		c, exists := v.Certificate(ref.NamespaceKey, ref.Name)
+		for _, g := range gateways {
+			name := strings.TrimPrefix(ref.Tenant+"/"+ref.Namespace+"/"+ref.Name, g.Tenant+"/")
+			if !exists || g.NamespaceKey != ref.NamespaceKey && c.Message.GetChain() != "" && registry.WhyUnused(v, g, name) != "" {
+				keys = append(keys, g)
+			}
 		}
 	}
 	slices.SortFunc(keys, registry.GatewayKey.Compare)

@@ -326,6 +326,7 @@ func TestACME_SharedGateway(t *testing.T) {
 			if r.serves(guest, 2) != own {
 				t.Error("the gateway has not returned to its own certificate")
 			}
+			r.run("doctor", 0, "missing or unusable certificate: 1")
 			stop()
 		})
 	}
