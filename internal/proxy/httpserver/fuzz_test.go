@@ -49,15 +49,15 @@ type sighting struct {
 // witness is a backend that records all that it receives. It uses a Unix socket, since fuzzing would use up the ports.
 type witness struct {
 	address string
-	serving sync.WaitGroup
 	mu      sync.Mutex
+	serving *sync.WaitGroup
 	seen    []sighting
 }
 
 func newWitness(t testing.TB) *witness {
 	dir, err := os.MkdirTemp("", "fuzz") // t.TempDir can be too long for a socket
 	check(t, err)
-	w := &witness{address: filepath.Join(dir, "s")}
+	w := &witness{address: filepath.Join(dir, "s"), serving: &sync.WaitGroup{}}
 	l, err := net.Listen("unix", w.address)
 	check(t, err)
 	t.Cleanup(func() { check(t, errors.Join(l.Close(), os.RemoveAll(dir))) })
@@ -133,7 +133,11 @@ func (w *witness) take(t *testing.T) (seen []sighting) {
 	defer last.Close()
 	check(t, last.(*net.UnixConn).CloseWrite())
 	readAll(t, last)
-	w.serving.Wait()
+	w.mu.Lock()
+	accepted := w.serving
+	w.serving = &sync.WaitGroup{}
+	w.mu.Unlock()
+	accepted.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	seen, w.seen = w.seen, nil
