@@ -53,6 +53,15 @@ var acceptedDifferences = []acceptedDifference{
 	func(c comparison, _ string) bool {
 		return c.sends("Content-Type") > 1 && c.builtin["header grpc-status"] != ""
 	},
+	// It also streams such a body, where Envoy buffers it and sends its length.
+	func(c comparison, key string) bool {
+		return c.sends("Content-Type") > 1 && c.sends("Content-Type: application/grpc") > 0 &&
+			(key == "backend header content-length" || key == "backend header transfer-encoding")
+	},
+	// For some redirects, the templates of Envoy's response see the request without the changes of its transform.
+	func(c comparison, key string) bool {
+		return key == "header x-c" && c.envoy["backend"] == "" && c.envoy["header location"] != "" && c.envoy[key] != "" && c.builtin[key] != ""
+	},
 	// Envoy does not merge a path that has only slashes.
 	func(c comparison, _ string) bool { return c.settings.GetNormalizeSlashes() && onlySlashes(c.target) },
 	// Envoy's regular expressions never match invalid UTF-8, and it keeps IPv4-mapped addresses in that form.
