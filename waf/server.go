@@ -74,7 +74,7 @@ func New(cfg Config) (*Server, error) {
 		metric.WithDescription("Time that proxies waited for the firewall, by tenant and result."),
 		metric.WithExplicitBucketBoundaries(DurationBuckets()...))
 	s := &Server{inspector: NewInspector(cfg), judged: judged}
-	_, _ = s.inspector.engines.of("") // compiles the core rules, for which the first requests would wait longer than their time-out
+	_, _ = s.inspector.engines.of("") // compiles the core rules, for which the first requests would wait longer than their timeout
 	return s, err
 }
 

@@ -19,7 +19,7 @@ var useOperators = sync.OnceFunc(func() {
 	plugins.RegisterOperator("detectXSS", newMarkup)
 })
 
-// judging has the inspection of each transaction that is under way. The engine hands operators nothing else, and they are global.
+// judging has the inspection of each transaction that is in progress. The engine hands operators nothing else, and they are global.
 var judging sync.Map
 
 // maxSummaries bounds the summaries of one request together with their texts, in bytes. Further texts are always searched.
