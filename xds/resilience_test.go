@@ -2,6 +2,7 @@ package xds
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -181,19 +182,47 @@ func testHedging(t *testing.T, s *tester) {
 	}
 }
 
-// An instance that takes longer gets fewer requests.
+// An instance that is busy gets fewer requests. The proxy compares two random picks, so its share is a
+// quarter. With this many requests, a third is more than six standard deviations above that.
 func testLeastRequest(t *testing.T, s *tester) {
+	const requests, held = 1200, 4
 	var hits [2]atomic.Int64
-	s.serve(t, "least", 2, &pb.Resilience{Balance: &pb.Balance{Policy: pb.BalancePolicy_BALANCE_POLICY_LEAST_CONNECTIONS}},
-		func(n int, _ http.ResponseWriter, _ *http.Request) {
+	busy, release := make(chan bool), make(chan struct{})
+	s.serve(t, "least", 2, &pb.Resilience{
+		Balance: &pb.Balance{Policy: pb.BalancePolicy_BALANCE_POLICY_LEAST_CONNECTIONS},
+	}, func(n int, _ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/least" {
 			hits[n].Add(1)
-			time.Sleep(time.Duration(n) * 50 * time.Millisecond)
-		})
-	p := s.pressPath("shop.example", "/least", 10)
-	wait.For(t, patience, "requests", func() bool { return hits[0].Load()+hits[1].Load() > 200 })
-	p.stop()
-	if fast, slow := hits[0].Load(), hits[1].Load(); fast < slow*2 {
-		t.Errorf("the fast instance got %d requests, the slow one %d", fast, slow)
+		} else if busy <- n == 1; n == 1 {
+			<-release
+		}
+	})
+	defer close(release)
+	holding := 0
+	wait.For(t, patience, "one instance holds requests", func() bool {
+		conn, err := net.Dial("tcp", s.listen)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		if _, err := fmt.Fprint(conn, "GET /least/hold HTTP/1.1\r\nHost: shop.example\r\n\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case holds := <-busy:
+			if holds {
+				holding++
+			}
+		case <-time.After(patience):
+			t.Fatal("a request reached no instance")
+		}
+		return holding == held
+	})
+	for range requests {
+		s.get("shop.example", "/least")
+	}
+	if idle, loaded := hits[0].Load(), hits[1].Load(); idle+loaded != requests || idle < loaded*2 {
+		t.Errorf("of %d requests, the idle instance got %d and the busy one %d", requests, idle, loaded)
 	}
 }
 
