@@ -289,7 +289,8 @@ type FollowConsumersResponse struct {
 	// Marks the start of a full list of consumers. Once complete, the list replaces the caller's
 	// state.
 	Replace bool `protobuf:"varint,1,opt,name=replace,proto3" json:"replace,omitempty"`
-	// New and changed consumers. A deleted consumer has only its tenant, namespace and name.
+	// New and changed consumers. A deleted consumer has only its tenant, namespace and name. At the start of
+	// a list, an entry without a name tells the caller to keep the consumers that it has in that namespace.
 	Consumers []*Consumer `protobuf:"bytes,2,rep,name=consumers,proto3" json:"consumers,omitempty"`
 	// Indicates that the list or change continues in the next message.
 	More          bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
