@@ -200,6 +200,14 @@ func (r *responder) nativeSet(s *scratch, v *registry.View, z zone, q *query) (*
 		return set.choose(s.order.random), subject{}
 	}
 	sub := r.tenants.parse(v, q, q.depth-z.depth)
+	if sub.kind == subjectNone || !validRegion(v, sub.region) { // a name with another meaning keeps it
+		if virtual, ok := r.tenants.parseVirtual(q, q.depth-z.depth); ok {
+			sub = virtual
+		}
+	}
+	if sub.kind == subjectVirtual {
+		return r.virtualSet(s, v, sub, q.kind), subject{}
+	}
 	if sub.kind != subjectService {
 		return nil, sub
 	}

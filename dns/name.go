@@ -67,6 +67,7 @@ const (
 	subjectServer                     // ns.<domain>
 	subjectAddr                       // <hex>.addr.<domain>
 	subjectService                    // the endpoints of a service
+	subjectVirtual                    // the virtual address of a service
 )
 
 // subject is what a name identifies according to its labels. Whether that service exists is checked later.

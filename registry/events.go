@@ -24,7 +24,7 @@ var eventFields = findEventFields(
 	(*pb.Event_Access)(nil), (*pb.Event_BackupSchedule)(nil), (*pb.Event_Binding)(nil), (*pb.Event_Certificate)(nil), (*pb.Event_Check)(nil),
 	(*pb.Event_CheckStatus)(nil), (*pb.Event_Config)(nil), (*pb.Event_Consumer)(nil), (*pb.Event_Discovery)(nil), (*pb.Event_Fault)(nil),
 	(*pb.Event_Flag)(nil), (*pb.Event_Gateway)(nil), (*pb.Event_Instance)(nil), (*pb.Event_Intention)(nil), (*pb.Event_Limit)(nil),
-	(*pb.Event_Failover)(nil),
+	(*pb.Event_Failover)(nil), (*pb.Event_Frontend)(nil),
 	(*pb.Event_Mesh)(nil), (*pb.Event_NamespaceRecord)(nil), (*pb.Event_Node)(nil), (*pb.Event_Placement)(nil), (*pb.Event_Resilience)(nil),
 	(*pb.Event_Role)(nil), (*pb.Event_Route)(nil), (*pb.Event_Schema)(nil), (*pb.Event_Secret)(nil), (*pb.Event_Service)(nil),
 	(*pb.Event_Summary)(nil), (*pb.Event_Telemetry)(nil), (*pb.Event_TenantRecord)(nil), (*pb.Event_Transform)(nil), (*pb.Event_Waf)(nil),

@@ -164,7 +164,7 @@ func (k placedKind[M]) put(v *View, m proto.Message, c Condition, w Write) (reco
 	if err == nil && compat.IsHardened(in) {
 		op.Txn.Needs = record.LevelHardened // older nodes would ignore them
 	}
-	if err == nil && compat.HasLevel7Forwarding(in) {
+	if err == nil && (compat.HasLevel7Forwarding(in) || compat.HasOutbound(in)) {
 		op.Txn.Needs = record.LevelRecovery
 	}
 	return op, in, err

@@ -8,6 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/vip"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
@@ -198,4 +199,24 @@ func defaultTLS(s *pb.Service) {
 		name += "." + s.GetNamespace()
 	}
 	t.Ca, t.Name = cmp.Or(t.GetCa(), policy.SystemCA), cmp.Or(t.GetName(), name)
+}
+
+// VirtualAddresses returns the index of the services' virtual addresses. It must not be modified.
+func VirtualAddresses(v *View) *vip.Table { return v.virtual }
+
+// FrontendView is a frontend of a service as the view shows it.
+type FrontendView = RecordView[*pb.Frontend]
+
+// TenantFrontends returns the frontends of a tenant, by namespace and name.
+func TenantFrontends(v *View, tenant string) (all []*FrontendView) {
+	for ns := range v.Namespaces(tenant) {
+		all = slices.AppendSeq(all, policies[*FrontendView](v, record.KindFrontend, tenant, ns.GetName()))
+	}
+	return all
+}
+
+func frontendKind() Kind {
+	return placedKind[*pb.Frontend]{
+		kind: record.KindFrontend, event: pb.Kind_KIND_FRONTEND, words: Words{"frontend", "frontend", "frontends", nil}, normal: policy.NormalizeFrontend,
+	}.row()
 }

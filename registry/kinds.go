@@ -219,6 +219,7 @@ var kinds = [...]Kind{
 	record.KindIntention:   intentionKind(),
 	record.KindMesh:        meshKind(),
 	record.KindFailover:    failoverKind(),
+	record.KindFrontend:    frontendKind(),
 	record.KindFault:       trafficKind(record.KindFault, pb.Kind_KIND_FAULT, Words{"fault", "fault", "faults", nil}, serviceTargets, policy.NormalizeFault),
 	record.KindResilience: trafficKind(record.KindResilience, pb.Kind_KIND_RESILIENCE,
 		Words{"resilience", "resilience policy", "resilience policies", nil}, serviceTargets, policy.NormalizeResilience),

@@ -8,6 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/tree"
+	"supercluster/internal/vip"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"
@@ -38,6 +39,8 @@ type View struct {
 	challenges *tree.Map[string, *Challenges]
 	// failovers is replaced with each change of a failover policy, and is nil before the first.
 	failovers *byte
+	// virtual indexes the virtual addresses of all services.
+	virtual *vip.Table
 	// drains is nil if the region has never applied one.
 	drains *pb.DrainState
 	// tried are the rollouts whose candidates this view shows; see WithCandidates.
@@ -90,6 +93,7 @@ func Empty(region string) *View {
 		overrides:    &tree.Map[string, *Override]{},
 		acme:         &tree.Map[string, record.Key]{},
 		challenges:   &tree.Map[string, *Challenges]{},
+		virtual:      &vip.Table{},
 		policy:       rbac.Empty(region),
 		undecodable:  &tree.Map[string, struct{}]{},
 	}

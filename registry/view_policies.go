@@ -109,6 +109,9 @@ func (s *step) retarget(p *contentsStep, k *record.Key, old, now policyView) {
 	if k.Kind == record.KindFailover {
 		s.next.failovers = new(byte)
 	}
+	if k.Kind == record.KindFrontend {
+		addKey(&s.changes.Addresses, p.key.Tenant)
+	}
 	if k.Kind == record.KindDiscovery {
 		s.changes.Discoveries = true
 	}

@@ -12,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
+	"supercluster/internal/vip"
 	"supercluster/region/record"
 )
 
@@ -331,10 +332,14 @@ func (r *RegionView) idText() string { return hex.EncodeToString(r.ID[:]) }
 // DrainKey is the key of the record with the drains that this region applies to its callers.
 var DrainKey = record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "drain/state"}
 
-// shownSettings is how the view shows the drains and the settings of access control.
+// shownSettings is how the view shows the drains, the pinned virtual addresses and the settings of access control.
 var shownSettings = Shown{
 	scopes{record.ScopeRegion, record.ScopeRegion},
 	func(s *step, r *record.Record) bool {
+		if pin, ok := vip.DecodePin(r); ok {
+			s.changeAddresses(pin.Slot.Tenant()).Pin(pin)
+			return true
+		}
 		if r.Key != DrainKey {
 			return inPolicy.set(s, r)
 		}
@@ -342,6 +347,9 @@ var shownSettings = Shown{
 		return proto.Unmarshal(r.Value, s.next.drains) == nil
 	},
 	func(s *step, k record.Key, revision uint64) {
+		if at, ok := vip.PinnedSlot(k.Name); ok {
+			s.changeAddresses(at.Tenant()).Unpin(at)
+		}
 		if inPolicy.remove(s, k, revision); k == DrainKey {
 			s.next.drains, s.changes.Drains = nil, true
 		}

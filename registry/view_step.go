@@ -20,7 +20,7 @@ type step struct {
 	// renamed are the aliases of regions whose name differs from the view before.
 	renamed []uint32
 	// What the step has a copy of; most steps need neither.
-	ownsSystem, ownsUndecodable, ownsPolicy bool
+	ownsSystem, ownsUndecodable, ownsPolicy, ownsVirtual bool
 }
 
 // begin starts a step from a view. Copying a map takes constant time: its nodes are copied when written.
@@ -60,7 +60,7 @@ func (s *step) finish() (*View, Changes) {
 	s.relabel()
 	for _, p := range s.order {
 		s.settleNodes(p)
-		p.finish()
+		s.publish(p)
 		if p.isEmpty() {
 			tree.Of(s.next.contentsByID).Delete(p.id.packed())
 		}
@@ -309,6 +309,8 @@ type Changes struct {
 	Targets map[TargetKey]struct{}
 	// Consumers that differ, gone ones included.
 	Consumers map[ConsumerKey]struct{}
+	// Addresses has the tenants whose frontends or virtual addresses may differ.
+	Addresses map[string]struct{}
 	// Tenancy: tenants or namespaces came, went or changed.
 	Tenancy bool
 	// Nodes: the servers of the region differ.
@@ -330,7 +332,7 @@ type Changes struct {
 // IsEmpty reports whether nothing changed.
 func (c *Changes) IsEmpty() bool {
 	return !c.All && !c.Tenancy && !c.Nodes && !c.Regions && len(c.Services) == 0 && len(c.Routes) == 0 && len(c.Gateways) == 0 && len(c.Targets) == 0 &&
-		len(c.Consumers) == 0 && !c.Policy && !c.Queries && !c.Discoveries && !c.Drains && !c.Challenges
+		len(c.Consumers) == 0 && len(c.Addresses) == 0 && !c.Policy && !c.Queries && !c.Discoveries && !c.Drains && !c.Challenges
 }
 
 // Merge adds the changes of a later step. o stays as it is and is not kept.
@@ -349,6 +351,7 @@ func (c *Changes) Merge(o Changes) {
 	mergeKeys(&c.Gateways, o.Gateways)
 	mergeKeys(&c.Targets, o.Targets)
 	mergeKeys(&c.Consumers, o.Consumers)
+	mergeKeys(&c.Addresses, o.Addresses)
 }
 
 // mergeKeys adds keys to a set that may be nil.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/internal/tree"
+	"supercluster/internal/vip"
 )
 
 // contentsStep is the copy of a namespace that a step writes to.
@@ -65,15 +66,53 @@ func (s *step) contents(id namespaceIDs) *contentsStep {
 	return p
 }
 
-// finish publishes the services that were touched. One without instances and definition does not exist.
-func (p *contentsStep) finish() {
+// publish stores the services that were touched. One without instances and definition does not exist.
+func (s *step) publish(p *contentsStep) {
 	for _, t := range p.order {
+		var old *ServiceView
+		var was, now ServiceKey
 		if len(t.view.Instances) == 0 && t.view.Definition == nil {
-			tree.Of(p.services).Delete(t.view.Key.Name)
+			old, _ = tree.Of(p.services).Delete(t.view.Key.Name)
 		} else {
-			tree.Of(p.services).Set(t.view.Key.Name, t.view)
+			old, _ = tree.Of(p.services).Set(t.view.Key.Name, t.view)
+			now = t.view.Key
+		}
+		if old != nil {
+			was = old.Key
+		}
+		s.claimAddress(p.id.tenant, was, now)
+	}
+}
+
+// claimAddress updates the virtual addresses for a changed service. A key has no tenant while the
+// service or its namespace does not exist.
+func (s *step) claimAddress(tenant uint32, was, now ServiceKey) {
+	claim := func(k ServiceKey) (vip.Slot, vip.Service) {
+		service := vip.Service{Namespace: k.Namespace, Name: k.Name}
+		return vip.SlotOf(tenant, vip.Preferred(k.Tenant, service)), service
+	}
+	if was != now && was.Tenant != "" {
+		s.changeAddresses(tenant).Release(claim(was))
+	}
+	if was != now && now.Tenant != "" {
+		s.changeAddresses(tenant).Claim(claim(now))
+	}
+	if was == now && s.next.virtual.HasShared() {
+		// Until a collision is settled, the owner depends on the age of the services' records.
+		if at, _ := claim(now); len(s.next.virtual.Contenders(at)) > 0 {
+			s.changeAddresses(tenant)
 		}
 	}
+}
+
+// changeAddresses notes a change in a tenant, and returns the step's copy of the virtual addresses.
+func (s *step) changeAddresses(tenant uint32) *vip.Table {
+	if !s.ownsVirtual {
+		s.next.virtual, s.ownsVirtual = s.next.virtual.Fork(), true
+	}
+	name, _ := s.next.TenantName(tenant)
+	addKey(&s.changes.Addresses, name)
+	return s.next.virtual
 }
 
 // peek shows a service as it is in this step.

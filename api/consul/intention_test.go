@@ -12,6 +12,7 @@ import (
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/addressing"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"
@@ -245,5 +246,16 @@ func TestIntention_IndexIgnoresOtherWrites(t *testing.T) {
 	c.catalogNative("other", "one", "10.0.0.1")
 	if after := c.get(intentionsPath).index(); after != before {
 		t.Errorf("a registration moved the index from %d to %d", before, after)
+	}
+}
+
+func TestIntention_DeletingTheDefaultKeepsOutbound(t *testing.T) {
+	c := newClient(t)
+	c.putResource(&pb.Resource{Value: &pb.Resource_Mesh{Mesh: &pb.MeshPolicy{
+		Namespace: c.namespace, Name: "mine", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, Outbound: pb.MeshOutbound_MESH_OUTBOUND_DENY,
+	}}})
+	c.do(http.MethodDelete, intentionsPath+"/"+c.createIntention("*", "*", "deny"), nil).want(http.StatusOK, "")
+	if !addressing.OutboundOf(c.views.View(), registry.ServiceOf(c.tenant, c.namespace, "db")).Deny {
+		t.Fatal("the mesh policy no longer denies outbound connections")
 	}
 }

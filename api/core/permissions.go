@@ -101,6 +101,9 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 			all = append(all, tenantWide(verb, ref))
 		}
 	}
+	if ref.Kind == record.KindFrontend && (m != nil || verb == access.VerbPut) { // it captures addresses for the callers in all namespaces
+		all = append(all, tenantWide(verb, ref))
+	}
 	if verb == access.VerbPut && ref.Kind == record.KindInstance && ref.Namespace == registry.DefaultNamespace && strings.HasPrefix(ref.Name, access.AuthService+"/") {
 		// This instance receives the credentials of all end users of the tenant and decides who gets
 		// in. p.Namespace is set only for an entry of a certificate list that names a namespace.
@@ -143,7 +146,7 @@ func Replaced(v *registry.View, verb access.Verb, ref registry.Ref) (access.Requ
 			return onInstances(access.VerbDelete, ref, d.Message.GetServicePrefix()), true
 		}
 	}
-	return tenantWide(verb, ref), v.IsForTenant(ref)
+	return tenantWide(verb, ref), v.IsForTenant(ref) || ref.Kind == record.KindFrontend && verb == access.VerbDelete
 }
 
 // mayWrite authorizes a verb on a record with some content, but not against its stored version.

@@ -9748,6 +9748,8 @@ components:
                     $ref: '#/components/schemas/Discovery'
                 failover:
                     $ref: '#/components/schemas/FailoverPolicy'
+                frontend:
+                    $ref: '#/components/schemas/Frontend'
                 previous_config:
                     allOf:
                         - $ref: '#/components/schemas/Config'
@@ -10781,6 +10783,91 @@ components:
                          Default: the default port.
                          Limit: at most 63 characters.
             description: Forwards the connections of a listener to a service.
+        Frontend:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                    description: |-
+                        The tenant that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                namespace:
+                    type: string
+                    description: |-
+                        The namespace that the resource belongs to.
+                         Default: `default`.
+                         Limit: a DNS label of at most 63 characters.
+                name:
+                    type: string
+                    description: |-
+                        The name of the resource, unique for its kind within the namespace.
+                         Required.
+                         Limit: a DNS label of at most 63 characters.
+                service:
+                    type: string
+                    description: |-
+                        The service in the same namespace that receives the connections. It does not have to exist.
+                         Default: the name of the frontend.
+                         Limit: a DNS label of at most 63 characters.
+                addresses:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The IPv4 and IPv6 addresses that callers connect to. If several frontends have the same address
+                         and port, the one that was written last applies.
+                         Required.
+                         Limit: at most 16 unicast addresses, none of them loopback, link-local or virtual.
+                ports:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/FrontendPort'
+                    description: |-
+                        The TCP ports that callers connect to, on each of the addresses.
+                         Required.
+                         Limit: at most 128 entries.
+                metadata:
+                    type: object
+                    additionalProperties:
+                        type: string
+                    description: |-
+                        Arbitrary key-value pairs, such as the controller that manages the frontend.
+                         Limit: at most 64 entries.
+                meta:
+                    allOf:
+                        - $ref: '#/components/schemas/Meta'
+                    description: |-
+                        The revisions of the resource.
+                         Output only.
+                source:
+                    allOf:
+                        - $ref: '#/components/schemas/Source'
+                    description: |-
+                        The region in which the resource was written.
+                         Output only.
+            description: |-
+                A frontend maps IP addresses and ports, such as those of a Kubernetes Service, to a service.
+                 Transparent proxies in all namespaces of the tenant send connections for these addresses to the
+                 service, so writing a frontend requires a permission on the whole tenant. A frontend is not
+                 replicated to other regions.
+        FrontendPort:
+            type: object
+            properties:
+                port:
+                    type: integer
+                    description: |-
+                        The port that callers connect to.
+                         Required.
+                         Limit: 1 to 65535, unique within the frontend.
+                    format: uint32
+                name:
+                    type: string
+                    description: |-
+                        The name of the service's port that receives the connections.
+                         Default: the service's default port.
+                         Limit: a DNS label of at most 63 characters.
+            description: FrontendPort maps a port of a frontend to a port of its service.
         Gateway:
             type: object
             properties:
@@ -13706,6 +13793,9 @@ components:
                 mesh_problem:
                     type: string
                     description: The reason why `mesh` is false, if the server knows one.
+                transparent:
+                    type: boolean
+                    description: True if every server of the region supports transparent sidecars. A server of an earlier release never sets it.
         MatchingRoute:
             type: object
             properties:
@@ -13833,6 +13923,21 @@ components:
                         The effect on calls that match no intention: `allow`, `deny`, or `audit` to allow and log them.
                          Default: `allow`.
                     format: enum
+                outbound:
+                    type: integer
+                    description: |-
+                        Whether the targeted services can connect to destinations outside the registry: `allow` or
+                         `deny`. Only transparent proxies enforce it, and only for TCP.
+                         Default: `allow`.
+                    format: enum
+                outbound_networks:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The networks, in CIDR notation, that remain reachable if `outbound` is `deny`. The list replaces
+                         that of a less specific policy. Locking `outbound` also locks this field.
+                         Limit: at most 64 entries.
                 locked:
                     type: array
                     items:
@@ -13857,8 +13962,9 @@ components:
                         - $ref: '#/components/schemas/Rollout'
                     description: Not valid in a mesh policy, which all proxies receive at once. To try a policy, use `audit`.
             description: |-
-                A mesh policy sets whether services require mutual TLS, and what happens to calls that match no
-                 intention. For each field, the policy with the most specific target that sets it applies.
+                A mesh policy sets whether services require mutual TLS, what happens to calls that match no
+                 intention, and whether services can call destinations outside the registry. For each field, the
+                 policy with the most specific target that sets it applies.
         MeshTrust:
             type: object
             properties:
@@ -14624,6 +14730,9 @@ components:
                     allOf:
                         - $ref: '#/components/schemas/WorkingSet'
                     description: The services that a sidecar with a listen address receives. Unset for other proxies.
+                transparent:
+                    type: boolean
+                    description: True if the sidecar accepts redirected connections.
             description: Proxy is a connected xDS client.
         ProxyCheck:
             type: object
@@ -16069,6 +16178,8 @@ components:
                     $ref: '#/components/schemas/Discovery'
                 failover:
                     $ref: '#/components/schemas/FailoverPolicy'
+                frontend:
+                    $ref: '#/components/schemas/Frontend'
                 author:
                     type: string
                     description: |-
@@ -20007,8 +20118,8 @@ tags:
         ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
          of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
          `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `secret`,
-         `intention`, `mesh`, `failover`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
-         and `binding`.
+         `intention`, `mesh`, `frontend`, `failover`, `discovery`, `tenant`, `namespace`, `placement`,
+         `backup-schedule`, `role` and `binding`.
 
          In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
          belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for

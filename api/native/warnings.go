@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/addressing"
 	"supercluster/internal/certstatus"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -79,6 +80,8 @@ func ownWarnings(ctx context.Context, v *registry.View, answer *pb.Resource) []s
 		return append(missingCertificates(ctx, v, m), missingNamespaces(ctx, v, m)...)
 	case *pb.TLSCertificate:
 		return registry.CertificateWarnings(m, time.Now())
+	case *pb.Frontend:
+		return addressing.FrontendWarnings(v, m)
 	case *pb.Flag:
 		return flagspec.Warnings(m)
 	case *pb.Secret:
@@ -138,6 +141,8 @@ func belowLevel7(r *pb.Resource) string {
 		return "ignores failover policies, so it enforces no residency and reports no load"
 	case r.GetService().GetPrivateConnections():
 		return "ignores private_connections, so a client can get a connection on which another has logged in"
+	case compat.HasOutbound(m):
+		return "has no transparent proxies, so it does not restrict outbound connections"
 	case !compat.HasLevel7Forwarding(m):
 		return ""
 	case r.GetRoute() != nil:

@@ -52,6 +52,7 @@ func TestPermissions(t *testing.T) {
 	t.Run("shared gateways", w.sharedGateways)
 	t.Run("check output", w.checkOutput)
 	t.Run("discovery", w.discovery)
+	t.Run("frontends", w.frontends)
 	t.Run("request IDs", w.requestIDs)
 	t.Run("certificates with a scope", w.scopedCertificates)
 	t.Run("edited page tokens", w.editedPageTokens)
@@ -367,4 +368,25 @@ func (w *world) editedPageTokens(t *testing.T) {
 			step{list[0], list[1], request + `,"page_token":"` + found[1] + `"}`, "ok", "", ""},
 			step{list[0], list[1], request + `,"page_token":"` + edited + `"}`, "invalid", "does not belong to this list", ""})
 	}
+}
+
+func (w *world) frontends(t *testing.T) {
+	const (
+		denial   = `in the whole tenant "shop"`
+		resource = `"resource":{"frontend":{` + inTenant + `,"name":"front","addresses":["10.96.0.1"],"ports":[{"port":80}]}}`
+		stored   = inTenant + `,"kind":"frontend","name":"front"`
+	)
+	w.steps(t,
+		step{"namespace", "ResourceService/PutResource", `{` + resource + `}`, "denied", denial, ""},
+		step{"namespace", "ResourceService/PutResource", `{` + resource + `,"create_only":true}`, "denied", denial, ""},
+		step{"namespace", "ResourceService/ApplyResources", `{"documents":[{` + resource + `}]}`, "denied", denial, ""},
+		step{"admin", "ResourceService/PutResource", `{` + resource + `}`, "ok", "", ""},
+		step{"namespace", "ResourceService/GetResource", `{` + stored + `}`, "ok", "", ""},
+	)
+	revision := w.views.View().WrittenAt(registry.RefTo(record.KindFrontend, shop, "", "front"))
+	w.steps(t,
+		step{"namespace", "ResourceService/DeleteResource", `{` + stored + `}`, "denied", denial, ""},
+		step{"admin", "ResourceService/DeleteResource", `{` + stored + `}`, "ok", "", ""},
+		step{"namespace", "ResourceService/RollbackResource", fmt.Sprintf(`{%s,"to_revision":%d}`, stored, revision), "denied", denial, ""},
+	)
 }

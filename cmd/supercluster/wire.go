@@ -27,6 +27,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/internal/lifecycle"
 	"supercluster/internal/overrides"
+	"supercluster/internal/readdress"
 	"supercluster/internal/sharedaccess"
 	"supercluster/internal/telemetry"
 	"supercluster/internal/timeline"
@@ -153,6 +154,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "webhooks", Run: p.webhooks.Run},
 		{Name: "secret expiry", Run: p.runSecretExpiry},
 		{Name: "override expiry", Run: overrides.Expirer{Region: p.region, Views: p.live, Log: p.telemetry.Log(), Meter: p.telemetry.Meter("overrides")}.Run},
+		{Name: "virtual addresses", Run: readdress.Task{Region: p.region, Views: p.live, Log: p.telemetry.Log()}.Run},
 		{Name: "secret rotation", Run: p.secret.Rotation.Run},
 		{Name: "issuer keys", Run: p.issuers.Run},
 		{Name: "health", Run: p.health.Run},

@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/registry"
+	"supercluster/registry/policy"
 )
 
 // Target is the namespace that an import writes to.
@@ -61,7 +62,11 @@ func (p policies) version() string {
 	content := map[string]any{}
 	for _, r := range p {
 		if m := r.GetMesh(); m != nil {
-			content[m.GetName()] = []any{m.GetDefaultAction(), m.GetMtls() == pb.MutualTLS_MUTUAL_TLS_STRICT, len(m.GetLocked())}
+			settings := []any{m.GetDefaultAction(), m.GetMtls() == pb.MutualTLS_MUTUAL_TLS_STRICT, len(m.GetLocked())}
+			if policy.SetsOutbound(m) { // only then, so that the versions of earlier imports stay valid
+				settings = append(settings, m.GetOutbound(), m.GetOutboundNetworks())
+			}
+			content[m.GetName()] = settings
 		} else if m := r.GetIntention(); m != nil {
 			content[m.GetName()] = []any{m.GetSource(), m.GetAction(), append([]*pb.HTTPRule{}, m.GetHttp()...), m.GetDescription(), m.GetConsul()}
 		}

@@ -104,6 +104,8 @@ const (
 
 	// KindACMEChallenge holds the HTTP-01 challenges of an order in progress: name = the certificate's name.
 	KindACMEChallenge Kind = 55
+
+	KindFrontend Kind = 56 // name = the frontend's name
 )
 
 // FirstDataKind is the first kind of shard 1.
@@ -211,6 +213,7 @@ var kinds = [...]KindRow{
 	KindEvent:         {"event", "events", ScopeRegion, NeverLeaves, 0, LevelHardened, Neutral},
 
 	KindDiscovery: {"discovery", "discoveries", ScopeRegion, NeverLeaves, LevelHistory, LevelHardened, Neutral},
+	KindFrontend:  {"frontend", "frontends", ScopeRegion, NeverLeaves, LevelHistory, LevelRecovery, Neutral},
 }
 
 // unknownKind is the row of unknown kinds.

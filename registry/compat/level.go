@@ -27,3 +27,10 @@ func IsHardened(m proto.Message) bool {
 	}
 	return false
 }
+
+// HasOutbound reports whether a mesh policy sets or locks the outbound settings, which require feature
+// level 7. They need no Guard: only transparent proxies enforce them, and older servers reject those.
+func HasOutbound(m proto.Message) bool {
+	p, ok := m.(*pb.MeshPolicy)
+	return ok && (policy.SetsOutbound(p) || slices.Contains(p.GetLocked(), "outbound") || slices.Contains(p.GetLocked(), "outbound_networks"))
+}

@@ -64,7 +64,7 @@ func (s *state) plan(c change) (*plan, error) {
 		}
 		if x.policy != nil && len(c.put) == 0 {
 			rest := s.policyWith(0)
-			if old = append(old, s.storedPolicy()); rest.GetMtls() != pb.MutualTLS_MUTUAL_TLS_UNSPECIFIED {
+			if old = append(old, s.storedPolicy()); rest.GetMtls() != pb.MutualTLS_MUTUAL_TLS_UNSPECIFIED || policy.SetsOutbound(rest) {
 				p.puts = append(p.puts, registry.ItemOf(record.KindMesh, rest))
 			}
 		}

@@ -12,6 +12,7 @@ var guides = map[string][]string{
 	"discovery":       {"[Follow another registry](../../migration/discovery.md)"},
 	"fault":           {"[Fault injection](../../traffic/fault-injection.md)", precedence},
 	"flag":            {"[Use feature flags](../../guides/feature-flags.md)", "[Flag evaluation](../flag-evaluation.md)"},
+	"frontend":        {"[Sidecars](../../traffic/sidecars.md)", "[Virtual addresses](../dns.md#virtual-addresses)"},
 	"gateway":         {"[Serve HTTPS](../../guides/https-gateway.md)", "[Gateways](../../traffic/gateways.md)", "[TLS](../../traffic/tls.md)"},
 	"instance":        {"[Service discovery](../../guides/service-discovery.md)"},
 	"intention":       {"[Intentions](../../traffic/intentions.md)", "[Service mesh quick start](../../getting-started/service-mesh.md)"},

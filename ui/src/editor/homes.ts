@@ -7,7 +7,7 @@ import { findKind } from "./kinds";
 import { oldAge, type Copy } from "./stale.svelte";
 
 /** The kinds in a namespace that placements do not apply to. */
-const regional = ["certificate", "discovery", "placement", "secret", "webhook"];
+const regional = ["certificate", "discovery", "frontend", "placement", "secret", "webhook"];
 
 export const hasHome = (kind: KindInfo | null): boolean => kind?.scope === "namespace" && !regional.includes(kind.name);
 

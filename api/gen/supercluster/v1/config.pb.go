@@ -76,6 +76,7 @@ const (
 	Kind_KIND_MESH      Kind = 31
 	Kind_KIND_DISCOVERY Kind = 32
 	Kind_KIND_FAILOVER  Kind = 33
+	Kind_KIND_FRONTEND  Kind = 34
 )
 
 // Enum value maps for Kind.
@@ -114,6 +115,7 @@ var (
 		31: "KIND_MESH",
 		32: "KIND_DISCOVERY",
 		33: "KIND_FAILOVER",
+		34: "KIND_FRONTEND",
 	}
 	Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
@@ -149,6 +151,7 @@ var (
 		"KIND_MESH":            31,
 		"KIND_DISCOVERY":       32,
 		"KIND_FAILOVER":        33,
+		"KIND_FRONTEND":        34,
 	}
 )
 
@@ -1877,6 +1880,7 @@ type Event struct {
 	//	*Event_Mesh
 	//	*Event_Discovery
 	//	*Event_Failover
+	//	*Event_Frontend
 	Value isEvent_Value `protobuf_oneof:"value"`
 	// The config entry before the change, if it was requested and is still available.
 	PreviousConfig *Config `protobuf:"bytes,16,opt,name=previous_config,json=previousConfig,proto3" json:"previous_config,omitempty"`
@@ -2258,6 +2262,15 @@ func (x *Event) GetFailover() *FailoverPolicy {
 	return nil
 }
 
+func (x *Event) GetFrontend() *Frontend {
+	if x != nil {
+		if x, ok := x.Value.(*Event_Frontend); ok {
+			return x.Frontend
+		}
+	}
+	return nil
+}
+
 func (x *Event) GetPreviousConfig() *Config {
 	if x != nil {
 		return x.PreviousConfig
@@ -2404,6 +2417,10 @@ type Event_Failover struct {
 	Failover *FailoverPolicy `protobuf:"bytes,49,opt,name=failover,proto3,oneof"`
 }
 
+type Event_Frontend struct {
+	Frontend *Frontend `protobuf:"bytes,50,opt,name=frontend,proto3,oneof"`
+}
+
 func (*Event_Service) isEvent_Value() {}
 
 func (*Event_Instance) isEvent_Value() {}
@@ -2467,6 +2484,8 @@ func (*Event_Mesh) isEvent_Value() {}
 func (*Event_Discovery) isEvent_Value() {}
 
 func (*Event_Failover) isEvent_Value() {}
+
+func (*Event_Frontend) isEvent_Value() {}
 
 type WatchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2713,7 +2732,7 @@ var File_supercluster_v1_config_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\n" +
-	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1esupercluster/v1/failover.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1asupercluster/v1/mesh.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\x1a\x1fsupercluster/v1/discovery.proto\"\xce\x01\n" +
+	"\x1csupercluster/v1/config.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1esupercluster/v1/failover.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1esupercluster/v1/frontend.proto\x1a\x1asupercluster/v1/mesh.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\x1a\x1fsupercluster/v1/discovery.proto\"\xce\x01\n" +
 	"\x10PutConfigRequest\x127\n" +
 	"\x06config\x18\x01 \x01(\v2\x17.supercluster.v1.ConfigB\x06\xbaH\x03\xc8\x01\x01R\x06config\x12'\n" +
 	"\x0fexpect_revision\x18\x02 \x01(\x04R\x0eexpectRevision\x12\x1f\n" +
@@ -2860,7 +2879,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x10from_incarnation\x18\b \x01(\x04R\x0ffromIncarnation\x12%\n" +
 	"\x0eall_namespaces\x18\t \x01(\bR\rallNamespaces\x12)\n" +
 	"\x10ignore_overrides\x18\n" +
-	" \x01(\bR\x0fignoreOverrides\"\x90\x11\n" +
+	" \x01(\bR\x0fignoreOverrides\"\xc9\x11\n" +
 	"\x05Event\x12/\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1b.supercluster.v1.Event.TypeR\x04type\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.supercluster.v1.KindR\x04kind\x12\x16\n" +
@@ -2902,7 +2921,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\tintention\x18. \x01(\v2\x1a.supercluster.v1.IntentionH\x00R\tintention\x121\n" +
 	"\x04mesh\x18/ \x01(\v2\x1b.supercluster.v1.MeshPolicyH\x00R\x04mesh\x12:\n" +
 	"\tdiscovery\x180 \x01(\v2\x1a.supercluster.v1.DiscoveryH\x00R\tdiscovery\x12=\n" +
-	"\bfailover\x181 \x01(\v2\x1f.supercluster.v1.FailoverPolicyH\x00R\bfailover\x12@\n" +
+	"\bfailover\x181 \x01(\v2\x1f.supercluster.v1.FailoverPolicyH\x00R\bfailover\x127\n" +
+	"\bfrontend\x182 \x01(\v2\x19.supercluster.v1.FrontendH\x00R\bfrontend\x12@\n" +
 	"\x0fprevious_config\x18\x10 \x01(\v2\x17.supercluster.v1.ConfigR\x0epreviousConfig\x12/\n" +
 	"\x06source\x18\x11 \x01(\v2\x17.supercluster.v1.SourceR\x06source\";\n" +
 	"\x04Type\x12\x14\n" +
@@ -2916,7 +2936,7 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\bprogress\x18\x03 \x01(\bR\bprogress\x12.\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x129\n" +
-	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xe2\x04\n" +
+	"\asources\x18\x06 \x03(\v2\x1f.supercluster.v1.SourcePositionR\asources*\xf5\x04\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_SERVICE\x10\x01\x12\x11\n" +
@@ -2955,7 +2975,8 @@ const file_supercluster_v1_config_proto_rawDesc = "" +
 	"\x0eKIND_INTENTION\x10\x1e\x12\r\n" +
 	"\tKIND_MESH\x10\x1f\x12\x12\n" +
 	"\x0eKIND_DISCOVERY\x10 \x12\x11\n" +
-	"\rKIND_FAILOVER\x10!2\xf9\x06\n" +
+	"\rKIND_FAILOVER\x10!\x12\x11\n" +
+	"\rKIND_FRONTEND\x10\"2\xf9\x06\n" +
 	"\rConfigService\x12~\n" +
 	"\tPutConfig\x12!.supercluster.v1.PutConfigRequest\x1a\".supercluster.v1.PutConfigResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\x1a\x1f/api/v1/config/{config.name=**}\x12t\n" +
 	"\tGetConfig\x12!.supercluster.v1.GetConfigRequest\x1a\".supercluster.v1.GetConfigResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/config/{name=**}\x12p\n" +
@@ -3049,10 +3070,11 @@ var file_supercluster_v1_config_proto_goTypes = []any{
 	(*MeshPolicy)(nil),                // 63: supercluster.v1.MeshPolicy
 	(*Discovery)(nil),                 // 64: supercluster.v1.Discovery
 	(*FailoverPolicy)(nil),            // 65: supercluster.v1.FailoverPolicy
-	(*Source)(nil),                    // 66: supercluster.v1.Source
-	(*timestamppb.Timestamp)(nil),     // 67: google.protobuf.Timestamp
-	(*SourcePosition)(nil),            // 68: supercluster.v1.SourcePosition
-	(Format)(0),                       // 69: supercluster.v1.Format
+	(*Frontend)(nil),                  // 66: supercluster.v1.Frontend
+	(*Source)(nil),                    // 67: supercluster.v1.Source
+	(*timestamppb.Timestamp)(nil),     // 68: google.protobuf.Timestamp
+	(*SourcePosition)(nil),            // 69: supercluster.v1.SourcePosition
+	(Format)(0),                       // 70: supercluster.v1.Format
 }
 var file_supercluster_v1_config_proto_depIdxs = []int32{
 	28, // 0: supercluster.v1.PutConfigRequest.config:type_name -> supercluster.v1.Config
@@ -3123,33 +3145,34 @@ var file_supercluster_v1_config_proto_depIdxs = []int32{
 	63, // 65: supercluster.v1.Event.mesh:type_name -> supercluster.v1.MeshPolicy
 	64, // 66: supercluster.v1.Event.discovery:type_name -> supercluster.v1.Discovery
 	65, // 67: supercluster.v1.Event.failover:type_name -> supercluster.v1.FailoverPolicy
-	28, // 68: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
-	66, // 69: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
-	23, // 70: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
-	67, // 71: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
-	68, // 72: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
-	69, // 73: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
-	4,  // 74: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
-	6,  // 75: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
-	8,  // 76: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
-	10, // 77: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
-	12, // 78: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
-	15, // 79: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
-	19, // 80: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
-	22, // 81: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
-	5,  // 82: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
-	7,  // 83: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
-	9,  // 84: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
-	11, // 85: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
-	14, // 86: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
-	16, // 87: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
-	21, // 88: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
-	24, // 89: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
-	82, // [82:90] is the sub-list for method output_type
-	74, // [74:82] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	66, // 68: supercluster.v1.Event.frontend:type_name -> supercluster.v1.Frontend
+	28, // 69: supercluster.v1.Event.previous_config:type_name -> supercluster.v1.Config
+	67, // 70: supercluster.v1.Event.source:type_name -> supercluster.v1.Source
+	23, // 71: supercluster.v1.WatchResponse.events:type_name -> supercluster.v1.Event
+	68, // 72: supercluster.v1.WatchResponse.time:type_name -> google.protobuf.Timestamp
+	69, // 73: supercluster.v1.WatchResponse.sources:type_name -> supercluster.v1.SourcePosition
+	70, // 74: supercluster.v1.TxnOp.Put.format:type_name -> supercluster.v1.Format
+	4,  // 75: supercluster.v1.ConfigService.PutConfig:input_type -> supercluster.v1.PutConfigRequest
+	6,  // 76: supercluster.v1.ConfigService.GetConfig:input_type -> supercluster.v1.GetConfigRequest
+	8,  // 77: supercluster.v1.ConfigService.ListConfigs:input_type -> supercluster.v1.ListConfigsRequest
+	10, // 78: supercluster.v1.ConfigService.DeleteConfig:input_type -> supercluster.v1.DeleteConfigRequest
+	12, // 79: supercluster.v1.ConfigService.ListConfigHistory:input_type -> supercluster.v1.ListConfigHistoryRequest
+	15, // 80: supercluster.v1.ConfigService.RollbackConfig:input_type -> supercluster.v1.RollbackConfigRequest
+	19, // 81: supercluster.v1.ConfigService.Txn:input_type -> supercluster.v1.TxnRequest
+	22, // 82: supercluster.v1.WatchService.Watch:input_type -> supercluster.v1.WatchRequest
+	5,  // 83: supercluster.v1.ConfigService.PutConfig:output_type -> supercluster.v1.PutConfigResponse
+	7,  // 84: supercluster.v1.ConfigService.GetConfig:output_type -> supercluster.v1.GetConfigResponse
+	9,  // 85: supercluster.v1.ConfigService.ListConfigs:output_type -> supercluster.v1.ListConfigsResponse
+	11, // 86: supercluster.v1.ConfigService.DeleteConfig:output_type -> supercluster.v1.DeleteConfigResponse
+	14, // 87: supercluster.v1.ConfigService.ListConfigHistory:output_type -> supercluster.v1.ListConfigHistoryResponse
+	16, // 88: supercluster.v1.ConfigService.RollbackConfig:output_type -> supercluster.v1.RollbackConfigResponse
+	21, // 89: supercluster.v1.ConfigService.Txn:output_type -> supercluster.v1.TxnResponse
+	24, // 90: supercluster.v1.WatchService.Watch:output_type -> supercluster.v1.WatchResponse
+	83, // [83:91] is the sub-list for method output_type
+	75, // [75:83] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_config_proto_init() }
@@ -3162,6 +3185,7 @@ func file_supercluster_v1_config_proto_init() {
 	file_supercluster_v1_failover_proto_init()
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_flag_proto_init()
+	file_supercluster_v1_frontend_proto_init()
 	file_supercluster_v1_mesh_proto_init()
 	file_supercluster_v1_secret_proto_init()
 	file_supercluster_v1_gateway_proto_init()
@@ -3216,6 +3240,7 @@ func file_supercluster_v1_config_proto_init() {
 		(*Event_Mesh)(nil),
 		(*Event_Discovery)(nil),
 		(*Event_Failover)(nil),
+		(*Event_Frontend)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

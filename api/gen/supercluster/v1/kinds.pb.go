@@ -61,6 +61,7 @@ type Resource struct {
 	//	*Resource_Mesh
 	//	*Resource_Discovery
 	//	*Resource_Failover
+	//	*Resource_Frontend
 	Value isResource_Value `protobuf_oneof:"value"`
 	// The principal that wrote this version. Below feature level 5, `author`, `time` and `message`
 	// are recorded only for config entries.
@@ -359,6 +360,15 @@ func (x *Resource) GetFailover() *FailoverPolicy {
 	return nil
 }
 
+func (x *Resource) GetFrontend() *Frontend {
+	if x != nil {
+		if x, ok := x.Value.(*Resource_Frontend); ok {
+			return x.Frontend
+		}
+	}
+	return nil
+}
+
 func (x *Resource) GetAuthor() string {
 	if x != nil {
 		return x.Author
@@ -499,6 +509,10 @@ type Resource_Failover struct {
 	Failover *FailoverPolicy `protobuf:"bytes,28,opt,name=failover,proto3,oneof"`
 }
 
+type Resource_Frontend struct {
+	Frontend *Frontend `protobuf:"bytes,29,opt,name=frontend,proto3,oneof"`
+}
+
 func (*Resource_Service) isResource_Value() {}
 
 func (*Resource_Route) isResource_Value() {}
@@ -552,6 +566,8 @@ func (*Resource_Mesh) isResource_Value() {}
 func (*Resource_Discovery) isResource_Value() {}
 
 func (*Resource_Failover) isResource_Value() {}
+
+func (*Resource_Frontend) isResource_Value() {}
 
 type PutResourceRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -2293,7 +2309,7 @@ var File_supercluster_v1_kinds_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\n" +
-	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a\x1fsupercluster/v1/discovery.proto\x1a\x1esupercluster/v1/failover.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a\x1asupercluster/v1/mesh.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\x91\r\n" +
+	"\x1bsupercluster/v1/kinds.proto\x12\x0fsupercluster.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1csupercluster/v1/backup.proto\x1a!supercluster/v1/certificate.proto\x1a\x1csupercluster/v1/config.proto\x1a\x1fsupercluster/v1/discovery.proto\x1a\x1esupercluster/v1/failover.proto\x1a supercluster/v1/federation.proto\x1a\x1asupercluster/v1/flag.proto\x1a\x1esupercluster/v1/frontend.proto\x1a\x1dsupercluster/v1/gateway.proto\x1a\x1asupercluster/v1/rbac.proto\x1a\x1asupercluster/v1/read.proto\x1a\x1csupercluster/v1/access.proto\x1a\x1esupercluster/v1/consumer.proto\x1a\x1bsupercluster/v1/limit.proto\x1a\x1asupercluster/v1/mesh.proto\x1a supercluster/v1/resilience.proto\x1a\x1esupercluster/v1/resource.proto\x1a\x1csupercluster/v1/secret.proto\x1a\x1fsupercluster/v1/telemetry.proto\x1a\x1dsupercluster/v1/traffic.proto\x1a\x1fsupercluster/v1/transform.proto\x1a\x19supercluster/v1/waf.proto\x1a\x1dsupercluster/v1/webhook.proto\"\xca\r\n" +
 	"\bResource\x124\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.supercluster.v1.ServiceH\x00R\aservice\x12.\n" +
 	"\x05route\x18\x02 \x01(\v2\x16.supercluster.v1.RouteH\x00R\x05route\x121\n" +
@@ -2324,7 +2340,8 @@ const file_supercluster_v1_kinds_proto_rawDesc = "" +
 	"\tintention\x18\x19 \x01(\v2\x1a.supercluster.v1.IntentionH\x00R\tintention\x121\n" +
 	"\x04mesh\x18\x1a \x01(\v2\x1b.supercluster.v1.MeshPolicyH\x00R\x04mesh\x12:\n" +
 	"\tdiscovery\x18\x1b \x01(\v2\x1a.supercluster.v1.DiscoveryH\x00R\tdiscovery\x12=\n" +
-	"\bfailover\x18\x1c \x01(\v2\x1f.supercluster.v1.FailoverPolicyH\x00R\bfailover\x12\x16\n" +
+	"\bfailover\x18\x1c \x01(\v2\x1f.supercluster.v1.FailoverPolicyH\x00R\bfailover\x127\n" +
+	"\bfrontend\x18\x1d \x01(\v2\x19.supercluster.v1.FrontendH\x00R\bfrontend\x12\x16\n" +
 	"\x06author\x18d \x01(\tR\x06author\x12.\n" +
 	"\x04time\x18e \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\amessage\x18f \x01(\tR\amessage\x12E\n" +
@@ -2543,15 +2560,16 @@ var file_supercluster_v1_kinds_proto_goTypes = []any{
 	(*MeshPolicy)(nil),                  // 48: supercluster.v1.MeshPolicy
 	(*Discovery)(nil),                   // 49: supercluster.v1.Discovery
 	(*FailoverPolicy)(nil),              // 50: supercluster.v1.FailoverPolicy
-	(*timestamppb.Timestamp)(nil),       // 51: google.protobuf.Timestamp
-	(*WriteOptions)(nil),                // 52: supercluster.v1.WriteOptions
-	(*WriteHeader)(nil),                 // 53: supercluster.v1.WriteHeader
-	(*Instance)(nil),                    // 54: supercluster.v1.Instance
-	(*ReadOptions)(nil),                 // 55: supercluster.v1.ReadOptions
-	(*ReadHeader)(nil),                  // 56: supercluster.v1.ReadHeader
-	(*durationpb.Duration)(nil),         // 57: google.protobuf.Duration
-	(*Event)(nil),                       // 58: supercluster.v1.Event
-	(*SourcePosition)(nil),              // 59: supercluster.v1.SourcePosition
+	(*Frontend)(nil),                    // 51: supercluster.v1.Frontend
+	(*timestamppb.Timestamp)(nil),       // 52: google.protobuf.Timestamp
+	(*WriteOptions)(nil),                // 53: supercluster.v1.WriteOptions
+	(*WriteHeader)(nil),                 // 54: supercluster.v1.WriteHeader
+	(*Instance)(nil),                    // 55: supercluster.v1.Instance
+	(*ReadOptions)(nil),                 // 56: supercluster.v1.ReadOptions
+	(*ReadHeader)(nil),                  // 57: supercluster.v1.ReadHeader
+	(*durationpb.Duration)(nil),         // 58: google.protobuf.Duration
+	(*Event)(nil),                       // 59: supercluster.v1.Event
+	(*SourcePosition)(nil),              // 60: supercluster.v1.SourcePosition
 }
 var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	24, // 0: supercluster.v1.Resource.service:type_name -> supercluster.v1.Service
@@ -2581,63 +2599,64 @@ var file_supercluster_v1_kinds_proto_depIdxs = []int32{
 	48, // 24: supercluster.v1.Resource.mesh:type_name -> supercluster.v1.MeshPolicy
 	49, // 25: supercluster.v1.Resource.discovery:type_name -> supercluster.v1.Discovery
 	50, // 26: supercluster.v1.Resource.failover:type_name -> supercluster.v1.FailoverPolicy
-	51, // 27: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
-	51, // 28: supercluster.v1.Resource.overridden_until:type_name -> google.protobuf.Timestamp
-	0,  // 29: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
-	52, // 30: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	53, // 31: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 32: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
-	0,  // 33: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
-	54, // 34: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
-	3,  // 35: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
-	6,  // 36: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
-	8,  // 37: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
-	7,  // 38: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
-	3,  // 39: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
-	52, // 40: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
-	53, // 41: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
-	55, // 42: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
-	56, // 43: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 44: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
-	55, // 45: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
-	56, // 46: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
-	0,  // 47: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
-	52, // 48: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	53, // 49: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	55, // 50: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
-	0,  // 51: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
-	56, // 52: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
-	18, // 53: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
-	52, // 54: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
-	53, // 55: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
-	0,  // 56: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
-	57, // 57: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
-	58, // 58: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
-	51, // 59: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
-	59, // 60: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
-	1,  // 61: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
-	4,  // 62: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
-	9,  // 63: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
-	11, // 64: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
-	13, // 65: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
-	15, // 66: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
-	17, // 67: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
-	20, // 68: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
-	22, // 69: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
-	2,  // 70: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
-	5,  // 71: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
-	10, // 72: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
-	12, // 73: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
-	14, // 74: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
-	16, // 75: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
-	19, // 76: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
-	21, // 77: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
-	23, // 78: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
-	70, // [70:79] is the sub-list for method output_type
-	61, // [61:70] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	51, // 27: supercluster.v1.Resource.frontend:type_name -> supercluster.v1.Frontend
+	52, // 28: supercluster.v1.Resource.time:type_name -> google.protobuf.Timestamp
+	52, // 29: supercluster.v1.Resource.overridden_until:type_name -> google.protobuf.Timestamp
+	0,  // 30: supercluster.v1.PutResourceRequest.resource:type_name -> supercluster.v1.Resource
+	53, // 31: supercluster.v1.PutResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	54, // 32: supercluster.v1.PutResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 33: supercluster.v1.PutResourceResponse.resource:type_name -> supercluster.v1.Resource
+	0,  // 34: supercluster.v1.Document.resource:type_name -> supercluster.v1.Resource
+	55, // 35: supercluster.v1.Document.instance:type_name -> supercluster.v1.Instance
+	3,  // 36: supercluster.v1.CheckResourcesRequest.documents:type_name -> supercluster.v1.Document
+	6,  // 37: supercluster.v1.CheckResourcesResponse.results:type_name -> supercluster.v1.DocumentCheck
+	8,  // 38: supercluster.v1.CheckResourcesResponse.steps:type_name -> supercluster.v1.ApplyStep
+	7,  // 39: supercluster.v1.DocumentCheck.error:type_name -> supercluster.v1.DocumentError
+	3,  // 40: supercluster.v1.ApplyResourcesRequest.documents:type_name -> supercluster.v1.Document
+	53, // 41: supercluster.v1.ApplyResourcesRequest.options:type_name -> supercluster.v1.WriteOptions
+	54, // 42: supercluster.v1.ApplyResourcesResponse.header:type_name -> supercluster.v1.WriteHeader
+	56, // 43: supercluster.v1.GetResourceRequest.read:type_name -> supercluster.v1.ReadOptions
+	57, // 44: supercluster.v1.GetResourceResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 45: supercluster.v1.GetResourceResponse.resource:type_name -> supercluster.v1.Resource
+	56, // 46: supercluster.v1.ListResourcesRequest.read:type_name -> supercluster.v1.ReadOptions
+	57, // 47: supercluster.v1.ListResourcesResponse.header:type_name -> supercluster.v1.ReadHeader
+	0,  // 48: supercluster.v1.ListResourcesResponse.resources:type_name -> supercluster.v1.Resource
+	53, // 49: supercluster.v1.DeleteResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	54, // 50: supercluster.v1.DeleteResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	56, // 51: supercluster.v1.ListResourceHistoryRequest.read:type_name -> supercluster.v1.ReadOptions
+	0,  // 52: supercluster.v1.ResourceVersion.resource:type_name -> supercluster.v1.Resource
+	57, // 53: supercluster.v1.ListResourceHistoryResponse.header:type_name -> supercluster.v1.ReadHeader
+	18, // 54: supercluster.v1.ListResourceHistoryResponse.versions:type_name -> supercluster.v1.ResourceVersion
+	53, // 55: supercluster.v1.RollbackResourceRequest.options:type_name -> supercluster.v1.WriteOptions
+	54, // 56: supercluster.v1.RollbackResourceResponse.header:type_name -> supercluster.v1.WriteHeader
+	0,  // 57: supercluster.v1.RollbackResourceResponse.resource:type_name -> supercluster.v1.Resource
+	58, // 58: supercluster.v1.WatchResourcesRequest.progress:type_name -> google.protobuf.Duration
+	59, // 59: supercluster.v1.WatchResourcesResponse.events:type_name -> supercluster.v1.Event
+	52, // 60: supercluster.v1.WatchResourcesResponse.time:type_name -> google.protobuf.Timestamp
+	60, // 61: supercluster.v1.WatchResourcesResponse.sources:type_name -> supercluster.v1.SourcePosition
+	1,  // 62: supercluster.v1.ResourceService.PutResource:input_type -> supercluster.v1.PutResourceRequest
+	4,  // 63: supercluster.v1.ResourceService.CheckResources:input_type -> supercluster.v1.CheckResourcesRequest
+	9,  // 64: supercluster.v1.ResourceService.ApplyResources:input_type -> supercluster.v1.ApplyResourcesRequest
+	11, // 65: supercluster.v1.ResourceService.GetResource:input_type -> supercluster.v1.GetResourceRequest
+	13, // 66: supercluster.v1.ResourceService.ListResources:input_type -> supercluster.v1.ListResourcesRequest
+	15, // 67: supercluster.v1.ResourceService.DeleteResource:input_type -> supercluster.v1.DeleteResourceRequest
+	17, // 68: supercluster.v1.ResourceService.ListResourceHistory:input_type -> supercluster.v1.ListResourceHistoryRequest
+	20, // 69: supercluster.v1.ResourceService.RollbackResource:input_type -> supercluster.v1.RollbackResourceRequest
+	22, // 70: supercluster.v1.ResourceService.WatchResources:input_type -> supercluster.v1.WatchResourcesRequest
+	2,  // 71: supercluster.v1.ResourceService.PutResource:output_type -> supercluster.v1.PutResourceResponse
+	5,  // 72: supercluster.v1.ResourceService.CheckResources:output_type -> supercluster.v1.CheckResourcesResponse
+	10, // 73: supercluster.v1.ResourceService.ApplyResources:output_type -> supercluster.v1.ApplyResourcesResponse
+	12, // 74: supercluster.v1.ResourceService.GetResource:output_type -> supercluster.v1.GetResourceResponse
+	14, // 75: supercluster.v1.ResourceService.ListResources:output_type -> supercluster.v1.ListResourcesResponse
+	16, // 76: supercluster.v1.ResourceService.DeleteResource:output_type -> supercluster.v1.DeleteResourceResponse
+	19, // 77: supercluster.v1.ResourceService.ListResourceHistory:output_type -> supercluster.v1.ListResourceHistoryResponse
+	21, // 78: supercluster.v1.ResourceService.RollbackResource:output_type -> supercluster.v1.RollbackResourceResponse
+	23, // 79: supercluster.v1.ResourceService.WatchResources:output_type -> supercluster.v1.WatchResourcesResponse
+	71, // [71:80] is the sub-list for method output_type
+	62, // [62:71] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_kinds_proto_init() }
@@ -2652,6 +2671,7 @@ func file_supercluster_v1_kinds_proto_init() {
 	file_supercluster_v1_failover_proto_init()
 	file_supercluster_v1_federation_proto_init()
 	file_supercluster_v1_flag_proto_init()
+	file_supercluster_v1_frontend_proto_init()
 	file_supercluster_v1_gateway_proto_init()
 	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_read_proto_init()
@@ -2695,6 +2715,7 @@ func file_supercluster_v1_kinds_proto_init() {
 		(*Resource_Mesh)(nil),
 		(*Resource_Discovery)(nil),
 		(*Resource_Failover)(nil),
+		(*Resource_Frontend)(nil),
 	}
 	file_supercluster_v1_kinds_proto_msgTypes[3].OneofWrappers = []any{
 		(*Document_Resource)(nil),

@@ -39,8 +39,8 @@ const (
 // ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
 // of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
 // `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `secret`,
-// `intention`, `mesh`, `failover`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
-// and `binding`.
+// `intention`, `mesh`, `frontend`, `failover`, `discovery`, `tenant`, `namespace`, `placement`,
+// `backup-schedule`, `role` and `binding`.
 //
 // In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
 // belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for
@@ -188,8 +188,8 @@ type ResourceService_WatchResourcesClient = grpc.ServerStreamingClient[WatchReso
 // ResourceService writes, reads, lists, deletes and rolls back resources of any kind. `kind` is one
 // of `service`, `route`, `config`, `schema`, `gateway`, `certificate`, `fault`, `resilience`,
 // `transform`, `telemetry`, `waf`, `limit`, `access`, `consumer`, `webhook`, `flag`, `secret`,
-// `intention`, `mesh`, `failover`, `discovery`, `tenant`, `namespace`, `placement`, `backup-schedule`, `role`
-// and `binding`.
+// `intention`, `mesh`, `frontend`, `failover`, `discovery`, `tenant`, `namespace`, `placement`,
+// `backup-schedule`, `role` and `binding`.
 //
 // In every request, an empty tenant or namespace means `default`. Tenants and backup schedules
 // belong to neither. Namespaces, roles and bindings belong only to a tenant, which is `*` for

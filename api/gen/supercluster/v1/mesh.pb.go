@@ -134,6 +134,59 @@ func (MutualTLS) EnumDescriptor() ([]byte, []int) {
 	return file_supercluster_v1_mesh_proto_rawDescGZIP(), []int{1}
 }
 
+// What a transparent proxy does with connections to destinations outside the registry.
+type MeshOutbound int32
+
+const (
+	// Not set.
+	MeshOutbound_MESH_OUTBOUND_UNSPECIFIED MeshOutbound = 0
+	// The connections pass through unchanged.
+	MeshOutbound_MESH_OUTBOUND_ALLOW MeshOutbound = 1
+	// The connections are closed, unless the destination is in `outbound_networks`.
+	MeshOutbound_MESH_OUTBOUND_DENY MeshOutbound = 2
+)
+
+// Enum value maps for MeshOutbound.
+var (
+	MeshOutbound_name = map[int32]string{
+		0: "MESH_OUTBOUND_UNSPECIFIED",
+		1: "MESH_OUTBOUND_ALLOW",
+		2: "MESH_OUTBOUND_DENY",
+	}
+	MeshOutbound_value = map[string]int32{
+		"MESH_OUTBOUND_UNSPECIFIED": 0,
+		"MESH_OUTBOUND_ALLOW":       1,
+		"MESH_OUTBOUND_DENY":        2,
+	}
+)
+
+func (x MeshOutbound) Enum() *MeshOutbound {
+	p := new(MeshOutbound)
+	*p = x
+	return p
+}
+
+func (x MeshOutbound) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MeshOutbound) Descriptor() protoreflect.EnumDescriptor {
+	return file_supercluster_v1_mesh_proto_enumTypes[2].Descriptor()
+}
+
+func (MeshOutbound) Type() protoreflect.EnumType {
+	return &file_supercluster_v1_mesh_proto_enumTypes[2]
+}
+
+func (x MeshOutbound) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MeshOutbound.Descriptor instead.
+func (MeshOutbound) EnumDescriptor() ([]byte, []int) {
+	return file_supercluster_v1_mesh_proto_rawDescGZIP(), []int{2}
+}
+
 // An intention allows or denies the calls from a source to a service. The sidecars of the
 // destination enforce it. Of the intentions that match a call, the one with the most specific source
 // decides, and `deny` wins a tie. If none matches, the `default_action` of the mesh policies decides.
@@ -392,8 +445,9 @@ func (x *HTTPRule) GetHeaderPatterns() map[string]string {
 	return nil
 }
 
-// A mesh policy sets whether services require mutual TLS, and what happens to calls that match no
-// intention. For each field, the policy with the most specific target that sets it applies.
+// A mesh policy sets whether services require mutual TLS, what happens to calls that match no
+// intention, and whether services can call destinations outside the registry. For each field, the
+// policy with the most specific target that sets it applies.
 type MeshPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The tenant that the resource belongs to.
@@ -417,6 +471,14 @@ type MeshPolicy struct {
 	// The effect on calls that match no intention: `allow`, `deny`, or `audit` to allow and log them.
 	// Default: `allow`.
 	DefaultAction IntentionAction `protobuf:"varint,6,opt,name=default_action,json=defaultAction,proto3,enum=supercluster.v1.IntentionAction" json:"default_action,omitempty"`
+	// Whether the targeted services can connect to destinations outside the registry: `allow` or
+	// `deny`. Only transparent proxies enforce it, and only for TCP.
+	// Default: `allow`.
+	Outbound MeshOutbound `protobuf:"varint,7,opt,name=outbound,proto3,enum=supercluster.v1.MeshOutbound" json:"outbound,omitempty"`
+	// The networks, in CIDR notation, that remain reachable if `outbound` is `deny`. The list replaces
+	// that of a less specific policy. Locking `outbound` also locks this field.
+	// Limit: at most 64 entries.
+	OutboundNetworks []string `protobuf:"bytes,8,rep,name=outbound_networks,json=outboundNetworks,proto3" json:"outbound_networks,omitempty"`
 	// The top-level fields of this policy that policies with a more specific target cannot override.
 	// Limit: at most 16 entries.
 	Locked []string `protobuf:"bytes,14,rep,name=locked,proto3" json:"locked,omitempty"`
@@ -504,6 +566,20 @@ func (x *MeshPolicy) GetDefaultAction() IntentionAction {
 	return IntentionAction_INTENTION_ACTION_UNSPECIFIED
 }
 
+func (x *MeshPolicy) GetOutbound() MeshOutbound {
+	if x != nil {
+		return x.Outbound
+	}
+	return MeshOutbound_MESH_OUTBOUND_UNSPECIFIED
+}
+
+func (x *MeshPolicy) GetOutboundNetworks() []string {
+	if x != nil {
+		return x.OutboundNetworks
+	}
+	return nil
+}
+
 func (x *MeshPolicy) GetLocked() []string {
 	if x != nil {
 		return x.Locked
@@ -562,7 +638,7 @@ const file_supercluster_v1_mesh_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aA\n" +
 	"\x13HeaderPatternsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x84\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\x05\n" +
 	"\n" +
 	"MeshPolicy\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\x12%\n" +
@@ -570,7 +646,9 @@ const file_supercluster_v1_mesh_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12/\n" +
 	"\x06target\x18\x04 \x01(\v2\x17.supercluster.v1.TargetR\x06target\x128\n" +
 	"\x04mtls\x18\x05 \x01(\x0e2\x1a.supercluster.v1.MutualTLSB\b\xbaH\x05\x82\x01\x02\x10\x01R\x04mtls\x12Q\n" +
-	"\x0edefault_action\x18\x06 \x01(\x0e2 .supercluster.v1.IntentionActionB\b\xbaH\x05\x82\x01\x02\x10\x01R\rdefaultAction\x12 \n" +
+	"\x0edefault_action\x18\x06 \x01(\x0e2 .supercluster.v1.IntentionActionB\b\xbaH\x05\x82\x01\x02\x10\x01R\rdefaultAction\x12C\n" +
+	"\boutbound\x18\a \x01(\x0e2\x1d.supercluster.v1.MeshOutboundB\b\xbaH\x05\x82\x01\x02\x10\x01R\boutbound\x125\n" +
+	"\x11outbound_networks\x18\b \x03(\tB\b\xbaH\x05\x92\x01\x02\x10@R\x10outboundNetworks\x12 \n" +
 	"\x06locked\x18\x0e \x03(\tB\b\xbaH\x05\x92\x01\x02\x10\x10R\x06locked\x12)\n" +
 	"\x04meta\x18\x0f \x01(\v2\x15.supercluster.v1.MetaR\x04meta\x12/\n" +
 	"\x06source\x18\x10 \x01(\v2\x17.supercluster.v1.SourceR\x06source\x122\n" +
@@ -583,7 +661,11 @@ const file_supercluster_v1_mesh_proto_rawDesc = "" +
 	"\tMutualTLS\x12\x1a\n" +
 	"\x16MUTUAL_TLS_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15MUTUAL_TLS_PERMISSIVE\x10\x01\x12\x15\n" +
-	"\x11MUTUAL_TLS_STRICT\x10\x02B\xb2\x01\n" +
+	"\x11MUTUAL_TLS_STRICT\x10\x02*^\n" +
+	"\fMeshOutbound\x12\x1d\n" +
+	"\x19MESH_OUTBOUND_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13MESH_OUTBOUND_ALLOW\x10\x01\x12\x16\n" +
+	"\x12MESH_OUTBOUND_DENY\x10\x02B\xb2\x01\n" +
 	"\x13com.supercluster.v1B\tMeshProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -598,41 +680,43 @@ func file_supercluster_v1_mesh_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_mesh_proto_rawDescData
 }
 
-var file_supercluster_v1_mesh_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_supercluster_v1_mesh_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_supercluster_v1_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_supercluster_v1_mesh_proto_goTypes = []any{
 	(IntentionAction)(0),    // 0: supercluster.v1.IntentionAction
 	(MutualTLS)(0),          // 1: supercluster.v1.MutualTLS
-	(*Intention)(nil),       // 2: supercluster.v1.Intention
-	(*HTTPRule)(nil),        // 3: supercluster.v1.HTTPRule
-	(*MeshPolicy)(nil),      // 4: supercluster.v1.MeshPolicy
-	nil,                     // 5: supercluster.v1.HTTPRule.HeadersEntry
-	nil,                     // 6: supercluster.v1.HTTPRule.HeaderPatternsEntry
-	(*ConsulIntention)(nil), // 7: supercluster.v1.ConsulIntention
-	(*Meta)(nil),            // 8: supercluster.v1.Meta
-	(*Source)(nil),          // 9: supercluster.v1.Source
-	(*Target)(nil),          // 10: supercluster.v1.Target
-	(*Rollout)(nil),         // 11: supercluster.v1.Rollout
+	(MeshOutbound)(0),       // 2: supercluster.v1.MeshOutbound
+	(*Intention)(nil),       // 3: supercluster.v1.Intention
+	(*HTTPRule)(nil),        // 4: supercluster.v1.HTTPRule
+	(*MeshPolicy)(nil),      // 5: supercluster.v1.MeshPolicy
+	nil,                     // 6: supercluster.v1.HTTPRule.HeadersEntry
+	nil,                     // 7: supercluster.v1.HTTPRule.HeaderPatternsEntry
+	(*ConsulIntention)(nil), // 8: supercluster.v1.ConsulIntention
+	(*Meta)(nil),            // 9: supercluster.v1.Meta
+	(*Source)(nil),          // 10: supercluster.v1.Source
+	(*Target)(nil),          // 11: supercluster.v1.Target
+	(*Rollout)(nil),         // 12: supercluster.v1.Rollout
 }
 var file_supercluster_v1_mesh_proto_depIdxs = []int32{
 	0,  // 0: supercluster.v1.Intention.action:type_name -> supercluster.v1.IntentionAction
-	3,  // 1: supercluster.v1.Intention.http:type_name -> supercluster.v1.HTTPRule
-	7,  // 2: supercluster.v1.Intention.consul:type_name -> supercluster.v1.ConsulIntention
-	8,  // 3: supercluster.v1.Intention.meta:type_name -> supercluster.v1.Meta
-	9,  // 4: supercluster.v1.Intention.origin:type_name -> supercluster.v1.Source
-	5,  // 5: supercluster.v1.HTTPRule.headers:type_name -> supercluster.v1.HTTPRule.HeadersEntry
-	6,  // 6: supercluster.v1.HTTPRule.header_patterns:type_name -> supercluster.v1.HTTPRule.HeaderPatternsEntry
-	10, // 7: supercluster.v1.MeshPolicy.target:type_name -> supercluster.v1.Target
+	4,  // 1: supercluster.v1.Intention.http:type_name -> supercluster.v1.HTTPRule
+	8,  // 2: supercluster.v1.Intention.consul:type_name -> supercluster.v1.ConsulIntention
+	9,  // 3: supercluster.v1.Intention.meta:type_name -> supercluster.v1.Meta
+	10, // 4: supercluster.v1.Intention.origin:type_name -> supercluster.v1.Source
+	6,  // 5: supercluster.v1.HTTPRule.headers:type_name -> supercluster.v1.HTTPRule.HeadersEntry
+	7,  // 6: supercluster.v1.HTTPRule.header_patterns:type_name -> supercluster.v1.HTTPRule.HeaderPatternsEntry
+	11, // 7: supercluster.v1.MeshPolicy.target:type_name -> supercluster.v1.Target
 	1,  // 8: supercluster.v1.MeshPolicy.mtls:type_name -> supercluster.v1.MutualTLS
 	0,  // 9: supercluster.v1.MeshPolicy.default_action:type_name -> supercluster.v1.IntentionAction
-	8,  // 10: supercluster.v1.MeshPolicy.meta:type_name -> supercluster.v1.Meta
-	9,  // 11: supercluster.v1.MeshPolicy.source:type_name -> supercluster.v1.Source
-	11, // 12: supercluster.v1.MeshPolicy.rollout:type_name -> supercluster.v1.Rollout
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	2,  // 10: supercluster.v1.MeshPolicy.outbound:type_name -> supercluster.v1.MeshOutbound
+	9,  // 11: supercluster.v1.MeshPolicy.meta:type_name -> supercluster.v1.Meta
+	10, // 12: supercluster.v1.MeshPolicy.source:type_name -> supercluster.v1.Source
+	12, // 13: supercluster.v1.MeshPolicy.rollout:type_name -> supercluster.v1.Rollout
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_mesh_proto_init() }
@@ -648,7 +732,7 @@ func file_supercluster_v1_mesh_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_mesh_proto_rawDesc), len(file_supercluster_v1_mesh_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -1610,7 +1610,9 @@ type Proxy struct {
 	// The instance whose calls a sidecar accepts.
 	Instance string `protobuf:"bytes,17,opt,name=instance,proto3" json:"instance,omitempty"`
 	// The services that a sidecar with a listen address receives. Unset for other proxies.
-	WorkingSet    *WorkingSet `protobuf:"bytes,18,opt,name=working_set,json=workingSet,proto3" json:"working_set,omitempty"`
+	WorkingSet *WorkingSet `protobuf:"bytes,18,opt,name=working_set,json=workingSet,proto3" json:"working_set,omitempty"`
+	// True if the sidecar accepts redirected connections.
+	Transparent   bool `protobuf:"varint,19,opt,name=transparent,proto3" json:"transparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1769,6 +1771,13 @@ func (x *Proxy) GetWorkingSet() *WorkingSet {
 		return x.WorkingSet
 	}
 	return nil
+}
+
+func (x *Proxy) GetTransparent() bool {
+	if x != nil {
+		return x.Transparent
+	}
+	return false
 }
 
 // WorkingSet is the part of its namespace that a sidecar receives.
@@ -2042,7 +2051,9 @@ type MakeBootstrapResponse struct {
 	// True if the region can issue workload identities. A server of an earlier release never sets it.
 	Mesh bool `protobuf:"varint,5,opt,name=mesh,proto3" json:"mesh,omitempty"`
 	// The reason why `mesh` is false, if the server knows one.
-	MeshProblem   string `protobuf:"bytes,6,opt,name=mesh_problem,json=meshProblem,proto3" json:"mesh_problem,omitempty"`
+	MeshProblem string `protobuf:"bytes,6,opt,name=mesh_problem,json=meshProblem,proto3" json:"mesh_problem,omitempty"`
+	// True if every server of the region supports transparent sidecars. A server of an earlier release never sets it.
+	Transparent   bool `protobuf:"varint,7,opt,name=transparent,proto3" json:"transparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2117,6 +2128,13 @@ func (x *MakeBootstrapResponse) GetMeshProblem() string {
 		return x.MeshProblem
 	}
 	return ""
+}
+
+func (x *MakeBootstrapResponse) GetTransparent() bool {
+	if x != nil {
+		return x.Transparent
+	}
+	return false
 }
 
 var File_supercluster_v1_operate_proto protoreflect.FileDescriptor
@@ -2250,7 +2268,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\tnack_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bnackTime\x12\x14\n" +
 	"\x05nacks\x18\n" +
 	" \x01(\x04R\x05nacks\x12>\n" +
-	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\xdb\x04\n" +
+	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\xfd\x04\n" +
 	"\x05Proxy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x12\n" +
@@ -2272,7 +2290,8 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x13certificate_expires\x18\x10 \x01(\v2\x1a.google.protobuf.TimestampR\x12certificateExpires\x12\x1a\n" +
 	"\binstance\x18\x11 \x01(\tR\binstance\x12<\n" +
 	"\vworking_set\x18\x12 \x01(\v2\x1b.supercluster.v1.WorkingSetR\n" +
-	"workingSet\"\x8f\x01\n" +
+	"workingSet\x12 \n" +
+	"\vtransparent\x18\x13 \x01(\bR\vtransparent\"\x8f\x01\n" +
 	"\n" +
 	"WorkingSet\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x12\n" +
@@ -2288,14 +2307,15 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\x02id\"D\n" +
 	"\x10GetProxyResponse\x120\n" +
 	"\aproxies\x18\x01 \x03(\v2\x16.supercluster.v1.ProxyR\aproxies\"\x16\n" +
-	"\x14MakeBootstrapRequest\"\xa6\x01\n" +
+	"\x14MakeBootstrapRequest\"\xc8\x01\n" +
 	"\x15MakeBootstrapResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12\x10\n" +
 	"\x03tls\x18\x03 \x01(\bR\x03tls\x12\x12\n" +
 	"\x04role\x18\x04 \x01(\tR\x04role\x12\x12\n" +
 	"\x04mesh\x18\x05 \x01(\bR\x04mesh\x12!\n" +
-	"\fmesh_problem\x18\x06 \x01(\tR\vmeshProblem*k\n" +
+	"\fmesh_problem\x18\x06 \x01(\tR\vmeshProblem\x12 \n" +
+	"\vtransparent\x18\a \x01(\bR\vtransparent*k\n" +
 	"\tTrafficBy\x12\x1a\n" +
 	"\x16TRAFFIC_BY_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TRAFFIC_BY_SERVICE\x10\x01\x12\x14\n" +
