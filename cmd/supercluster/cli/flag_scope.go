@@ -23,7 +23,7 @@ var (
 	// localCommands ask no server.
 	localCommands = []string{
 		"tls", "region init", "manual", "version", "context ls", "context use", "context get", "context delete", "backup ls", "backup verify", "rbac init", "rbac reset",
-		"import verify",
+		"import verify", "proxy drain", "proxy install", "proxy redirect",
 	}
 	// regionCommands are about the region as a whole.
 	regionCommands = []string{
