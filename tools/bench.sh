@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=5ca196e
-name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, builtin, mesh, guard, waf, policies, client, secrets, start, federation, release, ui or gate"}
+name=${1:?"which benchmark: write, batch, read, etcd, registry, xds, fleet, replicas, envoy, traffic, features, builtin, mesh, redirect, guard, waf, policies, client, secrets, start, federation, release, ui or gate"}
 shift
 if [ "$name" = ui ]; then exec tools/ui.sh bench; fi
 mkdir -p .tools/bench
@@ -13,7 +13,7 @@ mkdir -p .tools/bench
 names=("$name") programs=(./run)
 case $name in
 write | batch | read | etcd | client | start) programs+=(./peer/etcd ./peer/echo) ;;
-registry | secrets | mesh | fleet | replicas | release | traffic | features | builtin | guard | waf | policies) ;;
+registry | secrets | mesh | redirect | fleet | replicas | release | traffic | features | builtin | guard | waf | policies) ;;
 *) programs+=(./peer/...) ;;
 esac
 go -C bench build -o ../.tools/bench/ "${programs[@]}"
@@ -38,6 +38,7 @@ esac
 
 case $name in
 traffic) names+=(features builtin) ;;
+mesh) names+=(redirect) ;;
 guard) names+=(waf policies) ;;
 gate)
   names=(release write batch read etcd xds fleet envoy start federation)

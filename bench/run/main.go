@@ -85,6 +85,7 @@ func benchmarks() []benchmark {
 		{"features", "a proxy's CPU time per request: against the baselines, and with each feature against none", benchFeatures, featureRules},
 		{"builtin", "the built-in proxy on one core, against HAProxy, Envoy as we configure it, NGINX and Traefik", benchBuiltin, builtinRules},
 		{"mesh", "requests through two sidecars, against two Envoys with mutual TLS and RBAC written by hand", benchMesh, meshRules},
+		{"redirect", "requests through two transparent sidecars, against --upstream and --listen (required ratio on open connections: 0.95)", benchRedirect, redirectRules},
 		{"guard", "requests with limits and authentication, against none, HAProxy and NGINX", benchGuard, guardRules},
 		{"waf", "the firewall: requests against none, and what it refuses", benchWAF, wafRules},
 		{"policies", "the built-in proxy on one core: each policy against none, and the firewall against NGINX with ModSecurity", benchPolicies, policyRules},

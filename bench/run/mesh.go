@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"os/exec"
 	"strings"
 	"time"
 
 	"supercluster/bench/gate"
+	"supercluster/bench/internal/redirection"
 	"supercluster/bench/measure"
 	"supercluster/internal/testutil/procs"
 )
@@ -19,6 +22,8 @@ const (
 	meshTarget = 0.95
 	// meshRounds multiplies -rounds, because a difference of 5 % is within the noise of a few rounds.
 	meshRounds = 3
+	// redirectSlices divides each round, so that a disturbance affects both sides alike.
+	redirectSlices = 20
 )
 
 func meshJobs(opt options) []trafficJob {
@@ -136,6 +141,49 @@ func startMeshRegion(ctx context.Context, s proxySetup) (string, error) {
 func meshRules(opt options) (rules []gate.Rule) {
 	for _, job := range meshJobs(opt) {
 		rules = append(rules, some(job.name, "req/s"))
+	}
+	return rules
+}
+
+// benchRedirect measures the cost of transparent proxying.
+func benchRedirect(ctx context.Context, opt options) (rows []measure.Row, err error) {
+	answer := []byte("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+	run := redirection.Options{
+		Binary: opt.binary, Envoy: procs.FindEnvoy("", "."), Clients: trafficClients,
+		Rounds: max(1, opt.rounds), Round: opt.round / redirectSlices,
+		Serve: func(l net.Listener) { acceptAll(l, func(conn net.Conn) { answerAll(conn, answer, answer) }) },
+		Client: func(dial redirection.Dialer, address, host string, fresh bool) (func() error, func()) {
+			return proxyLoad{path: "/", host: host, fresh: fresh, from: dial}.asker(ctx, address)
+		},
+	}
+	if run.Envoy == "" {
+		return nil, errors.New("there is no Envoy: run `make tools`, or set ENVOY_BIN")
+	}
+	if !opt.quick {
+		run.Rounds *= 2 * redirectSlices
+	}
+	for _, job := range redirection.Jobs() {
+		row, err := redirection.Run(ctx, run, job)
+		if errors.Is(err, os.ErrPermission) {
+			fmt.Fprintf(os.Stderr, "left out, because it requires root: %s: %v\n", job.Name, err)
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", job.Name, err)
+		}
+		rows = append(rows, row)
+	}
+	fmt.Println("`make bench BENCH=injection` measures how much later an injected pod becomes ready")
+	return rows, nil
+}
+
+// redirectRules require meshTarget on open connections.
+func redirectRules(options) (rules []gate.Rule) {
+	for _, job := range redirection.Jobs() {
+		rules = append(rules, some(job.Name, "req/s"))
+		if !job.Fresh {
+			rules = append(rules, gate.Rule{Row: job.Name, Unit: "req/s", Want: gate.Within, Tolerance: 1/meshTarget - 1})
+		}
 	}
 	return rules
 }

@@ -99,6 +99,8 @@ type proxyLoad struct {
 	roots      *x509.CertPool
 	// For HTTP/1.1: another host than trafficHost, a further header, and a form to post.
 	host, header, body string
+	// from, if set, opens the connections of plaintext HTTP/1.1.
+	from func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // run gives how long each request took, sorted, and how long all of it did.
@@ -184,6 +186,9 @@ func (l proxyLoad) message() []byte {
 }
 
 func (l proxyLoad) dial(ctx context.Context, address string) (net.Conn, error) {
+	if l.from != nil {
+		return l.from(ctx, "tcp", address)
+	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil || !l.tls {
 		return conn, err
