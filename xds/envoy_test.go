@@ -267,7 +267,7 @@ func (f *fleet) up(port int) int {
 // leave shuts a backend down gracefully.
 func (f *fleet) leave(port int) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), patience) // Shutdown waits over 5 s for a connection that was never used
 	defer cancel()
 	if err := f.servers[port].Shutdown(ctx); err != nil {
 		f.t.Fatalf("shutdown: %v", err)
@@ -286,7 +286,7 @@ func TestEnvoy_GracefulLeavesFailNoRequest(t *testing.T) {
 	})
 	var ports []int
 	for range 3 {
-		port := f.up(0)
+		port := f.up(freePort(t))
 		ports = append(ports, port)
 		r.register(t, "web", port)
 	}

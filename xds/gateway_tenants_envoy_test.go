@@ -126,9 +126,7 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 
 	// A service that comes later, and one that goes.
 	r.routing(t, "new", &pb.Route{Tenant: "acme", Hosts: []string{"acme.example"}, Prefix: "/new", Backends: []*pb.Backend{{Service: "new", Weight: proto.Uint32(1)}}})
-	if code, _ := e.get("acme.example", "/new"); code != 200 { // the route may not be there yet
-		answers("acme.example", "/new", "503 ")
-	}
+	answers("acme.example", "/new", "503 ")
 	r.register(t, "new", runBackend(t, "new").port, in("acme", "default"))
 	answers("acme.example", "/new", "200 new /new")
 	r.forget(t, "route", "beta", "all")

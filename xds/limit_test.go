@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/prototext"
 
@@ -25,12 +27,14 @@ import (
 type counting struct {
 	*limits.Service
 	cut, slow, hangs atomic.Bool
+	metrics          *sdkmetric.ManualReader
 }
 
 func newCounting(t testing.TB, views Views, g *grpc.Server) *counting {
-	c := &counting{}
+	c := &counting{metrics: sdkmetric.NewManualReader()}
+	meter := sdkmetric.NewMeterProvider(sdkmetric.WithReader(c.metrics)).Meter("limits")
 	var err error
-	if c.Service, err = limits.New(limits.Config{Node: "n1", Nodes: c, View: views.View, Caller: func(ctx context.Context) access.Principal {
+	if c.Service, err = limits.New(limits.Config{Node: "n1", Nodes: c, View: views.View, Meter: meter, Caller: func(ctx context.Context) access.Principal {
 		if c.slow.Load() {
 			time.Sleep(30 * time.Millisecond)
 		}
@@ -43,6 +47,21 @@ func newCounting(t testing.TB, views Views, g *grpc.Server) *counting {
 	}
 	c.Register(g)
 	return c
+}
+
+// awaitNoConnections waits until the server has noticed the end of all requests, which it does later than their clients.
+func (c *counting) awaitNoConnections(t *testing.T) {
+	t.Helper()
+	wait.For(t, patience, "no counted connections", func() bool {
+		var all metricdata.ResourceMetrics
+		check(c.metrics.Collect(t.Context(), &all))
+		for _, m := range all.ScopeMetrics[0].Metrics {
+			if m.Name == "supercluster.limits.connections" {
+				return m.Data.(metricdata.Gauge[int64]).DataPoints[0].Value == 0
+			}
+		}
+		return false
+	})
 }
 
 func (c *counting) Connected() ([]string, bool) { return nil, !c.cut.Load() }
@@ -288,6 +307,7 @@ func TestEnvoy_QuotasOfTenants(t *testing.T) {
 	r.forget(t, "limit", "beta", "own")
 	r.limit(t, "edge", edge+globally+`rates {requests: 9999} connections {max: 2 key: ["tenant", "client"]} bandwidth {download: 131072 upload: 65536 key: "tenant"}`)
 	answers("a1", 200)
+	s.counting.awaitNoConnections(t)
 	began := time.Now()
 	var both sync.WaitGroup
 	for _, host := range []string{"a1", "a2"} {
@@ -304,6 +324,7 @@ func TestEnvoy_QuotasOfTenants(t *testing.T) {
 		t.Errorf("the bytes of two seconds came down in %v and went up in %v", down, up)
 	}
 
+	s.counting.awaitNoConnections(t)
 	first, stream := e.hold("a1", false)
 	second, socket := e.hold("a2", true)
 	if got := fmt.Sprint(first, second, e.passes("a1/"), e.passes("b/")); got != "200 101 0 10" {

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -18,6 +19,8 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // Requests that take long, or are idle for long, succeed. They run in parallel.
@@ -191,32 +194,31 @@ func TestTraffic_EnvoyEndsIdleConnectionsFirst(t *testing.T) {
 		t.Skip("SKIP: it takes several seconds: run it without -short")
 	}
 	const kept = 5 * time.Second
-	closed := make(chan time.Duration, 1)
-	var mu sync.Mutex
-	idle := map[net.Conn]time.Time{}
+	var closed atomic.Int64
 	port := serveOn(t, &http.Server{
 		Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}),
-		ConnState: func(c net.Conn, s http.ConnState) {
-			mu.Lock()
-			defer mu.Unlock()
-			switch since, was := idle[c]; {
-			case s == http.StateIdle:
-				idle[c] = time.Now()
-			case s == http.StateClosed && was:
-				closed <- time.Since(since)
+		ConnState: func(_ net.Conn, s http.ConnState) {
+			if s == http.StateClosed {
+				closed.Add(1)
 			}
 		},
 	})
 	_, e := site(t, map[string][]int{"web": {port}})
-	if code, body := e.get("web.example", "/"); code != http.StatusOK {
-		t.Fatal(code, body)
+	// A stall can only delay the end of a connection, so the shortest time counts.
+	var times []time.Duration
+	for range 3 {
+		sent := time.Now()
+		if code, body := e.get("web.example", "/"); code != http.StatusOK {
+			t.Fatal(code, body)
+		}
+		wait.For(t, patience, "the end of the idle connection", func() bool { return closed.Load() > int64(len(times)) })
+		after := time.Since(sent)
+		if after < kept {
+			return
+		}
+		times = append(times, after)
 	}
-	select {
-	case after := <-closed:
-		t.Logf("closed after %v", after)
-	case <-time.After(kept):
-		t.Errorf("still open after %v", kept)
-	}
+	t.Errorf("idle connections were closed after %v, want less than %v", times, kept)
 }
 
 // A service that stops reading an upload for a while gets the rest when it continues.

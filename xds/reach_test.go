@@ -192,7 +192,7 @@ func TestGRPC_Weights(t *testing.T) {
 		return len(all) == 3
 	})
 	got := map[int]int{}
-	const calls = 4000
+	const calls = 10_000 // 15% of the smallest share is 5.7 standard deviations
 	for range calls {
 		port, err := call(c)
 		if err != nil {

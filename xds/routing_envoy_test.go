@@ -4,6 +4,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -195,7 +197,7 @@ func TestEnvoy_SharesRequests(t *testing.T) {
 		return int(web.hits.Load() - before[0]), int(next.hits.Load() - before[1]), failed
 	}
 	about := func(what string, got int, share float64) {
-		if want := share * requests; float64(got) < want*0.75-5 || float64(got) > want*1.25+5 { // 5 sigma and more
+		if want := share * requests; float64(got) < want*0.75-5 || float64(got) > want*1.25+5 { // at least four standard deviations
 			t.Errorf("%s: %d of %d, want about %.0f", what, got, requests, want)
 		}
 	}
@@ -208,6 +210,8 @@ func TestEnvoy_SharesRequests(t *testing.T) {
 		t.Errorf("%d copies of %d requests, want half of them", n, requests)
 	}
 	r.routing(t, "split", shares(0, 0))
+	s.awaitPublished(t)
+	s.acknowledged(t)
 	wait.For(t, patience, "all to web", func() bool { _, two, failed := count(); return two == 0 && failed == 0 })
 	requireNoNacks(t, s)
 }
@@ -215,33 +219,37 @@ func TestEnvoy_SharesRequests(t *testing.T) {
 func TestEnvoy_LimitsTheTimeOfRequests(t *testing.T) {
 	envoyBinary(t)
 	r := newRegistry(t)
-	slow := make(chan struct{})
-	b := runBackend(t, "web")
-	b.Config.Handler = http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		b.hits.Add(1)
-		select {
-		case <-slow:
-		case <-req.Context().Done():
+	cases := map[string]int64{"GET /total": 1, "GET /idle": 1, "GET /try": 3, "POST /try": 1}
+	tries := map[string]*atomic.Int64{}
+	for request := range cases {
+		tries[request] = new(atomic.Int64)
+	}
+	r.register(t, "web", handler(t, func(_ http.ResponseWriter, req *http.Request) {
+		if n := tries[req.Method+" "+req.URL.Path]; n != nil {
+			n.Add(1)
+			<-req.Context().Done()
 		}
-	})
-	t.Cleanup(func() { close(slow) })
-	r.register(t, "web", b.port)
-	limit := durationpb.New(200 * time.Millisecond)
+	}))
+	limit := durationpb.New(time.Second) // each attempt must reach the backend within it
 	r.routing(t, "total", &pb.Route{Prefix: "/total", Service: "web", Timeouts: &pb.Timeouts{Total: limit}})
 	r.routing(t, "idle", &pb.Route{Prefix: "/idle", Service: "web", Timeouts: &pb.Timeouts{Idle: limit}})
 	r.routing(t, "try", &pb.Route{Prefix: "/try", Service: "web", Timeouts: &pb.Timeouts{Try: limit}})
 	s := start(t, r)
 	e := runEnvoy(t, s.address)
-	wait.For(t, patience, "the routes", func() bool { code, _ := e.get("shop.example", "/total"); return code == 504 })
-	for _, tt := range []struct {
-		method, path string
-		status       int
-		tries        int64
-	}{{"GET", "/total", 504, 1}, {"GET", "/idle", 504, 1}, {"GET", "/try", 504, 3}, {"POST", "/try", 504, 1}} {
-		before := b.hits.Load()
-		if got := e.do(t, tt.method, tt.path); got.status != tt.status || b.hits.Load()-before != tt.tries {
-			t.Errorf("%s %s: %+v after %d tries, want %d after %d", tt.method, tt.path, got, b.hits.Load()-before, tt.status, tt.tries)
-		}
+	e.awaitStatus("shop.example", "/total/ready", http.StatusOK)
+	var all sync.WaitGroup
+	for request, want := range cases {
+		all.Go(func() {
+			t.Run(request, func(t *testing.T) {
+				method, path, _ := strings.Cut(request, " ")
+				got := e.do(t, method, path)
+				wait.Until(patience, time.Millisecond, func() bool { return tries[request].Load() >= want })
+				if n := tries[request].Load(); got.status != http.StatusGatewayTimeout || n != want {
+					t.Errorf("%+v after %d tries, want 504 after %d", got, n, want)
+				}
+			})
+		})
 	}
+	all.Wait()
 	requireNoNacks(t, s)
 }

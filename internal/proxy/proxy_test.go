@@ -3,6 +3,7 @@ package proxy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -24,6 +25,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/proxy/listener"
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
@@ -43,9 +45,7 @@ func must[T any](v T, err error) T {
 }
 
 func freeAddress() string {
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
-	defer l.Close()
-	return l.Addr().String()
+	return fmt.Sprint("127.0.0.1:", must(procs.FreePorts(1))[0])
 }
 
 // redirects is an xDS server with listeners that redirect every request. Without any, it never responds.

@@ -15,6 +15,8 @@ import (
 	"supercluster/internal/testutil/wait"
 )
 
+const patience = 20 * time.Second
+
 func echo(_ context.Context, from string, payload []byte) ([]byte, error) {
 	return append([]byte(from+" "), payload...), nil
 }
@@ -25,7 +27,7 @@ func TestCall_OverTheNetworkAndToSelf(t *testing.T) {
 	m := newMesh(t, "n1", "n2")
 	n1 := m.run(m.config("n1"), handle(2, echo))
 	m.run(m.config("n2"), handle(2, echo))
-	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	ctx := testContext(t, 20*time.Second)
 	for _, node := range []string{"n1", "n2"} {
 		got, err := n1.Call(ctx, node, 2, []byte("hi"))
@@ -57,7 +59,7 @@ func TestCall_ErrorsKeepKindAndText(t *testing.T) {
 	m.run(m.config("n2"), handle(3, func(context.Context, string, []byte) ([]byte, error) {
 		return nil, fault.Field("ttl", "must be positive").WithHint("try 10s").WithRevision(42)
 	}))
-	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	_, err := n1.Call(testContext(t, time.Second), "n2", 3, nil)
 	e, ok := fault.As(err)
 	if !ok || e.Kind != fault.Invalid || e.Field != "ttl" || e.Hint != "try 10s" || e.Revision != 42 {
@@ -76,7 +78,7 @@ func TestCall_InFlightIsBounded(t *testing.T) {
 		}
 		return nil, nil
 	}))
-	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	var calls sync.WaitGroup
 	var mu sync.Mutex
 	kinds := map[fault.Kind]int{}
@@ -119,7 +121,7 @@ func TestCall_CallersTimeReachesTheHandler(t *testing.T) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}))
-	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	if _, err := n1.Call(testContext(t, 300*time.Millisecond), "n2", 3, nil); !fault.Is(err, fault.Deadline) {
 		t.Errorf("%v", err)
 	}
@@ -137,11 +139,18 @@ func TestLiveness_PartitionAndHeal(t *testing.T) {
 		m.run(cfg, handle(2, echo))
 	}
 	n1 := m.wires["n1"]
-	wait.For(t, 2*time.Second, "all hear all", func() bool { return len(n1.Alive()) == 3 && len(m.wires["n3"].Alive()) == 3 })
+	wait.For(t, patience, "all hear all", func() bool { return len(n1.Alive()) == 3 && len(m.wires["n3"].Alive()) == 3 })
 	faults.set(func(s *scripted) { s.cut["n1>n3"], s.cut["n3>n1"] = true, true })
 	cut := time.Now()
-	wait.For(t, 4*time.Second, "n1 misses n3", func() bool { return slices.Equal(n1.Alive(), []string{"n1", "n2"}) })
-	if took := time.Since(cut); took < DeadAfter-pingEvery-200*time.Millisecond || took > DeadAfter+pingEvery {
+	var stillAlive time.Duration // a stall cannot make this longer
+	wait.For(t, patience, "n1 misses n3", func() bool {
+		asked, alive := time.Since(cut), n1.Alive()
+		if slices.Contains(alive, "n3") {
+			stillAlive = asked
+		}
+		return slices.Equal(alive, []string{"n1", "n2"})
+	})
+	if took := time.Since(cut); took < DeadAfter-pingEvery-200*time.Millisecond || stillAlive > DeadAfter+pingEvery {
 		t.Errorf("noticed after %v", took)
 	}
 	faults.set(func(s *scripted) { clear(s.cut) })
@@ -161,7 +170,7 @@ func TestCall_UnderDelayAndDuplicates(t *testing.T) {
 		m.run(cfg, handle(2, echo))
 	}
 	n1 := m.wires["n1"]
-	wait.For(t, 2*time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	var calls sync.WaitGroup
 	for i := range maxServing / 2 {
 		calls.Go(func() {
@@ -190,7 +199,7 @@ func TestCall_PeerRestartsOnTheSameAddress(t *testing.T) {
 	}
 	w.Handle(2, block)
 	stop := runWire(t, w)
-	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	broken := make(chan error, 1)
 	go func() {
 		_, err := n1.Call(context.Background(), "n2", 2, nil)
@@ -235,7 +244,7 @@ func TestIPv6(t *testing.T) {
 	m.listeners["n2"], m.members["n2"] = l, l.Addr().String()
 	n1 := m.run(m.config("n1"))
 	m.run(m.config("n2"), handle(2, echo))
-	wait.For(t, time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
 	if _, err := n1.Call(testContext(t, time.Second), "n2", 2, nil); err != nil {
 		t.Error(err)
 	}

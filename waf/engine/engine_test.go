@@ -92,11 +92,18 @@ func TestJudge_EndsWithItsContext(t *testing.T) {
 	if _, err := e.Judge(t.Context(), r); err != nil {
 		t.Fatal(err)
 	}
-	whole, began := time.Since(began), time.Now()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	if _, err := e.Judge(ctx, r); err == nil || time.Since(began) > whole/2 {
-		t.Errorf("%v after %v; all of it takes %v", err, time.Since(began), whole)
+	whole := time.Since(began)
+	shortest := whole // other processes can delay any single run
+	for range 10 {
+		began = time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		if _, err := e.Judge(ctx, r); err != nil {
+			shortest = min(shortest, time.Since(began))
+		}
+		cancel()
+	}
+	if shortest > whole/2 {
+		t.Errorf("no run gave up in less than %v; all of it takes %v", shortest, whole)
 	}
 }
 

@@ -46,13 +46,21 @@ func TestForward_HalfCloseAndLog(t *testing.T) {
 func TestForward_RetriesAndIdleTimeout(t *testing.T) {
 	f := newFixture(t)
 	f.cluster("echo", freeAddress(), f.backend("echo", echo))
-	at := f.put("l", freeAddress(), "TCP", `forwards{cluster:"echo" attempts:2 idle_timeout{nanos:400000000}}`)
+	at := f.put("l", freeAddress(), "TCP", `forwards{cluster:"echo" attempts:2}`)
 	for range 4 {
 		f.check(ping(f.dial("tcp", at)))
 	}
+	const idle = 400 * time.Millisecond
+	f.put("l", at, "TCP", fmt.Sprintf(`forwards{cluster:"echo" attempts:2 idle_timeout{nanos:%d}}`, idle))
+	start := time.Now()
 	c := f.dial("tcp", at)
-	for start := time.Now(); time.Since(start) < 500*time.Millisecond; {
-		f.check(ping(c))
+	for active := start; time.Since(start) < idle*5/4; {
+		sent := time.Now()
+		if err := ping(c); err == nil {
+			active = sent
+		} else if pause := time.Since(active); pause < idle { // a stall of the machine can make it idle
+			t.Fatalf("the connection ended after a pause of %v: %v", pause, err)
+		}
 	}
 	f.wantClosed(c)
 }

@@ -27,6 +27,7 @@ import (
 	"supercluster/internal/proxy/router"
 	"supercluster/internal/proxy/stats"
 	"supercluster/internal/proxy/upstream"
+	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
 )
 
@@ -117,9 +118,7 @@ func (f fixture) certificate(name string, c tls.Certificate) {
 }
 
 func freeAddress() string {
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
-	defer l.Close()
-	return l.Addr().String()
+	return fmt.Sprint("127.0.0.1:", must(procs.FreePorts(1))[0])
 }
 
 const toEcho = `forwards{cluster:"echo"}`
