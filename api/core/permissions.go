@@ -101,7 +101,8 @@ func Implied(p *access.Principal, verb access.Verb, ref registry.Ref, m proto.Me
 			all = append(all, tenantWide(verb, ref))
 		}
 	}
-	if ref.Kind == record.KindFrontend && (m != nil || verb == access.VerbPut) { // it captures addresses for the callers in all namespaces
+	if ref.Kind == record.KindFrontend && (m != nil || verb == access.VerbPut || verb == access.VerbDelete) {
+		// It captures addresses for the callers in all namespaces.
 		all = append(all, tenantWide(verb, ref))
 	}
 	if verb == access.VerbPut && ref.Kind == record.KindInstance && ref.Namespace == registry.DefaultNamespace && strings.HasPrefix(ref.Name, access.AuthService+"/") {

@@ -230,7 +230,7 @@ func putVerb(createOnly bool) access.Verb {
 
 // Delete removes a record of any kind.
 func (w *Writes) Delete(ctx context.Context, c *Caller, ref registry.Ref, expect uint64, o *pb.WriteOptions) (record.Result, error) {
-	if err := c.Decide(About(access.VerbDelete, ref)); err != nil {
+	if err := mayWrite(c, access.VerbDelete, ref, nil); err != nil {
 		return record.Result{}, err
 	}
 	with := withinTenant(ref, w.Of(ctx, c, o))
