@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/kubeport"
 	"supercluster/registry/discovery"
 )
 
@@ -17,9 +18,6 @@ const (
 	maxLabels   = 60
 	maxLabelKey = 128
 )
-
-// preferredPorts are the names of the ports that become the default port, in order.
-var preferredPorts = []string{"", "http", "https", "grpc"}
 
 // endpointSlice has the fields of discovery.k8s.io/v1 EndpointSlice that are imported.
 type endpointSlice struct {
@@ -106,15 +104,7 @@ func (s *endpointSlice) ports() (port uint32, named map[string]uint32) {
 	return slices.MinFunc(usable, func(a, b slicePort) int { return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Port, b.Port)) }).Port, named
 }
 
-func (p slicePort) rank() int {
-	if p.Protocol != "" && p.Protocol != "TCP" {
-		return len(preferredPorts) + 1
-	}
-	if at := slices.Index(preferredPorts, p.Name); at >= 0 {
-		return at
-	}
-	return len(preferredPorts)
-}
+func (p slicePort) rank() int { return kubeport.Rank(p.Name, p.Protocol) }
 
 // labels returns the metadata that the endpoints of a slice share: the labels of the Service, and its namespace.
 func (s *endpointSlice) labels() map[string]string {

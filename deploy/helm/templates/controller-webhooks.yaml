@@ -1,0 +1,59 @@
+{{- /* The API server evaluates the selector and the conditions, so exempt pods start while the controller is down. */}}
+{{- define "supercluster.webhookScope" -}}
+admissionReviewVersions: [v1]
+sideEffects: None
+failurePolicy: Fail
+timeoutSeconds: 10
+namespaceSelector:
+  matchExpressions:
+    - {key: supercluster.io/inject, operator: In, values: [{{ quote .Values.controller.injectValue }}]}
+    - {key: kubernetes.io/metadata.name, operator: NotIn, values: [kube-system]}
+matchConditions:
+  - name: not-opted-out
+    expression: >-
+      request.operation != 'CREATE' || object.metadata.?annotations[?'supercluster.io/inject'].orValue('') != 'false'
+  - name: not-supercluster
+    expression: >-
+      request.namespace != '{{ .Release.Namespace }}' ||
+      !object.metadata.?labels[?'app.kubernetes.io/name'].orValue('').startsWith('supercluster')
+{{- end }}
+
+{{- if (.Values.controller).enabled }}
+{{- $name := printf "%s-controller" .Release.Name }}
+{{- $labels := include "supercluster.controllerLabels" . }}
+# The controller stores its serving certificate here, and sets caBundle in both configurations.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-webhook
+  namespace: {{ .Release.Namespace }}
+  labels: {{ $labels }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+metadata:
+  name: {{ $name }}.{{ .Release.Namespace }}
+  labels: {{ $labels }}
+webhooks:
+  - name: inject.supercluster.io
+    clientConfig:
+      service: {name: {{ $name }}, namespace: {{ quote .Release.Namespace }}, path: /inject}
+    reinvocationPolicy: IfNeeded
+    rules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE], scope: Namespaced}
+    {{- include "supercluster.webhookScope" . | nindent 4 }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata:
+  name: {{ $name }}.{{ .Release.Namespace }}
+  labels: {{ $labels }}
+webhooks:
+  - name: verify.supercluster.io
+    clientConfig:
+      service: {name: {{ $name }}, namespace: {{ quote .Release.Namespace }}, path: /verify}
+    rules:
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods], operations: [CREATE], scope: Namespaced}
+      - {apiGroups: [""], apiVersions: [v1], resources: [pods/ephemeralcontainers], operations: [UPDATE], scope: Namespaced}
+    {{- include "supercluster.webhookScope" . | nindent 4 }}
+{{- end }}

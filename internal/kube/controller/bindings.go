@@ -1,0 +1,89 @@
+package controller
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/kube/catalog"
+)
+
+// bindingPrefix starts the names of a namespace's bindings. A hash keeps a-b/c apart from a/b-c.
+func (s *settings) bindingPrefix(namespace string) string {
+	sum := sha256.Sum256([]byte(s.cluster + "/" + namespace))
+	return fmt.Sprintf("k8s-%x-", sum[:8])
+}
+
+func (s *settings) bindingName(namespace, account string) string {
+	return catalog.Label(s.bindingPrefix(namespace) + account)
+}
+
+func (s *settings) bindingDescription() string {
+	return "Managed by the Kubernetes controller " + s.owner()
+}
+
+func (s *settings) ownsBinding(b *pb.Binding) bool {
+	return strings.HasPrefix(b.GetName(), "k8s-") && b.GetDescription() == s.bindingDescription()
+}
+
+func (p *pass) subjects(account string) []*pb.Subject {
+	return []*pb.Subject{{Type: &pb.Subject_Kubernetes{Kubernetes: &pb.KubernetesSubject{Cluster: p.cluster, Account: p.in.Name + "/" + account}}}}
+}
+
+// putBindings lets each ServiceAccount assume the service of its name.
+func (p *pass) putBindings(ctx context.Context, accounts []string) error {
+	for _, account := range accounts {
+		name := p.bindingName(p.in.Name, account)
+		old := p.have.bindings[name]
+		want := &pb.Binding{
+			Tenant: p.Tenant, Name: name, Description: p.bindingDescription(), Meta: old.GetMeta(),
+			Namespaces: []string{p.in.Name}, Services: []string{account}, Subjects: p.subjects(account),
+		}
+		if old != nil && (!p.ownsBinding(old) || proto.Equal(old, want)) {
+			continue
+		}
+		request := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Binding{Binding: want}}, CreateOnly: old == nil}
+		response, err := p.region.resources.PutResource(ctx, request) // bindings do not support expect_revision
+		p.have.add(response.GetResource())
+		if err := p.settle(p.in, "binding "+name, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pass) removeBindings(ctx context.Context, accounts []string) error {
+	wanted := map[string]bool{}
+	for _, account := range accounts {
+		wanted[p.bindingName(p.in.Name, account)] = true
+	}
+	for name, old := range p.have.bindings {
+		if wanted[name] || !p.ownsBinding(old) {
+			continue
+		}
+		if err := p.region.delete(ctx, "binding", "", name, 0); err != nil {
+			return err
+		}
+		delete(p.have.bindings, name)
+	}
+	return nil
+}
+
+// mayAssume asks the region, because any role or binding can grant the permission.
+func (p *pass) mayAssume(ctx context.Context, g grant) (bool, error) {
+	if allowed, ok := p.have.grants[g]; ok {
+		return allowed, nil
+	}
+	response, err := p.region.rbac.CheckAccess(ctx, &pb.CheckAccessRequest{
+		Tenant: p.Tenant, Namespace: p.in.Name, Verb: "assume", Kind: "workload", Name: g.service, Subjects: p.subjects(g.account),
+	})
+	if err != nil {
+		return false, err
+	}
+	p.have.grants[g] = response.GetAllowed()
+	return response.GetAllowed(), nil
+}

@@ -1,0 +1,48 @@
+package controller
+
+import (
+	"context"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	apply "k8s.io/client-go/applyconfigurations/core/v1"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	"supercluster/internal/kube/catalog"
+	"supercluster/internal/kube/inject"
+)
+
+// syncCA publishes the CA of the servers to the pods of an active namespace, and removes it from any other.
+// It polls, which needs no permission to list ConfigMaps.
+func (p *pass) syncCA(ctx context.Context) error {
+	if p.in.UID == "" || p.in.DeletionTimestamp != nil {
+		p.caCheckedAt = time.Time{}
+		return nil
+	}
+	if p.active && p.now().Sub(p.caCheckedAt) < resyncInterval/2 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	m := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: p.in.Name, Name: inject.CAConfigMap}}
+	err := p.live.Get(ctx, kube.ObjectKeyFromObject(m), m)
+	if kube.IgnoreNotFound(err) != nil {
+		return err
+	}
+	ca, owned := p.region.current.Load().ca, m.Annotations[catalog.OwnerKey] == p.owner()
+	switch {
+	case !p.active && owned:
+		return kube.IgnoreNotFound(p.live.Delete(ctx, m))
+	case !p.active:
+		return nil
+	case !owned || m.Data[inject.CAKey] != ca:
+		want := apply.ConfigMap(inject.CAConfigMap, p.in.Name).
+			WithAnnotations(map[string]string{catalog.OwnerKey: p.owner()}).WithData(map[string]string{inject.CAKey: ca})
+		err = p.live.Apply(ctx, want, kube.FieldOwner("supercluster-controller"), kube.ForceOwnership)
+	}
+	if err == nil {
+		p.caCheckedAt = p.now()
+	}
+	return err
+}

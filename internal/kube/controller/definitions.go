@@ -1,0 +1,104 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
+	"supercluster/internal/fault"
+	"supercluster/internal/kube/catalog"
+)
+
+// A definition's home can be a region that is down. Instances wait for it for at most homeTimeout in each homePause.
+const (
+	homeTimeout = 2 * time.Second
+	homePause   = 10 * time.Second
+)
+
+func (p *pass) putDefinitions(ctx context.Context) error {
+	for _, want := range p.plan.Services {
+		next, old := want.Service, p.have.services[want.GetName()]
+		if old != nil && !p.owns(old) {
+			if !covers(old, want.Service) {
+				p.plan.Warn(want.From, notOwned, "The definition of service %s has other protocols or lacks ports of this Service. "+
+					"It is left unchanged, because this controller did not create it", old.GetName())
+			}
+			continue
+		}
+		if old != nil { // users can set the other fields
+			next = proto.CloneOf(old)
+			if next.Protocol, next.Ports = want.GetProtocol(), want.GetPorts(); proto.Equal(next, old) {
+				continue
+			}
+		}
+		err := p.atHome(ctx, want.From, want.GetName(), func(ctx context.Context) error {
+			stored, err := p.region.put(ctx, &pb.Resource{Value: &pb.Resource_Service{Service: next}}, revisionOf(old))
+			p.have.add(stored)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// covers reports whether a definition has all ports of another, with the same protocols.
+func covers(have, want *pb.Service) bool {
+	same := func(a, b pb.Protocol) bool { return cmp.Or(a, pb.Protocol_PROTOCOL_HTTP) == b }
+	for _, port := range want.GetPorts() {
+		if !slices.ContainsFunc(have.GetPorts(), func(p *pb.Port) bool {
+			return p.GetName() == port.GetName() && same(p.GetProtocol(), port.GetProtocol())
+		}) {
+			return false
+		}
+	}
+	return same(have.GetProtocol(), want.GetProtocol())
+}
+
+// removeDefinitions keeps those on which the instances of others rely.
+func (p *pass) removeDefinitions(ctx context.Context) error {
+	for name, old := range p.have.services {
+		if !p.owns(old) || p.have.shared[name] || slices.ContainsFunc(p.plan.Services, func(d catalog.Definition) bool { return d.GetName() == name }) {
+			continue
+		}
+		current, err := p.region.registry.GetService(ctx, &pb.GetServiceRequest{Tenant: p.Tenant, Namespace: p.in.Name, Name: name, PageSize: 1, Read: latest()})
+		if ignore(fault.NotFound, err) != nil {
+			return err
+		}
+		if p.have.shared[name] = len(current.GetInstances())+len(current.GetSummaries()) > 0; p.have.shared[name] {
+			continue
+		}
+		err = p.atHome(ctx, p.in, name, func(ctx context.Context) error {
+			err := p.region.delete(ctx, "service", p.in.Name, name, revisionOf(old))
+			if err == nil {
+				delete(p.have.services, name)
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// atHome runs a write that may be forwarded to another region, unless one has recently found no server.
+func (p *pass) atHome(ctx context.Context, object kube.Object, service string, write func(context.Context) error) error {
+	if p.now().Sub(p.homeFailedAt) >= homePause {
+		ctx, cancel := context.WithTimeout(ctx, homeTimeout)
+		defer cancel()
+		if err := write(ctx); !client.Temporary(err) {
+			return p.settle(object, "definition of "+service, err)
+		}
+		p.homeFailedAt, p.have.readAt = p.now(), time.Time{} // the write may have been applied
+	}
+	p.plan.Warn(object, syncFailed, "The definition of %s is out of date, because its home region does not respond", service)
+	return nil
+}

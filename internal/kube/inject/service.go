@@ -1,0 +1,99 @@
+package inject
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"supercluster/internal/fault"
+	"supercluster/registry/valid"
+)
+
+// CheckServiceName rejects a name that a pod cannot run as. Proxies send credentials to services such
+// as supercluster-auth, so the name of a ServiceAccount must not be enough to become one.
+func CheckServiceName(name string) error {
+	return expect(valid.UnreservedLabel("", name) == nil && !strings.HasPrefix(name, "supercluster-"), name,
+		"a service name: a DNS label other than global, ns, service and supercluster-*")
+}
+
+// Account returns the name of a pod's ServiceAccount.
+func Account(pod *corev1.Pod) string { return cmp.Or(pod.Spec.ServiceAccountName, "default") }
+
+// HasSelector reports whether Kubernetes chooses the pods of a Service.
+func HasSelector(s *corev1.Service) bool {
+	return len(s.Spec.Selector) > 0 && s.Spec.Type != corev1.ServiceTypeExternalName
+}
+
+// Headless reports whether a Service has no cluster IP.
+func Headless(s *corev1.Service) bool { return s.Spec.ClusterIP == corev1.ClusterIPNone }
+
+// SameSelector reports whether two Services always have the same pods.
+func SameSelector(a, b *corev1.Service) bool { return maps.Equal(a.Spec.Selector, b.Spec.Selector) }
+
+// Precedence orders Services: those with a cluster IP first, and then by age.
+func Precedence(a, b *corev1.Service) int {
+	switch {
+	case Headless(a) == Headless(b):
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+	case Headless(a):
+		return 1
+	default:
+		return -1
+	}
+}
+
+// Selecting returns the Services that select a pod, in order of precedence.
+func Selecting(pod *corev1.Pod, services []corev1.Service) []*corev1.Service {
+	var found []*corev1.Service
+	for i := range services {
+		if selects(&services[i], pod) {
+			found = append(found, &services[i])
+		}
+	}
+	slices.SortFunc(found, Precedence)
+	return found
+}
+
+func selects(s *corev1.Service, pod *corev1.Pod) bool {
+	for key, want := range s.Spec.Selector {
+		if value, ok := pod.Labels[key]; !ok || value != want {
+			return false
+		}
+	}
+	return HasSelector(s)
+}
+
+// Named returns the Service with a name, or nil.
+func Named(services []*corev1.Service, name string) *corev1.Service {
+	if at := slices.IndexFunc(services, func(s *corev1.Service) bool { return s.Name == name }); at >= 0 {
+		return services[at]
+	}
+	return nil
+}
+
+// ChooseService returns the service that a pod asks to run as, given the result of [Selecting].
+func ChooseService(pod *corev1.Pod, selecting []*corev1.Service) (string, error) {
+	const hint = "name the pod's service in the annotation " + ServiceAnnotation
+	name, annotated := pod.Annotations[ServiceAnnotation]
+	switch {
+	case annotated:
+	case len(selecting) == 0 || Named(selecting, Account(pod)) != nil:
+		name = Account(pod)
+	default:
+		first := selecting[0]
+		for _, other := range selecting[1:] {
+			if Headless(other) == Headless(first) && !SameSelector(other, first) {
+				return "", fault.New(fault.Invalid, "the Services %s and %s both select the pod, and neither is named like its ServiceAccount %s",
+					first.Name, other.Name, Account(pod)).WithHint(hint)
+			}
+		}
+		name = first.Name
+	}
+	if err := CheckServiceName(name); err != nil {
+		return "", fault.New(fault.Invalid, "%v", err).WithHint(hint)
+	}
+	return name, nil
+}
