@@ -39,6 +39,8 @@
 // audience.covers and audience.covered. The inbound resources of an instance are built when its record, its service's definition or
 // the enforced intentions change, and reach only its own sidecars. They outlive the record while a sidecar stays connected.
 //
+// The transparent sidecars of a namespace form a separate group, whose hosts have addresses as their domains (publish_outbound.go).
+//
 // A sidecar that loads on demand gets a subset of the sets of its group, its working set (cache_working_set.go, and package
 // ondemand). audience.base returns it. The group's directory finds the working sets that a change concerns.
 //

@@ -43,6 +43,9 @@ func (p *publisher) attach(c *client) (*audience, error) {
 
 // attachToGroup returns the audience of a client that shares all but its listener with its group.
 func (p *publisher) attachToGroup(mesh *ir.Mesh, ks *kindState, c *client) (*audience, error) {
+	if c.claim.transparent {
+		return p.attachOutbound(mesh, ks, c)
+	}
 	g, err := p.joinGroup(mesh, ks, groupKey{c.role, c.namespace.Namespace})
 	if err != nil {
 		return nil, err

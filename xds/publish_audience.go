@@ -18,7 +18,8 @@ type audience struct {
 	variant *variant // nil for a client with stable versions only
 	release func()
 
-	meshGateway *meshGateway // nil for a client that is none
+	outbound    *outboundGroup // nil unless the client is a transparent sidecar
+	meshGateway *meshGateway   // nil for a client that is none
 }
 
 // base returns the set that a wildcard subscription covers apart from own: that of the group, or a working set.

@@ -219,6 +219,15 @@ func (q *preview) visitHosts(s *session, visit func(kind, name string)) {
 	for _, name := range names {
 		old := s.publishedHost(name)
 		now, exists := hostOf(name)
+		if s.outbound != nil { // it has only the hosts of services, with addresses as their domains
+			cluster, is := ir.ServiceHost(name)
+			if !is {
+				continue
+			}
+			if now, _, exists = q.mesh.HostByAddress(in, cluster); old != nil {
+				now.Domains = old.host.Domains
+			}
+		}
 		if old == nil && !exists || old != nil && exists && slices.Equal(old.host.Domains, now.Domains) && slices.EqualFunc(old.host.Routes, now.Routes, ir.Route.Same) {
 			continue
 		}

@@ -66,6 +66,7 @@ type kindState struct {
 	listeners map[string]*addressGroup
 	replanned bool // queued services were planned since observe last visited the listeners
 	sidecars  sidecars
+	outbound  *outboundState
 	proxyless map[registry.ServiceKey]*proxylessService
 }
 
@@ -203,6 +204,7 @@ func (p *publisher) publishPart() (more bool) {
 		}
 		for n, ks := range t.kinds {
 			if ks != nil {
+				p.stepOutbound(&parts[n], t.mesh, ks, registry.Changes{}, planned)
 				p.stats.changed.Add(uint64(p.cache.publish(ks.tenant, parts[n])))
 			}
 		}
@@ -235,6 +237,7 @@ func (p *publisher) step(c registry.Changes) {
 				b.add(p.changes(t.mesh, ks, d))
 			}
 			p.stepSidecars(&b, t.mesh, ks, ended, d)
+			p.stepOutbound(&b, t.mesh, ks, ended, []ir.Diff{d})
 			p.stepProxyless(&b, ks, c)
 			p.stats.changed.Add(uint64(p.cache.publish(ks.tenant, b)))
 		}

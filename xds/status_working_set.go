@@ -9,9 +9,9 @@ import (
 	"supercluster/xds/resources"
 )
 
-// describeWorkingSet returns what a sidecar with a listen address receives; nil for other clients.
+// describeWorkingSet returns what a transparent sidecar or one with a listen address receives; nil for other clients.
 func (s *session) describeWorkingSet() *pb.WorkingSet {
-	if s.client.role != ir.RoleSidecar || !s.client.listen.IsValid() {
+	if s.client.role != ir.RoleSidecar || !s.client.listen.IsValid() && !s.client.claim.transparent {
 		return nil
 	}
 	s.cache.mu.RLock()

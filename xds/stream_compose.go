@@ -75,6 +75,8 @@ func (s *session) due(sub *subscription, now time.Time) (upserts, removals bool,
 	}
 	if upserts = sub.upserts(); upserts && sub.typ == s.carrier() {
 		upserts, at = s.hostForms.due(sub, &s.acceptance.enforced, &s.loading, now)
+	} else if upserts && sub.typ == resources.Listener && s.outbound != nil {
+		upserts, at = s.outboundGate.due(sub, now)
 	}
 	if removals = !sub.gone.empty(); removals {
 		var after time.Time
@@ -220,7 +222,8 @@ func (s *session) resendDependents(sub *subscription, sent []*entry) {
 			}
 		}
 	case resources.Listener:
-		if routes := &s.subscriptions[resources.Route]; len(sent) > 0 {
+		// An outbound listener changes with every address, and Envoy keeps its routes.
+		if routes := &s.subscriptions[resources.Route]; len(sent) > 1 || len(sent) == 1 && !isOutboundListener(sent[0]) {
 			routes.eachNamed(routes.force)
 		}
 	case resources.Route:

@@ -224,6 +224,9 @@ func (p piece) eachShaper(s *subscriber, shapers *ir.Shapers, visit func(registr
 		} else if !grpc {
 			shapers.Listener(s.client.namespace, "", "", visit)
 		}
+		if s.outbound != nil {
+			s.eachOutboundShaper(shapers, visit)
+		}
 	case resources.Secret:
 		if namespace, certificate, ok := resources.ParseCertificateName(name); ok {
 			visit(registry.CertificateRef(registry.NamespaceOf(s.client.namespace.Tenant, namespace), certificate))

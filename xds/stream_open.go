@@ -26,6 +26,9 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 		srv.stats.refused.Add(1)
 		return nil, c.mayNotDiscover(&st.principal, decision.Reason)
 	}
+	if err := c.checkOutbound(st.delta); err != nil {
+		return nil, err
+	}
 	if err := st.chargeTenant(c.namespace.Tenant); err != nil {
 		return nil, err
 	}

@@ -39,6 +39,7 @@ type session struct {
 	filters      filterStream
 	resumption   resumption
 	loading      loading
+	outboundGate outboundGate
 	unknownTypes []unknownTypeReply
 	names        int // names subscribed, over all types
 	inFlight     int // unacknowledged bytes

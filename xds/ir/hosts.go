@@ -230,3 +230,24 @@ func (m *Mesh) CollectorsOf(namespace string) []string {
 	}
 	return nil
 }
+
+// HostByAddress returns the host for the sidecars of a namespace that call a cluster by an address, and the route
+// to the cluster itself. The host is that of the cluster's first name for which the registry has routes. ok is
+// false if those sidecars have no name for the cluster.
+func (m *Mesh) HostByAddress(namespace, cluster string) (h Host, direct Route, ok bool) {
+	ns := m.namespaces[namespace]
+	c, ok := m.clusters[cluster]
+	if !ok || ns == nil || strings.Contains(cluster, "@") {
+		return h, direct, false
+	}
+	if direct = ToCluster(c); c.Service.Namespace != namespace {
+		direct, ok = ns.foreign.clusters[cluster]
+	}
+	for _, name := range m.domainsIn(namespace, cluster) {
+		if ns.hosts[name] != nil {
+			h, _ = m.Host(RoleSidecar, namespace, name)
+			return h, direct, ok
+		}
+	}
+	return Host{Name: servicePrefix + cluster, Routes: []Route{direct}}, direct, ok
+}

@@ -60,6 +60,18 @@ func (j *joins) expire(now time.Time) (over map[registry.ServiceKey]struct{}) {
 // FormerPort returns the previous sidecar port of an instance while proxies may still call it, or else 0.
 func (m *Mesh) FormerPort(k registry.InstanceKey) uint16 { return m.joins.moves[k].from }
 
+// CalledSidecarPort returns the sidecar port on which proxies call an instance now, or 0 for its own port; see postpone.
+func (m *Mesh) CalledSidecarPort(v *registry.View, s *registry.ServiceView, i *registry.InstanceView) uint16 {
+	if moved := m.joins.moves[i.Key]; moved.held && (moved.from != 0 || mayBypassSidecars(v, s)) {
+		return moved.from
+	}
+	return uint16(i.Instance.GetSidecarPort())
+}
+
+func mayBypassSidecars(v *registry.View, s *registry.ServiceView) bool {
+	return !v.Strict(s) && !intention.For(v, nil, s.Key).Restricts()
+}
+
 // step notes the instances whose sidecar port changed.
 func (j *joins) step(v *registry.View, changed []registry.ServiceKey, now time.Time) {
 	before := j.before
@@ -136,7 +148,7 @@ func (j *joins) postpone(v *registry.View, s *registry.ServiceView, p *plan.Plan
 				case !m.held:
 				case m.from != 0:
 					e.Addr, e.SidecarPort = netip.AddrPortFrom(i.Addr, m.from), m.from
-				case !v.Strict(s) && !intention.For(v, nil, s.Key).Restricts():
+				case mayBypassSidecars(v, s):
 					port, _ := s.Port(i, p.Query.Port)
 					e.Addr, e.Mutual = netip.AddrPortFrom(i.Addr, port), false
 				}

@@ -106,3 +106,8 @@ func (s *Shapers) Inbound(k registry.ServiceKey, visit func(registry.Ref)) {
 		visit(registry.RefTo(record.KindIntention, k.Tenant, k.Namespace, i.Message.GetName()))
 	}
 }
+
+// Outbound visits the mesh policies that shape the outbound listener of a service's transparent sidecars.
+func (s *Shapers) Outbound(k registry.ServiceKey, visit func(registry.Ref)) {
+	s.service(naming.Name(k.Name, k.Namespace, ""), []record.Kind{record.KindMesh}, visit)
+}

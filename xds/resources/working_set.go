@@ -73,6 +73,10 @@ func CheckServices(field, mode string, declares bool) error {
 
 // workingSet adds to a bootstrap and its metadata which services a sidecar receives.
 func (o *EnvoyBootstrapOptions) workingSet(role ir.Role, bootstrap object, metadata map[string]any) error {
+	if o.Transparent && (o.Listen != "" || len(o.Uses) > 0 || o.Services != "") {
+		return fault.New(fault.Invalid, "a transparent sidecar cannot be combined with listen, uses or services").
+			WithHint("it receives all services that it can call, and the application calls them by their addresses")
+	}
 	if role != ir.RoleSidecar || o.Listen == "" {
 		if len(o.Uses) > 0 || o.Services != "" {
 			return fault.New(fault.Invalid, "uses and services are only valid for a sidecar with a listen address")

@@ -1,0 +1,195 @@
+package xds
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry/plan"
+	"supercluster/xds/resources"
+)
+
+const outboundOfWeb = "outbound.default.web"
+
+func (b *bench) connectOutbound(service string) *driver {
+	b.publish()
+	d := b.connectSidecar(nil, service, resources.MetadataTransparent, "true")
+	d.send(rds, add("outbound.default.hosts"))
+	d.settle()
+	return d
+}
+
+func withIP(address string) func(*pb.Instance) {
+	return func(in *pb.Instance) { in.Address = address }
+}
+
+// wantChain checks the filter chain that the outbound listener has for an address of a service with at most two
+// instances. "" means that it is not listed.
+func (d *driver) wantChain(t *testing.T, address, want string) {
+	t.Helper()
+	var l listenerv3.Listener
+	var chain wrapperspb.StringValue
+	decode := func(b []byte, m proto.Message) {
+		if err := proto.Unmarshal(b, m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	decode(d.s.wildcards[lds].members[0].res.expand().Message, &l)
+	ip, port, _ := strings.Cut(address, ":")
+	ofPort := l.GetFilterChainMatcher().GetMatcherTree().GetExactMatchMap().GetMap()[port]
+	decode(ofPort.GetMatcher().GetMatcherTree().GetExactMatchMap().GetMap()[ip].GetAction().GetTypedConfig().GetValue(), &chain)
+	if chain.GetValue() != want {
+		t.Errorf("%s leads to the chain %q, want %q", address, chain.GetValue(), want)
+	}
+}
+
+func TestOutbound_SendsClustersAndHostsBeforeTheListener(t *testing.T) {
+	m, b := sidecarBench(t)
+	d := b.connectOutbound("web")
+	d.s.limits.Gate = time.Hour
+	m.r.resource(t, `service {name: "api" protocol: PROTOCOL_HTTP}`)
+	m.r.register(t, "api", 80, withIP("10.0.0.1"), withSidecarPort(15008))
+	b.publish()
+	d.expect("cluster [api api@_15008_from.default]")
+	d.nothing()
+	d.ack(cds)
+	d.expect("host [outbound.default.hosts/service:api]")
+	d.nothing()
+	d.ack(vhs)
+	d.expectAcked("listener [" + outboundOfWeb + "]")
+	d.nothing()
+
+	// A further instance changes only the listener, and its health nothing.
+	m.r.register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008))
+	b.publish()
+	d.expectAcked("listener [" + outboundOfWeb + "]")
+	m.r.register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008), draining)
+	b.publish()
+	d.nothing()
+
+	m.setMode("api", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.r.register(t, "api", 82, withIP("10.0.0.3"))
+	b.publish()
+	d.wantChain(t, "10.0.0.3:82", "_closed")
+	d.expect("listener [" + outboundOfWeb + "]")
+	d.nack(lds)
+	d.s.judge()
+	d.expect("listener [] -[" + outboundOfWeb + "]")
+}
+
+func TestOutbound_OverlappingNetworks(t *testing.T) {
+	m, b := sidecarBench(t)
+	m.r.peers(t, 2)
+	m.r.addNamespace(t, 1, "other", 2)
+	for n := 1; n <= 2; n++ {
+		m.r.put(t, foreignKey("db", n), 0, &pb.Instance{Address: fmt.Sprint("10.0.0.", n), Port: 80, SidecarPort: 15008})
+	}
+	d := b.connectOutbound("web")
+	d.wantChain(t, "10.0.0.1:80", "db@_15008_from.default")
+
+	m.r.register(t, "cache", 80, withIP("10.0.0.1"), withSidecarPort(15008), inNamespace("other"))
+	b.publish()
+	d.wantChain(t, "10.0.0.1:80", "")
+	d.wantChain(t, "10.0.0.2:80", "db@_15008_from.default")
+	m.r.resource(t, `intention {namespace: "other" name: "i" source: "default/web" destination: "cache" action: INTENTION_ACTION_ALLOW}`)
+	b.publish()
+	d.wantChain(t, "10.0.0.1:80", "cache.other@_15008_from.default")
+
+	m.r.imported(t, plan.MeshGatewayService, 8443)
+	b.publish()
+	d.wantChain(t, "10.0.0.2:80", "")
+}
+
+// Services share addresses here, so the result must depend neither on history nor on the order of maps.
+func TestOutbound_StepsGiveTheResultOfAFreshStart(t *testing.T) {
+	m, b := sidecarBench(t)
+	d := b.connectOutbound("web")
+	versions := func(d *driver) map[string]uint64 {
+		all := map[string]uint64{}
+		for _, typ := range []resources.Type{cds, lds, vhs} {
+			for _, e := range d.s.wildcards[typ].members {
+				all[e.name] = e.res.version
+			}
+		}
+		return all
+	}
+	documents := []string{
+		`service {name: "$s" protocol: PROTOCOL_TCP}`,
+		`service {name: "$s" protocol: PROTOCOL_HTTP ports {name: "admin" port: 900$n}}`,
+		`frontend {name: "$s" addresses: "10.96.0.$n" ports {port: 80} ports {port: 81 name: "admin"}}`,
+		`route {name: "r$n" hosts: "$s" prefix: "/$n" service: "s0"}`,
+		`access {name: "a" target {kind: SERVICE name: "$s"} allow {clients: "10.$n.0.0/16"}}`,
+		`resilience {name: "r" target {kind: NAMESPACE} retry {attempts: $n}}`,
+		`mesh {name: "m" target {kind: SERVICE name: "$s"} mtls: MUTUAL_TLS_STRICT}`,
+		`mesh {name: "o" target {kind: SERVICE name: "web"} outbound: MESH_OUTBOUND_DENY outbound_networks: "10.$n.0.0/16"}`,
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	for step := range 80 {
+		s, n := random.IntN(3), 1+random.IntN(2)
+		if k := random.IntN(len(documents) + 3); k < len(documents) {
+			m.r.resource(t, "%s", strings.NewReplacer("$s", fmt.Sprint("s", s), "$n", fmt.Sprint(n)).Replace(documents[k]))
+		} else {
+			m.r.register(t, fmt.Sprint("s", s), n, withIP(fmt.Sprint("10.0.0.", 1+random.IntN(2))), withSidecarPort(s*(15000+n)))
+		}
+		b.publish()
+		fresh := newBench(t, m.r)
+		fresh.pub.trust = b.pub.trust
+		if got, want := versions(d), versions(fresh.connectOutbound("web")); !maps.Equal(got, want) {
+			t.Fatalf("step %d:\n got %v\nwant %v", step, got, want)
+		}
+	}
+	ks := b.pub.tenants["default"].kinds[envoyClients]
+	d.disconnect()
+	for typ := range ks.tenant.tables {
+		for name := range ks.tenant.tables[typ].entries {
+			if strings.Contains(name, "outbound") || strings.Contains(name, "_from.") {
+				t.Errorf("%s is left after the last sidecar", name)
+			}
+		}
+	}
+}
+
+func TestOutbound_ListenerIsSmallAndShared(t *testing.T) {
+	const services, instances = 20, 10
+	m, b := sidecarBench(t)
+	d := b.connectOutbound("web")
+	b.connectOutbound("job")
+	size := func(from, to int) int {
+		for n := from * services; n < to*services; n++ {
+			m.r.register(t, fmt.Sprint("s", n%services), 80, withSidecarPort(15008), func(in *pb.Instance) {
+				in.Id, in.Address = fmt.Sprint(n), fmt.Sprint("10.244.100.", n)
+			})
+		}
+		b.publish()
+		return len(d.s.wildcards[lds].members[0].res.expand().Message)
+	}
+	empty, first, all := size(0, 0), size(0, 3), size(3, instances)
+	perService, perInstance := (first-empty)/services, (all-first)/services/(instances-3)
+	t.Logf("%d bytes, %d for each service and %d for each instance", empty, perService, perInstance)
+	if perService > 1000 || perInstance > 25 || len(d.s.outbound.shared) != 1 {
+		t.Errorf("the listener is too large, or its %d forms are not shared", len(d.s.outbound.shared))
+	}
+}
+
+func TestOutbound_RejectsWhatItCannotServe(t *testing.T) {
+	able := client{claim: meshClaim{transparent: true}, separateHosts: true}
+	listens, old := able, able
+	listens.listen, old.dialect = netip.MustParseAddrPort("127.0.0.1:10000"), resources.DialectOf("1.37.0")
+	if err := able.checkOutbound(true); err != nil {
+		t.Error(err)
+	}
+	for n, err := range []error{able.checkOutbound(false), listens.checkOutbound(true), old.checkOutbound(true)} {
+		if err == nil {
+			t.Errorf("case %d was accepted", n)
+		}
+	}
+}
