@@ -10,7 +10,7 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs test-kubernetes clients-check ui ui-check screenshots race lint vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -36,8 +36,8 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
-TIERS := $(addprefix tier-,long race race-servers race-federation race-commands seeds seeds-operator)
-TESTS := lean-build released demo test test-all test-ui test-clients test-programs test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
+TIERS := $(addprefix tier-,long race race-servers race-federation race-commands race-controller seeds seeds-operator)
+TESTS := lean-build released demo test test-all test-ui test-clients test-programs test-kubernetes test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -67,6 +67,9 @@ test-clients: tools build ## test the Python, Node.js and Rust libraries and the
 
 test-programs: build ## test the etcd and Consul APIs with kube-apiserver, Patroni, Traefik, Prometheus, consul-template, both CLIs and client libraries (requires micromamba and Maven); SHORT=1 runs the short form
 	tools/third-party.sh $(if $(SHORT),short,full)
+
+test-kubernetes: tools build ## test the chart and the mesh in a real cluster (as root, or with TEST_KUBECONFIG); SHORT=1 runs the short form, and RUN=regexp selects tests
+	PGO="$(PGO)" tools/kubernetes.sh $(if $(SHORT),short,full) $(if $(RUN),-test.run '$(value RUN)')
 
 clients-check: ## lint and type-check the Python, Node.js and Rust libraries
 	tools/clients.sh lint
@@ -101,6 +104,7 @@ lint: ## run go vet, staticcheck, gofumpt, the repository checks, golangci-lint 
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files '*.go' | grep -v '^api/gen/')); if [ -n "$$out" ]; then echo "not formatted (gofumpt):"; echo "$$out"; exit 1; fi
 	go test -count=1 ./internal/dev/lint
 	cd bench && go vet ./... && go tool -modfile=../tools/go.mod staticcheck ./...
+	cd internal/kube && go vet ./... && go tool -modfile=../../tools/go.mod staticcheck ./...
 	tools/lint.sh
 
 ui: ## rebuild ui/dist, which the binary embeds (requires Node.js)
@@ -114,6 +118,7 @@ screenshots: tools build ## regenerate the screenshots in docs/images
 
 vulncheck: ## check the dependencies against the Go vulnerability database (requires internet access)
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+	go -C internal/kube run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 generate: ## generate api/gen, the kind reference and the JSON Schema from api/proto
 	tools/generate.sh
@@ -121,8 +126,8 @@ generate: ## generate api/gen, the kind reference and the JSON Schema from api/p
 generate-check: ## fail when the committed generated code is stale
 	@tmp=$$(mktemp -d) && trap 'rm -rf "$$tmp"' EXIT && tools/generate.sh "$$tmp/gen" && diff -r "$$tmp/gen" api/gen && echo "generated code is fresh"
 
-bench: build tools ## run a benchmark against its baseline: make bench BENCH=write|batch|read|etcd|registry|xds|fleet|replicas|envoy|traffic|builtin|features|mesh|guard|client|secrets|start|federation|release|ui|gate
-	tools/bench.sh $(BENCH)
+bench: build tools ## run a benchmark against its baseline: make bench BENCH=write|batch|read|etcd|registry|xds|fleet|replicas|envoy|traffic|builtin|features|mesh|injection|guard|client|secrets|start|federation|release|ui|gate
+	$(if $(filter injection,$(BENCH)),PGO="$(PGO)" tools/kubernetes.sh bench,tools/bench.sh $(BENCH))
 
 pgo: build tools ## regenerate tools/server.pgo from profiles of the benchmarks, on an idle machine
 	tools/pgo.sh

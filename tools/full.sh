@@ -12,6 +12,7 @@ race           | most packages under the race detector           | make tier-rac
 race-servers   | api/server and xds, likewise                    | make tier-race-servers
 race-federation | federation, likewise                           | make tier-race-federation
 race-commands  | cmd/supercluster, likewise                      | make tier-race-commands
+race-controller | the Kubernetes controller, likewise            | make tier-race-controller
 seeds          | all seeds, and the full counts of large tests   | make tier-seeds
 seeds-operator | all seeds of operator actions in one process    | make tier-seeds-operator
 fuzz           | each fuzz target for 30 seconds                 | make fuzz FUZZTIME=30s
@@ -20,6 +21,9 @@ clients        | the client libraries                            | make test-cli
 programs       | third-party programs                            | make test-programs
 conformance    | the suites of etcd and Consul                   | make test-etcd test-consul test-etcd-differential
 deploy         | packages, the image and the chart               | make test-deploy
+kube-mesh      | injection and the mesh in a real cluster        | make test-kubernetes RUN=^TestMesh
+kube-servers   | upgrades, scaling and lost volumes, likewise    | make test-kubernetes RUN=^TestServers
+kube-chart     | certificates, gateways and federation, likewise | make test-kubernetes RUN=^TestChart
 bench          | the benchmark gate                              | make bench BENCH=gate
 demo           | the tour                                        | make demo
 chaos          | fault plans, killed leaders and upgrades        | make chaos

@@ -7,7 +7,7 @@
 #   tools/test.sh prepare  also compiles what `all` runs under the race detector
 #   tools/test.sh cover    the default and the slow tests, with a report of their coverage
 #
-# long, race, race-servers, race-federation, race-commands, seeds and seeds-operator are parts of `make test-full`; see tools/full.sh.
+# long, race, race-servers, race-federation, race-commands, race-controller, seeds and seeds-operator are parts of `make test-full`; see tools/full.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -56,6 +56,7 @@ fast_tier() {
 	# `go test` starts packages in the order given, so the slowest go first.
 	run "$keep" "${fewer_collections[@]}" -skip "$slow|$long" ./cmd/supercluster ./xds ./federation ./region ./...
 	(cd bench && go test "${flags[@]}" ./unary ./gate ./fleet/...)
+	go -C internal/kube test -json "${flags[@]}" "${fewer_collections[@]}" ./... | .tools/testlines
 	echo "The slow tests in tools/slow-tests.txt, the race detector and the upgrade tests run in \`make test-all\`."
 }
 
@@ -70,7 +71,7 @@ build_releases() {
 # packages_of prints the packages that define the tests in a list, which saves linking the others.
 packages_of() {
 	names "$1" | sed -e 's,/.*,,' -e 's/.*/func &(/' |
-		grep -rlF -f - --include='*_test.go' --exclude-dir='.?*' --exclude-dir=bench --exclude-dir=node_modules --exclude-dir=target . |
+		grep -rlF -f - --include='*_test.go' --exclude-dir='.?*' --exclude-dir=bench --exclude-dir=kube --exclude-dir=node_modules --exclude-dir=target . |
 		sed 's,/[^/]*$,,' | sort -u
 }
 
@@ -158,6 +159,7 @@ race)
 	race -run '^TestKillLeader$' ./chaos/leaders
 	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
 	;;
+race-controller) with_cgo go -C internal/kube test -race "${flags[@]}" ./... ;;
 race-servers) race_tier ./api/server ./xds ;;
 race-federation) race_tier ./federation ;;
 race-commands)
@@ -167,5 +169,5 @@ race-commands)
 	;;
 seeds) seeds_tier ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 40m -run TestOperatorActions ./federation ;;
-*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|seeds|seeds-operator]" >&2 && exit 2 ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|race-controller|seeds|seeds-operator]" >&2 && exit 2 ;;
 esac

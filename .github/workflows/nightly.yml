@@ -45,10 +45,13 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # for MinIO, Vault, kube-apiserver, etcdctl and Traefik
         with:
           init-shell: none
+      # tools/cluster.sh requires cgroup v1, which the runners do not have.
+      - run: go install sigs.k8s.io/kind@v0.30.0 && kind create cluster --kubeconfig "$RUNNER_TEMP/kubeconfig" --wait 5m
+        if: startsWith(matrix.part, 'kube-')
       # Network namespaces and Debian packages require root.
       - run: |
           sudo git config --system --add safe.directory '*'
-          sudo env "PATH=$PATH" make test-full PART=${{ matrix.part }}
+          sudo env "PATH=$PATH" "TEST_KUBECONFIG=$RUNNER_TEMP/kubeconfig" make test-full PART=${{ matrix.part }}
       - if: failure() && matrix.part == 'fuzz'
         uses: actions/upload-artifact@v4
         with:

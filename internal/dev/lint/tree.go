@@ -16,6 +16,9 @@ import (
 // module is the import path that our own packages begin with.
 const module = "supercluster/"
 
+// controllerModule is the nested module that is part of the product, and follows the same rules.
+const controllerModule = "internal/kube"
+
 // sourceFile is one parsed Go file of the module.
 type sourceFile struct {
 	path  string // from the root of the repository, slashes
@@ -37,7 +40,7 @@ type tree struct {
 // skipDirs are folders without source of this module.
 var skipDirs = map[string]bool{".git": true, ".tools": true, ".generate": true, "bin": true, "testdata": true, "node_modules": true, ".build": true, "test-results": true, "target": true, ".venv": true}
 
-// load parses every Go file below root, nested modules left out.
+// load parses every Go file below root, including the controller's module but no other nested one.
 func load(root string) (*tree, error) {
 	t := &tree{fset: token.NewFileSet()}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -45,7 +48,7 @@ func load(root string) (*tree, error) {
 			return err
 		}
 		if d.IsDir() {
-			if path != root && (skipDirs[d.Name()] || isModule(path)) {
+			if path != root && (skipDirs[d.Name()] || isModule(path) && path != filepath.Join(root, controllerModule)) {
 				return filepath.SkipDir
 			}
 			return nil

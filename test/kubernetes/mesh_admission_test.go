@@ -1,0 +1,84 @@
+package kubernetes
+
+import (
+	"fmt"
+	"strings"
+)
+
+const controllerPods = "app.kubernetes.io/name=supercluster-controller"
+
+// rejects checks that a pod is not admitted, with an error that contains want.
+func (r *rig) rejects(w workload, want string) {
+	r.t.Helper()
+	if _, err := r.tryApply(w.pod()); err == nil || !strings.Contains(err.Error(), want) {
+		r.t.Errorf("creating the pod %s returned %v, want an error with %q", w.name, err, want)
+	}
+}
+
+func invalidPods(m *mesh) {
+	for want, w := range map[string]workload{
+		"supercluster.io/exclude-inbound-ports": {name: "invalid-value", annotations: "supercluster.io/exclude-inbound-ports: http"},
+		"supercluster.io/inject":                {name: "invalid-opt-out", annotations: `supercluster.io/inject: "no"`},
+		"unknown annotation":                    {name: "misspelled", annotations: "supercluster.io/servise: web"},
+		"hostNetwork":                           {name: "host-network", spec: "hostNetwork: true"},
+		"app has the user ID 1337":              {name: "pod-user", spec: "securityContext: {runAsUser: 1337}"},
+		"other has the user ID 1337":            {name: "container-user", others: container("other", busyboxImage, idle, "securityContext: {runAsUser: 1337}")},
+		"port 15006":                            {name: "sidecar-port", container: "ports: [{containerPort: 15006}]"},
+	} {
+		m.rejects(w, want)
+	}
+}
+
+func podInTwoServices(m *mesh) {
+	m.apply(serviceFor("left", "both", httpPort, "") + object("v1", "Service", "right", "spec: {selector: {side: right}, ports: ["+httpPort+"]}"))
+	m.awaitOutput("both select the pod", func() (string, error) {
+		_, err := m.tryKubectl("run", "ambiguous", "--image", busyboxImage, "--labels", "app=both,side=right", "--dry-run=server")
+		return fmt.Sprint(err), nil
+	})
+	m.run(workload{name: "both", account: "left", script: serveName + idle})
+	m.kubectl("label", "pod/both", "side=right")
+	m.awaitEvent("both", "MultipleServices", "right")
+	m.succeeds("client", fetch("left"), "both")
+}
+
+func identityRequiresBinding(m *mesh) {
+	m.apply(serviceFor("payments", "payments", httpPort, ""))
+	m.run(workload{name: "relabelled", script: serveName + idle})
+	m.kubectl("patch", "pod/relabelled", "-p", `{"metadata": {"labels": {"app": "payments"}}}`)
+	_, _ = m.tryKubectl("annotate", "pod/relabelled", "supercluster.io/service=payments") // rejected or without effect
+	m.start(
+		workload{name: "by-label", label: "payments", script: serveName + idle},
+		workload{name: "by-annotation", annotations: "supercluster.io/service: payments"})
+	for _, pod := range []string{"by-label", "by-annotation"} {
+		m.awaitEvent(pod, "BindingRequired", "apps/"+pod)
+		m.await("payments", "logs", pod, "-c", "supercluster-proxy")
+	}
+	m.fails("client", fetch("payments"), "")
+
+	m.put("{kind: binding, name: payments, namespaces: [apps], services: [payments], subjects: [{kubernetes: {cluster: kubernetes, account: apps/by-label}}]}")
+	m.succeeds("by-label", fetch("web/cgi-bin/env"), "/ns/apps/service/payments")
+	m.succeeds("client", fetch("payments"), "by-label")
+	m.succeeds("relabelled", fetch("web/cgi-bin/env"), "/ns/apps/service/relabelled")
+	m.contains(m.get("pod/by-annotation", "{.status.phase}"), "Pending")
+	if got := m.cli("service", "get", "payments"); strings.Contains(got, "relabelled") || strings.Contains(got, "by-annotation") {
+		m.t.Errorf("a pod without a binding is an instance:\n%s", got)
+	}
+}
+
+// The controller must be able to start again even if its own namespace has the label.
+func controllerIsDown(m *mesh) {
+	m.succeeds("client", fetch("web"), "web")
+	m.kubectl("label", "namespace", m.region.namespace, injectLabel)
+	defer m.kubectl("label", "namespace", m.region.namespace, "supercluster.io/inject-")
+	old := strings.Fields(m.region.kubectl("get", "pods", "-l", controllerPods, "-o", "jsonpath={.items[*].metadata.uid}"))
+	m.region.kubectl("scale", "deployment/sc-controller", "--replicas=0")
+	defer func() {
+		m.region.kubectl("scale", "deployment/sc-controller", "--replicas=2")
+		m.region.ready("deployment/sc-controller")
+		m.awaitInjector()
+	}()
+	m.region.awaitGone(old)
+	m.rejects(workload{name: "unprotected"}, "failed calling webhook")
+	m.in("default").kubectl("run", "unaffected", "--image", busyboxImage, "--dry-run=server")
+	m.succeeds("client", fetch("web"), "web")
+}
