@@ -1,16 +1,52 @@
-# Neither can change after the first installation. replicas must be 3, 5 or 7.
+# The name of the region. Choose it before the first installation.
 region: dc1
+# The number of voters: 3, 5 or 7. A change adds or removes members. See docs/kubernetes/operations.md.
 replicas: 3
 
-# The image built by `make image` and pushed to your registry, with a tag or digest. Required.
+# Members that serve reads and proxies, but do not vote. A region has at most 16 members. Empty values default to those of the voters.
+readReplicas:
+  replicas: 0
+  env: []
+  resources: {}
+  nodeSelector: {}
+  tolerations: []
+
+# The backup from which a first installation starts. It has no effect once the region exists.
+restore:
+  # s3://BUCKET/PREFIX, which uses backupSecret, or a path under /restore.
+  from: ""
+  # The volume to mount at /restore, such as {persistentVolumeClaim: {claimName: backups}}.
+  volume: {}
+  # Secret with backup.key, for encrypted backups.
+  ageKeySecret: ""
+  # As the flags of `supercluster backup restore`. The default is the latest state.
+  at: ""
+  revision: 0
+  chain: ""
+
+# The longest time that a terminating voter keeps running because the majority depends on it.
+stopTimeoutSeconds: 86400
+
+# The image built by `make image` and pushed to your registry, with a tag or digest, from the same version as the chart. Required.
 image: ""
 imagePullSecrets: []
 clusterDomain: cluster.local
 
-# Secret with tls.crt, tls.key and ca.crt, as written by cert-manager. The certificate must have serverAuth, clientAuth and the names
-# *.RELEASE-nodes.NAMESPACE.svc.CLUSTERDOMAIN and RELEASE.NAMESPACE.svc. Renewal does not require a restart. Required.
+# Unless you set tlsSecret, the chart issues and renews the certificates in the Secrets RELEASE-tls, RELEASE-admin and RELEASE-controller.
+certificates:
+  # Their lifetime.
+  days: 365
+  # More host names and IP addresses for the servers, such as those of a load balancer.
+  extraNames: []
+  # A cert-manager issuer, such as {name: mesh-ca, kind: Issuer}, in place of the generated CA in RELEASE-ca.
+  issuerRef: {}
+
+# Your own Secret with tls.crt, tls.key and ca.crt. The certificate must have serverAuth, clientAuth and the names
+# *.RELEASE-nodes.NAMESPACE.svc.CLUSTERDOMAIN and RELEASE.NAMESPACE.svc. Renewal does not require a restart.
+# If it is set, the chart generates no Secret at all.
 tlsSecret: ""
-# Secret with secrets.key, for storing secrets, gateway certificates and webhooks.
+# Your own Secret with secrets.key, for the mesh, secrets, gateway certificates and webhooks.
+# Without tlsSecret or a KMS, the default is the generated RELEASE-key.
 keySecret: ""
 # Secret with s3.ini, the credentials for backup schedules.
 backupSecret: ""
@@ -20,12 +56,24 @@ vaultAPI: false
 etcdAPI: false
 
 federation:
-  # Secret with the four files from `supercluster region init`. Set it at the first installation if the region might ever have peers.
+  # Your own Secret with the four files from `supercluster region init`. Without tlsSecret, the default is the generated RELEASE-identity.
   identitySecret: ""
-  # Other regions reach each pod at POD.DOMAIN. Defaults to the domain of the headless service.
+  # Gives each server a Service with the name of its pod, for the ports 8302/udp and 8303/tcp. Requires networkPolicy.peers.
+  service:
+    enabled: false
+    # LoadBalancer, which requires domain, or ClusterIP.
+    type: LoadBalancer
+    # $(POD) is replaced with the name of the pod.
+    annotations: {}
+  # Other regions reach each pod at POD.DOMAIN. The default works only inside this cluster.
   domain: ""
-  # Image that copies the identity, because the server rejects group-readable keys such as mounted secrets. Requires sh and cp.
+  # Deprecated: no longer used, and accepted so that earlier values keep working.
   initImage: busybox:1.37
+
+dns:
+  # A fixed address for the Service RELEASE-dns, so that the configuration of CoreDNS survives a reinstallation.
+  # To change it, delete the Service before you upgrade.
+  clusterIP: ""
 
 # Additional keys from docs/configuration.md. A change triggers a rolling restart. The lists contain the names of client certificates.
 # Set them to [] if all clients use tokens.
@@ -47,6 +95,7 @@ resources:
 # local: a pod is also ready without a leader. A drain can then evict a second pod while one is partitioned.
 readiness: leader
 
+# Kubernetes fixes these at the first installation. To change them, see "Grow the volumes" in docs/kubernetes/operations.md.
 storage:
   size: 20Gi
   className: "" # defaults to the cluster's default storage class
@@ -69,7 +118,7 @@ podAnnotations: {}
 # Only the region's pods can reach Raft. Egress is unrestricted, because health checks must reach every instance.
 networkPolicy:
   enabled: true
-  # Sources allowed to reach the API, xDS, DNS and metrics. If empty, only the region's pods.
+  # Sources allowed to reach the API, xDS, DNS and metrics. The chart's pods and injected sidecars always reach xDS.
   clients:
     - namespaceSelector: {}
   # Networks of other regions, such as `- ipBlock: {cidr: 10.2.0.0/16}`.
@@ -90,7 +139,7 @@ discovery:
   # The Kubernetes namespaces that they can read; list the same in the discovery resource. If empty, the whole cluster.
   namespaces: []
 
-# Envoy gateways, by name. Each is a Deployment, a Service and a disruption budget named RELEASE-gateway-NAME. An entry
+# Gateways, by name. Each is a Deployment, a Service and a disruption budget named RELEASE-gateway-NAME. An entry
 # overrides gatewayDefaults key by key, as in `imported: {tokenSecret: edge-token, replicas: 3}`.
 gateways: {}
 
@@ -100,17 +149,23 @@ gatewayDefaults:
   tenant: default
   namespace: default
   # Exactly one of these is required: a Secret whose key `token` is a token with the role proxy, or a Secret with tls.crt and
-  # tls.key for a name in config.proxies. Restart the Deployment after you replace the token.
+  # tls.key for a name in config.proxies. Restart the Deployment after you replace a certificate.
   tokenSecret: ""
   tlsSecret: ""
-  # Secret whose key ca.crt is the CA of the servers. Only that key is mounted. Defaults to the tlsSecret of the servers.
+  # Secret whose key ca.crt is the CA of the servers. Only that key is mounted. Defaults to the TLS Secret of the servers.
   caSecret: ""
-  # The image must have `envoy` and `sleep` on its PATH.
+  # envoy, or builtin for the proxy in the image of the servers.
+  engine: envoy
+  # Envoy's image. It must have `envoy` on its PATH.
   image: envoyproxy/envoy:v1.40.0
   replicas: 2
-  # The ports of the gateway's listeners, with an optional servicePort and protocol. The probes connect to the first TCP port.
+  # The ports of the gateway's listeners, with an optional servicePort and protocol. A new pod waits until the first TCP port is open.
   ports:
     - {name: http, port: 80}
+  # The port for the probes. It is not part of the Service.
+  statusPort: 15021
+  # More flags for `supercluster proxy run`, such as --secrets=FILE.
+  extraArgs: []
   serviceType: LoadBalancer
   serviceAnnotations: {}
   # Local preserves the addresses of clients. It does not apply to the type ClusterIP.
@@ -125,7 +180,7 @@ gatewayDefaults:
   stats: routes
   # Envoy's worker threads.
   concurrency: 2
-  # How long a pod keeps serving after it is removed from the Service.
+  # How long a pod keeps serving after it is removed from the Service, while it asks HTTP clients to reconnect.
   drainSeconds: 20
   resources:
     requests: {cpu: 250m, memory: 256Mi}
@@ -134,3 +189,30 @@ gatewayDefaults:
   tolerations: []
   priorityClassName: ""
   podAnnotations: {}
+
+# The controller injects sidecars, and registers the Services of labelled namespaces. See docs/kubernetes/injection.md.
+controller:
+  enabled: false
+  replicas: 2
+  # The tenant of the services, and the name of the cluster's issuer. Each cluster of a region needs its own name.
+  tenant: default
+  clusterName: kubernetes
+  # The value of the namespace label supercluster.io/inject. Each release in a cluster needs its own.
+  injectValue: enabled
+  # Unless the chart issues the certificates, one of these is required: a Secret whose key `token` is a region-wide token with the
+  # role admin, or a Secret with tls.crt and tls.key for a name in config.operators.
+  tokenSecret: ""
+  tlsSecret: ""
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  podAnnotations: {}
+  sidecar:
+    # The image must have `envoy` on its PATH.
+    image: envoyproxy/envoy:v1.40.0
+    resources:
+      requests: {cpu: 50m, memory: 96Mi}
+      limits: {memory: 512Mi}

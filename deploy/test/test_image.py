@@ -1,15 +1,14 @@
-"""The image, run as the Compose file and the chart describe it. runc takes the place of Docker and of the kubelet."""
+"""The image, run under runc as the Compose file describes it, and the manifests of the chart. test/kubernetes runs the chart."""
 
 import functools
 import json
-import os
 import re
 import shlex
 import unittest
 
 import yaml
 
-from containers import DEBIAN, DIST, ROOT, Container, bind, folder, page, sh, tmpfs, until
+from containers import DIST, ROOT, Container, bind, folder, page, sh, tmpfs, until
 
 
 @functools.cache
@@ -30,11 +29,24 @@ def answers(container, args):
     return until(lambda: sh(f"runc exec {container.name} {shlex.join(args)} || {{ cat {container.dir}/log; exit 1; }}"))
 
 
+def render(at, values):
+    """Writes the manifests to sc.yaml, and returns them by kind and name."""
+    sh(f"helm template sc {ROOT}/deploy/helm -n mesh --set {shlex.quote('image=i:1,' + values)} > sc.yaml", at)
+    return {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all((at / "sc.yaml").read_text()) if d}
+
+
+def server_config(objects):
+    return objects["StatefulSet", "sc"]["spec"]["template"]["metadata"]["annotations"]["servers.supercluster.io/config"]
+
+
 class Image(unittest.TestCase):
-    def start(self, number, args, mounts, user, env=()):
+    def start(self, number, args, mounts, user):
         root, process = image()
         self.assertEqual(65532, process["user"]["uid"])
-        return Container(self, number, root, process["args"][:1] + args, mounts, user, [*process["env"], *env])
+        return Container(self, number, root, process["args"][:1] + args, mounts, user, process["env"])
+
+    def test_has_the_controller(self):
+        self.assertIn("--renew", sh(f"chroot {image()[0]} /usr/bin/supercluster-controller setup --help"))
 
     def test_compose(self):
         at = folder()
@@ -55,11 +67,12 @@ class Image(unittest.TestCase):
     def test_chart_fits_the_schemas(self):
         at, chart = folder(), f"{ROOT}/deploy/helm --set image=i:1,tlsSecret=t"
         everything = ",replicas=5,keySecret=k,backupSecret=b,federation.identitySecret=i,storage.className=s,auditStorage.size=2Gi,networkPolicy.peers[0].ipBlock.cidr=10.2.0.0/16"
-        for values in "", everything:
-            sh(f"helm lint --strict {chart}{values}; helm template sc {chart}{values} > sc.yaml", at)
-            self.assertEqual(7, sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
-            config = next(d for d in yaml.safe_load_all((at / "sc.yaml").read_text()) if d["kind"] == "ConfigMap")
-            (at / "server.yaml").write_text(config["data"]["server.yaml"])
+        generated = ",tlsSecret=,controller.enabled=true,federation.service.enabled=true,federation.domain=example.org,dns.clusterIP=10.96.0.53"
+        for values in "", everything, everything + generated:
+            sh(f"helm lint --strict {chart}{values}", at)
+            objects = render(at, "tlsSecret=t" + values)
+            self.assertEqual(len(objects), sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
+            (at / "server.yaml").write_text(server_config(objects))
             sh("supercluster server config --config server.yaml", at)
         monitor = yaml.safe_load(sh(f"helm template sc {chart},serviceMonitor.enabled=true,serviceMonitor.tlsSecret=p -s templates/servicemonitor.yaml", at))
         self.assertIn(f"name: {monitor['spec']['endpoints'][0]['port']}, port: 8500", (at / "sc.yaml").read_text())
@@ -67,82 +80,72 @@ class Image(unittest.TestCase):
         monitor = yaml.safe_load(sh(f"helm template sc {chart},serviceMonitor.enabled=true,serviceMonitor.tokenSecret=p -s templates/servicemonitor.yaml", at))
         self.assertEqual({"name": "p", "key": "token"}, monitor["spec"]["endpoints"][0]["authorization"]["credentials"])
         self.assertNotIn("keySecret", monitor["spec"]["endpoints"][0]["tlsConfig"])
+        for value, port in ("vaultAPI", 8200), ("etcdAPI", 2379):
+            for enabled, kinds in ("false", set()), ("true", {"Job", "NetworkPolicy", "Service", "StatefulSet"}):
+                objects = render(at, f"{value}={enabled}")
+                self.assertEqual(kinds, {kind for (kind, _), d in objects.items() if re.search(rf"\b{port}\b", json.dumps(d))})
         # The budget must not count a pod that is cut off, and DNS must outlast the loss of the leader.
-        self.assertNotIn("8200", sh(f"helm template sc {chart}", at))
-        self.assertEqual(sh(f"helm template sc {chart},vaultAPI=true", at).count("8200"), 4)
-        self.assertNotIn("port: 2379", sh(f"helm template sc {chart}", at))
-        self.assertEqual(len(re.findall(r"\b2379\b", sh(f"helm template sc {chart},etcdAPI=true", at))), 4)
         self.assertIn('path: "/readyz",', sh(f"helm template sc {chart}", at))
         self.assertIn('path: "/readyz?local",', sh(f"helm template sc {chart},readiness=local", at))
-        dns = next(d for d in yaml.safe_load_all((at / "sc.yaml").read_text()) if d["metadata"]["name"] == "sc-dns")
-        self.assertTrue(dns["spec"]["publishNotReadyAddresses"])
-        for key, value in ("readiness", "always"), ("replicas", 2), ("replica", 3), ("tlsSecret", ""), ("image", ""):
+        self.assertTrue(objects["Service", "sc-dns"]["spec"]["publishNotReadyAddresses"])
+        for key, value in ("readiness", "always"), ("replicas", 2), ("replica", 3), ("image", ""):
             self.assertIn(key, sh(f"! helm template sc {chart},{key}={value}", at))
 
     def test_chart_gateways_and_discovery(self):
         at, chart = folder(), f"sc {ROOT}/deploy/helm -n mesh --set image=i:1,tlsSecret=t"
-
-        def render(values):
-            sh(f"helm template {chart},{values} > sc.yaml", at)
-            return {(d["kind"], d["metadata"]["name"]): d for d in yaml.safe_load_all((at / "sc.yaml").read_text())}
-
-        objects = render("discovery.enabled=true,gateways.a.tokenSecret=k,gateways.a.allowPaths[0]=/srv,gateways.b.tlsSecret=c,gateways.b.replicas=0")
+        objects = render(at, "discovery.enabled=true,gateways.a.tokenSecret=k,gateways.a.allowPaths[0]=/srv,"
+                         "gateways.b.tlsSecret=c,gateways.b.replicas=0,gateways.b.engine=builtin")
         self.assertEqual(len(objects), sh("kubernetes-validate --strict sc.yaml", at).count("passed for resource"))
-        (at / "server.yaml").write_text(objects["ConfigMap", "sc"]["data"]["server.yaml"])
+        (at / "server.yaml").write_text(server_config(objects))
         self.assertIn("in-cluster: true", (at / "server.yaml").read_text())
         sh("supercluster server config --config server.yaml", at)
         self.assertEqual("sc", objects["StatefulSet", "sc"]["spec"]["template"]["spec"]["serviceAccountName"])
         self.assertEqual(["list", "watch"], objects["ClusterRole", "mesh:sc:discovery"]["rules"][0]["verbs"])
         self.assertEqual([2, 0], [objects["Deployment", f"sc-gateway-{name}"]["spec"]["replicas"] for name in "ab"])
         pod = objects["Deployment", "sc-gateway-a"]["spec"]["template"]
-        self.assertIn("--allow-path=/srv", pod["spec"]["initContainers"][0]["args"])
+        self.assertIn("--allow-path=/srv", pod["spec"]["containers"][0]["args"])
         # A gateway is neither selected as a server nor given the key of the servers.
         self.assertFalse(objects["Service", "sc"]["spec"]["selector"].items() <= pod["metadata"]["labels"].items())
         ca = next(v["secret"] for v in pod["spec"]["volumes"] if v["name"] == "ca")
         self.assertEqual(["ca.crt"], [item["key"] for item in ca["items"]])
-        kinds = [kind for kind, _ in render("discovery.enabled=true,discovery.namespaces[0]=shop")]
+        kinds = [kind for kind, _ in render(at, "discovery.enabled=true,discovery.namespaces[0]=shop")]
         self.assertIn("RoleBinding", kinds)
         self.assertNotIn("ClusterRoleBinding", kinds)
         for values, problem in ("replicas=1", "tokenSecret"), ("tokenSecret=k,gateways.a.tlsSecret=c", "tokenSecret"), ("replica=1", "replica"):
             self.assertIn(problem, sh(f"! helm template {chart},gateways.a.{values}", at))
 
-    def test_chart_runs(self):
+    def test_chart_generates_only_what_is_missing(self):
         at = folder()
-        os.symlink(ROOT / "deploy", at / "deploy")
-        sh(page("getting-started/install.md", "helm"), at)
-        objects = {d["kind"]: d for d in yaml.safe_load_all((at / "sc.yaml").read_text())}
-        spec = objects["StatefulSet"]["spec"]
-        pod = spec["template"]["spec"]
-        (server,), (init,) = pod["containers"], pod["initContainers"]
-        user = "{runAsUser}:{runAsGroup}".format(**pod["securityContext"])
-        names = [f"sc-{i}.{spec['serviceName']}.mesh.svc.cluster.local" for i in range(spec["replicas"])]
-        for i in range(len(names)):
-            volumes = {v["name"]: volume(v, at, objects["ConfigMap"], pod["securityContext"]["fsGroup"])
-                       for v in pod["volumes"] + [c["metadata"] for c in spec["volumeClaimTemplates"]]}
+        for values, want in {
+            "": {"--ca", "--key", "--identity"},
+            "certificates.issuerRef.name=ca": {"--key", "--identity"},
+            "config.secrets.kms.type=transit": {"--ca", "--identity"},
+            "keySecret=k,federation.identitySecret=i": {"--ca"},
+        }.items():
+            args = render(at, values)["Job", "sc-setup"]["spec"]["template"]["spec"]["containers"][0]["args"]
+            self.assertEqual(want, {a.split("=")[0] for a in args} & {"--ca", "--key", "--identity"}, values)
+        self.assertFalse({"sc-setup", "sc-renew"} & {name for _, name in render(at, "tlsSecret=t")})
+        spec = render(at, "certificates.issuerRef.name=ca,certificates.extraNames[0]=fd00::1")["Certificate", "sc-tls"]["spec"]
+        self.assertEqual(["127.0.0.1", "fd00::1"], spec["ipAddresses"])
+        self.assertIn("*.sc-nodes.mesh.svc.cluster.local", spec["dnsNames"])
+        # Argo CD renders the chart again for each comparison.
+        self.assertEqual(render(at, "controller.enabled=true"), render(at, "controller.enabled=true"))
 
-            def mounts(container):
-                return [hosts(names)] + [bind(volumes[m["name"]], m["mountPath"], m.get("readOnly")) for m in container["volumeMounts"]]
+    def test_chart_federation(self):
+        objects = render(folder(), "federation.service.enabled=true,federation.domain=d,networkPolicy.enabled=false,"
+                         "federation.service.annotations.host=$(POD).d,readReplicas.replicas=1")
+        for pod in "sc-2", "sc-replica-0":
+            self.assertEqual({"host": pod + ".d"}, objects["Service", pod]["metadata"]["annotations"])
+            self.assertIn(pod, objects["Service", pod]["spec"]["selector"].values())
 
-            Container(self, 11 + i, DEBIAN, ["sleep", "infinity"], mounts(init), user).sh(shlex.join(init["command"]))
-            last = self.start(1 + i, [a.replace("$(POD)", f"sc-{i}") for a in server["args"]], mounts(server) + [bind(at / "tls", "/ops")], user,
-                              [f"{e['name']}={e['value']}" for e in server["env"] if "value" in e])
-        sh(f"chown -R {user} tls", at)
-        operator = "supercluster --ca /ops/ca.pem --cert /ops/ops.pem --key /ops/ops.key".split()
-        answers(last, operator + ["config", "put", "a", "1"])
-        until(lambda: self.assertRegex(answers(last, operator + ["doctor"]), r"✓ members +3 voters.*\n✓ ports"))
-        ports = {p["name"]: p["containerPort"] for p in server["ports"]}
-        for probe in "startupProbe", "readinessProbe", "livenessProbe":
-            get = server[probe]["httpGet"]
-            sh(f"curl --noproxy '*' -fsSk '{get['scheme']}://10.0.0.1:{ports[get['port']]}{get['path']}'")
-
-
-def volume(v, secrets, config_map, group):
-    """Makes a volume with the owner and modes that fsGroup gives it."""
-    at = folder()
-    if "secret" in v:
-        sh(f"cp {secrets / v['secret']['secretName']}/* .; chmod {v['secret']['defaultMode'] | 0o440:o} *", at)
-    if "configMap" in v:
-        for name, text in config_map["data"].items():
-            (at / name).write_text(text)
-    sh(f"chgrp -R {group} .; chmod 2775 .", at)
-    return at
+    def test_chart_rejects_values_that_cannot_work(self):
+        for values, problem in {
+            "tlsSecret=t,certificates.issuerRef.name=ca": "cannot be used with tlsSecret",
+            "certificates.issuerRef.kind=Issuer": "issuerRef.name is required",
+            "federation.service.enabled=true,tlsSecret=t": "requires federation.identitySecret",
+            "federation.service.enabled=true": "requires federation.domain",
+            "federation.service.enabled=true,federation.domain=d": "requires networkPolicy.peers",
+            "gateways.a.tokenSecret=k,gateways.a.engine=builtin,gateways.a.image=e": "requires the engine envoy",
+            "gateways.a.tokenSecret=k,gateways.a.statusPort=80": "the probes use port 80",
+        }.items():
+            self.assertIn(problem, sh(f"! helm template sc {ROOT}/deploy/helm --set image=i:1,{values}"))

@@ -10,6 +10,15 @@
 {{- if gt (len $name) 63 }}
 {{- fail (printf "gateways.%s: the name %s is longer than 63 characters" $key $name) }}
 {{- end }}
+{{- $envoy := eq ($g.engine | default "envoy") "envoy" }}
+{{- range $setting := list "image" "concurrency" }}
+{{- if and (not $envoy) (hasKey $own $setting) }}{{ fail (printf "gateways.%s.%s requires the engine envoy" $key $setting) }}{{ end }}
+{{- end }}
+{{- $program := ternary "/bootstrap/supercluster" "supercluster" $envoy }}
+{{- $status := $g.statusPort | default 15021 | int }}
+{{- range $g.ports }}
+{{- if eq (int .port) $status }}{{ fail (printf "gateways.%s: the probes use port %d; set statusPort to another one" $key $status) }}{{ end }}
+{{- end }}
 {{- $probed := "" }}
 {{- range reverse $g.ports }}{{ if ne (.protocol | default "TCP") "UDP" }}{{ $probed = .name }}{{ end }}{{ end }}
 ---
@@ -28,11 +37,12 @@ spec:
   template:
     metadata:
       labels: {{ $labels }}
-      annotations: {{ toJson $g.podAnnotations }}
+      annotations: {{ merge (dict "supercluster.io/inject" "false") ($g.podAnnotations | default dict) | toJson }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ add $g.drainSeconds 10 }}
+      # After drainSeconds, open requests have another 25 s.
+      terminationGracePeriodSeconds: {{ add $g.drainSeconds 30 }}
       imagePullSecrets: {{ toJson $.Values.imagePullSecrets }}
       nodeSelector: {{ toJson $g.nodeSelector }}
       tolerations: {{ toJson $g.tolerations }}
@@ -44,7 +54,7 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-        # Lets Envoy bind ports below 1024 without a capability.
+        # Lets the proxy bind ports below 1024 without a capability.
         sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: "0"}]
       topologySpreadConstraints:
         {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
@@ -54,16 +64,26 @@ spec:
           labelSelector:
             matchLabels: {{ $labels }}
         {{- end }}
+      {{- if $envoy }}
       initContainers:
         - name: bootstrap
           image: {{ quote $.Values.image }}
+          args: [proxy, install, /bootstrap]
+          securityContext: {{ $confined }}
+          resources: {{ toJson $g.resources }}
+          volumeMounts:
+            - {name: bootstrap, mountPath: /bootstrap}
+      {{- end }}
+      containers:
+        - name: {{ ternary "envoy" "proxy" $envoy }}
+          image: {{ ternary $g.image $.Values.image $envoy | quote }}
+          command: [{{ $program }}]
           args:
             - proxy
-            - bootstrap
+            - run
             - $(POD)
-            - --out=/bootstrap/envoy.yaml
-            - --server={{ $.Release.Name }}.{{ $.Release.Namespace }}.svc:8502
-            - --timeout=1m
+            - --server={{ include "supercluster.servers" $ }}
+            - --status-listen=:{{ $status }}
             - --tenant={{ $g.tenant }}
             - --namespace={{ $g.namespace }}
             - --gateway={{ $g.gateway | default $key }}
@@ -82,45 +102,51 @@ spec:
             {{- range $g.allowPaths }}
             - {{ printf "--allow-path=%s" . | quote }}
             {{- end }}
+            {{- range $g.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+            {{- if $envoy }}
+            - --
+            - --concurrency
+            - {{ quote $g.concurrency }}
+            {{- else }}
+            - --engine=builtin
+            - --data-dir=/run/supercluster/data
+            {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-          securityContext: {{ $confined }}
-          resources: {{ toJson $g.resources }}
-          volumeMounts:
-            - {name: bootstrap, mountPath: /bootstrap}
-            - {name: ca, mountPath: /secrets/ca, readOnly: true}
-            - {name: credential, mountPath: /secrets/proxy, readOnly: true}
-      containers:
-        - name: envoy
-          image: {{ quote $g.image }}
-          command: [envoy]
-          args: [--config-path, /bootstrap/envoy.yaml, --concurrency, {{ quote $g.concurrency }}, --disable-hot-restart]
+            - {name: TMPDIR, value: /run/supercluster}
           ports:
             {{- range $g.ports }}
             - {name: {{ quote .name }}, containerPort: {{ .port }}, protocol: {{ .protocol | default "TCP" }}}
             {{- end }}
-          {{- with $probed }}
-          # The admin interface is on the loopback address only, so the probes use a listener. It opens when Envoy has
-          # its configuration, and restarting does not help a proxy that waits for it.
+          # A listener opens when the proxy has its configuration. Restarting does not help a proxy that waits for it.
           startupProbe:
-            tcpSocket: {port: {{ quote . }}}
+            {{- if $probed }}
+            tcpSocket: {port: {{ quote $probed }}}
+            {{- else }}
+            httpGet: {path: /ready, port: {{ $status }}}
+            {{- end }}
             periodSeconds: 2
             failureThreshold: 43200
           readinessProbe:
-            tcpSocket: {port: {{ quote . }}}
+            httpGet: {path: /ready, port: {{ $status }}}
             periodSeconds: 5
+            timeoutSeconds: 3
           livenessProbe:
-            tcpSocket: {port: {{ quote . }}}
+            httpGet: {path: /live, port: {{ $status }}}
             timeoutSeconds: 5
             failureThreshold: 6
-          {{- end }}
           lifecycle:
             preStop:
-              exec: {command: [sleep, {{ quote $g.drainSeconds }}]}
+              exec: {command: [{{ $program }}, proxy, drain, "--status=127.0.0.1:{{ $status }}", --wait={{ $g.drainSeconds }}s]}
           securityContext: {{ $confined }}
           resources: {{ toJson $g.resources }}
           volumeMounts:
+            {{- if $envoy }}
             - {name: bootstrap, mountPath: /bootstrap, readOnly: true}
+            {{- end }}
+            - {name: supercluster-run, mountPath: /run/supercluster}
             - {name: ca, mountPath: /secrets/ca, readOnly: true}
             - {name: credential, mountPath: /secrets/proxy, readOnly: true}
             {{- range $i, $secret := $g.certificateSecrets }}
@@ -130,8 +156,12 @@ spec:
             - {{ toJson . }}
             {{- end }}
       volumes:
-        - {name: bootstrap, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
-        - {name: ca, secret: {secretName: {{ $g.caSecret | default $.Values.tlsSecret | quote }}, items: [{key: ca.crt, path: ca.crt}]}}
+        {{- if $envoy }}
+        - {name: bootstrap, emptyDir: {}}
+        {{- end }}
+        # In memory, because it holds credentials.
+        - {name: supercluster-run, emptyDir: {medium: Memory}}
+        - {name: ca, secret: {secretName: {{ $g.caSecret | default (include "supercluster.tlsSecret" $) | quote }}, items: [{key: ca.crt, path: ca.crt}]}}
         - {name: credential, secret: {secretName: {{ $g.tokenSecret | default $g.tlsSecret | quote }}, defaultMode: 0400}}
         {{- range $i, $secret := $g.certificateSecrets }}
         - {name: certificate-{{ $i }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0400}}

@@ -1,6 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
 {{- $token := .Values.serviceMonitor.tokenSecret }}
-{{- $secret := .Values.serviceMonitor.tlsSecret | default (ternary .Values.tlsSecret "" (not (empty $token))) }}
+{{- $secret := .Values.serviceMonitor.tlsSecret | default (ternary (include "supercluster.tlsSecret" .) "" (not (empty $token))) }}
 {{- $secret = required "serviceMonitor.tlsSecret or serviceMonitor.tokenSecret is required: /metrics requires the role reader" $secret | quote }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

@@ -13,6 +13,8 @@ spec:
     - {name: raft, port: 8300}
     - {name: metrics, port: 8500}
     - {name: grpc, port: 8502, appProtocol: tls}
+    - {name: federation, port: 8302, protocol: UDP}
+    - {name: probe, port: 8303}
 ---
 apiVersion: v1
 kind: Service
@@ -41,6 +43,9 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{ include "supercluster.labels" . }}
 spec:
+  {{- with (.Values.dns).clusterIP }}
+  clusterIP: {{ quote . }}
+  {{- end }}
   # Nodes serve DNS even while the region has no leader and no pod is ready.
   publishNotReadyAddresses: true
   selector: {{ include "supercluster.labels" . }}

@@ -1,0 +1,142 @@
+package setup
+
+import (
+	"context"
+	"crypto/rand"
+	"os"
+	"path/filepath"
+	"regexp"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"supercluster/internal/fault"
+	"supercluster/internal/tlsfiles"
+	"supercluster/secrets/ca"
+	"supercluster/secrets/envelope"
+)
+
+const keyFile = "secrets.key"
+
+// createKeys creates the missing ones of the CA, the secrets key and the identity. If one must not be created, none is.
+func (j *job) createKeys(ctx context.Context) error {
+	missing := map[string]files{}
+	for _, key := range []struct {
+		secret   string
+		generate func() (files, error)
+	}{{j.keySecret, newKey}, {j.identitySecret, j.newIdentity}, {j.caSecret, j.newCA}} {
+		if key.secret == "" {
+			continue
+		}
+		_, found, err := j.find(ctx, key.secret)
+		if err != nil {
+			return err
+		}
+		if found {
+			continue
+		}
+		if err := j.checkUnused(ctx, key.secret); err != nil {
+			return err
+		}
+		if missing[key.secret], err = key.generate(); err != nil {
+			return err
+		}
+	}
+	for name, data := range missing {
+		if err := j.create(ctx, name, data); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkUnused fails if something may depend on the former content of a missing Secret.
+func (j *job) checkUnused(ctx context.Context, secret string) error {
+	refuse := func(dependent string) error {
+		return fault.New(fault.Invalid, "Secret %s is missing, and a new one would not match %s", secret, dependent).
+			WithHint("restore the Secret, or name your own in tlsSecret, keySecret and federation.identitySecret; see %s", guide)
+	}
+	// Claims that were restored from snapshots may have no labels.
+	var claims corev1.PersistentVolumeClaimList
+	if err := j.cluster.List(ctx, &claims, client.InNamespace(j.namespace)); err != nil {
+		return fault.Wrap(fault.Unavailable, err, "cannot list the volume claims")
+	}
+	own := regexp.MustCompile(`^data-` + regexp.QuoteMeta(j.release) + `-\d+$`)
+	for _, claim := range claims.Items {
+		if own.MatchString(claim.Name) {
+			return refuse("the existing volume " + claim.Name)
+		}
+	}
+	if secret != j.caSecret {
+		if j.restore {
+			return refuse("the backup")
+		}
+		return nil
+	}
+	for _, c := range j.certificates {
+		if _, found, err := j.find(ctx, c.secret); err != nil {
+			return err
+		} else if found {
+			return refuse("the certificate in Secret " + c.secret)
+		}
+	}
+	return nil
+}
+
+func newKey() (files, error) {
+	return files{keyFile: envelope.NewKey(func() (b [16]byte) {
+		_, _ = rand.Read(b[:]) // it never fails
+		return b
+	})}, nil
+}
+
+func (j *job) newCA() (files, error) {
+	pair, err := tlsfiles.NewAuthority(10*year, j.now)
+	return files{corev1.TLSCertKey: pair.Cert, corev1.TLSPrivateKeyKey: pair.Key}, err
+}
+
+func (j *job) newIdentity() (files, error) {
+	return inDirectory(nil, func(dir string) (files, error) {
+		_, err := ca.Init(dir, ca.Options{Name: j.region, Now: j.now})
+		if err != nil {
+			return nil, err
+		}
+		data := files{}
+		for _, name := range []string{ca.RegionFile, ca.FeedKeyFile, ca.CAKeyFile, ca.CACertFile} {
+			if data[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+				return nil, err
+			}
+		}
+		return data, nil
+	})
+}
+
+func (j *job) checkKey(ctx context.Context) error {
+	if j.keySecret == "" {
+		return nil
+	}
+	data, err := j.read(ctx, j.keySecret)
+	if err != nil {
+		return err
+	}
+	if _, err := envelope.Parse(data[keyFile]); err != nil {
+		return fault.Wrap(fault.Invalid, err, "Secret %s has no valid %s", j.keySecret, keyFile)
+	}
+	return nil
+}
+
+func (j *job) checkIdentity(ctx context.Context) error {
+	if j.identitySecret == "" {
+		return nil
+	}
+	data, err := j.read(ctx, j.identitySecret)
+	if err != nil {
+		return err
+	}
+	id, err := inDirectory(data, func(dir string) (*ca.Identity, error) { return ca.Load(ca.In(dir), j.now) })
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "Secret %s has no valid region identity", j.identitySecret)
+	}
+	// The servers check the name, because only they know whether the region was renamed.
+	return j.checkExpiry(j.identitySecret, id.Root)
+}
