@@ -1,0 +1,56 @@
+{{- /* Refuses changes that the running servers cannot follow. `helm template` has no cluster to compare with. */}}
+{{- define "supercluster.checkUpgrade" -}}
+{{- $guide := "see docs/kubernetes/operations.md" }}
+{{- range $set := list .Release.Name (print .Release.Name "-replica") }}
+{{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace $set }}
+{{- $claims := dict }}
+{{- range .spec.volumeClaimTemplates }}{{ $_ := set $claims .metadata.name .spec }}{{ end }}
+{{- range $claim, $key := dict "data" "storage" "audit" "auditStorage" }}
+{{- $want := get $.Values $key | default dict }}
+{{- $size := dig $claim "resources" "requests" "storage" "" $claims }}
+{{- $class := dig $claim "storageClassName" "" $claims }}
+{{- if ne (include "supercluster.bytes" $size) (include "supercluster.bytes" ($want.size | default "")) }}
+{{- fail (printf "%s.size is fixed at %q in the StatefulSet %s; to grow the volumes, %s" $key $size $set $guide) }}
+{{- else if and $size (ne $class ($want.className | default "")) }}
+{{- fail (printf "%s.className is fixed at %q in the StatefulSet %s; to move the volumes, %s" $key $class $set $guide) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $running := dig "annotations" "servers.supercluster.io/config" "" .spec.template.metadata }}
+{{- $ready := int .status.readyReplicas }}
+{{- if not $running }}
+{{- /* The pods of 0.3.0 stop whenever they are asked to. */}}
+{{- $running = dig "data" "server.yaml" "" (lookup "v1" "ConfigMap" $.Release.Namespace $.Release.Name) }}
+{{- $members := len ((fromYaml $running).members | default dict) }}
+{{- if and $members (ne $members (int $.Values.replicas)) }}
+{{- fail (printf "replicas must stay at %d during the upgrade from 0.3.0; change it afterwards" $members) }}
+{{- else if and $ready (lt $ready $members) }}
+{{- fail (printf "only %d of %d servers are ready, so the upgrade from 0.3.0 could stop the majority; %s" $ready $members $guide) }}
+{{- end }}
+{{- end }}
+{{- /* A release with an unready server may be undoing such a change. */}}
+{{- if and $running $ready (eq $ready (int .spec.replicas)) }}
+{{- $before := fromYaml $running }}
+{{- $after := include "supercluster.config" $ | fromYaml }}
+{{- /* A region with an identity can be renamed. */}}
+{{- range $key := ternary (list "data-dir" "region") (list "data-dir") (empty $before.identity) }}
+{{- if ne (get $before $key) (get $after $key) }}
+{{- fail (printf "%s cannot change after the first installation: it is %q" $key (get $before $key)) }}
+{{- end }}
+{{- end }}
+{{- if not (contains (include "supercluster.domain" $ | printf "%s:8502") (toJson .spec.template.spec.containers)) }}
+{{- fail "clusterDomain cannot change after the first installation" }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* Converts a quantity, because Kubernetes stores 1024Gi as 1Ti. */}}
+{{- define "supercluster.bytes" -}}
+{{- $unit := regexFind "[a-zA-Z]+$" (toString .) }}
+{{- $factors := dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- mulf (toString . | trimSuffix $unit | float64) (get $factors $unit | default 1) | ceil | int64 }}
+{{- end }}
