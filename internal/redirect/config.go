@@ -24,6 +24,8 @@ type Config struct {
 	ProxyGID *uint32
 	// InboundPorts are ports of the host.
 	InboundPorts []PortRange
+	// AllowedPorts, if set, are the only ports of the host that callers reach through the sidecar.
+	AllowedPorts []PortRange
 	// OutboundPorts and Networks are destinations of outbound connections.
 	OutboundPorts []PortRange
 	Networks      []netip.Prefix

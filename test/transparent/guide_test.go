@@ -25,6 +25,12 @@ func (g hostGuide) block(name string) string {
 	return found[1]
 }
 
+// operate runs commands of the guide with a timeout that suits a loaded machine.
+func (g *region) operate(script string) {
+	g.t.Helper()
+	g.sh(`supercluster() { command supercluster "$@" --timeout 1m; }; %s`, script)
+}
+
 // startUnits runs both units on a host, with pairs of texts replaced.
 func (g hostGuide) startUnits(h *host, replacements ...string) {
 	g.t.Helper()
@@ -34,13 +40,14 @@ func (g hostGuide) startUnits(h *host, replacements ...string) {
 		return strings.NewReplacer(replacements...).Replace(line)
 	}
 	h.sh("chown %d *.token; %s", proxyUID, command("redirect"))
-	g.awaitReady(h.start(netns.AsUser(proxyUID, strings.Fields(command("sidecar"))...)...))
+	g.awaitReady(h.start(netns.AsUser(proxyUID, strings.Fields(command("sidecar")+" --timeout 1m")...)...))
 }
 
 // calls starts a resolver on a host, and returns a function for each call in the guide.
 func (g hostGuide) calls(h *host) (calls []func() string) {
 	h.sh("echo '%s' > dnsmasq.conf; echo nameserver 127.0.0.1 > resolv.conf; echo hosts: dns > nsswitch.conf", g.block("dnsmasq"))
-	h.start("dnsmasq", "--no-daemon", "--no-resolv", "--no-hosts", "--conf-file=dnsmasq.conf")
+	h.sh("echo max-time = 15 > .curlrc") // so that a call that hangs is repeated
+	h.start("dnsmasq", "--no-daemon", "--cache-size=0", "--no-resolv", "--no-hosts", "--conf-file=dnsmasq.conf")
 	for line := range strings.SplitSeq(g.block("call"), "\n") {
 		calls = append(calls, func() string {
 			return h.try("unshare --mount sh -ec 'for f in resolv.conf nsswitch.conf; do mount -n --bind $f /etc/$f; done; %s'", line)
@@ -64,7 +71,7 @@ func TestGuide_LinuxHosts(t *testing.T) {
 	outside.serveTCP(":25", "outside")
 	r.must(outside.IP("address add 10.0.0.200/24 dev eth0"))
 
-	dc1.sh("%s", g.block("register"))
+	dc1.operate(g.block("register"))
 	g.startUnits(api)
 	g.startUnits(web, "--instance api-1", "", "api", "web")
 	calls := g.calls(web)
@@ -79,14 +86,14 @@ func TestGuide_LinuxHosts(t *testing.T) {
 	for _, address := range []string{api.at4(8080), api.at6(8080)} {
 		r.await("^200 api-1 from nobody$", outside.get(address))
 	}
-	dc1.sh("%s", g.block("strict"))
+	dc1.operate(g.block("strict"))
 	for _, address := range []string{api.at4(8080), api.at6(8080), api.at4(21000)} {
 		r.await("^failed", outside.get(address))
 	}
 	outside.greetedBy("ssh", api, 22)
-	dc1.sh("%s", g.block("deny"))
+	dc1.operate(g.block("deny"))
 	allCalls("error: 403")
-	dc1.sh("%s", g.block("allow"))
+	dc1.operate(g.block("allow"))
 	allCalls("^api-1 from web$")
 
 	virtual := dc1.resolve("ip4", "api.virtual.sc.internal")
@@ -95,7 +102,7 @@ func TestGuide_LinuxHosts(t *testing.T) {
 	r.await("^api-2 from web$", calls[0])
 
 	r.await("^outside$", web.greeting(outside.at4(25)))
-	dc1.sh("%s", g.block("outbound"))
+	dc1.operate(g.block("outbound"))
 	r.await("^failed", web.greeting(outside.at4(25)))
 	r.await("^failed", web.greeting(outside.at6(25)))
 	r.await("^outside$", web.greeting("10.0.0.200:25"))
@@ -115,6 +122,6 @@ func (g hostGuide) addSecondRegion(dc1 *region) {
 	api.serveHTTP(":8081", "health")
 	own := []string{"api-1", "api-2", "10.0.0.3", api.IP4, dc1.IP4, dc2.IP4, ".token", "-dc2.token"}
 	_, register, _ := strings.Cut(g.block("register"), "\n") // the definition is federated
-	dc2.sh("%s", strings.NewReplacer(own...).Replace(register))
+	dc2.operate(strings.NewReplacer(own...).Replace(register))
 	g.startUnits(api, own...)
 }

@@ -80,6 +80,7 @@ func TestRedirect_DryRunEqualsTheInstalledRules(t *testing.T) {
 	longest := "--proxy-uid 4294967294 --proxy-gid 61337"
 	for i := range redirect.MaxExclusions {
 		longest += fmt.Sprintf(" --exclude-inbound-port %[1]d-99 --exclude-outbound-port %[1]d-99 --exclude-uid %[1]d --exclude-network 2001:db8:%[1]d::/49", i+1)
+		longest += fmt.Sprint(" --allow-inbound-port ", 100+i)
 	}
 	h.sh("nft add table inet other")
 	peer.sh("nft add table inet other")
@@ -130,6 +131,8 @@ func TestRedirect_DockerHost(t *testing.T) {
 	container.greetedBy("peer", peer, 80)
 	h.want("^inbound$", peer.greeting(h.at4(8080))())
 	h.want("^container$", peer.greeting(h.at4(8081))())
+	h.redirect("--allow-inbound-port 80")
+	h.want("refused$", peer.greeting(h.at4(8080))())
 }
 
 func TestRedirect_FailsClosed(t *testing.T) {
@@ -185,6 +188,7 @@ func TestRedirect_ErrorsChangeNothing(t *testing.T) {
 		{"--proxy-uid envoy", "not a numeric ID"},
 		{"--proxy-uid 1 --proxy-gid ''", "--proxy-gid: "},
 		{"--proxy-uid 1 --exclude-inbound-port ''", "--exclude-inbound-port: "},
+		{"--proxy-uid 1 --allow-inbound-port ''", "--allow-inbound-port: "},
 		{"--proxy-uid 1 --exclude-outbound-port 9-8", "--exclude-outbound-port: "},
 		{"--proxy-uid 1 --exclude-network 10.0.0.1/8", "10.0.0.0/8"},
 		{"--proxy-uid 1 --exclude-uid root", "--exclude-uid: "},
@@ -209,4 +213,28 @@ func TestRedirect_FirewallMatchesTheOriginalPort(t *testing.T) {
 		meta l4proto tcp ct original proto-dst { 8080, 21000 } accept; meta l4proto tcp reject with tcp reset; }; }'`)
 	peer.greetedBy("inbound", h, 8080)
 	peer.greetedBy("failed: .*refused", h, 80)
+}
+
+func TestRedirect_KeepsBlockedPortsClosed(t *testing.T) {
+	h, peer := newRulesRig(t)
+	const command = "supercluster proxy redirect --proxy-uid 1337"
+	h.sh("nft 'table ip unused { chain incoming { type filter hook input priority 0; }; }'")
+	h.redirect()
+	for _, chain := range []string{
+		"input priority 0; policy drop",
+		"prerouting priority 0; tcp dport 80 drop",
+		"input priority 10; ct status dnat accept; tcp dport 80 reject with tcp reset", // as in firewalld
+	} {
+		h.sh("nft flush ruleset; nft 'table inet firewall { chain incoming { type filter hook %s; }; }'", chain)
+		h.want("(?s)chain incoming of table firewall.*--allow-inbound-port.*exit status 2$", h.try(command))
+	}
+	h.want("warning: .* firewall", h.sh(command+" --dry-run"))
+	peer.greetedBy("failed: .*refused", h, 80)
+
+	h.serveTCP(":81", "app")
+	h.redirect("--allow-inbound-port 8080-8081,21000 --exclude-inbound-port 81")
+	for port, want := range map[int]string{80: "failed: .*refused", 81: "app", 8081: "inbound", 15006: "failed: .*refused", 21000: "inbound"} {
+		peer.greetedBy(want, h, port)
+	}
+	h.greetedBy("outbound", peer, 80)
 }

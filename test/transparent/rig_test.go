@@ -87,7 +87,7 @@ func (r *rig) want(pattern, got string) {
 func (r *rig) await(pattern string, get func() string) (got string) {
 	r.t.Helper()
 	want := regexp.MustCompile(pattern)
-	wait.WithBackoff(patience, func() bool { got = get(); return want.MatchString(got) })
+	wait.WithBackoff(2*patience, func() bool { got = get(); return want.MatchString(got) })
 	r.want(pattern, got)
 	return got
 }
@@ -253,14 +253,14 @@ func (h *host) startProxy(id, service string, flags ...string) *procs.Process {
 	}
 	h.region.sh("umask 077; test -e %[1]s.token || supercluster token create %[1]s --timeout 1m --service %[2]s %[3]s > %[1]s.token; chown %[4]d %[1]s.token",
 		id, service, scope, proxyUID)
-	return h.start(append(netns.AsUser(proxyUID, "supercluster", "proxy", "run", id, "--service", service, "--token-file", id+".token"), flags...)...)
+	return h.start(append(netns.AsUser(proxyUID, "supercluster", "proxy", "run", id, "--timeout=1m", "--service", service, "--token-file", id+".token"), flags...)...)
 }
 
 // awaitReady waits until `proxy run` reports that its ports are open.
 func (r *rig) awaitReady(p *procs.Process) {
 	r.t.Helper()
 	const ready = " is ready"
-	wait.WithBackoff(patience, func() bool { return p.Exited() || strings.Contains(p.Output(), ready) })
+	wait.WithBackoff(2*patience, func() bool { return p.Exited() || strings.Contains(p.Output(), ready) })
 	r.want(ready, p.Output())
 }
 

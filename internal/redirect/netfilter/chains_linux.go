@@ -1,6 +1,7 @@
 package netfilter
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/google/nftables"
@@ -48,13 +49,27 @@ func chains(config *redirect.Config) []chain {
 	for _, ports := range config.InboundPorts {
 		excluded = append(excluded, skip(toPorts(ports)))
 	}
-	inbound := slices.Concat(excluded, []clause{join(syn(), toThisHost(), redirectTo(redirect.InboundPort))})
+	// The kernel drops packets from outside for these addresses, but only if they have not been redirected.
+	loopback := skip(toNetwork(netip.MustParsePrefix("127.0.0.0/8")))
+	inbound := slices.Concat(excluded, []clause{loopback, join(syn(), toThisHost(), redirectTo(redirect.InboundPort))})
 	// The guard sees every packet, so its first rule passes nearly all of them.
-	guard := slices.Concat([]clause{skip(notSYN()), skip(fromLoopback()), skip(translated())}, excluded, []clause{join(syn(), reset())})
+	guard := slices.Concat([]clause{skip(notSYN()), skip(fromLoopback())}, admitted(config), excluded, []clause{join(syn(), reset())})
 
 	return []chain{
 		{"outbound", nftables.ChainTypeNAT, "output", nftables.ChainHookOutput, natPriority, outbound},
 		{"inbound", nftables.ChainTypeNAT, "prerouting", nftables.ChainHookPrerouting, natPriority, inbound},
 		{"guard", nftables.ChainTypeFilter, "input", nftables.ChainHookInput, 0, guard},
 	}
+}
+
+// admitted returns the guard's rules for translated connections. Ports that are not allowed are redirected too, and
+// then reset, so that the NAT rules of another table cannot take them around the sidecar.
+func admitted(config *redirect.Config) (rules []clause) {
+	if len(config.AllowedPorts) == 0 {
+		return []clause{skip(translated())}
+	}
+	for _, ports := range slices.Concat(config.AllowedPorts, config.InboundPorts) { // another table may translate an excluded port
+		rules = append(rules, skip(join(translated(), toOriginalPorts(ports))))
+	}
+	return rules
 }

@@ -93,12 +93,22 @@ func toNetwork(network netip.Prefix) clause {
 }
 
 func toPorts(ports redirect.PortRange) clause {
+	return join(tcpField("dport", tcpDestination, 2), within(ports))
+}
+
+// toOriginalPorts matches the destination port before any translation.
+func toOriginalPorts(ports redirect.PortRange) clause {
+	return join(newClause("meta l4proto tcp ct original proto-dst", meta(expr.MetaKeyL4PROTO), equal(unix.IPPROTO_TCP),
+		&expr.Ct{Register: register, Key: expr.CtKeyPROTODST}), within(ports))
+}
+
+func within(ports redirect.PortRange) clause {
 	first, last := portBytes(ports.First), portBytes(ports.Last)
 	test := newClause(ports.String(), equal(first...))
 	if ports.First != ports.Last {
 		test.code = []expr.Any{compare(expr.CmpOpGte, first...), compare(expr.CmpOpLte, last...)}
 	}
-	return join(tcpField("dport", tcpDestination, 2), test)
+	return test
 }
 
 // syn matches the first packet of a TCP connection, and notSYN all its other packets.

@@ -13,6 +13,7 @@ import (
 type redirectFlags struct {
 	proxyUID, proxyGID, installTo               string
 	inboundPorts, outboundPorts, networks, uids []string
+	allowedPorts                                []string
 	dryRun, remove, ssh                         bool
 }
 
@@ -34,6 +35,7 @@ until the host restarts. Exclusions can be repeated or comma-separated. See docs
 	f := cmd.Flags()
 	f.StringVar(&r.proxyUID, "proxy-uid", "", "numeric `ID` of the user that runs the sidecar and nothing else (required, except with --remove)")
 	f.StringVar(&r.proxyGID, "proxy-gid", "", "numeric `ID` of the sidecar's primary group; processes of its user with another group are then redirected")
+	f.StringArrayVar(&r.allowedPorts, "allow-inbound-port", nil, "the only `ports` that callers reach through the sidecar, including the sidecar port (default: all; required if the host has a firewall)")
 	f.StringArrayVar(&r.inboundPorts, "exclude-inbound-port", nil, "`ports` of this host that callers reach directly, such as 22 or 9100-9110")
 	f.StringArrayVar(&r.outboundPorts, "exclude-outbound-port", nil, "destination `ports` that this host calls directly")
 	f.StringArrayVar(&r.networks, "exclude-network", nil, "destination addresses or `networks` that this host calls directly, such as 10.9.0.0/16")
@@ -57,6 +59,9 @@ func (r *redirectFlags) run(a *cli.App, cmd *cobra.Command) error {
 	if err := r.checkSSH(a, config); err != nil {
 		return err
 	}
+	if err := r.checkFirewall(a); err != nil {
+		return err
+	}
 	if r.installTo != "" {
 		if err := installProgram(r.installTo); err != nil {
 			return err
@@ -70,12 +75,31 @@ func (r *redirectFlags) run(a *cli.App, cmd *cobra.Command) error {
 	return r.print(a, script)
 }
 
+// checkFirewall keeps the sidecar from opening ports that a firewall blocks.
+func (r *redirectFlags) checkFirewall(a *cli.App) error {
+	if r.remove || len(r.allowedPorts) > 0 {
+		return nil
+	}
+	const problem = "this host has a firewall (%s), and ports that it blocks could become reachable through the sidecar"
+	firewall, err := netfilter.Firewall()
+	switch {
+	case !r.dryRun && firewall == "":
+		return err
+	case !r.dryRun:
+		return fault.New(fault.Invalid, problem, firewall).
+			WithHint("list the sidecar port and other open ports with --allow-inbound-port; see docs/traffic/transparent-proxying.md#firewalls")
+	case firewall != "": // a dry run also works without the privilege to read the rules
+		a.Remark("warning: "+problem, firewall)
+	}
+	return nil
+}
+
 // config validates the flags. It returns nil for --remove.
 func (r *redirectFlags) config(cmd *cobra.Command) (c *redirect.Config, err error) {
 	switch {
 	case r.remove:
 		return nil, cli.RejectFlags(cmd, "cannot be used with --remove, which removes all rules",
-			"exclude-inbound-port", "exclude-outbound-port", "exclude-network", "exclude-uid", "redirect-ssh", "install-to")
+			"allow-inbound-port", "exclude-inbound-port", "exclude-outbound-port", "exclude-network", "exclude-uid", "redirect-ssh", "install-to")
 	case r.dryRun && r.installTo != "":
 		return nil, fault.Field("--install-to", "cannot be used with --dry-run").WithHint("omit one of the flags")
 	case r.proxyUID == "":
@@ -95,6 +119,9 @@ func (r *redirectFlags) config(cmd *cobra.Command) (c *redirect.Config, err erro
 			return nil, err
 		}
 		c.ProxyGID = &gid
+	}
+	if c.AllowedPorts, err = redirect.ParsePorts("--allow-inbound-port", r.allowedPorts...); err != nil {
+		return nil, err
 	}
 	if c.InboundPorts, err = redirect.ParsePorts("--exclude-inbound-port", r.inboundPorts...); err != nil {
 		return nil, err
