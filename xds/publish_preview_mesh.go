@@ -7,7 +7,7 @@ import (
 
 // countGuarded counts a sidecar or a gRPC server if the records change which calls it accepts.
 func (q *preview) countGuarded(c *client) {
-	if c.claim.instance == "" || c.namespace.Tenant != q.tenant {
+	if !c.claim.acceptsCalls() || c.namespace.Tenant != q.tenant {
 		return
 	}
 	k := c.namespace.Service(c.claim.service)

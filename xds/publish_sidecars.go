@@ -45,10 +45,12 @@ type inboundService struct {
 type inboundKey struct {
 	id        string
 	bind, app netip.Addr
+	// transparent and ipv6 are those of meshClaim. A transparent sidecar may have no id.
+	transparent, ipv6 bool
 }
 
 func (c *client) inboundKey() inboundKey {
-	return inboundKey{c.claim.instance, c.claim.bind, c.claim.app}
+	return inboundKey{c.claim.instance, c.claim.bind, c.claim.app, c.claim.transparent, c.claim.ipv6}
 }
 
 // readAddresses reads the addresses that a sidecar uses instead of that of its instance.
@@ -70,6 +72,8 @@ func (c *meshClaim) readAddresses(n *corev3.Node) error {
 
 // inbound is the state of an instance whose sidecar is connected.
 type inbound struct {
+	// redirected is nil unless the sidecar is transparent. It exists without a registration.
+	redirected *sidecar.Redirected
 	// instance is the last registration, or nil if that had no sidecar port. It outlives the record, so that
 	// the sidecar keeps serving the callers that have not learned of the deregistration yet.
 	instance *sidecar.Instance
@@ -91,7 +95,7 @@ func (p *publisher) attachSidecar(mesh *ir.Mesh, ks *kindState, c *client) (*aud
 	for t := range a.wildcards {
 		a.wildcards[t] = newWildcardSet()
 	}
-	if c.listen.IsValid() {
+	if c.listen.IsValid() || c.claim.transparent {
 		var err error
 		if a, err = p.attachToGroup(mesh, ks, c); err != nil {
 			return nil, err
@@ -114,7 +118,7 @@ func (p *publisher) attachSidecar(mesh *ir.Mesh, ks *kindState, c *client) (*aud
 }
 
 func (p *publisher) joinInbound(b *batch, mesh *ir.Mesh, ks *kindState, c *client, own *ownSets) {
-	if c.claim.instance == "" {
+	if !c.claim.acceptsCalls() {
 		return
 	}
 	k, key := c.namespace.Service(c.claim.service), c.inboundKey()
@@ -127,7 +131,7 @@ func (p *publisher) joinInbound(b *batch, mesh *ir.Mesh, ks *kindState, c *clien
 		p.readPolicy(s, k)
 	}
 	if s.inbound[key] == nil {
-		s.inbound[key] = &inbound{clients: map[*ownSets]struct{}{}}
+		s.inbound[key] = &inbound{redirected: key.redirected(k), clients: map[*ownSets]struct{}{}}
 	}
 	in := s.inbound[key]
 	in.clients[own] = struct{}{}
@@ -268,13 +272,16 @@ func (in *inbound) read(s *registry.ServiceView, key inboundKey, former uint16) 
 	in.protocol = protocol
 	in.record, in.definition, in.former = i.Instance, s.Definition, former
 	in.instance = instanceOf(s, i, key, cmp.Or(uint16(i.Instance.GetSidecarPort()), former))
+	if in.redirected != nil {
+		declarePorts(in.redirected, s, i)
+	}
 	return true
 }
 
 // buildInbound builds the resources of an instance, and drops those that it no longer has. If they are
 // invalid it drops all, because the last valid ones may allow what the policy denies.
 func (p *publisher) buildInbound(b *batch, in *inbound, s *inboundService, templates *sidecar.Templates) {
-	var now []drop
+	now := p.buildRedirected(b, in.redirected, s)
 	if in.instance != nil {
 		instance := *in.instance
 		instance.Policy, instance.Guards, instance.Dialect = s.policy, s.guards, p.dialect
@@ -283,12 +290,7 @@ func (p *publisher) buildInbound(b *batch, in *inbound, s *inboundService, templ
 			p.stats.invalid.Add(1)
 			p.log.Error("xds: the configuration of a sidecar port is invalid; closing the port", "service", in.instance.Service.Name, "instance", in.instance.ID, "error", err)
 		} else {
-			for t, list := range [...][]*resources.Resource{resources.Cluster: built.Clusters, resources.Listener: listeners, resources.Route: built.Routes} {
-				for _, r := range list {
-					p.put(b, resources.Type(t))(r, nil)
-					now = append(now, drop{resources.Type(t), r.Name})
-				}
-			}
+			now = append(now, p.putInbound(b, built, listeners...)...)
 		}
 	}
 	for _, old := range in.published {
@@ -304,6 +306,17 @@ func (p *publisher) buildInbound(b *batch, in *inbound, s *inboundService, templ
 			}
 		}
 	}
+}
+
+// putInbound adds resources to a batch, and returns their names.
+func (p *publisher) putInbound(b *batch, built sidecar.Inbound, listeners ...*resources.Resource) (names []drop) {
+	for t, list := range [...][]*resources.Resource{resources.Cluster: built.Clusters, resources.Listener: listeners, resources.Route: built.Routes} {
+		for _, r := range list {
+			p.put(b, resources.Type(t))(r, nil)
+			names = append(names, drop{resources.Type(t), r.Name})
+		}
+	}
+	return names
 }
 
 // build returns the resources of the instance, and the listeners of its current and its former port.
@@ -325,7 +338,9 @@ func instanceOf(s *registry.ServiceView, i *registry.InstanceView, key inboundKe
 	}
 	out := &sidecar.Instance{Service: s.Key, ID: key.id, Listen: netip.AddrPortFrom(cmp.Or(key.bind, i.Addr), port), TLS: s.Definition.GetTls()}
 	out.ProxyProtocol, out.Private = s.Definition.GetProxyProtocol(), s.Definition.GetPrivateConnections()
-	if key != (inboundKey{id: key.id}) {
+	if key.transparent {
+		out.Variant, out.Transparent = key.transparentVariant(), true
+	} else if key != (inboundKey{id: key.id}) {
 		out.Variant = out.Listen.Addr().String() + "-" + cmp.Or(key.app, i.Addr).String()
 	}
 	for _, name := range append([]string{""}, s.Ports()...) {

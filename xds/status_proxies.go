@@ -71,7 +71,8 @@ func (st *stream) proxy(now time.Time) *pb.Proxy {
 		Tenant:    s.client.namespace.Tenant,
 		Namespace: s.client.namespace.Namespace,
 
-		WorkingSet: s.describeWorkingSet(),
+		Transparent: s.client.claim.transparent,
+		WorkingSet:  s.describeWorkingSet(),
 	}
 }
 

@@ -20,6 +20,9 @@ func (s *session) sidecarWarnings(v *registry.View) (all []string) {
 	if text := s.inboundWarning(v); text != "" {
 		all = append(all, text)
 	}
+	if s.outbound != nil {
+		all = append(all, s.outbound.status.Load().Warnings...)
+	}
 	for _, flag := range c.claim.upstreams {
 		u := ir.UpstreamOf(c.namespace.Tenant, flag.Cluster)
 		if c.isRefused(flag.Cluster) {
@@ -63,7 +66,7 @@ func (s *session) inboundListener() (exists bool, rejection string) {
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
 	own, sub := s.own[resources.Listener].members, &s.subscriptions[resources.Listener]
-	at := slices.IndexFunc(own, func(e *entry) bool { return sidecar.IsInbound(e.name) })
+	at := slices.IndexFunc(own, func(e *entry) bool { return sidecar.IsInbound(e.name) && !sidecar.IsRedirected(e.name) })
 	if at >= 0 && sub.rejects(own[at]) {
 		rejection = sub.rejected[own[at]].text
 	}

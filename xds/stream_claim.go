@@ -25,13 +25,21 @@ type meshClaim struct {
 	upstreams         []resources.Upstream
 	// bind and app replace the address of the instance, if they are valid.
 	bind, app netip.Addr
+	// transparent is set if it accepts redirected connections, and ipv6 if it also does so over IPv6.
+	transparent, ipv6 bool
 }
+
+// acceptsCalls reports whether the client enforces the intentions of its service.
+func (c *meshClaim) acceptsCalls() bool { return c.instance != "" || c.transparent }
 
 func claimField(key string) string { return "node.metadata " + key }
 
 // readClaim reads and validates the claim of a client whose role is known.
 func (c *client) readClaim(n *corev3.Node) (err error) {
-	for _, key := range []string{resources.MetadataService, resources.MetadataInstance, resources.MetadataUpstreams, resources.MetadataSidecarBind, resources.MetadataAppAddress} {
+	for _, key := range []string{
+		resources.MetadataService, resources.MetadataInstance, resources.MetadataUpstreams,
+		resources.MetadataSidecarBind, resources.MetadataAppAddress, resources.MetadataTransparent,
+	} {
 		value, set := n.GetMetadata().GetFields()[key]
 		if _, isText := value.GetKind().(*structpb.Value_StringValue); set && !isText {
 			return fault.Field(claimField(key), "must be a string")
@@ -41,6 +49,9 @@ func (c *client) readClaim(n *corev3.Node) (err error) {
 		}
 	}
 	c.claim = meshClaim{service: metadata(n, resources.MetadataService), instance: metadata(n, resources.MetadataInstance)}
+	if err := c.readTransparent(metadata(n, resources.MetadataTransparent)); err != nil {
+		return err
+	}
 	upstreams := metadata(n, resources.MetadataUpstreams)
 	switch {
 	case c.claim.service == "":
@@ -61,6 +72,21 @@ func (c *client) readClaim(n *corev3.Node) (err error) {
 	return c.readUpstreams(upstreams, listen)
 }
 
+// readTransparent reads the value of resources.MetadataTransparent.
+func (c *client) readTransparent(value string) error {
+	field := claimField(resources.MetadataTransparent)
+	switch {
+	case value == "" && c.role != resources.TransparentRole:
+		return nil
+	case value != "true" && value != resources.TransparentIPv4:
+		return fault.Field(field, "must be true or %s", resources.TransparentIPv4)
+	case c.role != resources.TransparentRole && c.role != ir.RoleSidecar:
+		return fault.Field(field, "requires the role %s", resources.TransparentRole)
+	}
+	c.role, c.claim.transparent, c.claim.ipv6 = ir.RoleSidecar, true, value != resources.TransparentIPv4
+	return nil
+}
+
 func (c *client) readUpstreams(list string, listen netip.AddrPort) error {
 	const maxEntryBytes = 256
 	field := claimField(resources.MetadataUpstreams)
@@ -68,6 +94,9 @@ func (c *client) readUpstreams(list string, listen netip.AddrPort) error {
 		return fault.Field(field, "has %d entries; the limit is %d", n, maxUpstreams)
 	}
 	taken := []netip.AddrPort{listen}
+	if c.claim.transparent {
+		taken = append(taken, netip.AddrPortFrom(netip.IPv4Unspecified(), resources.OutboundPort), netip.AddrPortFrom(netip.IPv4Unspecified(), resources.InboundPort))
+	}
 	for text := range strings.SplitSeq(list, ",") {
 		if len(text) > maxEntryBytes {
 			return fault.Field(field, "has an entry of %d bytes; the limit is %d", len(text), maxEntryBytes)

@@ -12,6 +12,7 @@ import (
 	"supercluster/api/proxylist"
 	"supercluster/internal/fault"
 	"supercluster/region/noderpc"
+	"supercluster/region/record"
 	"supercluster/registry/access"
 )
 
@@ -75,6 +76,7 @@ func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequ
 	if len(resp.Servers) == 0 {
 		return nil, fault.New(fault.Unavailable, "no node of the region has advertised its address yet").WithRetryAfter(time.Second)
 	}
+	resp.Transparent = p.api.cfg.Region.Status().FeatureLevel >= record.LevelRecovery
 	if problem := p.api.cfg.MeshProblem; problem != nil {
 		err := problem(ctx)
 		resp.Mesh = err == nil

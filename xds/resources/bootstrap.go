@@ -40,6 +40,23 @@ const (
 	MetadataSecrets  = "sc.secrets"
 )
 
+const (
+	// MetadataTransparent is set for a sidecar that accepts redirected connections. It is "true", or
+	// TransparentIPv4 if the sidecar's host has no IPv6.
+	MetadataTransparent = "sc.transparent"
+	// TransparentIPv4 is a value of MetadataTransparent.
+	TransparentIPv4 = "ipv4"
+	// TransparentRole is the MetadataRole of such a sidecar. Servers that would ignore MetadataTransparent reject it.
+	TransparentRole = "transparent-sidecar"
+)
+
+// The ports of a transparent sidecar: for redirected connections in each direction, and for its status.
+const (
+	OutboundPort = 15001
+	InboundPort  = 15006
+	StatusPort   = 15021
+)
+
 // TLS names the files that a client uses for TLS to the servers. A client with a token needs only CA.
 type TLS struct{ CA, Cert, Key string }
 
@@ -183,7 +200,7 @@ const (
 // BuiltinNode returns the message with which a built-in proxy describes itself. Of the token, only its
 // presence matters.
 func BuiltinNode(o EnvoyBootstrapOptions, version string) (*corev3.Node, error) {
-	if o.Role != "" && ir.Role(o.Role) != ir.RoleEdge {
+	if o.Transparent || o.Role != "" && ir.Role(o.Role) != ir.RoleEdge {
 		return nil, fault.Field("role", "the built-in proxy can only be an edge or a gateway")
 	}
 	metadata, err := o.listeners(ir.RoleEdge)

@@ -50,6 +50,8 @@ type EnvoyBootstrapOptions struct {
 	// SidecarBind and AppAddress replace the address of Instance: for the sidecar port, and for connections
 	// to the instance.
 	SidecarBind, AppAddress string
+	// Transparent makes a sidecar accept redirected connections. IPv4Only is set if its host has no IPv6.
+	Transparent, IPv4Only bool
 	// AllowPaths are the absolute directories in which the registry may name files and Unix sockets.
 	AllowPaths []string
 	// Stats is the name of the StatsLevel of an edge; empty for the default.
@@ -108,6 +110,9 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	static := object{"clusters": []any{cluster}}
 	o.Token.send(static, cluster)
 	maps.Copy(metadata, p.metadata(role))
+	if o.Transparent {
+		metadata[MetadataRole] = TransparentRole
+	}
 	bootstrap := object{
 		"node": object{
 			"id": o.ID, "cluster": string(role), "metadata": metadata, "locality": p.locality(),
@@ -186,6 +191,9 @@ func (o *EnvoyBootstrapOptions) listeners(role ir.Role) (map[string]any, error) 
 	if o.Service != "" {
 		return o.sidecarMetadata(role)
 	}
+	if o.Transparent {
+		return nil, fault.Field("transparent", "requires a service")
+	}
 	if o.Gateway != "" {
 		switch {
 		case role != ir.RoleEdge:
@@ -223,6 +231,11 @@ func (o *EnvoyBootstrapOptions) sidecarMetadata(role ir.Role) (map[string]any, e
 	metadata := map[string]any{
 		MetadataService: o.Service, MetadataInstance: o.Instance, MetadataListen: o.Listen, MetadataUpstreams: strings.Join(o.Upstreams, ","),
 		MetadataSidecarBind: o.SidecarBind, MetadataAppAddress: o.AppAddress,
+	}
+	if o.Transparent && o.IPv4Only {
+		metadata[MetadataTransparent] = TransparentIPv4
+	} else if o.Transparent {
+		metadata[MetadataTransparent] = "true"
 	}
 	maps.DeleteFunc(metadata, func(_ string, value any) bool { return value == "" })
 	return metadata, registry.Label("service", o.Service)

@@ -22,7 +22,8 @@ import (
 // Envoy's network RBAC filter decides only when the caller has sent something. By then the proxy has
 // connected to the application and passed on its greeting. So a TCP port decides at the end of the TLS
 // handshake, by writing the address of the application into the filter state of allowed connections. The
-// port's cluster has no other way to learn that address; see resources.InstanceCluster.
+// port's cluster has no other way to learn that address; see resources.InstanceCluster. For a redirected
+// connection it would fall back to the original destination, so a denied one gets the address nowhere.
 
 // Keys of the filter state of a TCP connection, which access logs read as %FILTER_STATE(KEY:PLAIN)%. They
 // are absent if the TLS handshake failed. The RBAC filter of a TCP port records nothing reliable.
@@ -38,6 +39,10 @@ const (
 )
 
 const (
+	// upstreamAddress is the key of the filter state from which a cluster takes its endpoint.
+	upstreamAddress = "envoy.network.transport_socket.original_dst_address"
+	// nowhere is an address on which nothing can listen.
+	nowhere = "127.0.0.1:0"
 	// earlyData is how much a caller can send before the application has accepted the connection.
 	earlyData = 16 << 10
 	// callersPerStep keeps an expression within the limits of Envoy's parser.
@@ -64,12 +69,19 @@ func newConnectionGuard(p intention.Policy) connectionGuard {
 	return g
 }
 
-// filters returns the filters in front of a TCP proxy to an address.
-func (g connectionGuard) filters(proxy *tcpv3.TcpProxy, to netip.AddrPort) ([]*listenerv3.Filter, error) {
+// filters returns the filters in front of a TCP proxy to an address, which may be originalDestination.
+func (g connectionGuard) filters(proxy *tcpv3.TcpProxy, to netip.AddrPort, redirected bool) ([]*listenerv3.Filter, error) {
 	proxy.UpstreamConnectMode, proxy.MaxEarlyDataBytes = tcpv3.UpstreamConnectMode_ON_DOWNSTREAM_TLS_HANDSHAKE, wrapperspb.UInt32(earlyData)
 	writes := slices.Concat(targetSteps(g.policy, g.rules, to.String()), g.audits)
-	// The text of a denial is no address, so it sets nothing.
-	writes = append(writes, setState("envoy.network.transport_socket.original_dst_address", "", "%FILTER_STATE("+connectionTarget+":PLAIN)%"))
+	if redirected {
+		writes = append(writes, setState(upstreamAddress, "", nowhere))
+	}
+	if to != originalDestination {
+		// The text of a denial is no address, so it sets nothing.
+		writes = append(writes, setState(upstreamAddress, "", "%FILTER_STATE("+connectionTarget+":PLAIN)%"))
+	} else if g.policy.Decide("", nil).Allowed { // these callers have no certificate
+		writes = append(writes, setState(upstreamAddress, "", "%DOWNSTREAM_LOCAL_ADDRESS%"))
+	}
 	decide, err := resources.NetworkFilter("envoy.filters.network.set_filter_state", &setstatev3.Config{OnDownstreamTlsHandshake: writes})
 	return []*listenerv3.Filter{decide, g.confirm}, errors.Join(err, g.err)
 }

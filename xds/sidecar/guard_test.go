@@ -286,7 +286,7 @@ func TestGuard_SizeIsLinear(t *testing.T) {
 func TestGuard_UnrelatedChangesKeepTCPFilters(t *testing.T) {
 	w := newGuardWorld(t).intend("a", "api", deny)
 	filters := func() (all []byte) {
-		built, err := newConnectionGuard(w.policy()).filters(&tcpv3.TcpProxy{}, netip.MustParseAddrPort("127.0.0.1:1"))
+		built, err := newConnectionGuard(w.policy()).filters(&tcpv3.TcpProxy{}, netip.MustParseAddrPort("127.0.0.1:1"), false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -47,3 +47,12 @@ func distrustCaller(m *hcmv3.HttpConnectionManager) error {
 		&corev3.TypedExtensionConfig{Name: "envoy.http.early_header_mutation.header_mutation", TypedConfig: config})
 	return err
 }
+
+// callerAddress tells the application the address that it would have seen without a sidecar, unless a
+// gateway has already named its client.
+func callerAddress() []*corev3.HeaderValueOption {
+	return []*corev3.HeaderValueOption{{
+		Header:       &corev3.HeaderValue{Key: "x-forwarded-for", Value: "%DOWNSTREAM_DIRECT_REMOTE_ADDRESS_WITHOUT_PORT%"},
+		AppendAction: corev3.HeaderValueOption_ADD_IF_ABSENT,
+	}}
+}

@@ -62,6 +62,8 @@ type Instance struct {
 	Guards *Guards
 	// Dialect is that of the sidecar.
 	Dialect resources.Dialect
+	// Transparent is set if connections are redirected to the sidecar.
+	Transparent bool
 }
 
 // Port is a port of an instance.
@@ -102,17 +104,8 @@ func Build(i *Instance) (Inbound, error) {
 	l.FilterChains = []*listenerv3.FilterChain{{FilterChainMatch: &listenerv3.FilterChainMatch{ServerNames: []string{"*.mesh"}}}}
 	protection := []string{strconv.FormatBool(i.Policy.Strict)}
 	for _, p := range i.Ports {
-		cluster, err := resources.InstanceCluster(ir.Cluster{Name: i.clusterName(p), Protocol: p.Protocol, TLS: i.TLS, ProxyProtocol: i.ProxyProtocol, Private: i.Private}, p.Addr)
-		if err != nil {
+		if err := out.addPort(i, p); err != nil {
 			return out, err
-		}
-		out.Clusters = append(out.Clusters, cluster)
-		if p.Protocol != pb.Protocol_PROTOCOL_TCP {
-			routes, err := i.routes(p)
-			if err != nil {
-				return out, err
-			}
-			out.Routes = append(out.Routes, routes)
 		}
 		chains, err := i.chains(p)
 		if err != nil {
@@ -135,6 +128,23 @@ func Build(i *Instance) (Inbound, error) {
 		out.Listener.Intentions = new(i.Policy)
 	}
 	return out, err
+}
+
+// addPort adds the cluster and the routes of a port.
+func (out *Inbound) addPort(i *Instance, p Port) error {
+	cluster, err := resources.InstanceCluster(ir.Cluster{Name: i.clusterName(p), Protocol: p.Protocol, TLS: i.TLS, ProxyProtocol: i.ProxyProtocol, Private: i.Private}, p.Addr)
+	if err != nil {
+		return err
+	}
+	out.Clusters = append(out.Clusters, cluster)
+	if p.Protocol != pb.Protocol_PROTOCOL_TCP {
+		routes, err := i.routes(p)
+		if err != nil {
+			return err
+		}
+		out.Routes = append(out.Routes, routes)
+	}
+	return nil
 }
 
 // Fingerprint returns a number that changes when the sidecars of a service enforce its policy differently.
@@ -187,7 +197,7 @@ func (i *Instance) filters(p Port, mutual bool) ([]*listenerv3.Filter, []string,
 	if p.Protocol == pb.Protocol_PROTOCOL_TCP {
 		proxy := &tcpv3.TcpProxy{StatPrefix: "inbound", ClusterSpecifier: &tcpv3.TcpProxy_Cluster{Cluster: i.clusterName(p)}}
 		proxy.IdleTimeout = durationpb.New(0) // the caller's proxy has the timeouts, and keepalive detects dead peers
-		guards, err := i.Guards.connections().filters(proxy, p.Addr)
+		guards, err := i.Guards.connections().filters(proxy, p.Addr, i.Transparent)
 		err = errors.Join(err, observeConnections(i, p, proxy))
 		filter, failed := resources.NetworkFilter("envoy.filters.network.tcp_proxy", proxy)
 		return append(guards, filter), nil, errors.Join(err, failed)
@@ -195,6 +205,9 @@ func (i *Instance) filters(p Port, mutual bool) ([]*listenerv3.Filter, []string,
 	m, err := resources.InboundManager(i.routeName(p))
 	if err != nil {
 		return nil, nil, err
+	}
+	if i.Transparent {
+		m.StripTrailingHostDot = false // a signature may cover the host
 	}
 	if !mutual {
 		if err := distrustCaller(m); err != nil {
@@ -226,6 +239,9 @@ func (i *Instance) routes(p Port) (*resources.Resource, error) {
 		}},
 	}}}
 	host.RequestHeadersToRemove, host.ResponseHeadersToRemove = lookalikes(callerHeader), []string{resources.FailureHeader}
+	if i.Transparent {
+		host.RequestHeadersToAdd = callerAddress()
+	}
 	rules, err := i.Guards.requests()
 	if err != nil {
 		return nil, err

@@ -25,6 +25,7 @@ type shape struct {
 	dialect         resources.Dialect
 	proxyProtocol   pb.ProxyProtocol
 	strict, private bool
+	transparent     bool
 	protocols       string // a byte for each port
 }
 
@@ -91,7 +92,7 @@ func (i *Instance) shape() (shape, bool) {
 		}
 		protocols[n] = byte(p.Protocol)
 	}
-	return shape{i.Dialect, i.ProxyProtocol, i.Policy.Strict, i.Private, string(protocols)}, i.TLS == nil && i.Guards != nil
+	return shape{i.Dialect, i.ProxyProtocol, i.Policy.Strict, i.Private, i.Transparent, string(protocols)}, i.TLS == nil && i.Guards != nil
 }
 
 // sample returns an instance of the shape whose values are distinct, and occur nowhere else in its resources.
@@ -99,7 +100,7 @@ func (s shape) sample() *Instance {
 	address := netip.AddrFrom4([4]byte{192, 0, 2, 1})
 	i := &Instance{
 		Service: registry.ServiceOf("", "sample-namespace", "sample-service"), ID: "sample", Listen: netip.AddrPortFrom(address, 1),
-		Dialect: s.dialect, ProxyProtocol: s.proxyProtocol, Private: s.private,
+		Dialect: s.dialect, ProxyProtocol: s.proxyProtocol, Private: s.private, Transparent: s.transparent,
 	}
 	i.Policy.Strict = s.strict
 	name := ""

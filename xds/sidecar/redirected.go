@@ -1,0 +1,127 @@
+package sidecar
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/registry"
+	"supercluster/registry/intention"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/resources"
+)
+
+const redirectedVariant = "redirected-"
+
+// originalDestination is the address of a Port that leads to wherever the caller connected.
+var originalDestination = netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+
+// Redirected describes the inbound connections that the kernel sends to a transparent sidecar. Envoy hands
+// those for the sidecar port over to its listener. All others are callers without a certificate.
+type Redirected struct {
+	Service registry.ServiceKey
+	// ID, which may be empty, Variant and Private are as in Instance.
+	ID, Variant string
+	Private     bool
+	IPv6        bool
+	// Ports are those of the registration. The first entry for a number applies, and any other port is TCP.
+	Ports []DeclaredPort
+}
+
+// DeclaredPort is a port whose protocol is known.
+type DeclaredPort struct {
+	Number   uint16
+	Protocol pb.Protocol
+}
+
+// IsRedirected reports whether an inbound resource was built by Redirected.Build.
+func IsRedirected(name string) bool { return strings.Contains(name, "__"+redirectedVariant) }
+
+// Build returns the resources that enforce a policy on redirected connections. The listener reads nothing
+// before it selects a filter chain, so the server may speak first.
+func (r *Redirected) Build(policy intention.Policy, dialect resources.Dialect) (Inbound, error) {
+	i := r.instance(policy, dialect)
+	l := resources.TCPListener(i.listenerName(), i.Listen, corev3.TrafficDirection_INBOUND)
+	l.UseOriginalDst = wrapperspb.Bool(true)
+	if r.IPv6 {
+		l.AdditionalAddresses = []*listenerv3.AdditionalAddress{{Address: resources.SocketAddress(netip.AddrPortFrom(netip.IPv6Unspecified(), resources.InboundPort))}}
+	}
+	var out Inbound
+	filters := map[pb.Protocol][]*listenerv3.Filter{}
+	for _, p := range i.Ports {
+		// A strict service keeps its routes, which reject the requests on connections that are still open.
+		err := out.addPort(i, p)
+		if err == nil {
+			filters[p.Protocol], _, err = i.filters(p, false)
+		}
+		if err != nil {
+			return out, err
+		}
+	}
+	l.FilterChains = r.chains(filters, policy.Strict)
+	if err := observeRefusals(i, l); err != nil {
+		return out, err
+	}
+	guards := envoyconf.Deterministic(&listenerv3.FilterChain{Filters: filters[pb.Protocol_PROTOCOL_TCP]})
+	listener, err := resources.EncodeProtected(resources.Listener, l.GetName(), l, strconv.FormatBool(policy.Strict), guards)
+	if err != nil {
+		return out, err
+	}
+	out.Listener, listener.Intentions = listener, new(i.Policy)
+	return out, nil
+}
+
+// instance returns an Instance with one port for each protocol. Its policy has only the rules for callers
+// without a certificate, so that a change for other callers closes no connection.
+func (r *Redirected) instance(policy intention.Policy, dialect resources.Dialect) *Instance {
+	policy.Rules = slices.DeleteFunc(slices.Clone(policy.Rules), func(rule intention.Rule) bool { return !rule.Has("") })
+	i := &Instance{
+		Service: r.Service, ID: r.ID, Variant: redirectedVariant + r.Variant, Private: r.Private, Transparent: true,
+		Listen: netip.AddrPortFrom(netip.IPv4Unspecified(), resources.InboundPort),
+		Ports:  []Port{{Addr: originalDestination, Protocol: pb.Protocol_PROTOCOL_TCP}},
+		Policy: policy, Guards: NewGuards(policy), Dialect: dialect,
+	}
+	for _, d := range r.Ports {
+		if !slices.ContainsFunc(i.Ports, func(p Port) bool { return p.Protocol == d.Protocol }) {
+			name := strings.ToLower(strings.TrimPrefix(d.Protocol.String(), "PROTOCOL_"))
+			i.Ports = append(i.Ports, Port{Name: name, Addr: originalDestination, Protocol: d.Protocol})
+		}
+	}
+	return i
+}
+
+// chains selects filters by the original destination. A chain without filters closes the connection: the
+// proxy's own ports could loop, and a loopback address must not be reachable from another host.
+func (r *Redirected) chains(filters map[pb.Protocol][]*listenerv3.Filter, strict bool) (all []*listenerv3.FilterChain) {
+	taken := []uint16{resources.OutboundPort, resources.InboundPort, resources.StatusPort}
+	for _, port := range taken {
+		all = append(all, &listenerv3.FilterChain{FilterChainMatch: &listenerv3.FilterChainMatch{DestinationPort: wrapperspb.UInt32(uint32(port))}})
+	}
+	if strict {
+		return all
+	}
+	loopback := []*corev3.CidrRange{
+		{AddressPrefix: "0.0.0.0", PrefixLen: wrapperspb.UInt32(8)},
+		{AddressPrefix: "127.0.0.0", PrefixLen: wrapperspb.UInt32(8)},
+		{AddressPrefix: "::", PrefixLen: wrapperspb.UInt32(127)},
+	}
+	open := func(port *wrapperspb.UInt32Value, protocol pb.Protocol) {
+		all = append(all,
+			&listenerv3.FilterChain{FilterChainMatch: &listenerv3.FilterChainMatch{DestinationPort: port, PrefixRanges: loopback}},
+			&listenerv3.FilterChain{FilterChainMatch: &listenerv3.FilterChainMatch{DestinationPort: port}, Filters: filters[protocol]})
+	}
+	open(nil, pb.Protocol_PROTOCOL_TCP)
+	for _, p := range r.Ports {
+		if p.Number != 0 && p.Protocol != pb.Protocol_PROTOCOL_TCP && !slices.Contains(taken, p.Number) {
+			open(wrapperspb.UInt32(uint32(p.Number)), p.Protocol)
+		}
+		taken = append(taken, p.Number)
+	}
+	return all
+}
