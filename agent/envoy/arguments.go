@@ -55,6 +55,9 @@ func (c *Config) arguments() []string {
 	if !hasOption(c.Arguments, "-l") {
 		defaults["--log-level"] = []string{"warn"}
 	}
+	if c.Transparent { // each update would log several "work-in-progress" warnings for every address
+		defaults["--component-log-level"] = []string{"misc:error"}
+	}
 	if c.Mesh {
 		defaults["--drain-time-s"] = []string{strconv.Itoa(int(SidecarDrainTime.Seconds()))}
 		defaults["--concurrency"] = []string{strconv.Itoa(min(2, runtime.GOMAXPROCS(0)))}

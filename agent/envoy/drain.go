@@ -13,23 +13,49 @@ import (
 // connection gracefully, so this gives its client time for the request that learns of the drain.
 const quietPeriod = time.Second
 
+// flushPeriod is how long TCP connections can deliver their last data after the application has exited.
+// A peer that never closes its half must not delay the end of a Job.
+const flushPeriod = 3 * time.Second
+
+// The queries of drainListeners.
+const (
+	// closePorts makes callers retry new connections on other instances.
+	closePorts = ""
+	// keepPorts only asks HTTP clients to close their connections.
+	keepPorts = "graceful&skip_exit"
+)
+
+func (c *Config) drainListeners(ctx context.Context, a *admin, query string) {
+	if c.Sidecar {
+		query = "inboundonly&" + query // the application needs its outbound ports to finish its requests
+	}
+	if _, err := a.call(ctx, http.MethodPost, "/drain_listeners?"+query); err != nil && ctx.Err() == nil {
+		c.Remark("warning: cannot drain Envoy: %v", err)
+	}
+}
+
+// abandoned reports whether the application of a sidecar has exited; see Config.Leave.
+func (c *Config) abandoned() bool {
+	select {
+	case <-c.Leave:
+		return c.Sidecar
+	default:
+		return false
+	}
+}
+
 // drain closes the listeners and waits until Envoy is unused, or until ctx ends.
 func (c *Config) drain(ctx context.Context, a *admin) {
-	start, scope := time.Now(), ""
-	if c.Sidecar {
-		scope = "inboundonly&" // the application needs its outbound ports to finish its requests
-	}
-	// The first call closes the ports, so that new connections are retried on other instances. The second
-	// asks HTTP clients to close their connections; by itself, it would keep accepting new ones.
-	for _, query := range []string{scope, scope + "graceful&skip_exit"} {
-		if _, err := a.call(ctx, http.MethodPost, "/drain_listeners?"+query); err != nil && ctx.Err() == nil {
-			c.Remark("warning: cannot drain Envoy: %v", err)
-		}
-	}
+	start := time.Now()
+	c.drainListeners(ctx, a, closePorts)
+	c.drainListeners(ctx, a, keepPorts)
 	var last activity
 	sampled := false
 	for quietSince := time.Now(); ctx.Err() == nil; lifecycle.Sleep(ctx, pollInterval) {
 		now, err := a.activity(ctx)
+		if c.abandoned() && time.Since(start) >= flushPeriod {
+			now.connections = 0
+		}
 		if err != nil || now.requests > 0 || now.connections > 0 || now != last {
 			quietSince = time.Now()
 		}

@@ -39,9 +39,16 @@ type Config struct {
 	Bootstrap []byte
 	// Sidecar is true if only inbound listeners are drained, and Mesh if the proxy has a service's identity.
 	Sidecar, Mesh bool
-	DrainTimeout  time.Duration
+	// Transparent is true if the sidecar accepts redirected connections.
+	Transparent  bool
+	DrainTimeout time.Duration
 	// MinDrain is how long Envoy keeps running after a signal even if it is unused, within DrainTimeout.
 	MinDrain time.Duration
+	// Leave is closed to announce a shutdown: Envoy asks HTTP clients to close their connections, but keeps its
+	// ports open. A sidecar takes a later signal to mean that its application has exited.
+	Leave <-chan struct{}
+	// NotReady, if set, is called with the reason while Envoy starts, and when a signal stops it.
+	NotReady func(reason string)
 	// Missing describes what the proxy lacks to be ready with these listeners, or returns "".
 	Missing func([]Listener) string
 	// Ready is called once, with the address or socket of the admin interface.
@@ -64,12 +71,15 @@ func Run(ctx context.Context, c *Config) (int, error) {
 	ctx = context.WithoutCancel(ctx) // from here on, only a signal stops Envoy
 	ready := false
 	stopped := s.during(ctx, func(ctx context.Context) {
-		ready = c.awaitReady(ctx, a)
+		if ready = c.awaitReady(ctx, a); ready && lifecycle.Await(ctx, c.Leave) {
+			c.drainListeners(ctx, a, keepPorts)
+		}
 		<-ctx.Done()
 	})
 	if !stopped {
 		return process.Code(), nil
 	}
+	c.notReady("draining")
 	if ready || len(listenersNow(ctx, a)) > 0 {
 		c.Remark("draining for at most %v; a second signal stops Envoy at once", c.DrainTimeout)
 		limited, cancel := context.WithTimeout(ctx, c.DrainTimeout)
@@ -81,6 +91,12 @@ func Run(ctx context.Context, c *Config) (int, error) {
 		}
 	}
 	return s.terminate(), nil
+}
+
+func (c *Config) notReady(reason string) {
+	if c.NotReady != nil {
+		c.NotReady(reason)
+	}
 }
 
 // listenersNow returns the listeners of an Envoy that is not ready, which may already be in use.
@@ -103,6 +119,7 @@ func (c *Config) awaitReady(ctx context.Context, a *admin) bool {
 				return true
 			}
 		}
+		c.notReady(missing)
 		if pause == pollInterval && time.Since(start) > slowStart {
 			c.Remark("warning: not ready after %v: %s; see Envoy's log and `supercluster proxy status`", slowStart, missing)
 			pause = 10 * pollInterval

@@ -48,6 +48,8 @@ type Config struct {
 	Ready func(listeners []listener.Address, admin string)
 	// Listening, if set, is called once after Ready, when the proxy has a listener.
 	Listening func(addresses []listener.Address, admin string)
+	// Leave is closed to announce a shutdown: HTTP clients are asked to close their connections, but ports stay open.
+	Leave <-chan struct{}
 	// Force ends a drain at once.
 	Force <-chan struct{}
 	// Reopen makes the proxy reopen its log files.
@@ -158,10 +160,11 @@ func (e *engine) reportListening(ctx context.Context, admin string) <-chan time.
 func (e *engine) serve(ctx, running context.Context, admin string) error {
 	configured, reopen := e.client.Ready(), e.Reopen
 	var recheck <-chan time.Time
+	var leave <-chan struct{}
 	for {
 		select {
 		case <-configured:
-			configured = nil
+			configured, leave = nil, e.Leave
 			if err := e.listeners.check(e.client.WithoutCertificate()); err != nil {
 				return err
 			}
@@ -175,6 +178,10 @@ func (e *engine) serve(ctx, running context.Context, admin string) error {
 				e.Ready(e.listeners.Addresses(), admin)
 			}
 			recheck = e.reportListening(ctx, admin)
+		case <-leave:
+			leave = nil
+			e.ready.Store(false)
+			e.listeners.DisableKeepAlive()
 		case <-recheck:
 			recheck = e.reportListening(ctx, admin)
 		case _, open := <-reopen:

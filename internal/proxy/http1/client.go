@@ -29,6 +29,8 @@ type Settings struct {
 	Handler message.Handler
 	// Idle is how long a connection waits for a request. 0 is forever.
 	Idle time.Duration
+	// NoKeepAlive ends each connection after its next response.
+	NoKeepAlive bool
 }
 
 // Client is the connection of a client.

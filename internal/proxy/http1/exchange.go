@@ -57,7 +57,7 @@ func (x *exchange) serve(h message.Handler) bool {
 
 func (x *exchange) respond(w *writer, res *message.Response) error {
 	x.mu.Lock()
-	x.persists = x.persists && !x.uploading && !res.Disconnect && !x.client.draining.Load()
+	x.persists = x.persists && !x.uploading && !res.Disconnect && !x.client.draining.Load() && !x.client.settings.Load().NoKeepAlive
 	x.mu.Unlock()
 	length, chunked := res.Length, false
 	switch {

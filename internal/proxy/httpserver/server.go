@@ -30,7 +30,16 @@ func New() *Server {
 // Configure sets the handler for the next request of every connection, and the time after which a connection
 // without requests is closed. 0 is never.
 func (s *Server) Configure(h message.Handler, idle time.Duration) {
-	s.settings.Store(&http1.Settings{Handler: h, Idle: idle})
+	before := s.settings.Load()
+	s.settings.Store(&http1.Settings{Handler: h, Idle: idle, NoKeepAlive: before != nil && before.NoKeepAlive})
+}
+
+// DisableKeepAlive asks HTTP/1 and HTTP/2 clients to leave with their next response. Unlike Drain, it lets every
+// new connection send a request. It must not be called concurrently with Configure.
+func (s *Server) DisableKeepAlive() {
+	next := *s.settings.Load()
+	next.NoKeepAlive = true
+	s.settings.Store(&next)
 }
 
 // Drain makes all present and future connections end after their requests. It does not wait.

@@ -61,6 +61,9 @@ func (s *streams) ServeHTTP(w http.ResponseWriter, from *http.Request) {
 	}
 	defer res.Close()
 	s.count((res.Status == message.StatusGone || x.ctx.Err() != nil) && time.Since(r.Start) < earlyReset)
+	if s.server.settings.Load().NoKeepAlive && from.ProtoMajor == 2 {
+		w.Header().Set("Connection", "close") // the library sends GOAWAY instead
+	}
 	complete := res.Status != message.StatusGone && x.respond(res)
 	res.Close()
 	if _ = r.End(); x.unwatch != nil {

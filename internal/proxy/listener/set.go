@@ -273,6 +273,17 @@ func (s *Set) retire(p *port, removed bool) {
 	})
 }
 
+// DisableKeepAlive asks the HTTP clients of the open ports to leave, and keeps accepting new ones.
+func (s *Set) DisableKeepAlive() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.ports {
+		if p.server != nil {
+			p.server.DisableKeepAlive()
+		}
+	}
+}
+
 // Empty reports whether the set has no listener, although it has not been shut down.
 func (s *Set) Empty() bool {
 	s.mu.Lock()

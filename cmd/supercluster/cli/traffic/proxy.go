@@ -18,7 +18,7 @@ import (
 func ProxyCommand(a *cli.App) *cobra.Command {
 	return cli.Group("proxy", "Run, bootstrap and inspect proxies and gRPC clients that use xDS",
 		"  supercluster proxy bootstrap edge-1 --listen 127.0.0.1:10000 > envoy.yaml && envoy -c envoy.yaml\n  supercluster proxy status",
-		bootstrapCommand(a), proxyRunCommand(a), proxyListCommand(a), proxyStatusCommand(a))
+		bootstrapCommand(a), proxyRunCommand(a), proxyRedirectCommand(a), proxyDrainCommand(a), proxyInstallCommand(a), proxyListCommand(a), proxyStatusCommand(a))
 }
 
 func proxyListCommand(a *cli.App) *cobra.Command {
@@ -58,6 +58,9 @@ func identityText(p *pb.Proxy) string {
 	text := p.GetId() + " has the identity " + p.GetIdentity()
 	if p.GetInstance() != "" {
 		text += " and serves instance " + p.GetInstance()
+	}
+	if p.GetTransparent() {
+		text += "; it is transparent"
 	}
 	if p.GetCertificateExpires() != nil {
 		text += "; its certificate expires at " + cli.TimeText(p.GetCertificateExpires())

@@ -41,6 +41,9 @@ instance's sidecar port, sends the HTTP and gRPC requests that arrive at --liste
 A sidecar with --listen receives the services in --uses at once, and any other on the first request for it. Without
 --uses it does so in a large namespace, and otherwise receives all services; --services overrides that.
 
+With --transparent, a sidecar also accepts the connections that "proxy redirect" sends to it, so that its application
+needs neither --listen nor --upstream. It uses IPv6 if this machine does; see docs/traffic/transparent-proxying.md.
+
 With --grpc, --service and --cert-dir, a gRPC client or xDS-enabled server uses mutual TLS without a sidecar.
 "supercluster agent" keeps its certificate in that directory; see docs/guides/proxyless-mesh.md.
 

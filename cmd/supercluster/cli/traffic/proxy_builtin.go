@@ -123,11 +123,13 @@ func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
 	defer slow.Stop()
 	source.Version = b.app.Version
 	reporting.Go(b.policyReloader(ctx))
+	b.status.server.NotReady("the proxy has no listener yet")
+	defer context.AfterFunc(ctx, func() { b.status.server.NotReady("draining") })()
 	var incomplete error
 	err := proxy.Run(ctx, proxy.Config{
 		Source: source, Admin: b.envoy.Admin, DrainTimeout: b.config.DrainTimeout, MinDrain: b.config.MinDrain,
 		Log: b.log, Force: b.signals.force, Reopen: b.signals.reopen, Access: b.access, Firewall: b.firewall,
-		Listening: b.announce,
+		Listening: b.announce, Leave: b.status.server.Leaving(),
 		Ready: func(addresses []listener.Address, _ string) {
 			slow.Stop()
 			if incomplete = b.checkListeners(addresses); incomplete != nil {

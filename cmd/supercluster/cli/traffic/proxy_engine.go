@@ -63,7 +63,7 @@ func (e *engineFlags) check(cmd *cobra.Command, role string, envoyArguments []st
 	}
 	e.dataDir, err = config.Path(e.dataDir)
 	return cmp.Or(err, cli.RejectFlags(cmd, "requires Envoy, because the built-in proxy cannot be a sidecar or a mesh gateway",
-		"service", "instance", "upstream", "uses", "services", "sidecar-bind", "app-address", "mesh-gateway"))
+		"service", "instance", "upstream", "uses", "services", "sidecar-bind", "app-address", "mesh-gateway", "transparent"))
 }
 
 func (e *engineFlags) checkFileMode(cmd *cobra.Command) error {

@@ -32,6 +32,8 @@ type bootstrapFlags struct {
 	tokenSecret string
 	// builtin is set by `proxy run` for the built-in engine.
 	builtin bool
+	// patient is set by `proxy run` if it waits for the records that a controller creates.
+	patient bool
 	// instance is the registration of --instance, once checkSidecar has found it.
 	instance *pb.Instance
 	// resolved is envoy with the settings from the servers and the credential, once renderBootstrap has run.
@@ -43,6 +45,7 @@ func (b *bootstrapFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&b.envoy.Gateway, "gateway", "", "gateway whose listeners the proxy serves, instead of --listen")
 	f.StringVar(&b.envoy.Service, "service", "", "service whose identity the proxy has in the mesh; implies --role sidecar")
 	f.StringVar(&b.envoy.Instance, "instance", "", "instance of --service whose calls the sidecar accepts")
+	f.BoolVar(&b.envoy.Transparent, "transparent", false, "accept the connections that \"proxy redirect\" sends to the sidecar, on ports 15001 and 15006")
 	f.StringArrayVar(&b.envoy.Upstreams, "upstream", nil, "local TCP port for another service, as SERVICE[.NAMESPACE[.PORTNAME]]=[IP:]PORT; can be repeated")
 	f.StringSliceVar(&b.envoy.Uses, "uses", nil, "service that a sidecar with --listen receives at once, as SERVICE[.NAMESPACE]; can be repeated or comma-separated")
 	f.StringVar(&b.envoy.Services, "services", "", "which services a sidecar with --listen receives: all, on-demand, or auto, which is on-demand with --uses or in a large namespace (default auto)")
@@ -112,6 +115,8 @@ func (b *bootstrapFlags) checkWorkingSet(cmd *cobra.Command) error {
 		return cli.RejectFlags(cmd, "is only valid for Envoy: a gRPC client receives only the services that it calls", "uses", "services")
 	case o.Role != string(ir.RoleSidecar):
 		return cli.RejectFlags(cmd, "is only valid for a sidecar, which has --service or --role sidecar", "uses", "services")
+	case o.Transparent:
+		return cli.RejectFlags(cmd, "cannot be used with --transparent, which finds services by their addresses", "listen", "uses", "services")
 	case o.Listen == "":
 		return cli.RejectFlags(cmd, "requires --listen: without it, a sidecar receives only the services of --upstream", "uses", "services")
 	case cmd.Flags().Changed("uses") && len(o.Uses) == 0:
@@ -158,7 +163,7 @@ func (b *bootstrapFlags) checkMeshGateway(cmd *cobra.Command) error {
 	}
 	b.envoy.Role = role
 	err := cli.RejectFlags(cmd, "is not valid for a mesh gateway, which has no identity and only forwards connections",
-		"gateway", "service", "instance", "upstream", "sidecar-bind", "app-address", "trusted-hops", "allow-path")
+		"gateway", "service", "instance", "upstream", "sidecar-bind", "app-address", "trusted-hops", "allow-path", "transparent")
 	if err == nil && b.envoy.Listen == "" {
 		return fault.Field("--listen", "is required").WithHint("specify where the mesh gateway accepts connections from other regions, such as 0.0.0.0:8443")
 	}
@@ -174,7 +179,7 @@ func (b *bootstrapFlags) checkService(cmd *cobra.Command) error {
 		}
 	}
 	if o.Service == "" {
-		for _, name := range []string{"instance", "upstream", "sidecar-bind", "app-address"} {
+		for _, name := range []string{"instance", "upstream", "sidecar-bind", "app-address", "transparent"} {
 			if cmd.Flags().Changed(name) {
 				return fault.Field("--"+name, "requires --service").WithHint("specify the service that this sidecar belongs to")
 			}
@@ -188,7 +193,8 @@ func (b *bootstrapFlags) checkService(cmd *cobra.Command) error {
 	o.Role = "sidecar"
 	err := cli.RejectFlags(cmd, "is only valid for an edge proxy, and --service implies --role sidecar", "gateway", "trusted-hops")
 	if b.grpc {
-		return cmp.Or(err, cli.RejectFlags(cmd, "is only valid for Envoy, not with --grpc", "upstream", "sidecar-bind", "app-address"))
+		return cmp.Or(err, cli.RejectFlags(cmd, "is only valid for Envoy, not with --grpc", "upstream", "sidecar-bind", "app-address", "transparent"))
 	}
+	o.IPv4Only = o.Transparent && !hasIPv6(cmd.Context())
 	return cmp.Or(err, o.checkPorts(nil))
 }

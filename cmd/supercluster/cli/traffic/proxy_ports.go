@@ -38,14 +38,15 @@ func (o *envoyOptions) checkPorts(in *pb.Instance) error {
 	if err := registry.Label("--service", o.Service); err != nil {
 		return err
 	}
-	if o.Instance == "" && o.Listen == "" && len(o.Upstreams) == 0 {
+	if o.Instance == "" && o.Listen == "" && len(o.Upstreams) == 0 && !o.Transparent {
 		return fault.Field("--service", "requires at least one of --instance, --listen and --upstream").
-			WithHint("--instance accepts calls, --listen sends HTTP and gRPC requests, and --upstream opens a TCP port for another service")
+			WithHint("--instance accepts calls, --listen sends HTTP and gRPC requests, and --upstream opens a TCP port for another service; or use --transparent")
 	}
 	ports, err := o.outboundPorts()
 	if err != nil {
 		return err
 	}
+	ports = append(ports, o.redirectPorts()...)
 	if admin, err := netip.ParseAddrPort(strings.Replace(o.Admin, "localhost:", "127.0.0.1:", 1)); err == nil && admin.Port() != 0 {
 		ports = append(ports, boundPort{"--admin", admin})
 	}
@@ -76,7 +77,7 @@ func (o *envoyOptions) checkFree(ctx context.Context, in *pb.Instance) error {
 	if in.GetSidecarPort() != 0 {
 		ports = append(ports, inbound[0])
 	}
-	for _, p := range ports {
+	for _, p := range append(ports, o.redirectPorts()...) {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", p.addr.String())
 		switch {
 		case err == nil:
@@ -89,6 +90,26 @@ func (o *envoyOptions) checkFree(ctx context.Context, in *pb.Instance) error {
 		}
 	}
 	return nil
+}
+
+// redirectPorts returns the ports that a transparent sidecar reserves on all addresses.
+func (o *envoyOptions) redirectPorts() (ports []boundPort) {
+	if !o.Transparent {
+		return nil
+	}
+	for _, port := range []uint16{resources.OutboundPort, resources.InboundPort} {
+		ports = append(ports, boundPort{"--transparent", netip.AddrPortFrom(netip.IPv4Unspecified(), port)})
+		if !o.IPv4Only {
+			ports = append(ports, boundPort{"--transparent", netip.AddrPortFrom(netip.IPv6Unspecified(), port)})
+		}
+	}
+	return ports
+}
+
+// hasIPv6 reports whether this machine has the address to which outbound IPv6 is redirected.
+func hasIPv6(ctx context.Context) bool {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "[::1]:0")
+	return err == nil && l.Close() == nil
 }
 
 // exposed lists the addresses other than loopback at which a sidecar accepts calls from its application.

@@ -30,6 +30,7 @@ type proxyRun struct {
 	id     string
 	config envoy.Config
 	engine engineFlags
+	status statusFlags
 
 	hasMinDrain bool
 }
@@ -58,13 +59,17 @@ When a token file changes, the proxy receives the new token.
 
 On SIGTERM or SIGINT, the proxy closes its ports and finishes its requests and TCP connections, for at most --drain-timeout.
 A sidecar keeps --listen and --upstream open until it exits, and for at least --min-drain, so that its application can
-make its last calls. A second signal stops the proxy at once. SIGUSR1 reopens the access logs.`,
+make its last calls. A second signal stops the proxy at once. SIGUSR1 reopens the access logs.
+
+With --status-listen, the command serves /ready, /live, the --probes of its application, and "proxy drain". It then also
+waits for its namespace and permissions, instead of failing.`,
 		Example: `  supercluster proxy run lb -f lb.yaml --listen 127.0.0.1:10000
   supercluster proxy run lb -f /etc/lb/ --gateway edge --check
   supercluster proxy run edge-1 --engine builtin --gateway edge --data-dir /var/lib/edge-1 --admin 127.0.0.1:9901
   supercluster proxy run db-1 --service db --instance db-1
   supercluster proxy run web-1 --service web --instance web-1 --listen 127.0.0.1:10000 --upstream db=5432 --token-file web.token
   supercluster proxy run web-1 --service web --listen 127.0.0.1:10000 --uses cart,prices.billing
+  supercluster proxy run web-1 --service web --instance web-1 --transparent --status-listen :15021
   supercluster proxy run edge-1 --gateway edge --admin 127.0.0.1:9901 -- --concurrency 4 --log-level info`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if dash := cmd.ArgsLenAtDash(); dash >= 0 {
@@ -76,10 +81,11 @@ make its last calls. A second signal stops the proxy at once. SIGUSR1 reopens th
 	f := cmd.Flags()
 	r.add(f)
 	r.engine.add(f)
+	r.status.add(f)
 	f.Lookup("admin").Usage = "host:port of the admin interface (default none for the built-in proxy, and for Envoy a Unix socket that only the current user can access)"
 	f.StringVar(&r.config.Program, "envoy", "envoy", "path of Envoy, or its name on the PATH")
 	f.DurationVar(&r.config.DrainTimeout, "drain-timeout", 25*time.Second, "how long to wait for requests and connections after a signal; 0 is no wait")
-	f.DurationVar(&r.config.MinDrain, "min-drain", 0, "how long to keep running after a signal even if unused (default 5s for a sidecar with --listen or --upstream)")
+	f.DurationVar(&r.config.MinDrain, "min-drain", 0, "how long to keep running after a signal even if unused (default 5s for a sidecar with --listen, --upstream or --transparent)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r.id, r.config.Arguments = args[0], args[1:]
 		if err := r.engine.check(cmd, r.envoy.Role, r.config.Arguments); err != nil {
@@ -91,13 +97,18 @@ make its last calls. A second signal stops the proxy at once. SIGUSR1 reopens th
 		if r.hasMinDrain = f.Changed("min-drain"); r.hasMinDrain && (r.config.MinDrain < 0 || r.config.MinDrain > r.config.DrainTimeout) {
 			return fault.Field("--min-drain", "must be between 0s and --drain-timeout, which is %v", r.config.DrainTimeout)
 		}
+		stop, err := r.serveStatus(cmd)
+		if err != nil {
+			return err
+		}
+		defer stop()
 		if r.engine.name == engineBuiltin {
 			return r.runBuiltin(cmd)
 		}
 		if err := envoy.CheckArguments(r.config.Arguments); err != nil {
 			return err
 		}
-		err := r.run(cmd.Context())
+		err = r.run(cmd.Context())
 		if start := (*launch.StartError)(nil); errors.As(err, &start) {
 			return cli.ExitCode{Code: start.Code, Err: start.Err}
 		}
@@ -134,8 +145,8 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	if c.Bootstrap, err = r.awaitBootstrap(ctx); err != nil {
 		return err
 	}
-	c.Sidecar, c.Mesh = r.envoy.Role == "sidecar", r.envoy.Service != ""
-	if c.Sidecar && !r.hasMinDrain && (r.envoy.Listen != "" || len(r.envoy.Upstreams) > 0) {
+	c.Sidecar, c.Mesh, c.Transparent = r.envoy.Role == "sidecar", r.envoy.Service != "", r.envoy.Transparent
+	if c.Sidecar && !r.hasMinDrain && (r.envoy.Listen != "" || len(r.envoy.Upstreams) > 0 || r.envoy.Transparent) {
 		c.MinDrain = defaultMinDrain
 	}
 	if c.Mesh {
@@ -149,6 +160,7 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	}
 	defer stop()
 	c.Missing, c.Ready, c.Remark = r.missing, r.printReady, r.app.Remark
+	c.Leave, c.NotReady = r.status.server.Leaving(), r.status.server.NotReady
 	code, err := envoy.Run(ctx, c)
 	if err == nil && code != 0 {
 		return cli.ExitCode{Code: code}
@@ -184,28 +196,6 @@ func (r *proxyRun) tokenSource() (client.TokenSource, error) {
 		r.app = r.app.WithToken(token)
 	}
 	return source, err
-}
-
-// awaitBootstrap generates the bootstrap, and retries for as long as the servers are unavailable or sealed.
-func (r *proxyRun) awaitBootstrap(ctx context.Context) (data []byte, err error) {
-	err = r.app.Connect(func(c *cli.Client) error {
-		outage := r.app.NewOutage(c)
-		for {
-			attempt, cancel := context.WithTimeout(ctx, r.app.Flags.Timeout)
-			data, err = r.generate(attempt, r.app, c, r.id)
-			cancel()
-			if err == nil {
-				outage.Reset()
-			}
-			if err == nil || !client.Temporary(err) {
-				return err
-			}
-			if err := outage.Wait(ctx, err); err != nil {
-				return err
-			}
-		}
-	})
-	return data, err
 }
 
 // followToken gives Envoy the token, and each new one until stop is called. A Kubernetes service account
@@ -260,6 +250,14 @@ func (r *proxyRun) missing(listeners []envoy.Listener) string {
 			return p.owner + " is not open"
 		}
 	}
+	for _, p := range r.envoy.redirectPorts() {
+		if !slices.ContainsFunc(listeners, func(l envoy.Listener) bool { return strings.HasSuffix(l.Address, fmt.Sprint(":", p.addr.Port())) }) {
+			return fmt.Sprintf("port %d of --transparent is not open", p.addr.Port())
+		}
+	}
+	if r.envoy.Transparent || r.patient && r.envoy.Instance != "" {
+		return "" // the instance of a Job or a client may never be registered
+	}
 	if r.envoy.Instance != "" && !slices.ContainsFunc(listeners, func(l envoy.Listener) bool { return strings.HasPrefix(l.Name, "inbound.") }) {
 		return fmt.Sprintf("the sidecar port of %s/%s is not open, or the instance is not registered with one", r.envoy.Service, r.envoy.Instance)
 	}
@@ -270,6 +268,7 @@ func (r *proxyRun) missing(listeners []envoy.Listener) string {
 }
 
 func (r *proxyRun) printReady(listeners []envoy.Listener, admin string) {
+	r.status.server.Ready()
 	var addresses []string
 	for _, l := range listeners {
 		addresses = append(addresses, l.Address)

@@ -25,6 +25,9 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 	if err := checkMeshRegion(r); err != nil {
 		return nil, err
 	}
+	if o.Transparent && !r.GetTransparent() {
+		return nil, fault.New(fault.Unsupported, "the region does not support --transparent").WithHint("upgrade all servers of the region, and finish the upgrade")
+	}
 	if b.grpc {
 		return b.checkProxyless(ctx, c, who, r.GetRegion())
 	}
@@ -40,7 +43,7 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 	if o.Admin != "" && !client.IsLoopback(o.Admin) {
 		warnings = append(warnings, fmt.Sprintf("--admin %s is not a loopback address: anyone who can reach it can stop or reconfigure the sidecar", o.Admin))
 	}
-	if o.Instance == "" {
+	if o.Instance == "" || b.patient { // the registration may still be that of an earlier pod with the same name
 		return warnings, nil
 	}
 	in, err := findInstance(ctx, c, who, o.Service, o.Instance, r.GetRegion())
@@ -49,6 +52,8 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 	case fault.Is(err, fault.Denied): // a proxy does not need to read the registry
 	case err != nil:
 		return nil, err
+	case o.Transparent && in.GetSidecarPort() == 0:
+		warnings = append(warnings, fmt.Sprintf("instance %s is not registered with a sidecar port yet; until it is, the sidecar accepts no mutual TLS", name))
 	case in == nil:
 		warnings = append(warnings, fmt.Sprintf("instance %s is not registered in namespace %s; the sidecar accepts no calls until it is registered with --sidecar-port", name, who.namespace))
 	case in.GetSidecarPort() == 0:
