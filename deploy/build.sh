@@ -3,7 +3,8 @@
 #
 #   PLATFORMS   default: linux/amd64 linux/arm64, and for archives darwin/amd64 darwin/arm64
 #   DIST        output directory; default dist
-#   PGO         the profile, or off
+#   PGO         the profile for supercluster, or off; the controller is built without one
+#   GOFLAGS     passed to Go; with PGO=off and the flags of the tests, the build reuses their compiled packages
 #   CA_BUNDLE   the public CAs in the image, for S3, OTLP and HTTPS checks; default: Mozilla's, from the pinned package certifi
 #
 # The output depends on the commit, the Go version and these settings, but not on the time, directory, user or umask.
@@ -13,7 +14,11 @@ umask 022
 export LC_ALL=C TZ=UTC PATH="$PWD/.tools/deploy/bin:$PATH"
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
 [[ "$* " =~ ^((archives|packages|image) )+$ ]] || { echo "usage: $0 [archives] [packages] [image]" >&2; exit 2; }
-[ "$*" = archives ] || deploy/tools.sh
+if [[ $* = *packages* ]]; then
+	deploy/tools.sh
+elif [[ $* = *image* && -z ${CA_BUNDLE:-} ]]; then
+	deploy/tools.sh --image
+fi
 
 commit=$(git rev-parse HEAD)
 version=$(git describe --tags --always --dirty --abbrev=7)
@@ -31,12 +36,15 @@ linux=$(grep -o 'linux/[a-z0-9]*' <<<"$platforms" || true)
 host=$(go env GOHOSTOS)/$(go env GOHOSTARCH)
 go build -o "$work/pack" ./deploy/pack
 
-compile() {
-	[ ! -e "$work/$1/supercluster" ] || return 0
-	echo "building $version for $1"
-	CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/} go build -trimpath -buildvcs=false -pgo="${PGO:-$PWD/tools/server.pgo}" \
-		-ldflags "-s -w -X main.version=$version -X main.commit=$commit" -o "$work/$1/supercluster" ./cmd/supercluster
+# build PLATFORM MODULE PROGRAM PROFILE
+build() {
+	[ ! -e "$work/$1/$3" ] || return 0
+	echo "building $3 $version for $1"
+	CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/} go build -C "$2" -trimpath -buildvcs=false -pgo="$4" \
+		-ldflags "-s -w -X main.version=$version -X main.commit=$commit" -o "$work/$1/$3" "./cmd/$3"
 }
+
+compile() { build "$1" . supercluster "${PGO:-$PWD/tools/server.pgo}"; }
 
 archives() {
 	rm -f "$dist"/supercluster_*.{tar.gz,cdx.json}
@@ -71,12 +79,13 @@ packages() {
 }
 
 image() {
-	local binaries=() roots=${CA_BUNDLE:-$(python3 -m certifi)}
+	local directories=() roots=${CA_BUNDLE:-$(python3 -m certifi)}
 	for platform in $linux; do
 		compile "$platform"
-		binaries+=("$work/$platform/supercluster")
+		build "$platform" internal/kube supercluster-controller off
+		directories+=("$work/$platform")
 	done
-	"$work/pack" image "$version" "$commit" "$roots" "${binaries[@]}" >"$dist/supercluster.oci.tar"
+	"$work/pack" image "$version" "$commit" "$roots" "${directories[@]}" >"$dist/supercluster.oci.tar"
 }
 
 for target; do "$target"; done

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the tools for deploy/build.sh in .tools/deploy. --test adds the tools for deploy/test, which requires root on Debian or Ubuntu, and
-# micromamba unless helm and docker-compose are on the path.
+# micromamba unless helm and docker-compose are on the path. --image installs only what the image needs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 tools=$PWD/.tools/deploy
@@ -8,8 +8,9 @@ export PATH="$tools/bin:$tools/conda/bin:$PATH"
 pip() { "$tools/bin/pip" install --quiet --disable-pip-version-check --no-compile "$@"; }
 
 [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
-[ -x "$tools/bin/nfpm" ] || GOBIN=$tools/bin go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 pip certifi==2026.10.19.post1
+[ "${1:-}" != --image ] || exit 0
+[ -x "$tools/bin/nfpm" ] || GOBIN=$tools/bin go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 [ "${1:-}" = --test ] || exit 0
 
 pip kubernetes-validate==1.37.0 'cyclonedx-python-lib[json-validation]==11.14.0' ruff==0.17.8

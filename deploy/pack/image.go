@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 )
 
@@ -30,15 +31,15 @@ type image struct {
 	files           []entry
 }
 
-// write packs one image, supercluster:local, with a manifest for each program.
-func (i *image) write(w io.Writer, rootsPath string, programs []string) error {
+// write packs one image, supercluster:local, with a manifest for each directory. A directory has the programs of one architecture.
+func (i *image) write(w io.Writer, rootsPath string, dirs []string) error {
 	roots, err := os.ReadFile(rootsPath)
 	if err != nil {
 		return err
 	}
 	i.files = []entry{{name: "blobs/", mode: 0o755}, {name: "blobs/sha256/", mode: 0o755}}
 	var manifests []object
-	for _, path := range programs {
+	for _, path := range dirs {
 		m, err := i.manifest(path, roots)
 		if err != nil {
 			return fmt.Errorf("%s: %w", path, err)
@@ -52,22 +53,34 @@ func (i *image) write(w io.Writer, rootsPath string, programs []string) error {
 		entry{name: "oci-layout", mode: 0o644, data: encode(object{"imageLayoutVersion": "1.0.0"})}))
 }
 
-func (i *image) manifest(path string, roots []byte) (object, error) {
-	program, err := os.ReadFile(path)
+// readPrograms returns the programs in dir as files of the image, and their architecture.
+func readPrograms(dir string) (programs []entry, arch string, err error) {
+	for _, name := range []string{"supercluster", "supercluster-controller"} {
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			return nil, "", err
+		}
+		head, err := elf.NewFile(bytes.NewReader(data))
+		if err != nil {
+			return nil, "", fmt.Errorf("%s: %w", name, err)
+		}
+		own := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[head.Machine]
+		if own == "" || head.Section(".interp") != nil || arch != "" && own != arch {
+			return nil, "", fmt.Errorf("%s: an image requires static binaries, all for amd64 or all for arm64", name)
+		}
+		programs, arch = append(programs, entry{name: "usr/bin/" + name, mode: 0o755, data: data}), own
+	}
+	return programs, arch, nil
+}
+
+func (i *image) manifest(dir string, roots []byte) (object, error) {
+	programs, arch, err := readPrograms(dir)
 	if err != nil {
 		return nil, err
-	}
-	head, err := elf.NewFile(bytes.NewReader(program))
-	if err != nil {
-		return nil, err
-	}
-	arch := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[head.Machine]
-	if arch == "" || head.Section(".interp") != nil {
-		return nil, errors.New("an image requires a static binary for amd64 or arm64")
 	}
 	var layer bytes.Buffer
 	zipped, unzipped := gzip.NewWriter(&layer), sha256.New()
-	if err := errors.Join(writeTar(io.MultiWriter(zipped, unzipped), i.at, rootFiles(program, roots)), zipped.Close()); err != nil {
+	if err := errors.Join(writeTar(io.MultiWriter(zipped, unzipped), i.at, append(rootFiles(roots), programs...)), zipped.Close()); err != nil {
 		return nil, err
 	}
 	config := i.blob(configType, encode(object{
@@ -87,7 +100,7 @@ func (i *image) manifest(path string, roots []byte) (object, error) {
 	return m, nil
 }
 
-func rootFiles(program, roots []byte) (files []entry) {
+func rootFiles(roots []byte) (files []entry) {
 	for _, dir := range []string{"etc/", "etc/ssl/", "etc/ssl/certs/", "usr/", "usr/bin/", "var/", "var/lib/"} {
 		files = append(files, entry{name: dir, mode: 0o755})
 	}
@@ -96,7 +109,6 @@ func rootFiles(program, roots []byte) (files []entry) {
 		entry{name: "etc/group", mode: 0o644, data: fmt.Appendf(nil, "supercluster:x:%d:\n", user)},
 		entry{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: roots},
 		entry{name: "tmp/", mode: 0o1777},
-		entry{name: "usr/bin/supercluster", mode: 0o755, data: program},
 		entry{name: "var/lib/supercluster/", mode: 0o700, owner: user})
 }
 
