@@ -373,10 +373,15 @@ func (w *world) editedPageTokens(t *testing.T) {
 func (w *world) frontends(t *testing.T) {
 	const (
 		denial   = `in the whole tenant "shop"`
-		resource = `"resource":{"frontend":{` + inTenant + `,"name":"front","addresses":["10.96.0.1"],"ports":[{"port":80}]}}`
+		resource = `"resource":{"frontend":{` + inTenant + `,"name":"front","service":"web","addresses":["10.96.0.1"],"ports":[{"port":80}]}}`
 		stored   = inTenant + `,"kind":"frontend","name":"front"`
 	)
+	w.grant(t, "front", shop, access.ServicePrefix+"front", "") // in all namespaces, with the frontend's name
 	w.steps(t,
+		step{"service", "ResourceService/PutResource", `{` + resource + `}`, "denied", "put frontend", ""},
+		step{"front", "ResourceService/PutResource", `{` + resource + `}`, "denied", "put frontend", ""},
+		step{"front", "ResourceService/PutResource", `{` + resource + `,"create_only":true}`, "denied", "frontend", ""},
+		step{"front", "ResourceService/DeleteResource", `{` + stored + `}`, "denied", "delete frontend", ""},
 		step{"namespace", "ResourceService/PutResource", `{` + resource + `}`, "denied", denial, ""},
 		step{"namespace", "ResourceService/PutResource", `{` + resource + `,"create_only":true}`, "denied", denial, ""},
 		step{"namespace", "ResourceService/ApplyResources", `{"documents":[{` + resource + `}]}`, "denied", denial, ""},

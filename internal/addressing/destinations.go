@@ -103,6 +103,20 @@ func Virtual(v *registry.View, sv *registry.ServiceView) (all []Destination) {
 			}
 		}
 	}
+	all = slices.DeleteFunc(all, func(d Destination) bool { return isDefault(sv, d.PortName) })
 	slices.SortFunc(all, func(a, b Destination) int { return cmp.Compare(a.Port, b.Port) })
 	return append(all, Destination{Service: sv.Key, Addresses: addresses})
+}
+
+// isDefault reports whether a named port is only another name for the default port, as is usual on
+// Kubernetes. Selecting it by name would skip the routes of the service.
+func isDefault(sv *registry.ServiceView, name string) bool {
+	for _, i := range sv.Instances {
+		if port, ok := i.Instance.GetPorts()[name]; !ok || port != i.Instance.GetPort() {
+			return false
+		}
+	}
+	named, _ := sv.Protocol(name)
+	standard, _ := sv.Protocol("")
+	return len(sv.Instances) > 0 && named == standard
 }

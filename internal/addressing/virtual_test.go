@@ -120,8 +120,8 @@ func TestSettleOp_RemovesSurplusPins(t *testing.T) {
 
 func TestVirtual_Ports(t *testing.T) {
 	s := newStore(t, record.LevelRecovery)
-	s.check(s.put(`service {name: "web" ports: [{name: "metrics" port: 9090}, {name: "admin"}]}`))
-	ports := map[string]uint32{"metrics": 31000, "admin": 8081, "debug": 9090}
+	s.check(s.put(`service {name: "web" ports: [{name: "metrics" port: 9090}, {name: "admin"}, {name: "http" port: 8000}, {name: "raw" port: 8001 protocol: PROTOCOL_TCP}]}`))
+	ports := map[string]uint32{"metrics": 31000, "admin": 8081, "debug": 9090, "http": 80, "raw": 80}
 	op, _, err := registry.RegisterOp(s.view, &pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80, Ports: ports}, registry.Write{})
 	s.check(err)
 	s.do(op)
@@ -129,7 +129,7 @@ func TestVirtual_Ports(t *testing.T) {
 	for _, d := range Destinations(s.view, "default") {
 		got += fmt.Sprintf("%d=%s ", d.Port, d.PortName)
 	}
-	if want := "8081=admin 9090=metrics 0= "; got != want {
+	if want := "8001=raw 8081=admin 9090=metrics 0= "; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
