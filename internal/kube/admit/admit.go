@@ -5,6 +5,7 @@ package admit
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"net/http"
 
@@ -40,7 +41,7 @@ func (in *Injector) Handle(ctx context.Context, request admission.Request) admis
 	if err != nil {
 		return verdict(err)
 	}
-	injected, err := in.Config.Inject(pod, service)
+	injected, err := in.Config.Inject(pod, service, rand.Text())
 	if err != nil {
 		return verdict(err)
 	}
@@ -48,7 +49,7 @@ func (in *Injector) Handle(ctx context.Context, request admission.Request) admis
 	if err != nil {
 		return admission.Errored(http.StatusInternalServerError, err)
 	}
-	return admission.PatchResponseFromRaw(request.Object.Raw, result)
+	return admission.PatchResponseFromRaw(request.Object.Raw, result).WithWarnings(inject.ServiceWarnings(pod, selecting, service)...)
 }
 
 // selecting asks the API server unless the cache settles the pod's service. The choice is permanent,

@@ -101,9 +101,12 @@ func TestInject_Probes(t *testing.T) {
 	pod := parse[corev1.Pod](t, admitted(t, newInjector(), probed))
 	contains(t, strings.Join(pod.Spec.InitContainers[1].Args, " "),
 		`"app/readiness":{"httpGet":{"path":"/\u0024(POD_NAME)","port":80},"timeoutSeconds":3}`, `"app/liveness":{"grpc":{"port":90,"service":"s"}}`,
-		`"helper/startup":{"tcpSocket":{"port":7}}`, `"app/prestop":{"httpGet":{"path":"/stop"`)
+		`"helper/startup":{"tcpSocket":{"port":7}}`, pod.Spec.Containers[0].Lifecycle.PreStop.HTTPGet.Path[len("/probe/"):]+`":{"httpGet":{"path":"/stop"`)
 	contains(t, encode(t, pod.Spec.Containers), `"livenessProbe":{"httpGet":{"path":"/probe/app/liveness","port":15021,"scheme":"HTTP"}}`,
 		"/probe/app/prestop", `"periodSeconds":7`, `"startupProbe":{"exec"`, "example.test")
+	if strings.Contains(admitted(t, newInjector(), probed), pod.Spec.Containers[0].Lifecycle.PreStop.HTTPGet.Path) {
+		t.Error("the path of a hook is predictable")
+	}
 }
 
 func TestInject_KeepsUnknownFields(t *testing.T) {
@@ -175,7 +178,7 @@ func FuzzAnnotations(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name, value string) {
 		var pod corev1.Pod
 		pod.Namespace, pod.Annotations = "shop", map[string]string{"supercluster.io/" + name: value}
-		if injected, err := new(inject.Config).Inject(&pod, "web"); err == nil {
+		if injected, err := new(inject.Config).Inject(&pod, "web", "secret"); err == nil {
 			check(t, inject.Verify(injected))
 		}
 	})
@@ -185,6 +188,7 @@ func TestInject_BadInput(t *testing.T) {
 	in := newInjector()
 	for _, c := range [][2]string{
 		{"spec: {hostNetwork: true}", "hostNetwork"},
+		{"{metadata: {ownerReferences: [{name: a}]}, spec: {containers: [{name: a, ports: [{containerPort: 1}]}]}}", "create its Service"},
 		{"spec: {os: {name: windows}}", "Linux"},
 		{"spec: {serviceAccountName: a.b}", "not a service name"},
 		{"spec: {securityContext: {runAsUser: 1337}, containers: [{name: a}]}", "user ID 1337"},
@@ -220,10 +224,11 @@ func TestInject_Service(t *testing.T) {
 		return parse[corev1.Service](t, "{metadata: {namespace: shop, name: "+name+"}, spec: {"+spec+"}}")
 	}
 	in := newInjector(service("web", "selector: {app: web}"), service("web-lb", "selector: {app: web}"), service("manual", ""),
-		service("peers", "selector: {peer: p}, clusterIP: None"), service("all", "selector: {tier: t}"))
+		service("peers", "selector: {peer: p}, clusterIP: None"), service("all", "selector: {tier: t}"), service("replicas", "selector: {tier: t, role: r}"))
 	for _, c := range [][3]string{
 		{"", "job", `--service=job"`},
 		{"app: web, peer: p", "other", `--service=web"`},
+		{"tier: t, role: r", "other", `--service=replicas"`},
 		{"peer: p", "other", `--service=peers"`},
 		{"app: web, tier: t", "web", `--service=web"`},
 		{"app: web, tier: t", "other", "denied: the Services all and web both select"},

@@ -25,6 +25,7 @@ const (
 	BindingRequired  = "BindingRequired"
 	NoService        = "NoService"
 	MultipleServices = "MultipleServices"
+	WrongService     = "WrongService"
 	NoSidecar        = "NoSidecar"
 	NotInMesh        = "NotInMesh"
 	InvalidPort      = "InvalidPort"
@@ -63,6 +64,8 @@ type Definition struct {
 type Frontend struct {
 	*pb.Frontend
 	From *corev1.Service
+	// Premature is set if creating the frontend would cut off the pods that serve its calls now. An existing one stays.
+	Premature bool
 }
 
 // Problem is a warning event.
@@ -89,11 +92,13 @@ type builder struct {
 	members map[string][]member
 	// populated has the Services that select any pod.
 	populated map[string]bool
+	// migrating has the services with ready pods that predate injection and cannot be registered.
+	migrating map[string]bool
 }
 
 // Plan computes the records of the namespace.
 func (n *Namespace) Plan() *Plan {
-	b := &builder{Namespace: n, members: map[string][]member{}, populated: map[string]bool{}}
+	b := &builder{Namespace: n, members: map[string][]member{}, populated: map[string]bool{}, migrating: map[string]bool{}}
 	for _, pod := range slices.SortedFunc(slices.Values(n.Pods), func(a, b *corev1.Pod) int { return strings.Compare(a.Name, b.Name) }) {
 		b.place(pod)
 	}
@@ -114,14 +119,17 @@ func (b *builder) place(pod *corev1.Pod) {
 	switch {
 	case service == "":
 	case !b.MayAssume(account, service):
+		b.migrating[service] = b.migrating[service] || own != nil && inject.RunsAs(pod) == "" && !inject.OptedOut(pod) && isReady(pod)
 		b.Plan.Warn(pod, BindingRequired, "ServiceAccount %[1]s may not run as service %[2]s. Use a ServiceAccount named %[2]s, or apply this with supercluster apply: "+
 			"{kind: binding, tenant: %[3]s, name: %[4]s, namespaces: [%[5]s], services: [%[2]s], subjects: [{kubernetes: {cluster: %[6]s, account: %[5]s/%[1]s}}]}",
 			account, service, b.Tenant, Label(b.Name+"-"+account+"-as-"+service), b.Name, b.Cluster)
 	case len(selecting) == 0:
 		b.Plan.Warn(pod, NoService, "No Service selects the pod. It makes calls as %s, but is not registered as an instance", service)
 	case own == nil:
-		b.Plan.Warn(pod, NoService, "The pod runs as %[1]s, but no Service of that name selects it, so it is not registered. "+
-			"Create the Service %[1]s, or replace the pod with one that runs as %[2]s", service, selecting[0].Name)
+		// A selector can switch to the pod at any time, so its sidecar port is opened in advance.
+		b.members[service] = append(b.members[service], member{pod, selecting})
+		b.Plan.Warn(pod, WrongService, "The pod runs as %[1]s, but no Service of that name selects it. It gets no calls for %[2]s with mutual TLS, "+
+			"and the policies of %[2]s do not protect it. Replace the pod, or let a Service %[1]s select it", service, selecting[0].Name)
 	default:
 		b.members[service] = append(b.members[service], member{pod, selecting})
 		if at := slices.IndexFunc(selecting, func(s *corev1.Service) bool { return !inject.Headless(s) && !inject.SameSelector(s, own) }); at >= 0 {
@@ -175,7 +183,7 @@ func (b *builder) groups() [][]*corev1.Service {
 	return groups
 }
 
-// addGroup adds Services that have the same selector. Those without pods of their own are aliases of the first that has some.
+// addGroup adds Services that have the same selector. Those without pods or a binding of their own are aliases.
 func (b *builder) addGroup(group []*corev1.Service) {
 	hasMembers := func(s *corev1.Service) bool { return len(b.members[s.Name]) > 0 }
 	at := slices.IndexFunc(group, hasMembers)
@@ -194,7 +202,7 @@ func (b *builder) addGroup(group []*corev1.Service) {
 	for _, s := range group {
 		switch {
 		case s == main:
-		case hasMembers(s):
+		case hasMembers(s) || b.Bound(s.Name):
 			b.addService([]*corev1.Service{s})
 		default:
 			fronts = append(fronts, s)
@@ -223,10 +231,10 @@ func (b *builder) addService(fronts []*corev1.Service) {
 			b.Plan.Frontends = append(b.Plan.Frontends, Frontend{&pb.Frontend{
 				Tenant: b.Tenant, Namespace: b.Name, Name: s.Name, Service: main.Name, Addresses: slices.Clone(s.Spec.ClusterIPs), Ports: mapped,
 				Metadata: map[string]string{OwnerKey: b.Owner},
-			}, s})
+			}, s, b.migrating[main.Name]})
 		}
 	}
 	for _, m := range members {
-		b.addInstance(main.Name, m.pod, ports, publishUnready)
+		b.addInstance(main.Name, m.pod, ports, slices.Contains(m.selecting, main) && (publishUnready || isReady(m.pod)))
 	}
 }

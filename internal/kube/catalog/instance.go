@@ -27,7 +27,7 @@ type Instance struct {
 	Ready bool
 }
 
-func (b *builder) addInstance(service string, pod *corev1.Pod, all ports, publishUnready bool) {
+func (b *builder) addInstance(service string, pod *corev1.Pod, all ports, ready bool) {
 	if pod.Status.PodIP == "" {
 		return
 	}
@@ -48,10 +48,13 @@ func (b *builder) addInstance(service string, pod *corev1.Pod, all ports, publis
 	if inject.RunsAs(pod) != "" {
 		in.SidecarPort = inject.SidecarPort
 	}
-	ready := slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+	b.Plan.Instances = append(b.Plan.Instances, Instance{in, pod, ready})
+}
+
+func isReady(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})
-	b.Plan.Instances = append(b.Plan.Instances, Instance{in, pod, ready || publishUnready})
 }
 
 func (b *builder) metadata(pod *corev1.Pod) map[string]string {

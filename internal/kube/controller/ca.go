@@ -30,7 +30,8 @@ func (p *pass) syncCA(ctx context.Context) error {
 	if kube.IgnoreNotFound(err) != nil {
 		return err
 	}
-	ca, owned := p.region.current.Load().ca, m.Annotations[catalog.OwnerKey] == p.owner()
+	owner := p.namespace + "/" + p.name // two releases can have the same names for their region and cluster
+	ca, owned := p.region.current.Load().ca, m.Annotations[catalog.OwnerKey] == owner
 	switch {
 	case !p.active && owned:
 		return kube.IgnoreNotFound(p.live.Delete(ctx, m))
@@ -38,7 +39,7 @@ func (p *pass) syncCA(ctx context.Context) error {
 		return nil
 	case !owned || m.Data[inject.CAKey] != ca:
 		want := apply.ConfigMap(inject.CAConfigMap, p.in.Name).
-			WithAnnotations(map[string]string{catalog.OwnerKey: p.owner()}).WithData(map[string]string{inject.CAKey: ca})
+			WithAnnotations(map[string]string{catalog.OwnerKey: owner}).WithData(map[string]string{inject.CAKey: ca})
 		err = p.live.Apply(ctx, want, kube.FieldOwner("supercluster-controller"), kube.ForceOwnership)
 	}
 	if err == nil {

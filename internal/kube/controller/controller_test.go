@@ -30,7 +30,7 @@ func TestController(t *testing.T) {
 	for name, test := range map[string]func(*fixture){
 		"lifecycle": testLifecycle, "identity": testIdentity, "ports": testPorts, "headless": testHeadless, "reused-address": testReusedAddress,
 		"restart": testRestart, "failed-reads": testFailedReads, "refill": testRefill, "ownership": testOwnership, "home-down": testHomeDown,
-		"label": testLabel, "rotation": testRotation,
+		"label": testLabel, "rotation": testRotation, "switch": testSelectorSwitch, "migration": testMigration, "bound-alias": testBoundAlias,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -73,7 +73,7 @@ func testIdentity(f *fixture) {
 	unbound := []string{"binding [other] shop/other", webBinding, webService, webFrontend}
 	f.expect(unbound...)
 	f.expectEvent("namespaces: [shop], services: [web], subjects: [{kubernetes: {cluster: identity, account: shop/other}}]")
-	f.expectEvent("NoService The pod runs as other")
+	f.expectEvent("WrongService The pod runs as other")
 	if n := strings.Count(f.allEvents(), catalog.NoSidecar); n != 1 {
 		f.t.Errorf("%d events for one pod without a sidecar", n)
 	}
@@ -210,6 +210,8 @@ func testOwnership(f *fixture) {
 	f.expectEvent("already has an instance vm")
 	f.remove(account, service, pod, db, namesake)
 	f.expect("service db GRPC", webService, "instance web/vm 127.0.2.1:80 map[] sidecar=0 b PASSING")
+	f.must(f.region.registry.DeregisterInstance(f.t.Context(), &pb.DeregisterInstanceRequest{Tenant: f.Tenant, Namespace: "shop", Service: "web", Id: "vm"}))
+	f.expect("service db GRPC", webService) // it has the user's setting
 }
 
 func testHomeDown(f *fixture) {
@@ -224,11 +226,15 @@ func testHomeDown(f *fixture) {
 	f.check(f.live.Update(f.t.Context(), service))
 	f.remove(pod)
 	f.pod("web-2", "127.0.1.1", "app: web", "web", "web")
+	f.account("db")
+	f.service("db", "192.0.2.2", "app: db", "{port: 5432}")
+	f.pod("db-0", "127.0.1.2", "app: db", "db", "db")
 	replacement := strings.Replace(webInstance, "web-1", "web-2", 1)
-	f.expectAtOnce(webBinding, webService, webFrontend, replacement)
+	f.expectAtOnce(webBinding, webService, webFrontend, replacement, "binding [db] shop/db")
 	f.expectEvent("SyncFailed The definition of web")
 	f.fail = nil
-	f.expect(webBinding, "service web HTTP2", webFrontend, replacement)
+	f.expect(webBinding, "service web HTTP2", webFrontend, replacement, "binding [db] shop/db", "service db TCP",
+		"frontend db [192.0.2.2] db 5432=", "instance db/db-0 127.0.1.2:5432 map[] sidecar=15008 a PASSING")
 }
 
 func (f *fixture) publishedCA() string {
@@ -268,4 +274,41 @@ func testRotation(f *fixture) {
 	if f.must(f.Reconcile(f.t.Context(), requestFor("shop"))); !fault.Is(err, fault.Conflict) || f.written != written {
 		f.t.Errorf("error %v after %d writes", err, f.written-written)
 	}
+}
+
+func testSelectorSwitch(f *fixture) {
+	_, service, _ := f.web()
+	preview := f.service("preview", "192.0.2.2", "app: next", "{port: 80, targetPort: main}")
+	f.pod("web-2", "127.0.1.2", "app: next", "web", "web")
+	const next = "instance web/web-2 127.0.1.2:8080 map[] sidecar=15008 a "
+	f.expect(webBinding, webService, webFrontend, webInstance, next+"CRITICAL")
+
+	service.Spec.Selector = preview.Spec.Selector
+	f.check(f.live.Update(f.t.Context(), service))
+	f.remove(preview)
+	f.fail = failing[*pb.HeartbeatRequest]
+	if err := f.resync(); err == nil || len(f.stored().instances) != 2 {
+		f.t.Errorf("the old instance did not wait for the new one: %v", err)
+	}
+	f.fail = nil
+	f.expect(webBinding, webService, webFrontend, next+"PASSING")
+}
+
+func testMigration(f *fixture) {
+	f.account("web")
+	f.service("web", "192.0.2.1", "app: web", "{port: 80, targetPort: main, appProtocol: http}")
+	old := f.pod("old", "127.0.1.2", "app: web", "default", "")
+	f.pod("web-1", "127.0.1.1", "app: web", "web", "web")
+	f.expect(webBinding, webService, webInstance)
+	f.remove(old)
+	f.expect(webBinding, webService, webFrontend, webInstance)
+}
+
+func testBoundAlias(f *fixture) {
+	_, _, pod := f.web()
+	f.remove(pod)
+	f.account("x")
+	f.service("x", "192.0.2.2", "app: web", "{port: 80}")
+	f.pod("x", "", "app: web", "x", "x")
+	f.expect(webBinding, webService, webFrontend, "binding [x] shop/x", "service x TCP port-main=0/HTTP", "frontend x [192.0.2.2] x 80=")
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -33,7 +34,7 @@ func (p *pass) putDefinitions(ctx context.Context) error {
 		}
 		if old != nil { // users can set the other fields
 			next = proto.CloneOf(old)
-			if next.Protocol, next.Ports = want.GetProtocol(), want.GetPorts(); proto.Equal(next, old) {
+			if next.Protocol, next.Ports = want.GetProtocol(), p.portsFor(old, want.Service); proto.Equal(next, old) {
 				continue
 			}
 		}
@@ -46,26 +47,76 @@ func (p *pass) putDefinitions(ctx context.Context) error {
 			return err
 		}
 	}
+	p.withholdUndefined()
 	return nil
+}
+
+// portsFor keeps the ports that the instances of others may still have.
+func (p *pass) portsFor(old, want *pb.Service) []*pb.Port {
+	ports := slices.Clone(want.GetPorts())
+	for _, port := range old.GetPorts() {
+		if p.have.shared[old.GetName()] && portNamed(want, port.GetName()) == nil {
+			ports = append(ports, port)
+		}
+	}
+	slices.SortFunc(ports, func(a, b *pb.Port) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	return ports
+}
+
+func portNamed(s *pb.Service, name string) *pb.Port {
+	for _, port := range s.GetPorts() {
+		if port.GetName() == name {
+			return port
+		}
+	}
+	return nil
+}
+
+// withholdUndefined removes from the plan what sidecars would wrongly parse as HTTP/1, because its definition could not be written.
+func (p *pass) withholdUndefined() {
+	type servicePort struct{ service, name string }
+	undefined := map[servicePort]bool{}
+	for _, want := range p.plan.Services {
+		stored := p.have.services[want.GetName()]
+		undefined[servicePort{want.GetName(), ""}] = stored == nil && want.GetProtocol() != pb.Protocol_PROTOCOL_HTTP
+		for _, port := range want.GetPorts() {
+			undefined[servicePort{want.GetName(), port.GetName()}] = portNamed(stored, port.GetName()) == nil && port.GetProtocol() != pb.Protocol_PROTOCOL_HTTP
+		}
+	}
+	p.plan.Instances = slices.DeleteFunc(p.plan.Instances, func(in catalog.Instance) bool {
+		maps.DeleteFunc(in.GetPorts(), func(name string, _ uint32) bool { return undefined[servicePort{in.GetService(), name}] })
+		return undefined[servicePort{in.GetService(), ""}] && p.have.instances[keyOf(in.Instance)] == nil
+	})
+	for i := range p.plan.Frontends {
+		f := &p.plan.Frontends[i]
+		f.Premature = f.Premature || undefined[servicePort{f.GetService(), ""}]
+	}
+}
+
+// customized reports whether a user has set other fields of a definition.
+func customized(s *pb.Service) bool {
+	return len(s.GetMetadata()) > 1 || !proto.Equal(s, &pb.Service{
+		Tenant: s.GetTenant(), Namespace: s.GetNamespace(), Name: s.GetName(), Protocol: s.GetProtocol(), Ports: s.GetPorts(),
+		Metadata: s.GetMetadata(), FailClosed: true, Meta: s.GetMeta(), Source: s.GetSource(),
+	})
 }
 
 // covers reports whether a definition has all ports of another, with the same protocols.
 func covers(have, want *pb.Service) bool {
 	same := func(a, b pb.Protocol) bool { return cmp.Or(a, pb.Protocol_PROTOCOL_HTTP) == b }
 	for _, port := range want.GetPorts() {
-		if !slices.ContainsFunc(have.GetPorts(), func(p *pb.Port) bool {
-			return p.GetName() == port.GetName() && same(p.GetProtocol(), port.GetProtocol())
-		}) {
+		if other := portNamed(have, port.GetName()); other == nil || !same(other.GetProtocol(), port.GetProtocol()) {
 			return false
 		}
 	}
 	return same(have.GetProtocol(), want.GetProtocol())
 }
 
-// removeDefinitions keeps those on which the instances of others rely.
+// removeDefinitions keeps those that users have edited, and those on which the instances of others rely.
 func (p *pass) removeDefinitions(ctx context.Context) error {
 	for name, old := range p.have.services {
-		if !p.owns(old) || p.have.shared[name] || slices.ContainsFunc(p.plan.Services, func(d catalog.Definition) bool { return d.GetName() == name }) {
+		if !p.owns(old) || p.have.shared[name] || customized(old) ||
+			slices.ContainsFunc(p.plan.Services, func(d catalog.Definition) bool { return d.GetName() == name }) {
 			continue
 		}
 		current, err := p.region.registry.GetService(ctx, &pb.GetServiceRequest{Tenant: p.Tenant, Namespace: p.in.Name, Name: name, PageSize: 1, Read: latest()})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -44,6 +45,7 @@ type fixture struct {
 	fail    func(request any) error
 	written int
 	created int
+	mu      sync.Mutex
 }
 
 func newFixture(t *testing.T, conn grpc.ClientConnInterface, name string) *fixture {
@@ -85,7 +87,9 @@ func (f *fixture) Invoke(_ context.Context, method string, request, reply any, o
 		}
 	}
 	if isWrite(request) {
+		f.mu.Lock()
 		f.written++
+		f.mu.Unlock()
 	}
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
 	defer cancel()

@@ -14,7 +14,7 @@ func (p *pass) syncFrontends(ctx context.Context) error {
 	for _, want := range p.plan.Frontends {
 		wanted[want.GetName()] = true
 		switch old := p.have.frontends[want.GetName()]; {
-		case sameFrontend(old, want.Frontend):
+		case sameFrontend(old, want.Frontend), old == nil && want.Premature:
 		case old != nil && !p.owns(old):
 			p.plan.Warn(want.From, notOwned, "The frontend %s differs from this Service. It is left unchanged, because this controller did not create it", old.GetName())
 		default:

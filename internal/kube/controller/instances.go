@@ -5,70 +5,130 @@ import (
 	"maps"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/client"
 	"supercluster/internal/fault"
 	"supercluster/internal/kube/catalog"
 )
 
-// removeInstances also removes those that have moved, because another pod may have their old address.
-func (p *pass) removeInstances(ctx context.Context) error {
-	addresses := map[instanceKey]string{}
+// concurrentWrites limits the instance writes of one namespace.
+const concurrentWrites = 32
+
+// change is a write of an instance.
+type change struct {
+	key instanceKey
+	// want is nil for a removal.
+	want   *catalog.Instance
+	stored *pb.Instance
+	err    error
+}
+
+// syncInstances first frees the addresses that have a new pod. It then drains, which is urgent, except that
+// the last instances of a service stay until their successors serve.
+func (p *pass) syncInstances(ctx context.Context) error {
+	var displaced, early, additions, late []change
+	wanted, addresses, covered := map[instanceKey]string{}, map[string]bool{}, map[string]bool{}
 	for _, want := range p.plan.Instances {
-		addresses[keyOf(want.Instance)] = want.GetAddress()
+		key := keyOf(want.Instance)
+		wanted[key], addresses[want.GetAddress()] = want.GetAddress(), true
+		covered[key.service] = covered[key.service] || want.Ready && !want.GetDraining() && passing(p.have.instances[key])
+	}
+	withdraw := func(c change) {
+		if covered[c.key.service] {
+			early = append(early, c)
+		} else {
+			late = append(late, c)
+		}
 	}
 	for key, old := range p.have.instances {
-		if !p.owns(old) || addresses[key] == old.GetAddress() {
-			continue
+		switch {
+		case !p.owns(old) || wanted[key] == old.GetAddress():
+		case addresses[old.GetAddress()]:
+			displaced = append(displaced, change{key: key})
+		case wanted[key] == "":
+			withdraw(change{key: key})
 		}
-		_, err := p.region.registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{Tenant: p.Tenant, Namespace: p.in.Name, Service: key.service, Id: key.id})
-		if ignore(fault.NotFound, err) == nil {
-			delete(p.have.instances, key)
-		} else if err := p.settle(p.in, "instance "+key.id, err); err != nil {
+	}
+	for i, want := range p.plan.Instances {
+		c := change{key: keyOf(want.Instance), want: &p.plan.Instances[i]}
+		switch old := p.have.instances[c.key]; {
+		case old != nil && !p.owns(old) && old.GetOrigin().GetObject() != "pod/"+p.in.Name+"/"+c.key.id: // a discovery resource yields
+			p.plan.Warn(want.From, notOwned, "The pod is not registered, because service %s already has an instance %s from another source", c.key.service, c.key.id)
+		case sameRegistration(old, want.Instance) && passing(old) == want.Ready:
+		case passing(old) && (!want.Ready || want.GetDraining()):
+			withdraw(c)
+		default:
+			additions = append(additions, c)
+		}
+	}
+	for _, changes := range [][]change{displaced, early, additions, late} {
+		if err := p.apply(ctx, changes); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// putInstances adds capacity before it takes any away, so that a service always has a ready instance during a rollout.
-func (p *pass) putInstances(ctx context.Context) error {
-	for _, serving := range []bool{true, false} {
-		for _, want := range p.plan.Instances {
-			if (want.Ready && !want.GetDraining()) != serving {
-				continue
+func (p *pass) apply(ctx context.Context, changes []change) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrentWrites)
+	for i := range changes {
+		group.Go(func() error {
+			c := &changes[i]
+			if c.stored, c.err = p.write(ctx, c); client.Temporary(c.err) {
+				return c.err
 			}
-			if err := p.settle(want.From, "instance", p.putInstance(ctx, want)); err != nil {
-				return err
-			}
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for _, c := range changes {
+		if p.have.instances[c.key] = c.stored; c.stored == nil {
+			delete(p.have.instances, c.key)
+		}
+		var object kube.Object = p.in
+		if c.want != nil {
+			object = c.want.From
+		}
+		if err := p.settle(object, "instance "+c.key.id, c.err); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (p *pass) putInstance(ctx context.Context, want catalog.Instance) error {
-	key := keyOf(want.Instance)
-	stored := p.have.instances[key]
-	// A discovery resource yields to a registration with the same ID.
-	if stored != nil && !p.owns(stored) && stored.GetOrigin().GetObject() != "pod/"+p.in.Name+"/"+key.id {
-		p.plan.Warn(want.From, notOwned, "The pod is not registered, because service %s already has an instance %s from another source", key.service, key.id)
-		return nil
+// write returns what the region has afterwards.
+func (p *pass) write(ctx context.Context, c *change) (*pb.Instance, error) {
+	stored := p.have.instances[c.key]
+	if c.want == nil {
+		_, err := p.region.registry.DeregisterInstance(ctx, &pb.DeregisterInstanceRequest{Tenant: p.Tenant, Namespace: p.in.Name, Service: c.key.service, Id: c.key.id})
+		if err = ignore(fault.NotFound, err); err == nil {
+			stored = nil
+		}
+		return stored, err
 	}
-	replaced := false // a check can keep its status when its instance is registered again
-	if !sameRegistration(stored, want.Instance) {
-		response, err := p.region.registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: want.Instance})
+	if !sameRegistration(stored, c.want.Instance) {
+		response, err := p.region.registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: c.want.Instance})
 		if err != nil {
-			return err
+			return stored, err
 		}
-		stored, replaced = response.GetInstance(), stored != nil
-		p.have.instances[key] = stored
+		if stored == nil && !c.want.Ready { // a new check starts as critical
+			return response.GetInstance(), nil
+		}
+		stored = response.GetInstance()
 	}
-	passing := slices.ContainsFunc(stored.GetCheckStatus(), func(s *pb.CheckStatus) bool {
+	return stored, p.setReady(ctx, stored, c.want.Ready)
+}
+
+func passing(in *pb.Instance) bool {
+	return slices.ContainsFunc(in.GetCheckStatus(), func(s *pb.CheckStatus) bool {
 		return s.GetCheckId() == catalog.CheckID && (s.GetHealth() == pb.Health_HEALTH_PASSING || s.GetHealth() == pb.Health_HEALTH_WARNING)
 	})
-	if passing == want.Ready && !replaced {
-		return nil
-	}
-	return p.setReady(ctx, stored, want.Ready)
 }
 
 func (p *pass) setReady(ctx context.Context, stored *pb.Instance, ready bool) error {

@@ -137,8 +137,8 @@ func (p *pass) run(ctx context.Context, o *overview) (err error) {
 	} else if err := p.prepare(ctx, c, o); err != nil {
 		return err
 	}
-	// Removals free addresses. A definition precedes its instances, and they precede the frontend that sends them calls.
-	for _, step := range []func(context.Context) error{p.removeInstances, p.putDefinitions, p.putInstances, p.syncFrontends, p.removeDefinitions} {
+	// A definition precedes its instances, and they precede the frontend that sends them calls.
+	for _, step := range []func(context.Context) error{p.putDefinitions, p.syncInstances, p.syncFrontends, p.removeDefinitions} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -16,7 +17,7 @@ type records struct {
 	frontends map[string]*pb.Frontend
 	// instances are those of this region.
 	instances map[instanceKey]*pb.Instance
-	// shared has the services whose definitions were kept for the instances of others.
+	// shared has the services with instances in other regions or from other sources.
 	shared map[string]bool
 	// grants has the region's answers about accounts that claim a service of another name.
 	grants map[grant]bool
@@ -85,9 +86,11 @@ func (r *reconciler) readInstances(ctx context.Context, namespace string, have *
 		if err != nil {
 			return err
 		}
+		shared := len(s.GetSummaryRegions()) > 0 || slices.ContainsFunc(s.GetRegions(), func(region string) bool { return region != local })
 		for _, in := range instances {
-			have.instances[keyOf(in)] = in
+			have.instances[keyOf(in)], shared = in, shared || !r.owns(in)
 		}
+		have.shared[s.GetName()] = shared
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"supercluster/internal/kube/inject"
@@ -50,7 +52,7 @@ func (r *reconciler) watch(ctx context.Context, m ctrl.Manager) error {
 	for _, object := range watched {
 		b = b.Watches(object, enqueue)
 	}
-	if err := b.Complete(r); err != nil {
+	if err := b.WithEventFilter(predicate.Funcs{UpdateFunc: changed}).Complete(r); err != nil {
 		return err
 	}
 	return m.Add(manager.RunnableFunc(func(ctx context.Context) error {
@@ -62,6 +64,13 @@ func (r *reconciler) watch(ctx context.Context, m ctrl.Manager) error {
 		})
 		return nil
 	}))
+}
+
+// changed reports whether an update affects more than what slim removes.
+func changed(e event.UpdateEvent) bool {
+	old := e.ObjectOld.DeepCopyObject().(kube.Object)
+	old.SetResourceVersion(e.ObjectNew.GetResourceVersion())
+	return !reflect.DeepEqual(old, e.ObjectNew)
 }
 
 // affected returns the namespace of an object, and those of other pods with its address.

@@ -43,7 +43,7 @@ func OptedOut(pod *corev1.Pod) bool { return pod.Annotations[Key] == "false" }
 
 func parseOptions(pod *corev1.Pod) (*options, error) {
 	o := &options{transparent: true, resources: noResources()}
-	if policy := pod.Spec.RestartPolicy; policy == "" || policy == corev1.RestartPolicyAlways {
+	if longRunning(pod) {
 		o.shutdownDelay = min(defaultShutdownDelay, gracePeriod(pod)/2)
 	}
 	for _, key := range slices.Sorted(maps.Keys(pod.Annotations)) {

@@ -90,7 +90,7 @@ func damage(pod *corev1.Pod, o *options) string {
 	if len(inits) < 2 || inits[0].Name != InitContainer || inits[1].Name != ProxyContainer {
 		return "its first init containers are not " + InitContainer + " and " + ProxyContainer
 	}
-	if len(inits[0].Command) > 0 || !slices.Equal(inits[0].Args, initArgs(o)) {
+	if len(inits[0].Command) > 0 || !slices.Equal(decisive(inits[0].Args), decisive(initArgs(o))) {
 		return "the command of " + InitContainer + " does not match the annotations"
 	}
 	proxy := &inits[1]
@@ -109,6 +109,15 @@ func damage(pod *corev1.Pod, o *options) string {
 		}
 	}
 	return ""
+}
+
+// decisive returns the arguments that decide what is redirected. The others can differ between versions.
+func decisive(args []string) []string {
+	return slices.DeleteFunc(slices.Clone(args), func(arg string) bool {
+		return !slices.ContainsFunc([]string{"redirect", "--proxy-", "--exclude-", "--dry-run", "--remove"}, func(prefix string) bool {
+			return strings.HasPrefix(arg, prefix)
+		})
+	})
 }
 
 // VerifyEphemeral checks the debug containers of a running pod.

@@ -58,7 +58,7 @@ func initArgs(o *options) []string {
 	}
 	return append([]string{
 		"proxy", "redirect", fmt.Sprint("--proxy-uid=", proxyUID), fmt.Sprint("--proxy-gid=", proxyGID), "--install-to=" + programDir,
-		"--redirect-ssh",
+		"--redirect-ssh", "--allow-inbound-port=1-65535",
 	}, o.exclusions...)
 }
 

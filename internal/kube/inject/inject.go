@@ -6,6 +6,7 @@
 package inject
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -57,8 +58,8 @@ func ReservedPort(port int32) bool {
 	return port == outboundPort || port == inboundPort || port == SidecarPort || port == statusPort
 }
 
-// Inject returns a copy of a pod with a sidecar that runs as a service.
-func (c *Config) Inject(original *corev1.Pod, service string) (*corev1.Pod, error) {
+// Inject returns a copy of a pod with a sidecar that runs as a service. secret is random text that protects its HTTP hooks.
+func (c *Config) Inject(original *corev1.Pod, service, secret string) (*corev1.Pod, error) {
 	pod := original.DeepCopy()
 	o, err := admissible(pod)
 	if err != nil {
@@ -73,7 +74,7 @@ func (c *Config) Inject(original *corev1.Pod, service string) (*corev1.Pod, erro
 	}
 	args := c.proxyArgs(pod.Namespace, service, o)
 	if o.transparent {
-		probes, err := rewriteProbes(pod)
+		probes, err := rewriteProbes(pod, cmp.Or(hookSecret(original), secret))
 		if err != nil {
 			return nil, err
 		}

@@ -40,6 +40,7 @@ func (h handler) forwardedAs() string {
 // site is a probe or a lifecycle hook of a container.
 type site struct {
 	name      string
+	isHook    bool
 	container *corev1.Container
 	get       func() handler
 	set       func(corev1.ProbeHandler)
@@ -51,13 +52,13 @@ func sites(pod *corev1.Pod) []site {
 		probe := func(kind string, p *corev1.Probe) {
 			if p != nil {
 				get := func() handler { return handler{p.ProbeHandler, int64(p.TimeoutSeconds)} }
-				all = append(all, site{c.Name + "/" + kind, c, get, func(h corev1.ProbeHandler) { p.ProbeHandler = h }})
+				all = append(all, site{c.Name + "/" + kind, false, c, get, func(h corev1.ProbeHandler) { p.ProbeHandler = h }})
 			}
 		}
 		hook := func(kind string, l *corev1.LifecycleHandler) {
 			if l != nil { // kubelet gives a hook no timeout of its own
 				get := func() handler { return handler{corev1.ProbeHandler{HTTPGet: l.HTTPGet}, 3600} }
-				all = append(all, site{c.Name + "/" + kind, c, get, func(h corev1.ProbeHandler) { l.HTTPGet = h.HTTPGet }})
+				all = append(all, site{c.Name + "/" + kind, true, c, get, func(h corev1.ProbeHandler) { l.HTTPGet = h.HTTPGet }})
 			}
 		}
 		probe("startup", c.StartupProbe)
@@ -72,7 +73,8 @@ func sites(pod *corev1.Pod) []site {
 }
 
 // rewriteProbes points probes and hooks at the sidecar, and returns the arguments that describe the originals.
-func rewriteProbes(pod *corev1.Pod) ([]string, error) {
+// Anyone can reach the status port, so the name of a hook ends in a secret.
+func rewriteProbes(pod *corev1.Pod, secret string) ([]string, error) {
 	originals := map[string]handler{}
 	for _, s := range sites(pod) {
 		h := s.get()
@@ -81,6 +83,9 @@ func rewriteProbes(pod *corev1.Pod) ([]string, error) {
 		}
 		if err := s.resolvePort(h); err != nil {
 			return nil, err
+		}
+		if s.isHook {
+			s.name += "/" + secret
 		}
 		originals[s.name] = h
 		s.set(corev1.ProbeHandler{HTTPGet: statusRequest(probePath + s.name)})
@@ -157,4 +162,14 @@ func restoreProbes(pod *corev1.Pod) error {
 		s.set(original.ProbeHandler)
 	}
 	return nil
+}
+
+// hookSecret returns the secret of an earlier injection, or "".
+func hookSecret(pod *corev1.Pod) string {
+	for _, s := range sites(pod) {
+		if secret, ok := strings.CutPrefix(s.get().forwardedAs(), s.name+"/"); ok {
+			return secret
+		}
+	}
+	return ""
 }

@@ -49,7 +49,7 @@ func Precedence(a, b *corev1.Service) int {
 func Selecting(pod *corev1.Pod, services []corev1.Service) []*corev1.Service {
 	var found []*corev1.Service
 	for i := range services {
-		if selects(&services[i], pod) {
+		if selects(&services[i], pod.Labels) {
 			found = append(found, &services[i])
 		}
 	}
@@ -57,9 +57,9 @@ func Selecting(pod *corev1.Pod, services []corev1.Service) []*corev1.Service {
 	return found
 }
 
-func selects(s *corev1.Service, pod *corev1.Pod) bool {
+func selects(s *corev1.Service, labels map[string]string) bool {
 	for key, want := range s.Spec.Selector {
-		if value, ok := pod.Labels[key]; !ok || value != want {
+		if value, ok := labels[key]; !ok || value != want {
 			return false
 		}
 	}
@@ -80,12 +80,16 @@ func ChooseService(pod *corev1.Pod, selecting []*corev1.Service) (string, error)
 	name, annotated := pod.Annotations[ServiceAnnotation]
 	switch {
 	case annotated:
+	case len(selecting) == 0 && Account(pod) == "default" && isServer(pod) && len(pod.OwnerReferences) > 0:
+		// The Service is probably next in the same apply. The pod's owner tries again.
+		return "", fault.New(fault.Invalid, "the pod has ports, but neither a Service nor a ServiceAccount of its own").WithHint("create its Service, or " + hint)
 	case len(selecting) == 0 || Named(selecting, Account(pod)) != nil:
 		name = Account(pod)
 	default:
-		first := selecting[0]
-		for _, other := range selecting[1:] {
-			if Headless(other) == Headless(first) && !SameSelector(other, first) {
+		rivals := slices.DeleteFunc(slices.Clone(selecting), func(s *corev1.Service) bool { return Headless(s) != Headless(selecting[0]) })
+		first := slices.MaxFunc(rivals, func(a, b *corev1.Service) int { return len(a.Spec.Selector) - len(b.Spec.Selector) })
+		for _, other := range rivals {
+			if !selects(other, first.Spec.Selector) {
 				return "", fault.New(fault.Invalid, "the Services %s and %s both select the pod, and neither is named like its ServiceAccount %s",
 					first.Name, other.Name, Account(pod)).WithHint(hint)
 			}
@@ -96,4 +100,24 @@ func ChooseService(pod *corev1.Pod, selecting []*corev1.Service) (string, error)
 		return "", fault.New(fault.Invalid, "%v", err).WithHint(hint)
 	}
 	return name, nil
+}
+
+func longRunning(pod *corev1.Pod) bool {
+	return pod.Spec.RestartPolicy == "" || pod.Spec.RestartPolicy == corev1.RestartPolicyAlways
+}
+
+func isServer(pod *corev1.Pod) bool {
+	return longRunning(pod) && slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return len(c.Ports) > 0 })
+}
+
+// ServiceWarnings explains a result of [ChooseService] that the pod's author may not expect.
+func ServiceWarnings(pod *corev1.Pod, selecting []*corev1.Service, service string) []string {
+	switch {
+	case pod.Annotations[ServiceAnnotation] != "":
+	case service != Account(pod):
+		return []string{"the pod runs as " + service + ", which requires a binding for its ServiceAccount " + Account(pod)}
+	case len(selecting) == 0 && isServer(pod):
+		return []string{"no Service selects the pod, so it runs as " + service + " even if one of another name is created later"}
+	}
+	return nil
 }
