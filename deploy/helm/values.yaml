@@ -1,5 +1,7 @@
 # The name of the region. Choose it before the first installation.
 region: dc1
+# Allows an upgrade to change the name, after the region itself has been renamed.
+regionRenamed: false
 # The number of voters: 3, 5 or 7. A change adds or removes members. See docs/kubernetes/operations.md.
 replicas: 3
 
@@ -70,10 +72,16 @@ federation:
   # Deprecated: no longer used, and accepted so that earlier values keep working.
   initImage: busybox:1.37
 
-dns:
-  # A fixed address for the Service RELEASE-dns, so that the configuration of CoreDNS survives a reinstallation.
-  # To change it, delete the Service before you upgrade.
+# Fixed addresses for the Services RELEASE and RELEASE-dns, so that the configuration of CoreDNS survives a reinstallation.
+# To change one, delete its Service before you upgrade.
+service:
   clusterIP: ""
+dns:
+  clusterIP: ""
+
+# The Jobs that generate the keys and renew the certificates.
+setup:
+  podAnnotations: {}
 
 # Additional keys from docs/configuration.md. A change triggers a rolling restart. The lists contain the names of client certificates.
 # Set them to [] if all clients use tokens.
@@ -162,8 +170,6 @@ gatewayDefaults:
   # The ports of the gateway's listeners, with an optional servicePort and protocol. A new pod waits until the first TCP port is open.
   ports:
     - {name: http, port: 80}
-  # The port for the probes. It is not part of the Service.
-  statusPort: 15021
   # More flags for `supercluster proxy run`, such as --secrets=FILE.
   extraArgs: []
   serviceType: LoadBalancer

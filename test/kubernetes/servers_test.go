@@ -72,8 +72,10 @@ func TestServers_Template(t *testing.T) {
 	t.Parallel()
 	s := servers{release: &release{rig: newRig(t, "template"), name: "sc"}}
 	apply := func(values string) {
-		s.sh("helm -n template template sc deploy/helm --set image=" + image + "," + smallValues + "," + values + " | kubectl apply -f -")
+		s.sh("helm -n template template sc deploy/helm --no-hooks --set image=" + image + "," + smallValues + "," + values + " | kubectl apply -f -")
 	}
+	s.sh("helm -n template template sc deploy/helm --show-only templates/setup.yaml --set image=" + image + " | kubectl apply -f -")
+	s.ready("job/sc-setup")
 	s.apply(`---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-sc-1},
   spec: {storageClassName: missing, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}`)
@@ -100,6 +102,7 @@ func (s servers) upgradeReleased() {
 	s.awaitServers()
 	s.must(s.tryUpgrade("--set", "backupSecret=missing,image="+image))
 	s.await("missing", "get", "pod/sc-2", "-o", "jsonpath={.spec.volumes}")
+	s.kubectl("get", "configmap", "sc") // the old pods mount it
 	s.helm("rollback", "sc")
 	s.awaitServers()
 	s.upgrade("--set", "image="+image)
@@ -121,6 +124,8 @@ func (s servers) refuseBadValues() {
 	for values, want := range map[string]string{
 		"config.log.levle=debug":              `unknown key "log.levle"`,
 		"config.log.level=loud":               "sc-validate",
+		"region=dc2":                          "region cannot change",
+		"gateways.a.tlsSecret=nodes":          "is an operator",
 		"config.role=standby":                 "config.role",
 		"config.data-dir=/tmp/data":           "data-dir cannot change",
 		"clusterDomain=example":               "clusterDomain cannot change",
@@ -162,6 +167,8 @@ func (s servers) upgradeUnderLoad() {
 	s.await("would lose its majority", "logs", "sc-1")
 	s.kubectl("delete", "pod", "sc-1", "--now")
 	s.ready("pod/sc-1")
+	s.kubectl("delete", "namespace", s.namespace, "--wait=false")
+	s.kubectl("wait", "--for=delete", "pod/sc-1", "pod/sc-2", "--timeout="+patience.String())
 }
 
 func (s servers) scale() {

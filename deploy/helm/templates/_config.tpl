@@ -33,10 +33,15 @@ backup: {credentials: /secrets/backup/s3.ini}
 {{- if not (kindIs "map" ($config.members | default dict)) }}{{ fail "config.members must be a map" }}{{ end }}
 {{- $operators := $config.operators | default list }}
 {{- if not (kindIs "slice" $operators) }}{{ $operators = list $operators }}{{ end }}
+{{- range concat (values (.Values.gateways | default dict)) (list .Values.gatewayDefaults (ternary dict .Values.serviceMonitor (not (empty (.Values.serviceMonitor).tokenSecret)))) }}
+{{- if eq (get (. | default dict) "tlsSecret") (include "supercluster.tlsSecret" $) }}
+{{- fail "the certificate of the servers is an operator: give gateways and serviceMonitor their own tlsSecret, or a tokenSecret" }}
+{{- end }}
+{{- end }}
 {{- /* A certificate with one of these names can already act as a member. */}}
 {{- $domain := include "supercluster.domain" . }}
 {{- $operators = concat $operators (list (print "*." $domain) (print .Release.Name "-0." $domain)) }}
-{{- if include "supercluster.generated" . }}{{ $operators = concat $operators (list "ops" "controller") }}{{ end }}
+{{- if and (include "supercluster.generated" .) (.Values.controller).enabled }}{{ $operators = append $operators "controller" }}{{ end }}
 {{- set $config "operators" (uniq $operators) | toYaml }}
 {{- end }}
 

@@ -35,8 +35,7 @@
 {{- if and $running $ready (eq $ready (int .spec.replicas)) }}
 {{- $before := fromYaml $running }}
 {{- $after := include "supercluster.config" $ | fromYaml }}
-{{- /* A region with an identity can be renamed. */}}
-{{- range $key := ternary (list "data-dir" "region") (list "data-dir") (empty $before.identity) }}
+{{- range $key := ternary (list "data-dir" "region") (list "data-dir") (not $.Values.regionRenamed) }}
 {{- if ne (get $before $key) (get $after $key) }}
 {{- fail (printf "%s cannot change after the first installation: it is %q" $key (get $before $key)) }}
 {{- end }}

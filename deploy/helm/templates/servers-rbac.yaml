@@ -18,6 +18,7 @@ metadata:
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ $name }}-region], verbs: [get, create, patch, update]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list]}
+  - {apiGroups: [""], resources: [namespaces], resourceNames: [{{ quote .Release.Namespace }}], verbs: [get]}
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ quote $name }}, {{ $name }}-replica], verbs: [get]}
   - {apiGroups: [rbac.authorization.k8s.io], resources: [roles], resourceNames: [{{ $name }}-servers], verbs: [get]}
   # These are all the names that a member can have, including those that are leaving.

@@ -1,7 +1,13 @@
 {{- define "supercluster.validatePod" -}}
+{{- /* An injected sidecar would keep the Job running, so it takes only the annotations that turn something off. */}}
+{{- $annotations := dict "servers.supercluster.io/config" (include "supercluster.config" .) }}
+{{- range $key, $value := .Values.podAnnotations }}{{ if has $value (list "false" "disabled") }}{{ $_ := set $annotations $key $value }}{{ end }}{{ end }}
+{{- /* Hooks can run before the objects that the variables refer to exist. */}}
+{{- $values := deepCopy .Values }}
+{{- range $values.env }}{{ with or (.valueFrom).secretKeyRef (.valueFrom).configMapKeyRef }}{{ $_ := set . "optional" true }}{{ end }}{{ end -}}
 metadata:
   labels: {app.kubernetes.io/name: supercluster-validate, app.kubernetes.io/instance: {{ quote .Release.Name }}}
-  annotations: {{ merge (dict "servers.supercluster.io/config" (include "supercluster.config" .)) .Values.podAnnotations | toJson }}
+  annotations: {{ toJson $annotations }}
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
@@ -17,7 +23,7 @@ spec:
       terminationMessagePolicy: FallbackToLogsOnError
       env:
         - {name: POD, value: {{ .Release.Name }}-0}
-        {{- include "supercluster.serverEnv" . | nindent 8 }}
+        {{- include "supercluster.serverEnv" (dict "Release" .Release "Values" $values) | nindent 8 }}
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
       resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {cpu: "1", memory: 256Mi}}
       volumeMounts: [{name: tmp, mountPath: /tmp}]
@@ -38,7 +44,7 @@ metadata:
     helm.sh/hook-output-log-policy: hook-failed
 spec:
   backoffLimit: 0
-  activeDeadlineSeconds: 600
+  activeDeadlineSeconds: 280
   ttlSecondsAfterFinished: 600
   template:
     {{- $pod | nindent 4 }}

@@ -23,6 +23,7 @@ type cluster struct {
 	claims     core.PersistentVolumeClaimInterface
 	configMaps core.ConfigMapInterface
 	roles      rbac.RoleInterface
+	namespaces core.NamespaceInterface
 }
 
 func connect(namespace string) (*cluster, error) {
@@ -37,7 +38,7 @@ func connect(namespace string) (*cluster, error) {
 	}
 	return &cluster{
 		sets: c.AppsV1().StatefulSets(namespace), pods: c.CoreV1().Pods(namespace), claims: c.CoreV1().PersistentVolumeClaims(namespace),
-		configMaps: c.CoreV1().ConfigMaps(namespace), roles: c.RbacV1().Roles(namespace),
+		configMaps: c.CoreV1().ConfigMaps(namespace), roles: c.RbacV1().Roles(namespace), namespaces: c.CoreV1().Namespaces(),
 	}, nil
 }
 

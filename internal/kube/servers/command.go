@@ -29,27 +29,14 @@ func Command() *cobra.Command {
 			defer signal.Stop(s.hangups)
 			return s.run(cmd.Context())
 		},
-	}, &cobra.Command{
-		Use: "recover", Short: "Rebuild a region that has lost its majority from the data of this pod", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := newSupervisor(cmd)
-			if err != nil {
-				return err
-			}
-			if err := s.requestRecovery(cmd.Context()); err != nil {
-				return err
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "the region will be rebuilt from %s; its log shows the progress\n", s.pod)
-			return err
-		},
-	}, &cobra.Command{
+	}, recoverCommand(), &cobra.Command{
 		Use: "validate", Short: "Validate the configuration of a release, without the files that it refers to", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			s, err := loadSettings(os.Getenv)
 			if err != nil {
 				return err
 			}
-			return cmp.Or(s.config.Check(), dns.CheckDomains(s.config.DNS.Domain, s.config.DNS.Aliases))
+			return cmp.Or(s.check(), dns.CheckDomains(s.config.DNS.Domain, s.config.DNS.Aliases))
 		},
 	})
 	return cmd
@@ -72,4 +59,24 @@ func newSupervisor(cmd *cobra.Command) (*supervisor, error) {
 		settings: settings, api: api, volume: volume(filepath.Clean(settings.config.DataDir)), probe: settings.probeServer, cli: runCLI,
 		log: slog.New(handler).With("part", "supervisor"), hangups: make(chan os.Signal, 1),
 	}, nil
+}
+
+func recoverCommand() *cobra.Command {
+	var force bool
+	cmd := &cobra.Command{
+		Use: "recover", Short: "Rebuild a region that has lost its majority from the data of this pod", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := newSupervisor(cmd)
+			if err != nil {
+				return err
+			}
+			if err := s.requestRecovery(cmd.Context(), force); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "the region will be rebuilt from %s; its log shows the progress\n", s.pod)
+			return err
+		},
+	}
+	cmd.Flags().BoolVar(&force, "force", false, "proceed although other pods may have a majority, or one of them is rebuilding the region")
+	return cmd
 }

@@ -10,6 +10,9 @@ import (
 	"slices"
 )
 
+// raiseLevel is a flag for a new region. With upgrade.finish: manual, it would stay at a level at which nobody can join.
+const raiseLevel = "--upgrade-finish=auto"
+
 // errRestore marks a failed restore. The container exits with it, so that Kubernetes shows it and backs off.
 var errRestore = errors.New("cannot restore the backup")
 
@@ -31,7 +34,11 @@ func (s *supervisor) prepare(ctx context.Context) (flags []string, err error) {
 		err = s.saveForRecovery(ctx, id)
 	case rebuilder == "" && !id.Removed:
 		members := slices.AppendSeq(podNames(s.release, minVoters), maps.Keys(id.Founders))
-		return nil, errors.Join(s.volume.markUsed(), s.writeConfig(s.file, members...))
+		if len(id.Founders) == 1 && id.Roster.Origin == 1 && id.Roster.Version == 0 {
+			flags = []string{raiseLevel}
+		}
+		s.warn("cannot clean up the volume", s.volume.markUsed())
+		return flags, s.writeConfig(s.file, members...)
 	case s.anyServer(ctx) == "":
 		err = errors.New("this volume belongs to a former member, and will join again when the region has a leader")
 	}
@@ -47,7 +54,7 @@ func (s *supervisor) prepare(ctx context.Context) (flags []string, err error) {
 
 func (s *supervisor) prepareEmpty(ctx context.Context) (flags []string, err error) {
 	if _, err := os.Stat(s.volume.recoveryFile()); err == nil {
-		return nil, s.restoreFrom(ctx, s.volume.recoveryFile())
+		return nil, s.finishRecovery(ctx)
 	}
 	if via := s.anyServer(ctx); via != "" {
 		return nil, s.join(ctx, via)
@@ -59,8 +66,7 @@ func (s *supervisor) prepareEmpty(ctx context.Context) (flags []string, err erro
 		return nil, s.restoreFrom(ctx, s.restore...)
 	}
 	s.log.Info("creating the region")
-	// With upgrade.finish: manual, a new region would stay at a level at which nobody can join.
-	return []string{"--bootstrap", "--upgrade-finish=auto"}, nil
+	return []string{"--bootstrap", raiseLevel}, nil
 }
 
 // restoreFrom restores a region whose only member is this pod.
@@ -84,7 +90,10 @@ func (s *supervisor) anyServer(ctx context.Context) string {
 // noteData records that the region exists. If the history of this volume is abandoned, it returns the pod that
 // rebuilds the region. A server that has data must not depend on the Kubernetes API, so errors are only logged.
 func (s *supervisor) noteData(ctx context.Context, id *identity) (rebuilder string) {
-	r, err := s.editRecord(ctx, func(r *record) { r.Created, r.Founder, r.Empty = true, "", nil })
+	r, err := s.editRecord(ctx, func(r *record) {
+		r.Created, r.Founder = true, ""
+		r.Empty = slices.DeleteFunc(r.Empty, func(pod string) bool { return pod == s.pod })
+	})
 	if err != nil {
 		s.warn("cannot update the record of the region", err)
 		return ""

@@ -30,10 +30,12 @@ type record struct {
 	Founder string `json:"founder,omitempty"`
 	// Created is set once any volume has had data.
 	Created bool `json:"created,omitempty"`
-	// Empty lists the pods that found their volumes empty before there was a founder.
+	// Empty lists the pods that found their volumes empty, and have not had data since.
 	Empty []string `json:"empty,omitempty"`
 	// Abandoned maps each history that lost its majority to the pod that rebuilds the region.
 	Abandoned map[string]string `json:"abandoned,omitempty"`
+	// Rebuilder is the pod that was chosen last.
+	Rebuilder string `json:"rebuilder,omitempty"`
 }
 
 // editRecord applies a change, and returns the result. It fails if another pod writes the record meanwhile.
@@ -85,11 +87,11 @@ func (s *supervisor) becomeFounder(ctx context.Context) error {
 		return err
 	}
 	r, err := s.editRecord(ctx, func(r *record) {
-		if r.Created = r.Created || upgraded; r.Created || r.Founder != "" {
-			return
-		}
 		if !slices.Contains(r.Empty, s.pod) {
 			r.Empty = append(r.Empty, s.pod)
+		}
+		if r.Created = r.Created || upgraded; r.Created || r.Founder != "" {
+			return
 		}
 		empty := func(pod string) bool { return slices.Contains(r.Empty, pod) }
 		voters := max(int(*set.Spec.Replicas), minVoters)
@@ -97,7 +99,7 @@ func (s *supervisor) becomeFounder(ctx context.Context) error {
 		// The volume with a backup may be available to one pod only.
 		enough := late == 0 || time.Since(s.started) > lateTime && (2*late < voters || len(s.restore) > 0)
 		if kept = slices.DeleteFunc(kept, empty); enough && len(kept) == 0 && !s.isReplica() {
-			r.Founder, r.Empty = ticket, nil
+			r.Founder = ticket
 		}
 	})
 	switch {
@@ -110,13 +112,13 @@ func (s *supervisor) becomeFounder(ctx context.Context) error {
 	case r.Founder != "":
 		return errors.New("another pod is creating the region; if its volume is lost, uninstall the release and install it again")
 	case len(kept) > 0:
-		return fmt.Errorf("the volumes of %s are older than this installation and may hold a region: start those pods, or delete their claims", strings.Join(kept, ", "))
+		return fmt.Errorf("the volumes of %s were not created by this installation and may hold a region: start those pods, or delete their claims", strings.Join(kept, ", "))
 	}
 	return fmt.Errorf("a new region requires a majority of its pods, and only %v have started", r.Empty)
 }
 
 // inherited looks for a region that is older than the record. It reports whether the release was upgraded from a chart
-// that kept no record, and lists the pods whose claims were there before the installation.
+// that kept no record, and lists the pods whose claims may have brought data.
 func (s *supervisor) inherited(ctx context.Context, set *appsv1.StatefulSet) (upgraded bool, kept []string, err error) {
 	role, err := s.api.roles.Get(ctx, s.release+"-servers", metav1.GetOptions{})
 	if err != nil {
@@ -128,10 +130,16 @@ func (s *supervisor) inherited(ctx context.Context, set *appsv1.StatefulSet) (up
 	}
 	for _, claim := range claims.Items {
 		pod, isData := strings.CutPrefix(claim.Name, "data-")
-		blank := claim.Status.Phase == corev1.ClaimPending && claim.Spec.VolumeName == "" && claim.Spec.DataSourceRef == nil && claim.Spec.Selector == nil
-		if of, _ := s.place(pod); isData && of != "" && !blank && claim.CreationTimestamp.Before(&set.CreationTimestamp) {
+		if of, _ := s.place(pod); isData && of != "" && mayHaveData(&claim, set) {
 			kept = append(kept, pod)
 		}
 	}
 	return set.Generation > 1 && set.CreationTimestamp.Before(&role.CreationTimestamp), kept, nil
+}
+
+// mayHaveData reports whether a claim chooses its contents, or is bound and older than the StatefulSet.
+func mayHaveData(claim *corev1.PersistentVolumeClaim, set *appsv1.StatefulSet) bool {
+	named := claim.Spec.VolumeName != "" && claim.Annotations["pv.kubernetes.io/bound-by-controller"] == ""
+	return named || claim.Spec.DataSourceRef != nil || claim.Spec.Selector != nil ||
+		claim.Status.Phase != corev1.ClaimPending && claim.CreationTimestamp.Before(&set.CreationTimestamp)
 }

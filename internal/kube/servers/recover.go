@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 
 	"supercluster/internal/atomicfile"
 	"supercluster/internal/fault"
 )
 
 // requestRecovery abandons the history of this volume. The supervisors of all pods then act on the record.
-func (s *supervisor) requestRecovery(ctx context.Context) error {
+func (s *supervisor) requestRecovery(ctx context.Context, force bool) error {
 	id, err := s.volume.identity()
 	switch {
 	case err != nil:
@@ -21,11 +22,54 @@ func (s *supervisor) requestRecovery(ctx context.Context) error {
 	case s.anyServer(ctx) != "":
 		return fault.New(fault.Conflict, "the region has a leader, and replaces lost volumes automatically")
 	}
-	r, err := s.editRecord(ctx, func(r *record) { r.Abandoned[id.history()] = cmp.Or(r.Abandoned[id.history()], s.pod) })
-	if err == nil && r.Abandoned[id.history()] != s.pod {
-		return fault.New(fault.Conflict, "the region is already being rebuilt from %s", r.Abandoned[id.history()]).WithHint("see " + guide)
+	var refusal error
+	_, err = s.editRecord(ctx, func(r *record) {
+		if !force {
+			refusal = s.checkLoss(r, id)
+		}
+		if refusal == nil {
+			r.Abandoned[id.history()], r.Rebuilder = s.pod, s.pod
+		}
+	})
+	return cmp.Or(err, refusal)
+}
+
+// checkLoss requires evidence that no majority exists. That this pod reaches none may be due to a partition.
+func (s *supervisor) checkLoss(r *record, id *identity) error {
+	if other := r.Abandoned[id.history()]; other != "" && other != s.pod {
+		return fault.New(fault.Conflict, "the region is already being rebuilt from %s", other).WithHint("if that has failed, delete its claim and pod, and add --force")
 	}
-	return err
+	var remaining []string
+	for _, m := range id.Roster.Voters() {
+		if id.Roster.Has(m.Replica) && !slices.Contains(r.Empty, m.Name) {
+			remaining = append(remaining, m.Name)
+		}
+	}
+	if 2*len(remaining) > len(id.Roster.Voters()) {
+		return fault.New(fault.Conflict, "%v may still have their data, and are a majority", remaining).
+			WithHint("start the pods whose volumes are lost with new claims, or make sure that they are not running and add --force")
+	}
+	return nil
+}
+
+// finishRecovery restores the saved backup, unless another pod has taken over.
+func (s *supervisor) finishRecovery(ctx context.Context) error {
+	r, err := s.editRecord(ctx, func(*record) {})
+	if err != nil {
+		return err
+	}
+	if r.Rebuilder == s.pod {
+		return s.restoreFrom(ctx, s.volume.recoveryFile())
+	}
+	via := s.anyServer(ctx)
+	if via == "" {
+		return errors.New("another pod is rebuilding the region")
+	}
+	// The directory holds at most an unfinished restore.
+	if err := errors.Join(os.RemoveAll(string(s.volume)), s.volume.markUsed()); err != nil {
+		return err
+	}
+	return s.join(ctx, via)
 }
 
 // saveForRecovery backs up the stopped server. If that fails, it withdraws the request, so that another pod can be chosen.
@@ -39,6 +83,10 @@ func (s *supervisor) saveForRecovery(ctx context.Context, id *identity) error {
 	if err == nil {
 		return atomicfile.Rename(partial, s.volume.recoveryFile())
 	}
-	_, withdrawn := s.editRecord(ctx, func(r *record) { delete(r.Abandoned, id.history()) })
+	_, withdrawn := s.editRecord(ctx, func(r *record) {
+		if r.Abandoned[id.history()] == s.pod {
+			delete(r.Abandoned, id.history())
+		}
+	})
 	return errors.Join(err, withdrawn, os.RemoveAll(partial))
 }

@@ -2,7 +2,6 @@ package servers
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -25,10 +24,13 @@ func (s *supervisor) repairRollout(ctx context.Context, stopping bool) {
 		return // the caller has logged any problem with the API
 	}
 	var stuck []*corev1.Pod
-	updated := false
+	updated, anyStarted := false, false
 	for _, name := range podNames(s.release, min(int(*set.Spec.Replicas), maxVoters)) {
-		switch pod, err := s.api.pods.Get(ctx, name, metav1.GetOptions{}); {
-		case err != nil:
+		pod, err := s.api.pods.Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			continue
+		}
+		switch anyStarted = anyStarted || hasStarted(pod); {
 		case pod.Labels[appsv1.StatefulSetRevisionLabel] == set.Status.UpdateRevision:
 			updated = updated || name == s.pod
 		case isDown(pod):
@@ -39,6 +41,10 @@ func (s *supervisor) repairRollout(ctx context.Context, stopping bool) {
 		return
 	}
 	for _, pod := range stuck {
+		// A running server may be about to complete the majority, so only a proven revision replaces it.
+		if serverStatus(pod).State.Running != nil && anyStarted && (!updated || s.probe(ctx, s.pod) != ready) {
+			continue
+		}
 		s.log.Info("updating a pod out of turn, because it is down", "pod", pod.Name)
 		s.warn("cannot delete a pod", s.api.pods.Delete(ctx, pod.Name, *metav1.NewPreconditionDeleteOptions(string(pod.UID))))
 	}
@@ -52,6 +58,19 @@ func isDown(pod *corev1.Pod) bool {
 			since = c.LastTransitionTime
 		}
 	}
-	started := func(c corev1.ContainerStatus) bool { return c.Name == "server" && c.Started != nil && *c.Started }
-	return pod.DeletionTimestamp == nil && time.Since(since.Time) > settleTime && !slices.ContainsFunc(pod.Status.ContainerStatuses, started)
+	return pod.DeletionTimestamp == nil && time.Since(since.Time) > settleTime && !hasStarted(pod)
+}
+
+func hasStarted(pod *corev1.Pod) bool {
+	started := serverStatus(pod).Started
+	return started != nil && *started
+}
+
+func serverStatus(pod *corev1.Pod) corev1.ContainerStatus {
+	for _, c := range pod.Status.ContainerStatuses {
+		if c.Name == "server" {
+			return c
+		}
+	}
+	return corev1.ContainerStatus{}
 }

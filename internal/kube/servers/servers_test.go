@@ -54,7 +54,8 @@ type (
 		core.ConfigMapInterface
 		*world
 	}
-	fakeRoles struct {
+	fakeNamespaces struct{ core.NamespaceInterface }
+	fakeRoles      struct {
 		rbac.RoleInterface
 		*world
 	}
@@ -100,6 +101,10 @@ func (f fakeConfigMaps) Update(_ context.Context, c *corev1.ConfigMap, _ metav1.
 	return c, f.writeErr
 }
 
+func (fakeNamespaces) Get(context.Context, string, metav1.GetOptions) (*corev1.Namespace, error) {
+	return &corev1.Namespace{}, nil
+}
+
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, pods: map[string]*corev1.Pod{}}
 	w.set.Spec.Replicas, w.set.CreationTimestamp = new(int32(3)), metav1.Unix(100, 0)
@@ -115,7 +120,7 @@ func (w *world) pod(name string) *supervisor {
 	return &supervisor{
 		settings: &settings{release: "sc", pod: name, template: "region: dc1", file: filepath.Join(dir, "server.yaml")},
 		volume:   volume(filepath.Join(dir, "data")), log: slog.New(slog.DiscardHandler),
-		api: &cluster{fakeSets{world: w}, fakePods{world: w}, fakeClaims{world: w}, fakeConfigMaps{world: w}, fakeRoles{world: w}},
+		api: &cluster{fakeSets{world: w}, fakePods{world: w}, fakeClaims{world: w}, fakeConfigMaps{world: w}, fakeRoles{world: w}, fakeNamespaces{}},
 		probe: func(_ context.Context, pod string) health {
 			if slices.Contains(w.ready, pod) {
 				return ready
@@ -208,11 +213,18 @@ func TestPrepare_WithoutARecord(t *testing.T) {
 func TestRecover_OneSurvivorRebuilds(t *testing.T) {
 	w := newWorld(t)
 	chosen, other := w.fill(w.pod("sc-3"), five), w.fill(w.pod("sc-4"), five)
-	if w.pod("sc-0").requestRecovery(t.Context()) == nil {
+	if w.pod("sc-0").requestRecovery(t.Context(), false) == nil {
 		t.Fatal("an empty pod was chosen")
 	}
-	w.check(chosen.requestRecovery(t.Context()))
-	if other.requestRecovery(t.Context()) == nil {
+	w.expect(chosen, "starts")
+	for _, lost := range podNames("sc", 3) {
+		if chosen.requestRecovery(t.Context(), false) == nil {
+			t.Fatalf("accepted while %s may complete a majority", lost)
+		}
+		w.expect(w.pod(lost), "waits")
+	}
+	w.check(chosen.requestRecovery(t.Context(), false))
+	if other.requestRecovery(t.Context(), false) == nil {
 		t.Fatal("two pods were chosen")
 	}
 	w.expect(other, "waits")
@@ -221,6 +233,8 @@ func TestRecover_OneSurvivorRebuilds(t *testing.T) {
 	}
 	w.expect(chosen, "starts")
 	w.expect(chosen, "starts") // the restore left no data, as if it was interrupted
+	w.check(other.requestRecovery(t.Context(), true))
+	w.expect(chosen, "waits")
 	if want := []string{"backup create --level", "backup restore --config", "backup restore --config"}; !slices.Equal(w.commands, want) {
 		t.Errorf("got %q, want %q", w.commands, want)
 	}
@@ -262,7 +276,39 @@ func TestRepairRollout(t *testing.T) {
 	if w.pod("sc-1").repairRollout(t.Context(), false); w.pods["sc-0"] == nil {
 		t.Fatal("an outdated pod spread a revision that may be broken")
 	}
+	w.pods["sc-0"].Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "server", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
+	if w.pod("sc-2").repairRollout(t.Context(), false); w.pods["sc-0"] == nil {
+		t.Fatal("an unready pod replaced one that is starting")
+	}
+	w.ready = []string{"sc-2"}
 	if w.pod("sc-2").repairRollout(t.Context(), false); w.pods["sc-0"] != nil || len(w.pods) != 4 {
 		t.Errorf("want only sc-0 deleted, got %d pods", len(w.pods))
+	}
+}
+
+func TestMayStop_WithoutTheAPI(t *testing.T) {
+	for _, tt := range []struct {
+		failure error
+		ready   int
+		stops   bool
+	}{{apierrors.NewUnauthorized(""), 2, true}, {io.EOF, 2, false}, {io.EOF, 3, true}} {
+		w := newWorld(t)
+		w.ready = podNames("sc", tt.ready)
+		s := w.fill(w.pod("sc-0"), three)
+		for attempt := range apiAttempts + 1 {
+			if err := s.mayStopWithoutAPI(t.Context(), tt.failure); (err == nil) != (tt.stops && attempt == apiAttempts) {
+				t.Errorf("%+v, attempt %d: %v", tt, attempt, err)
+			}
+		}
+	}
+}
+
+func TestMayHaveData_NewClaims(t *testing.T) {
+	claim, set := &corev1.PersistentVolumeClaim{Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "v1"}}, &appsv1.StatefulSet{}
+	if !mayHaveData(claim, set) {
+		t.Error("a claim that names its volume counts as empty")
+	}
+	if claim.Annotations = map[string]string{"pv.kubernetes.io/bound-by-controller": "yes"}; mayHaveData(claim, set) {
+		t.Error("an ordinary claim counts as inherited")
 	}
 }

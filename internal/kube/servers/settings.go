@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -53,6 +54,13 @@ func loadSettings(getenv func(string) string) (*settings, error) {
 	}
 	s.config, _, err = config.Load(config.Sources{File: file, Env: os.Environ()}) // the server prints the warnings
 	return s, err
+}
+
+func (s *settings) check() error {
+	if name := "*." + s.domain; !slices.Contains(s.config.Operators, name) {
+		return fault.Field("SUPERCLUSTER_OPERATORS", "must include %s, with which pods join the region", name).WithHint("use config.operators instead")
+	}
+	return s.config.Check()
 }
 
 // writeConfig writes the configuration with this pod and others as the members. The chart leaves the members out, so

@@ -21,6 +21,8 @@ const (
 	drainTime = 5 * time.Second
 	// leaderlessTime is how long a server must be unready to show that it is not part of a majority.
 	leaderlessTime = 20 * time.Second
+	// apiAttempts is how many failed calls of the Kubernetes API still count as temporary.
+	apiAttempts = 10
 	// exitMargin is the end of the grace period that is left for the server to exit.
 	exitMargin = 10 * time.Second
 )
@@ -52,12 +54,16 @@ func (s *supervisor) awaitStop(ctx context.Context) {
 func (s *supervisor) mayStop(ctx context.Context) error {
 	self, err := s.api.pods.Get(ctx, s.pod, metav1.GetOptions{})
 	switch {
-	case apierrors.IsNotFound(err), apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
-		return nil // the release was uninstalled, or the pod was deleted by force
+	case apierrors.IsNotFound(err):
+		return nil // it was deleted by force
 	case err != nil:
-		return err
+		return s.mayStopWithoutAPI(ctx, err)
 	case self.DeletionTimestamp == nil, time.Until(self.DeletionTimestamp.Time) < exitMargin:
 		return nil // kubelet is about to kill the container anyway
+	}
+	s.apiFailures, s.apiDenials = 0, 0
+	if ns, err := s.api.namespaces.Get(ctx, s.namespace, metav1.GetOptions{}); err == nil && ns.DeletionTimestamp != nil {
+		return nil // Kubernetes deletes the pods of a namespace before its StatefulSets
 	}
 	want, err := s.sizes(ctx)
 	if err != nil {
@@ -75,6 +81,26 @@ func (s *supervisor) mayStop(ctx context.Context) error {
 		return cmp.Or(s.remove(ctx, s.pod), errors.New("it is leaving the region"))
 	}
 	return s.keepsMajority(ctx, self, id.Roster, want)
+}
+
+// mayStopWithoutAPI decides after a failed call of the Kubernetes API. Lasting denials mean that the release was
+// uninstalled. Otherwise, all voters must be ready, and the pods take turns by their ordinals.
+func (s *supervisor) mayStopWithoutAPI(ctx context.Context, failure error) error {
+	if s.apiFailures++; apierrors.IsUnauthorized(failure) || apierrors.IsForbidden(failure) {
+		s.apiDenials++
+	}
+	if s.apiDenials > apiAttempts {
+		return nil
+	}
+	id, err := s.volume.identity()
+	if _, ordinal := s.place(s.pod); id == nil || s.apiFailures <= apiAttempts*(ordinal+1) {
+		return errors.Join(failure, err)
+	}
+	voters := id.Roster.Voters()
+	if len(voters) < minVoters || slices.ContainsFunc(voters, func(m roster.Member) bool { return s.probe(ctx, m.Name) != ready }) {
+		return failure
+	}
+	return nil
 }
 
 // keepsMajority returns an error unless a majority of the voters is ready and will outlast this pod.

@@ -38,12 +38,14 @@ type supervisor struct {
 	started  time.Time
 	warned   map[string]bool
 	warnedAt time.Time
+	// apiFailures and apiDenials count calls since the last successful one, while the pod stops.
+	apiFailures, apiDenials int
 }
 
 // run returns when the server fails, or when ctx has ended and the server has stopped.
 func (s *supervisor) run(ctx context.Context) error {
 	s.started = time.Now()
-	if err := errors.Join(s.config.Check(), copyIdentity()); err != nil {
+	if err := errors.Join(s.check(), copyIdentity()); err != nil {
 		return err
 	}
 	for failures := 0; ctx.Err() == nil; {

@@ -68,8 +68,13 @@ func (v volume) ticket() (string, error) {
 }
 
 // markUsed removes what would let the volume create a region again if its data directory disappeared.
-func (v volume) markUsed() error {
-	return errors.Join(os.RemoveAll(v.ticketFile()), os.RemoveAll(v.recoveryFile()))
+func (v volume) markUsed() (err error) {
+	for _, file := range []string{v.ticketFile(), v.recoveryFile()} {
+		if _, missing := os.Lstat(file); missing == nil {
+			err = errors.Join(err, os.Remove(file))
+		}
+	}
+	return err
 }
 
 // setAside empties the volume. Only the latest data directory is kept.
