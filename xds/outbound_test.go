@@ -21,11 +21,19 @@ import (
 const outboundOfWeb = "outbound.default.web"
 
 func (b *bench) connectOutbound(service string) *driver {
-	b.publish()
+	b.publishOutbound()
 	d := b.connectSidecar(nil, service, resources.MetadataTransparent, "true")
 	d.send(rds, add("outbound.default.hosts"))
 	d.settle()
 	return d
+}
+
+// publishOutbound is publish without the wait for the addresses of instances.
+func (b *bench) publishOutbound() {
+	b.publish()
+	for b.pub.firstStaleGroup() != nil {
+		b.pub.flushOutbound(time.Now().Add(maxFlushInterval))
+	}
 }
 
 func withIP(address string) func(*pb.Instance) {
@@ -58,7 +66,7 @@ func TestOutbound_SendsClustersAndHostsBeforeTheListener(t *testing.T) {
 	d.s.limits.Gate = time.Hour
 	m.r.resource(t, `service {name: "api" protocol: PROTOCOL_HTTP}`)
 	m.r.register(t, "api", 80, withIP("10.0.0.1"), withSidecarPort(15008))
-	b.publish()
+	b.publishOutbound()
 	d.expect("cluster [api api@_15008_from.default]")
 	d.nothing()
 	d.ack(cds)
@@ -70,20 +78,57 @@ func TestOutbound_SendsClustersAndHostsBeforeTheListener(t *testing.T) {
 
 	// A further instance changes only the listener, and its health nothing.
 	m.r.register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008))
-	b.publish()
+	b.publishOutbound()
 	d.expectAcked("listener [" + outboundOfWeb + "]")
 	m.r.register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008), draining)
-	b.publish()
+	b.publishOutbound()
 	d.nothing()
 
 	m.setMode("api", pb.MutualTLS_MUTUAL_TLS_STRICT)
 	m.r.register(t, "api", 82, withIP("10.0.0.3"))
-	b.publish()
+	b.publishOutbound()
 	d.wantChain(t, "10.0.0.3:82", "_closed")
 	d.expect("listener [" + outboundOfWeb + "]")
 	d.nack(lds)
 	d.s.judge()
 	d.expect("listener [] -[" + outboundOfWeb + "]")
+}
+
+func TestOutbound_CoalescesInstancesButNotPolicies(t *testing.T) {
+	m, b := sidecarBench(t)
+	m.r.register(t, "api", 80, withIP("10.0.0.1"))
+	d := b.connectOutbound("web")
+	due := d.s.outbound.flushAt
+	for port := 81; port < 90; port++ {
+		m.r.register(t, "api", port, withIP("10.0.0.1"))
+		b.publish()
+		if again := b.pub.flushOutbound(due.Add(-1)); !again.Equal(due) {
+			t.Fatalf("the next update is at %v, want %v", again, due)
+		}
+	}
+	d.wantChain(t, "10.0.0.1:81", "")
+	b.pub.flushOutbound(due)
+	d.wantChain(t, "10.0.0.1:81", "_plain")
+	d.wantChain(t, "10.0.0.1:89", "_plain")
+
+	m.setMode("api", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	b.publish()
+	d.wantChain(t, "10.0.0.1:89", "_closed")
+}
+
+func TestOutbound_OtherNamespacesDoNotCaptureCalls(t *testing.T) {
+	m, b := sidecarBench(t)
+	m.r.addNamespace(t, 1, "owner", 2)
+	m.r.addNamespace(t, 1, "late", 3)
+	for _, namespace := range []string{"owner", "late"} {
+		m.r.register(t, "api", 80, withIP("10.0.0.1"), withSidecarPort(15008), inNamespace(namespace))
+		m.r.resource(t, `intention {namespace: %q name: "i" source: "default/web" destination: "api" action: INTENTION_ACTION_ALLOW}`, namespace)
+	}
+	m.r.register(t, "api", 81, withIP("192.0.2.1"), inNamespace("late"))
+	m.r.resource(t, `transform {namespace: "late" name: "t" target {kind: SERVICE name: "api"} lua: "function envoy_on_request(h) end"}`)
+	d := b.connectOutbound("web")
+	d.wantChain(t, "10.0.0.1:80", "api.owner@_15008_from.default")
+	d.wantChain(t, "192.0.2.1:81", "_plain")
 }
 
 func TestOutbound_OverlappingNetworks(t *testing.T) {
@@ -97,15 +142,15 @@ func TestOutbound_OverlappingNetworks(t *testing.T) {
 	d.wantChain(t, "10.0.0.1:80", "db@_15008_from.default")
 
 	m.r.register(t, "cache", 80, withIP("10.0.0.1"), withSidecarPort(15008), inNamespace("other"))
-	b.publish()
+	b.publishOutbound()
 	d.wantChain(t, "10.0.0.1:80", "")
 	d.wantChain(t, "10.0.0.2:80", "db@_15008_from.default")
 	m.r.resource(t, `intention {namespace: "other" name: "i" source: "default/web" destination: "cache" action: INTENTION_ACTION_ALLOW}`)
-	b.publish()
+	b.publishOutbound()
 	d.wantChain(t, "10.0.0.1:80", "cache.other@_15008_from.default")
 
 	m.r.imported(t, plan.MeshGatewayService, 8443)
-	b.publish()
+	b.publishOutbound()
 	d.wantChain(t, "10.0.0.2:80", "")
 }
 
@@ -140,7 +185,7 @@ func TestOutbound_StepsGiveTheResultOfAFreshStart(t *testing.T) {
 		} else {
 			m.r.register(t, fmt.Sprint("s", s), n, withIP(fmt.Sprint("10.0.0.", 1+random.IntN(2))), withSidecarPort(s*(15000+n)))
 		}
-		b.publish()
+		b.publishOutbound()
 		fresh := newBench(t, m.r)
 		fresh.pub.trust = b.pub.trust
 		if got, want := versions(d), versions(fresh.connectOutbound("web")); !maps.Equal(got, want) {
@@ -169,7 +214,7 @@ func TestOutbound_ListenerIsSmallAndShared(t *testing.T) {
 				in.Id, in.Address = fmt.Sprint(n), fmt.Sprint("10.244.100.", n)
 			})
 		}
-		b.publish()
+		b.publishOutbound()
 		return len(d.s.wildcards[lds].members[0].res.expand().Message)
 	}
 	empty, first, all := size(0, 0), size(0, 3), size(3, instances)

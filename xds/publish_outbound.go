@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"supercluster/internal/addressing"
+	"supercluster/internal/lifecycle"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/internal/outbound"
@@ -29,6 +31,8 @@ type outboundGroup struct {
 	callers map[outbound.Caller]*addressGroup
 	// shared are the common parts of the callers' listeners, by outbound policy.
 	shared map[string]*resources.Resource
+	// flushAt is the earliest time for the next update that only adds or removes instances.
+	flushAt time.Time
 	// status is read without the lock of the publisher.
 	status atomic.Pointer[outbound.Status]
 }
@@ -168,13 +172,18 @@ func (p *publisher) stepDestinations(b *batch, mesh *ir.Mesh, ks *kindState, g *
 	if reshaped || u.Listener {
 		g.status.Store(g.table.Status())
 	}
+	if u.Listener {
+		g.flushAt = time.Now().Add(flushInterval(g.table.Size()))
+	} else if g.table.Stale() {
+		lifecycle.Wake(p.staleOutbound)
+	}
 	return u.Listener
 }
 
 // buildOutboundListener builds the listener of a caller, or closes its port if that fails.
 func (p *publisher) buildOutboundListener(b *batch, g *outboundGroup, caller outbound.Caller) {
 	policy := addressing.OutboundOf(p.view, g.in.Service(caller.Service))
-	key := fmt.Sprint(policy.Deny, policy.Networks)
+	key := outboundKey(policy)
 	var err error
 	if g.manager == nil {
 		g.manager, err = outbound.NewManager(p.dialect, g.in.Namespace, observedIn(p.view, g.in, "", ""))
@@ -192,4 +201,26 @@ func (p *publisher) buildOutboundListener(b *batch, g *outboundGroup, caller out
 	g.shared[key] = shared
 	p.put(b, resources.Listener)(caller.Listener(shared), nil)
 	b.members = append(b.members, membership{resources.Listener, g.callers[caller].set, caller.ListenerName(), true})
+}
+
+// outboundKey is equal for policies that give the same listener.
+func outboundKey(policy addressing.Outbound) string {
+	if !policy.Deny {
+		return ""
+	}
+	return fmt.Sprint(policy.Networks)
+}
+
+// changesOutbound reports whether the records change the outbound policy, logs, traces or error pages of a transparent sidecar.
+func (q *preview) changesOutbound(c *client) bool {
+	caller := c.namespace.Service(c.claim.service)
+	if outboundKey(addressing.OutboundOf(q.before, caller)) != outboundKey(addressing.OutboundOf(q.view, caller)) {
+		return true
+	}
+	if !isObserved(q.changed, c.namespace, "") {
+		return false
+	}
+	before, errBefore := outbound.NewManager(c.dialect, caller.Namespace, observedIn(q.before, c.namespace, "", ""))
+	now, errNow := outbound.NewManager(c.dialect, caller.Namespace, observedIn(q.view, c.namespace, "", ""))
+	return errBefore != nil || errNow != nil || !before.Equal(now)
 }

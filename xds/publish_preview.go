@@ -11,6 +11,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/workload"
 	"supercluster/xds/envoyconf"
+	"supercluster/xds/internal/outbound"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"
 	"supercluster/xds/resources"
@@ -268,6 +269,12 @@ func (q *preview) gatewayHosts(g *gateway) (names []string, hostOf func(name str
 
 func (q *preview) visitListeners(s *session, visit func(kind, name string)) {
 	in := s.client.namespace
+	if s.outbound != nil {
+		if q.changesOutbound(s.client) {
+			visit("listener", string(outbound.Role))
+		}
+		return
+	}
 	if s.gateway == nil {
 		if isObserved(q.changed, in, "") {
 			r, err := ownListener(q.view, s.client, sendsProxyProtocol(q.mesh, s.client))

@@ -48,6 +48,8 @@ type publisher struct {
 	gateways    map[registry.GatewayKey]*gateway // those that have clients
 	newTenant   chan struct{}                    // has a token after one was added
 
+	staleOutbound chan struct{} // has a token after an outbound table became stale
+
 	meshGateways map[*meshGateway]struct{} // only the publisher of the stable versions has them
 }
 
@@ -96,7 +98,7 @@ type addressGroup struct {
 }
 
 func newPublisher(c *cache, region string, log *slog.Logger, st *stats) *publisher {
-	return &publisher{cache: c, region: region, log: log, stats: st, rejectionLog: newRejectionLog(log), deferred: newDeferredServices(), viewChanged: make(chan struct{}), tenants: map[string]*tenantState{}, gateways: map[registry.GatewayKey]*gateway{}, newTenant: make(chan struct{}, 1)}
+	return &publisher{cache: c, region: region, log: log, stats: st, rejectionLog: newRejectionLog(log), deferred: newDeferredServices(), viewChanged: make(chan struct{}), tenants: map[string]*tenantState{}, gateways: map[registry.GatewayKey]*gateway{}, newTenant: make(chan struct{}, 1), staleOutbound: make(chan struct{}, 1)}
 }
 
 // ready reports whether there is a view to publish.

@@ -162,6 +162,7 @@ func (vs *variants) variantOf(keys []registry.RolloutKey, d resources.Dialect) *
 	p.apply(vs.viewOf(x), registry.Changes{All: true})
 	timers.Go(func() { p.runEnds(ctx) })
 	timers.Go(func() { p.runDeferred(ctx) })
+	timers.Go(func() { p.runOutbound(ctx) })
 	vs.all = append(vs.all, x)
 	return x
 }

@@ -97,6 +97,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer cancel()
 	background.Go(func() { s.watchdog(ctx) })
 	background.Go(func() { s.publisher.runEnds(ctx) })
+	background.Go(func() { s.publisher.runOutbound(ctx) })
 	background.Go(func() { s.runVariants(ctx) })
 	background.Go(func() { s.variants.pushes.Run(ctx) })
 	if s.cfg.Nodes != nil {

@@ -211,7 +211,9 @@ func (s outboundScene) keepsTheChosenInstance() {
 }
 
 func (s outboundScene) deniesOtherDestinations() {
-	s.apply(`{kind: mesh, name: web, target: {kind: service, name: web}, outbound: deny, outbound_networks: ["::/0"]}`)
+	const deny = `{kind: mesh, name: web, target: {kind: service, name: web}, outbound: deny, outbound_networks: ["::/0"]}`
+	s.await("listener outbound", func() string { return s.try("echo '%s' | supercluster apply --dry-run --diff -f -", deny) })
+	s.apply(deny)
 	s.await(notForwarded, s.web.greeting(s.plain.at4(443)))
 	s.await("^outside$", s.web.greeting(s.plain.at6(443)))
 	s.await("^mail$", s.web.greeting(s.plain.at4(25)))

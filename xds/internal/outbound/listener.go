@@ -72,6 +72,9 @@ func managerOf(namespace string, usual *resources.Resource) (*Manager, error) {
 	return m, err
 }
 
+// Equal reports whether two managers have the same configuration.
+func (m *Manager) Equal(o *Manager) bool { return proto.Equal(m.chain, o.chain) }
+
 // Listener builds what the listeners of all callers with a policy share. Caller.Listener completes it.
 func (t *Table) Listener(m *Manager, policy addressing.Outbound) (*resources.Resource, error) {
 	var c chains

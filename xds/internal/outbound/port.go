@@ -35,6 +35,8 @@ type claim struct {
 	target
 	addr             netip.AddrPort
 	remote, draining bool
+	// created is the revision at which the instance was registered.
+	created uint64
 }
 
 // port is a port of a service, as the sidecars of one namespace call it.
@@ -65,11 +67,15 @@ func readPort(v *registry.View, m *ir.Mesh, namespace, cluster string) *port {
 	p.http = c.Protocol != pb.Protocol_PROTOCOL_TCP
 	if c.Protocol == pb.Protocol_PROTOCOL_HTTP && !isDefined(s, c.Port) {
 		_, unrouted := ir.ServiceHost(host.Name)
-		p.http = !unrouted || p.closed() || guarded && direct.From != "" || hasRequestPolicy(v, c.Service)
+		p.http = !unrouted || p.closed() || guarded && p.foreign() || hasRequestPolicy(v, c.Service)
 	}
-	p.instanceHTTP = p.http && (guarded || policies.Limit != nil || policies.Transform != nil || policies.Fault != nil)
+	// Another namespace can register any address, so its policies must not see the requests to that address.
+	p.instanceHTTP = p.http && !p.foreign() && (guarded || policies.Limit != nil || policies.Transform != nil || policies.Fault != nil)
 	return p
 }
+
+// foreign reports whether the service is in another namespace than its callers.
+func (p *port) foreign() bool { return p.direct.From != "" }
 
 // closed reports whether the policies admit no connection that is not parsed as HTTP.
 func (p *port) closed() bool { return p.forwarding.Restricted && len(p.forwarding.Clients) == 0 }
@@ -79,10 +85,25 @@ func (p *port) parses(t target) bool {
 	return t.way != refused && (p.instanceHTTP || p.http && t.way == balanced)
 }
 
-// listensLike reports whether two versions of a port give the same listener.
+// listensLike reports whether two versions of a port give the same listener, apart from added and removed instances.
 func (p *port) listensLike(o *port) bool {
 	return p != nil && o != nil && p.http == o.http && p.instanceHTTP == o.instanceHTTP && p.forwarding.Same(o.forwarding) &&
-		slices.Equal(p.virtual, o.virtual) && slices.Equal(p.instances, o.instances)
+		slices.Equal(p.virtual, o.virtual) && !retargeted(p.instances, o.instances)
+}
+
+// retargeted reports whether an instance that is in both lists is now reached in another way.
+func retargeted(before, now []claim) bool {
+	if slices.Equal(before, now) {
+		return false
+	}
+	targets := make(map[netip.AddrPort]claim, len(before))
+	for _, c := range before {
+		targets[c.addr] = c
+	}
+	return slices.ContainsFunc(now, func(c claim) bool {
+		old, had := targets[c.addr]
+		return had && old.created == c.created && old.target != c.target
+	})
 }
 
 func isDefined(s *registry.ServiceView, port string) bool {
@@ -136,7 +157,7 @@ func instanceClaims(v *registry.View, m *ir.Mesh, s *registry.ServiceView, c ir.
 		} else if strict {
 			to.way = refused
 		}
-		all = append(all, claim{to, netip.AddrPortFrom(i.Addr.Unmap().WithZone(""), number), !i.Key.IsLocal(), i.Instance.GetDraining()})
+		all = append(all, claim{to, netip.AddrPortFrom(i.Addr.Unmap().WithZone(""), number), !i.Key.IsLocal(), i.Instance.GetDraining(), i.CreateRevision})
 	}
 	return all
 }

@@ -20,10 +20,12 @@ type Status struct {
 func (t *Table) Status() *Status {
 	var all, forwarded, closed, undefined []string
 	for cluster, p := range t.ports {
-		if !p.http {
+		if !p.http || p.foreign() {
 			forwarded = append(forwarded, cluster)
 		}
 		switch policies := p.direct.Policies; {
+		case p.http && p.foreign() && p.closed():
+			closed = append(closed, "the instances of "+cluster)
 		case p.http:
 		case p.closed():
 			closed = append(closed, cluster)

@@ -25,6 +25,8 @@ type Table struct {
 	remote map[netip.Addr]bool
 	// hosts and clusters are the targets that have such a resource, by its name.
 	hosts, clusters map[string]target
+	// stale is set if addresses lacks changes of instances.
+	stale bool
 }
 
 // NewTable returns an empty table. The caller keeps locals up to date.
@@ -32,11 +34,24 @@ func NewTable(namespace string, locals *Locals) *Table {
 	return &Table{namespace: namespace, locals: locals, ports: map[string]*port{}}
 }
 
+// Stale reports whether changes of instances wait for a step with Change.Flush.
+func (t *Table) Stale() bool { return t.stale }
+
+// Size returns the number of addresses.
+func (t *Table) Size() (n int) {
+	for _, addresses := range t.addresses {
+		n += len(addresses)
+	}
+	return n
+}
+
 // Change describes what happened in a tenant since the last step.
 type Change struct {
 	// All is set if anything may have changed, and Addresses if frontends or virtual addresses may have.
 	All, Addresses bool
 	Diffs          []ir.Diff
+	// Flush applies the instances that were added, drained or removed. Otherwise they wait until the listener changes anyway.
+	Flush bool
 	// Locals is the result of Locals.Step.
 	Locals []netip.Addr
 	// Frontends returns those of the tenant. It is called only if they are needed.
@@ -52,7 +67,8 @@ type Update struct {
 // Step follows a change. If no address changed, as with a change of health, it reads only the changed services.
 func (t *Table) Step(v *registry.View, m *ir.Mesh, c Change) (u Update) {
 	touched, reshaped := t.touched(m, c), false
-	u.Listener = c.All || slices.ContainsFunc(c.Locals, func(a netip.Addr) bool { return t.remote[a] })
+	u.Listener = c.All || c.Flush
+	t.stale = t.stale || slices.ContainsFunc(c.Locals, func(a netip.Addr) bool { return t.remote[a] })
 	for cluster, changed := range touched {
 		before, now := t.ports[cluster], readPort(v, m, t.namespace, cluster)
 		if t.ports[cluster] = now; now == nil {
@@ -60,6 +76,7 @@ func (t *Table) Step(v *registry.View, m *ir.Mesh, c Change) (u Update) {
 		}
 		reshaped = reshaped || changed
 		u.Listener = u.Listener || before != now && !before.listensLike(now)
+		t.stale = t.stale || before != nil && now != nil && !slices.Equal(before.instances, now.instances)
 		c.Addresses = c.Addresses || (before == nil) != (now == nil)
 	}
 	if c.All || c.Addresses {
@@ -128,25 +145,15 @@ func (t *Table) readAddresses(v *registry.View, frontends []addressing.Destinati
 // resolve gives each address to one of its claims.
 func (t *Table) resolve() {
 	winners := map[netip.AddrPort]claim{}
-	t.remote = map[netip.Addr]bool{}
+	t.stale = false
 	for _, p := range t.ports {
 		for _, c := range p.virtual {
 			winners[c.addr] = c
 		}
 	}
-	for _, p := range t.ports {
-		for _, c := range p.instances {
-			if _, virtual := winners[netip.AddrPortFrom(c.addr.Addr(), 0)]; virtual {
-				continue
-			}
-			if c.remote {
-				if t.remote[c.addr.Addr()] = true; t.locals.count[c.addr.Addr()] > 0 {
-					continue
-				}
-			}
-			if other, taken := winners[c.addr]; !taken || t.compare(c, other) < 0 {
-				winners[c.addr] = c
-			}
+	for addr, claims := range t.contenders() {
+		if _, virtual := winners[netip.AddrPortFrom(addr.Addr(), 0)]; !virtual {
+			winners[addr] = t.choose(claims)
 		}
 	}
 	for _, c := range t.frontends {
@@ -168,13 +175,45 @@ func (t *Table) resolve() {
 	}
 }
 
-// compare orders the instances that have one address. The address of a draining one may have been reused.
-// Otherwise the order keeps a second registration from removing the protection of the first.
+// contenders returns the claims of instances by address, and updates t.remote.
+func (t *Table) contenders() map[netip.AddrPort][]claim {
+	all := make(map[netip.AddrPort][]claim, t.Size())
+	t.remote = map[netip.Addr]bool{}
+	for _, p := range t.ports {
+		for _, c := range p.instances {
+			if c.remote {
+				t.remote[c.addr.Addr()] = true
+			}
+			if !c.remote || t.locals.count[c.addr.Addr()] == 0 {
+				all[c.addr] = append(all[c.addr], c)
+			}
+		}
+	}
+	return all
+}
+
+// choose selects one of the instances that have the same address. The address belongs to the caller's namespace,
+// or else to the one that registered it first. That of a draining instance may have been reused.
+func (t *Table) choose(claims []claim) claim {
+	if len(claims) == 1 {
+		return claims[0]
+	}
+	namespace := func(c claim) string { return t.ports[c.cluster].cluster.Service.Namespace }
+	owner := namespace(slices.MinFunc(claims, func(a, b claim) int {
+		return cmp.Or(
+			prefer(!a.draining, !b.draining),
+			prefer(namespace(a) == t.namespace, namespace(b) == t.namespace),
+			cmp.Compare(a.created, b.created),
+			a.compare(b.target))
+	}))
+	return slices.MinFunc(slices.DeleteFunc(claims, func(c claim) bool { return namespace(c) != owner }), t.compare)
+}
+
+// compare orders the instances of a namespace, so that a second registration does not remove the protection of the first.
 func (t *Table) compare(a, b claim) int {
 	p, q := t.ports[a.cluster], t.ports[b.cluster]
 	return cmp.Or(
 		prefer(!a.draining, !b.draining),
-		prefer(p.direct.From == "", q.direct.From == ""),
 		cmp.Compare(a.way, b.way),
 		prefer(p.forwarding.Restricted, q.forwarding.Restricted),
 		prefer(p.instanceHTTP, q.instanceHTTP),
