@@ -104,6 +104,8 @@ class Image(unittest.TestCase):
         self.assertEqual([2, 0], [objects["Deployment", f"sc-gateway-{name}"]["spec"]["replicas"] for name in "ab"])
         pod = objects["Deployment", "sc-gateway-a"]["spec"]["template"]
         self.assertIn("--allow-path=/srv", pod["spec"]["containers"][0]["args"])
+        taken = render(at, "gateways.a.tokenSecret=k,gateways.a.ports[0].name=a,gateways.a.ports[0].port=15021")
+        self.assertIn("--status-listen=:15022", json.dumps(taken["Deployment", "sc-gateway-a"]))
         # A gateway is neither selected as a server nor given the key of the servers.
         self.assertFalse(objects["Service", "sc"]["spec"]["selector"].items() <= pod["metadata"]["labels"].items())
         ca = next(v["secret"] for v in pod["spec"]["volumes"] if v["name"] == "ca")
@@ -119,11 +121,12 @@ class Image(unittest.TestCase):
         for values, want in {
             "": {"--ca", "--key", "--identity"},
             "certificates.issuerRef.name=ca": {"--key", "--identity"},
-            "config.secrets.kms.type=transit": {"--ca", "--identity"},
+            "config.secrets.kms.type=transit": {"--ca", "--dropped-key", "--identity"},
+            "config.secrets.kms.type=transit,config.secrets.kms.decrypt-only=true": {"--ca", "--key", "--identity"},
             "keySecret=k,federation.identitySecret=i": {"--ca"},
         }.items():
             args = render(at, values)["Job", "sc-setup"]["spec"]["template"]["spec"]["containers"][0]["args"]
-            self.assertEqual(want, {a.split("=")[0] for a in args} & {"--ca", "--key", "--identity"}, values)
+            self.assertEqual(want, {a.split("=")[0] for a in args} & {"--ca", "--key", "--dropped-key", "--identity"}, values)
         self.assertFalse({"sc-setup", "sc-renew"} & {name for _, name in render(at, "tlsSecret=t")})
         spec = render(at, "certificates.issuerRef.name=ca,certificates.extraNames[0]=fd00::1")["Certificate", "sc-tls"]["spec"]
         self.assertEqual(["127.0.0.1", "fd00::1"], spec["ipAddresses"])
@@ -146,6 +149,5 @@ class Image(unittest.TestCase):
             "federation.service.enabled=true": "requires federation.domain",
             "federation.service.enabled=true,federation.domain=d": "requires networkPolicy.peers",
             "gateways.a.tokenSecret=k,gateways.a.engine=builtin,gateways.a.image=e": "requires the engine envoy",
-            "gateways.a.tokenSecret=k,gateways.a.statusPort=80": "the probes use port 80",
         }.items():
             self.assertIn(problem, sh(f"! helm template sc {ROOT}/deploy/helm --set image=i:1,{values}"))

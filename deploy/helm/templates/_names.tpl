@@ -25,8 +25,9 @@
 
 {{- /* Empty if the region has no key file. A release with its own tlsSecret gets neither a key nor an identity from the chart. */}}
 {{- define "supercluster.keySecret" -}}
+{{- $kms := ((.Values.config).secrets).kms | default dict }}
 {{- if .Values.keySecret }}{{ .Values.keySecret }}
-{{- else if not (or .Values.tlsSecret ((.Values.config).secrets).kms) }}{{ .Release.Name }}-key
+{{- else if and (not .Values.tlsSecret) (or (not $kms) (get $kms "decrypt-only")) }}{{ .Release.Name }}-key
 {{- end }}
 {{- end }}
 
@@ -61,5 +62,7 @@
 {{- range until 7 }}{{ $names = append $names (printf "%s-%d.%s-nodes" $release . $release) }}{{ end }}
 {{ $release }}-tls: {{ concat $names (list $release "localhost" "127.0.0.1") ((.Values.certificates).extraNames | default list) | uniq | toJson }}
 {{ $release }}-admin: [ops]
+{{- if (.Values.controller).enabled }}
 {{ $release }}-controller: [controller]
+{{- end }}
 {{- end }}

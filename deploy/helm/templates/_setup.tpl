@@ -1,4 +1,4 @@
-{{- /* The Secrets that `supercluster-controller setup` creates once, by flag. */}}
+{{- /* The Secrets that `supercluster-controller setup` creates once or checks, by flag. */}}
 {{- define "supercluster.setupSecrets" -}}
 {{- if include "supercluster.generated" . }}
 {{- if not ((.Values.certificates).issuerRef).name }}
@@ -6,6 +6,8 @@ ca: {{ .Release.Name }}-ca
 {{- end }}
 {{- if and (not .Values.keySecret) (include "supercluster.keySecret" .) }}
 key: {{ include "supercluster.keySecret" . }}
+{{- else if not .Values.keySecret }}
+dropped-key: {{ .Release.Name }}-key
 {{- end }}
 {{- if not .Values.federation.identitySecret }}
 identity: {{ include "supercluster.identitySecret" . }}
@@ -45,7 +47,7 @@ podFailurePolicy:
 template:
   metadata:
     labels: {{ include "supercluster.setupLabels" .root }}
-    annotations: {{ merge (dict "supercluster.io/inject" "false") ($values.podAnnotations | default dict) | toJson }}
+    annotations: {{ merge (dict "supercluster.io/inject" "false") (($values.setup).podAnnotations | default dict) | toJson }}
   spec:
     restartPolicy: Never
     serviceAccountName: {{ .name }}

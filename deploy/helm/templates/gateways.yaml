@@ -15,10 +15,9 @@
 {{- if and (not $envoy) (hasKey $own $setting) }}{{ fail (printf "gateways.%s.%s requires the engine envoy" $key $setting) }}{{ end }}
 {{- end }}
 {{- $program := ternary "/bootstrap/supercluster" "supercluster" $envoy }}
-{{- $status := $g.statusPort | default 15021 | int }}
-{{- range $g.ports }}
-{{- if eq (int .port) $status }}{{ fail (printf "gateways.%s: the probes use port %d; set statusPort to another one" $key $status) }}{{ end }}
-{{- end }}
+{{- /* The probes use the first port from 15021 on that no listener has. */}}
+{{- $status := 15021 }}
+{{- range $g.ports }}{{ range $g.ports }}{{ if eq (int .port) $status }}{{ $status = add1 $status }}{{ end }}{{ end }}{{ end }}
 {{- $probed := "" }}
 {{- range reverse $g.ports }}{{ if ne (.protocol | default "TCP") "UDP" }}{{ $probed = .name }}{{ end }}{{ end }}
 ---

@@ -23,6 +23,9 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{ include "supercluster.labels" . }}
 spec:
+  {{- with (.Values.service).clusterIP }}
+  clusterIP: {{ quote . }}
+  {{- end }}
   selector: {{ include "supercluster.labels" . }}
   ports:
     - {name: https, port: 8500}

@@ -9,7 +9,7 @@
 {{- end }}
 
 {{- with $secrets := include "supercluster.setupSecrets" . | fromYaml }}
-{{- $args := list (print "--namespace=" $.Release.Namespace) (print "--release=" $.Release.Name) (print "--region=" $.Values.region) }}
+{{- $args := list (print "--namespace=" $.Release.Namespace) (print "--release=" $.Release.Name) (print "--region=" (($.Values.config).region | default $.Values.region)) }}
 {{- range $flag, $name := $secrets }}{{ $args = append $args (printf "--%s=%s" $flag $name) }}{{ end }}
 {{- $rules := list (dict "apiGroups" (list "") "resources" (list "secrets") "verbs" (list "get") "resourceNames" (values $secrets | sortAlpha)) }}
 {{- if $secrets.ca }}
@@ -34,6 +34,7 @@ metadata:
   labels: {{ include "supercluster.setupLabels" $ }}
   annotations: {{ merge (dict "helm.sh/hook-weight" "-10" "helm.sh/hook-output-log-policy" "hook-failed") $hook | toJson }}
 spec:
+  ttlSecondsAfterFinished: 3600
   {{- include "supercluster.setupJob" (dict "root" $ "name" $name "args" (append $args (printf "--restore=%t" $restore))) | nindent 2 }}
 ---
 {{- /* The name of a CronJob has at most 52 characters. */}}

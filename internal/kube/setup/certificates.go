@@ -92,6 +92,10 @@ func (j *job) issue(ctx context.Context, by issuer, c certificate) error {
 			WithHint("set tlsSecret to use your own certificates, or delete the Secret")
 	case by.isCurrent(secret.Data, next.Leaf, j.now):
 		return nil
+	case trusts(secret.Data, secret.Data, j.now) && (!trusts(secret.Data, data, j.now) || !trusts(data, secret.Data, j.now)):
+		// Pods receive a changed Secret at different times.
+		return fault.New(fault.Invalid, "the CA in Secret %s has changed, and the old and new certificates of %s would reject each other", j.caSecret, c.secret).
+			WithHint("undo the change, and follow the steps for replacing the CA in %s", guide)
 	}
 	secret.Data = data
 	if err := j.cluster.Update(ctx, secret); err != nil {
@@ -110,4 +114,15 @@ func (by issuer) isCurrent(data files, next *x509.Certificate, now time.Time) bo
 	}
 	left, full := old.NotAfter.Sub(now), next.NotAfter.Sub(now)
 	return left > full/2 && left < full+clockSkew && slices.Equal(tlsfiles.Names(old), tlsfiles.Names(next))
+}
+
+// trusts reports whether the CAs of one TLS Secret accept the certificate of another.
+func trusts(own, other files, now time.Time) bool {
+	leaf, err := parsePair(other)
+	roots := x509.NewCertPool()
+	if err != nil || !roots.AppendCertsFromPEM(own[trustFile]) {
+		return false
+	}
+	_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now})
+	return err == nil
 }

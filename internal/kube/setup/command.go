@@ -26,6 +26,7 @@ func Command() *cobra.Command {
 	f.StringVar(&j.caSecret, "ca", "", "Secret for the CA")
 	f.StringVar(&j.keySecret, "key", "", "Secret for the secrets key")
 	f.StringVar(&j.identitySecret, "identity", "", "Secret for the region identity")
+	f.StringVar(&j.droppedKey, "dropped-key", "", "Secret that the servers will not mount; fail if it has a generated key")
 	f.StringArrayVar(&certificates, "certificate", nil, "certificate to issue, as SECRET=NAME,NAME; can be repeated")
 	f.DurationVar(&j.lifetime, "lifetime", year, "lifetime of the certificates, which are renewed after half of it")
 	f.BoolVar(&j.restore, "restore", false, "the release starts from a backup, so the secrets key and the identity must exist")

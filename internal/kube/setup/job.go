@@ -29,6 +29,7 @@ type job struct {
 	namespace, release, region string
 	// An empty name means that the release does not need the Secret.
 	caSecret, keySecret, identitySecret string
+	droppedKey                          string
 	certificates                        []certificate
 	lifetime                            time.Duration
 	restore, renew                      bool
@@ -36,6 +37,9 @@ type job struct {
 
 func (j *job) run(ctx context.Context) error {
 	if !j.renew {
+		if err := j.checkDroppedKey(ctx); err != nil {
+			return err
+		}
 		if err := j.createKeys(ctx); err != nil {
 			return err
 		}

@@ -147,7 +147,10 @@ func TestKeysAreNeverReplaced(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for problem, change := range map[string]func(*rig){
-		"the certificate in Secret tls": func(r *rig) { r.remove("ca"); r.remove("key") },
+		"the certificate in Secret tls": func(r *rig) { r.remove("key") },
+		"volume data-sc-replica-0":      func(r *rig) { r.remove("key"); r.claim("data-sc-replica-0") },
+		"of region dc1, not of eu":      func(r *rig) { r.region = "eu" },
+		"lose their generated key":      func(r *rig) { r.keySecret, r.droppedKey = "", "key" },
 		"would not match the backup":    func(r *rig) { r.remove("key"); r.restore = true },
 		"not created by the chart":      func(r *rig) { r.replace("tls", nil) },
 		"Secret admin is missing":       func(r *rig) { r.remove("admin"); r.renew = true },
@@ -181,7 +184,12 @@ func TestCARotation(t *testing.T) {
 	withBoth := func(ca files) files {
 		return files{"tls.crt": ca["tls.crt"], "tls.key": ca["tls.key"], trustFile: slices.Concat(first["ca"]["tls.crt"], next["tls.crt"])}
 	}
-	for _, step := range []files{withBoth(first["ca"]), withBoth(next), next} {
+	steps := []files{withBoth(first["ca"]), withBoth(next), next}
+	for i, step := range steps {
+		for _, premature := range steps[i+1:] {
+			r.replace("ca", premature)
+			r.expect("would reject each other")
+		}
 		before := r.secrets()["tls"]
 		r.replace("ca", step)
 		r.expect("", "admin", "tls")

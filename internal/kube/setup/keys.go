@@ -56,23 +56,15 @@ func (j *job) checkUnused(ctx context.Context, secret string) error {
 		return fault.New(fault.Invalid, "Secret %s is missing, and a new one would not match %s", secret, dependent).
 			WithHint("restore the Secret, or name your own in tlsSecret, keySecret and federation.identitySecret; see %s", guide)
 	}
-	// Claims that were restored from snapshots may have no labels.
-	var claims corev1.PersistentVolumeClaimList
-	if err := j.cluster.List(ctx, &claims, client.InNamespace(j.namespace)); err != nil {
-		return fault.Wrap(fault.Unavailable, err, "cannot list the volume claims")
+	switch data, err := j.existingData(ctx); {
+	case err != nil:
+		return err
+	case data != "":
+		return refuse("the existing volume " + data)
+	case j.restore && secret != j.caSecret:
+		return refuse("the backup")
 	}
-	own := regexp.MustCompile(`^data-` + regexp.QuoteMeta(j.release) + `-\d+$`)
-	for _, claim := range claims.Items {
-		if own.MatchString(claim.Name) {
-			return refuse("the existing volume " + claim.Name)
-		}
-	}
-	if secret != j.caSecret {
-		if j.restore {
-			return refuse("the backup")
-		}
-		return nil
-	}
+	// Certificates are written after the keys, so each one proves that the keys have existed.
 	for _, c := range j.certificates {
 		if _, found, err := j.find(ctx, c.secret); err != nil {
 			return err
@@ -81,6 +73,35 @@ func (j *job) checkUnused(ctx context.Context, secret string) error {
 		}
 	}
 	return nil
+}
+
+// existingData returns the name of a volume claim of the release, or "" if it has none.
+func (j *job) existingData(ctx context.Context) (string, error) {
+	// Claims that were restored from snapshots may have no labels.
+	var claims corev1.PersistentVolumeClaimList
+	if err := j.cluster.List(ctx, &claims, client.InNamespace(j.namespace)); err != nil {
+		return "", fault.Wrap(fault.Unavailable, err, "cannot list the volume claims")
+	}
+	own := regexp.MustCompile(`^data-` + regexp.QuoteMeta(j.release) + `(-replica)?-\d+$`)
+	for _, claim := range claims.Items {
+		if own.MatchString(claim.Name) {
+			return claim.Name, nil
+		}
+	}
+	return "", nil
+}
+
+// checkDroppedKey fails if the release is about to stop using a key that was generated for it.
+func (j *job) checkDroppedKey(ctx context.Context) error {
+	if j.droppedKey == "" {
+		return nil
+	}
+	secret, _, err := j.find(ctx, j.droppedKey)
+	if err != nil || secret.Labels[managerLabel] != manager {
+		return err
+	}
+	return fault.New(fault.Invalid, "the servers would lose their generated key").
+		WithHint("set keySecret=%s, or delete that Secret if the region no longer needs it", j.droppedKey)
 }
 
 func newKey() (files, error) {
@@ -137,6 +158,14 @@ func (j *job) checkIdentity(ctx context.Context) error {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, err, "Secret %s has no valid region identity", j.identitySecret)
 	}
-	// The servers check the name, because only they know whether the region was renamed.
+	// A region that has data may have been renamed, which only its servers can tell.
+	if id.Name != j.region && !j.renew && !j.restore {
+		if data, err := j.existingData(ctx); err != nil {
+			return err
+		} else if data == "" {
+			return fault.New(fault.Invalid, "Secret %s is the identity of region %s, not of %s", j.identitySecret, id.Name, j.region).
+				WithHint("to create another region, delete the Secrets of the former one; see %s", guide)
+		}
+	}
 	return j.checkExpiry(j.identitySecret, id.Root)
 }
