@@ -159,10 +159,11 @@ func TestInject_Annotations(t *testing.T) {
 		{"exclude-inbound-ports", "1, 8-9", "--exclude-inbound-port=1,8-9", "http|9-8|15000-16000|1,,2"},
 		{"exclude-outbound-ports", "53", "--exclude-outbound-port=53", "65536"},
 		{"exclude-networks", "10.0.0.0/8", "--exclude-network=10.0.0.0/8", "10.0.0.0/33"},
+		{"exclude-uids", "", "--transparent", ","},
 		{"exclude-uids", "7", "--exclude-uid=7", "-1"},
 		{"proxy-cpu-request", "7m", `"requests":{"cpu":"7m"}`, "-1|much|1e999999999"},
 		{"proxy-memory-limit", "1Gi", `"limits":{"memory":"1Gi"}`, "0|1GB"},
-		{"shutdown-delay-seconds", "30", `"sleep":{"seconds":30}`, "31|-1|5s"},
+		{"shutdown-delay-seconds", "29", `"sleep":{"seconds":29}`, "30|-1|5s"},
 	} {
 		contains(t, admitted(t, in, annotated(t, c.name, c.good)), c.want)
 		for bad := range strings.SplitSeq(c.bad, "|") {
@@ -261,4 +262,13 @@ func TestVerify(t *testing.T) {
 	}
 	capable := admitted(t, newInjector(), "spec: {containers: [{name: vpn, securityContext: {capabilities: {add: [NET_ADMIN]}}}]}")
 	contains(t, fmt.Sprint(Verify(t.Context(), requestOf(t, capable)).Warnings), "container vpn")
+}
+
+func TestCheckResources(t *testing.T) {
+	for text, ok := range map[string]bool{"limits: {cpu: 1}": true, "{limits: {cpu: 1}, requests: {cpu: 2}}": false, "claims: [{name: a}]": false} {
+		config := inject.Config{Resources: *parse[corev1.ResourceRequirements](t, text)}
+		if err := config.CheckResources("resources"); (err == nil) != ok {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
 }

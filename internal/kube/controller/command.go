@@ -68,5 +68,6 @@ func (s *settings) validate() error {
 		return fault.New(fault.Invalid, "exactly one of --token-file and --cert is required")
 	}
 	return cmp.Or(valid.Label("--name", s.name), valid.Label("--namespace", s.namespace), valid.Label("--region", s.region),
-		valid.Label("--cluster-name", s.cluster), valid.Label("--tenant", s.Tenant), valid.Label("--inject-value", s.injectValue))
+		valid.Label("--cluster-name", s.cluster), valid.Label("--tenant", s.Tenant), valid.Label("--inject-value", s.injectValue),
+		s.CheckResources("--sidecar-resources"))
 }

@@ -60,6 +60,9 @@ func parseOptions(pod *corev1.Pod) (*options, error) {
 }
 
 func (o *options) set(name, value string, grace int64) error {
+	if split(value) == nil && slices.Contains([]string{"exclude-inbound-ports", "exclude-outbound-ports", "exclude-networks", "exclude-uids"}, name) {
+		return nil // an empty list
+	}
 	switch name {
 	case "inject":
 		return checkBool(value)
@@ -93,7 +96,7 @@ func (o *options) set(name, value string, grace int64) error {
 	case "shutdown-delay-seconds":
 		var err error
 		o.shutdownDelay, err = strconv.ParseInt(value, 10, 64)
-		return expect(err == nil && 0 <= o.shutdownDelay && o.shutdownDelay <= grace, value, "a number from 0 to terminationGracePeriodSeconds")
+		return expect(err == nil && 0 <= o.shutdownDelay && o.shutdownDelay < max(grace, 1), value, "a number of seconds below terminationGracePeriodSeconds")
 	default:
 		return fault.New(fault.Invalid, "unknown annotation")
 	}

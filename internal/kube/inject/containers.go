@@ -136,3 +136,11 @@ func (c *Config) resources(pod *corev1.Pod, o *options) (corev1.ResourceRequirem
 func noResources() corev1.ResourceRequirements {
 	return corev1.ResourceRequirements{Requests: corev1.ResourceList{}, Limits: corev1.ResourceList{}}
 }
+
+// CheckResources rejects resources with which no pod could be admitted.
+func (c *Config) CheckResources(field string) error {
+	if _, err := c.resources(&corev1.Pod{}, &options{}); err != nil || len(c.Resources.Claims) > 0 {
+		return fault.Field(field, "must have no claims, and no request that exceeds its limit")
+	}
+	return nil
+}
