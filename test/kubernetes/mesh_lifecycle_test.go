@@ -106,9 +106,9 @@ func recreatedService(m *mesh) {
 // The pod calls its own Service, which uses both directions of its sidecar.
 func crashedSidecar(m *mesh) {
 	m.run(workload{name: "fragile", ports: httpPort, script: serveName + idle, spec: "shareProcessNamespace: true"})
-	m.succeeds("fragile", fetch("fragile"), "fragile")
+	m.succeeds("fragile", fetch("fragile.apps"), "fragile")
 	m.must(m.tryExec("fragile", "kill -9 $(pidof supercluster)"))
 	m.await("1 true", "get", "pod/fragile", "-o", "jsonpath={.status.initContainerStatuses[1]['restartCount','started']}")
-	m.succeeds("fragile", fetch("fragile"), "fragile")
+	m.succeeds("fragile", fetch("fragile.apps"), "fragile")
 	m.fails("outsider", fetch(m.address("fragile")+":8080"), "error getting response")
 }
