@@ -100,6 +100,13 @@ func (a *admin) listeners(ctx context.Context) ([]Listener, error) {
 	return all, nil
 }
 
+// portInUse reports whether Envoy has rejected a listener because another process has its port.
+// Envoy forgets that with the next update of any listener.
+func (a *admin) portInUse(ctx context.Context) bool {
+	dump, _ := a.call(ctx, http.MethodGet, "/config_dump?resource=dynamic_listeners&mask=error_state.details") // a failure shows no conflict
+	return strings.Contains(string(dump), "': Address already in use")
+}
+
 // activity is the work of all listeners, without that of the admin interface.
 type activity struct {
 	// requests are in flight, including gRPC streams and WebSockets.

@@ -52,11 +52,11 @@ func (c *Config) arguments() []string {
 		"--disable-hot-restart": nil, // its socket and shared memory allow only one Envoy on a machine
 		"--drain-strategy":      {"immediate"},
 	}
-	if !hasOption(c.Arguments, "-l") {
+	if !hasOption(c.Arguments, "-l") && !hasOption(c.Arguments, "--log-level") {
 		defaults["--log-level"] = []string{"warn"}
-	}
-	if c.Transparent { // each update would log several "work-in-progress" warnings for every address
-		defaults["--component-log-level"] = []string{"misc:error"}
+		if c.Transparent { // each update would repeat the warnings about "work-in-progress" fields
+			defaults["--component-log-level"] = []string{"misc:error"}
+		}
 	}
 	if c.Mesh {
 		defaults["--drain-time-s"] = []string{strconv.Itoa(int(SidecarDrainTime.Seconds()))}

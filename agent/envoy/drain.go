@@ -34,11 +34,11 @@ func (c *Config) drainListeners(ctx context.Context, a *admin, query string) {
 	}
 }
 
-// abandoned reports whether the application of a sidecar has exited; see Config.Leave.
+// abandoned reports whether the application of a sidecar has exited; see Config.StopsLast.
 func (c *Config) abandoned() bool {
 	select {
 	case <-c.Leave:
-		return c.Sidecar
+		return c.StopsLast
 	default:
 		return false
 	}

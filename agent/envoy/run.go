@@ -45,12 +45,18 @@ type Config struct {
 	// MinDrain is how long Envoy keeps running after a signal even if it is unused, within DrainTimeout.
 	MinDrain time.Duration
 	// Leave is closed to announce a shutdown: Envoy asks HTTP clients to close their connections, but keeps its
-	// ports open. A sidecar takes a later signal to mean that its application has exited.
+	// ports open.
 	Leave <-chan struct{}
+	// StopsLast is true if a signal after Leave means that the application of the sidecar has exited.
+	StopsLast bool
+	// Hung, if set, is called when a ready Envoy stops responding, and when it responds again.
+	Hung func(bool)
 	// NotReady, if set, is called with the reason while Envoy starts, and when a signal stops it.
 	NotReady func(reason string)
 	// Missing describes what the proxy lacks to be ready with these listeners, or returns "".
 	Missing func([]Listener) string
+	// OptionalPort is true if Missing may not require the sidecar port. A port conflict still prevents readiness.
+	OptionalPort bool
 	// Ready is called once, with the address or socket of the admin interface.
 	Ready  func(listeners []Listener, admin string)
 	Remark func(format string, args ...any)
@@ -71,10 +77,9 @@ func Run(ctx context.Context, c *Config) (int, error) {
 	ctx = context.WithoutCancel(ctx) // from here on, only a signal stops Envoy
 	ready := false
 	stopped := s.during(ctx, func(ctx context.Context) {
-		if ready = c.awaitReady(ctx, a); ready && lifecycle.Await(ctx, c.Leave) {
-			c.drainListeners(ctx, a, keepPorts)
+		if ready = c.awaitReady(ctx, a); ready {
+			c.watch(ctx, a)
 		}
-		<-ctx.Done()
 	})
 	if !stopped {
 		return process.Code(), nil
@@ -114,7 +119,10 @@ func (c *Config) awaitReady(ctx context.Context, a *admin) bool {
 		listeners, err := a.listeners(ctx)
 		missing := "Envoy has not received its configuration"
 		if err == nil {
-			if missing = c.Missing(listeners); missing == "" {
+			if missing = c.Missing(listeners); missing == "" && c.OptionalPort && a.portInUse(ctx) {
+				missing = "a port of the sidecar is already in use"
+			}
+			if missing == "" {
 				c.Ready(listeners, a.address())
 				return true
 			}

@@ -1,26 +1,27 @@
 // Package proxystatus serves the status port of `proxy run`: the readiness of the proxy, the probes of its
 // application, and the request to drain.
 //
-// The port has no authentication, and intentions do not protect it. A caller therefore cannot choose what a probe
+// Only a drain is authenticated, and intentions do not apply. A caller therefore cannot choose what a probe
 // sends, and never sees what the application returned. A Server is safe for concurrent use.
 package proxystatus
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/net/netutil"
 )
 
 const (
 	maxConnections = 1024
-	// maxPerAddress keeps one client from locking out the kubelet, which would restart the application.
-	maxPerAddress  = 64
 	maxHeaderBytes = 16 << 10
 	readTimeout    = 5 * time.Second
 )
@@ -29,17 +30,29 @@ const (
 type Server struct {
 	probes  Probes
 	leaving chan struct{}
+	secret  string
+	hung    atomic.Bool
+	running sharedRuns
 
 	mu sync.Mutex
 	// reason says why the proxy is not ready. It is empty if it is.
 	reason string
 	left   bool
-	open   map[netip.Addr]int
+	// conns are the open connections, oldest first, and open counts them by address.
+	conns []connection
+	open  map[netip.Addr]int
+}
+
+type connection struct {
+	net.Conn
+	from netip.Addr
+	// cancel ends the handler, which does not notice the close if it has unread input.
+	cancel context.CancelFunc
 }
 
 // New returns the server of a proxy that is starting.
 func New(probes Probes) *Server {
-	return &Server{probes: probes, leaving: make(chan struct{}), reason: "starting", open: map[netip.Addr]int{}}
+	return &Server{probes: probes, leaving: make(chan struct{}), secret: rand.Text(), reason: "starting", open: map[netip.Addr]int{}}
 }
 
 // Ready makes /ready succeed, unless a drain was requested.
@@ -54,41 +67,72 @@ func (s *Server) NotReady(reason string) {
 	}
 }
 
+// SetHung makes /live and /ready fail, or undoes that.
+func (s *Server) SetHung(hung bool) { s.hung.Store(hung) }
+
+func (s *Server) liveProblem() string {
+	if s.hung.Load() {
+		return "the proxy does not respond"
+	}
+	return ""
+}
+
 // Leaving returns a channel that is closed when a drain is requested.
 func (s *Server) Leaving() <-chan struct{} { return s.leaving }
 
 // Run serves until ctx ends, and closes the listener.
 func (s *Server) Run(ctx context.Context, l net.Listener) error {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { respond(w, "") })
+	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { respond(w, s.liveProblem()) })
 	mux.HandleFunc("GET /ready", s.serveReady)
-	mux.HandleFunc("GET /probe/{name...}", s.serveProbe)
+	mux.HandleFunc("GET /probe/{name...}", func(w http.ResponseWriter, r *http.Request) { s.serveProbe(ctx, w, r) })
 	mux.HandleFunc("POST /drain", s.serveDrain)
 	// A connection has one small response, so writing cannot block.
-	server := &http.Server{Handler: mux, ReadTimeout: readTimeout, MaxHeaderBytes: maxHeaderBytes, ConnState: s.count}
+	server := &http.Server{Handler: mux, ReadTimeout: readTimeout, MaxHeaderBytes: maxHeaderBytes, ConnContext: s.admit, ConnState: s.release}
 	server.SetKeepAlivesEnabled(false)
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	if err := server.Serve(netutil.LimitListener(l, maxConnections)); ctx.Err() == nil {
+	if err := server.Serve(l); ctx.Err() == nil {
 		return err
 	}
 	return nil
 }
 
-// count closes the connections that exceed the limit of their address.
-func (s *Server) count(c net.Conn, state http.ConnState) {
-	from := hostOf(c.RemoteAddr().String())
+// admit enforces the limit by closing the oldest connection of the address that has the most. Refusing new
+// connections would lock out the kubelet, which would restart the application.
+func (s *Server) admit(ctx context.Context, c net.Conn) context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch state {
-	case http.StateNew:
-		if s.open[from]++; s.open[from] > maxPerAddress {
-			_ = c.Close()
-		}
-	case http.StateClosed:
-		if s.open[from]--; s.open[from] == 0 {
-			delete(s.open, from)
-		}
-	default:
+	if len(s.conns) == maxConnections {
+		most := slices.Max(slices.Collect(maps.Values(s.open)))
+		s.closeFirst(func(o connection) bool { return s.open[o.from] == most })
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	from := hostOf(c.RemoteAddr().String())
+	s.conns = append(s.conns, connection{c, from, cancel})
+	s.open[from]++
+	return ctx
+}
+
+func (s *Server) release(c net.Conn, state http.ConnState) {
+	if state == http.StateClosed {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.closeFirst(func(o connection) bool { return o.Conn == c })
+	}
+}
+
+// closeFirst closes and forgets the oldest connection that matches. The caller holds mu.
+func (s *Server) closeFirst(match func(connection) bool) {
+	at := slices.IndexFunc(s.conns, match)
+	if at < 0 {
+		return
+	}
+	c := s.conns[at]
+	_ = c.Close() // it may be closed already
+	c.cancel()
+	s.conns = slices.Delete(s.conns, at, at+1)
+	if s.open[c.from]--; s.open[c.from] == 0 {
+		delete(s.open, c.from)
 	}
 }
 
@@ -109,31 +153,15 @@ func (s *Server) serveReady(w http.ResponseWriter, _ *http.Request) {
 	s.mu.Lock()
 	reason := s.reason
 	s.mu.Unlock()
-	respond(w, reason)
+	respond(w, cmp.Or(reason, s.liveProblem()))
 }
 
-func (s *Server) serveProbe(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveProbe(serving context.Context, w http.ResponseWriter, r *http.Request) {
 	p, ok := s.probes[r.PathValue("name")]
 	if !ok {
 		http.NotFound(w, r)
 		return
 	}
-	local := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	respond(w, p.run(r.Context(), hostOf(local.String()), r.UserAgent()))
-}
-
-func (s *Server) serveDrain(w http.ResponseWriter, r *http.Request) {
-	// A proxy or a browser on this machine acts for someone else.
-	indirect := r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Forwarded-Proto")+r.Header.Get("Origin") != ""
-	if indirect || !hostOf(r.RemoteAddr).IsLoopback() {
-		http.Error(w, "a drain can only be requested from a loopback address", http.StatusForbidden)
-		return
-	}
-	s.mu.Lock()
-	if !s.left {
-		s.left, s.reason = true, "draining"
-		close(s.leaving)
-	}
-	s.mu.Unlock()
-	w.WriteHeader(http.StatusAccepted)
+	local, agent := hostOf(r.Context().Value(http.LocalAddrContextKey).(net.Addr).String()), r.UserAgent()
+	respond(w, s.running.do(r.Context(), r.PathValue("name")+" "+local.String(), func() string { return p.run(serving, local, agent) }))
 }

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
@@ -15,6 +16,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/testutil/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -68,12 +70,25 @@ func TestReadinessAndDrain(t *testing.T) {
 	expect(t, address+"/probe/none", "404 404 page not found")
 	expect(t, address+"/drain", "405 Method Not Allowed")
 	s.Ready()
-	for from, header := range map[string]string{"192.0.2.1:1": "Accept", "127.0.0.1:1": "X-Forwarded-For", "[::1]:1": "Origin"} {
+	for from, secret := range map[string]string{"192.0.2.1:1": s.secret, "127.0.0.1:1": "", "[::1]:1": "wrong"} {
 		w := httptest.NewRecorder()
-		if s.serveDrain(w, &http.Request{RemoteAddr: from, Header: http.Header{header: {"x"}}}); w.Code != http.StatusForbidden {
-			t.Errorf("a drain from %s with %s: status %d", from, header, w.Code)
+		if s.serveDrain(w, &http.Request{RemoteAddr: from, Header: http.Header{secretHeader: {secret}}}); w.Code != http.StatusForbidden {
+			t.Errorf("a drain from %s: status %d", from, w.Code)
 		}
 	}
+	t.Setenv("TMPDIR", t.TempDir())
+	_, err := New(nil).AllowDrain(address) // a proxy that was killed
+	must(t, err)
+	if err := Drain(t.Context(), address); !fault.Is(err, fault.Denied) {
+		t.Errorf("a drain with an old secret: %v", err)
+	}
+	remove, err := s.AllowDrain(address)
+	must(t, err)
+	defer remove()
+	s.SetHung(true)
+	expect(t, address+"/live", "503 the proxy does not respond")
+	expect(t, address+"/ready", "503 the proxy does not respond")
+	s.SetHung(false)
 	expect(t, address+"/ready", "200 ok")
 	must(t, Drain(t.Context(), address))
 	must(t, Drain(t.Context(), address))
@@ -147,17 +162,40 @@ type fakeConn struct {
 func (c *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, c.host)} }
 func (c *fakeConn) Close() error         { c.closed = true; return nil }
 
-func TestOneAddressCannotTakeAllConnections(t *testing.T) {
-	s := New(nil)
-	all := make([]fakeConn, maxPerAddress+2)
-	all[maxPerAddress+1].host = 1
-	for n := range all {
-		if s.count(&all[n], http.StateNew); all[n].closed != (n == maxPerAddress) {
-			t.Errorf("connection %d: closed is %v", n, all[n].closed)
+func TestCallersShareAProbe(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var runs sharedRuns
+		responses, results := make(chan string), make(chan string)
+		for range 10 {
+			go func() { results <- runs.do(t.Context(), "a", func() string { return <-responses }) }()
 		}
+		for _, want := range [][]string{{"failed"}, make([]string, 9)} {
+			synctest.Wait()
+			responses <- want[0]
+			for _, w := range want {
+				if got := <-results; got != w {
+					t.Errorf("got %q, want %q", got, w)
+				}
+			}
+		}
+	})
+}
+
+func TestOthersCannotLockOutTheKubelet(t *testing.T) {
+	s := New(nil)
+	all := make([]fakeConn, 2*maxConnections)
+	last := len(all) - 1
+	for n := range all {
+		if n != 0 && n != last { // those two are the kubelet's
+			all[n].host = byte(1 + n%100)
+		}
+		s.admit(t.Context(), &all[n])
+	}
+	if all[0].closed || all[last].closed || !all[1].closed || len(s.conns) != maxConnections {
+		t.Errorf("%d are open; first %v, second %v, last %v", len(s.conns), all[0], all[1], all[last])
 	}
 	for n := range all {
-		s.count(&all[n], http.StateClosed)
+		s.release(&all[n], http.StateClosed)
 	}
 	if len(s.open) > 0 {
 		t.Errorf("still counted: %v", s.open)

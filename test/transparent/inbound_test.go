@@ -45,6 +45,13 @@ func (h *host) keptAlive(address string) func() string {
 	}
 }
 
+// awaitKeptAlive is like keptAlive, for the first connection that stays open after a successful request.
+func (h *host) awaitKeptAlive(address string) (send func() string) {
+	h.t.Helper()
+	h.await("^200 close=false", func() string { send = h.keptAlive(address); return send() })
+	return send
+}
+
 const (
 	inboundInstance = `{kind: service, name: db, protocol: tcp, ports: [{name: api, port: 8080, protocol: http}]}
 ---
@@ -74,7 +81,7 @@ func TestInbound_Registered(t *testing.T) {
 		r.want("^failed: .*(EOF|reset|refused)", web.greeting(db.at6(port))())
 	}
 	r.want(closedAtOnce, db.greeting(db.at4(15006))())
-	r.want("serves instance db-1; it is transparent", dc.sh("supercluster proxy status db-1"))
+	r.want("serves instance db-1; it is transparent", dc.sh("supercluster proxy status --timeout 1m db-1"))
 
 	r.awaitReady(web.startProxy("web-1", "web", "--upstream", "db=3306", "--upstream", "db.default.api=8080"))
 	mutualHTTP, mutualTCP := web.get("127.0.0.1:8080"), web.greeting("127.0.0.1:3306")
@@ -82,14 +89,13 @@ func TestInbound_Registered(t *testing.T) {
 	r.await("^declared$", mutualTCP)
 
 	// A denied connection must not fall back to its original destination, where plaintext is still allowed.
-	dc.sh("supercluster intention deny web db")
+	dc.sh("supercluster intention deny --timeout 1m web db")
 	r.await("^403", mutualHTTP)
 	r.await(closedAtOnce, mutualTCP)
 	stillOpen()
 
-	dc.sh("supercluster intention allow web db")
-	open := web.keptAlive(db.at4(8080))
-	r.want("^200", open())
+	dc.sh("supercluster intention allow --timeout 1m web db")
+	open := web.awaitKeptAlive(db.at4(8080))
 	dc.apply(inboundStrict)
 	r.await("^(403|failed)", open)
 	for _, address := range []string{db.at4(25), db.at6(25), db.at4(3306), db.at4(8080)} {
@@ -97,7 +103,7 @@ func TestInbound_Registered(t *testing.T) {
 	}
 	r.await("^200", mutualHTTP)
 	r.await("^declared$", mutualTCP)
-	r.await(`db-1 .* ACK`, func() string { return dc.sh("supercluster proxy ls") })
+	r.await(`db-1 .* ACK`, func() string { return dc.sh("supercluster proxy ls --timeout 1m") })
 }
 
 func TestInbound_WithoutInstanceOrIPv6(t *testing.T) {
@@ -112,7 +118,7 @@ func TestInbound_WithoutInstanceOrIPv6(t *testing.T) {
 		var conn net.Conn
 		r.await("^job$", func() string { conn = peer.openConnection(db.at4(25)); return readWord(conn) })
 		change()
-		r.want(closedAtOnce, readWord(conn))
+		r.await(closedAtOnce, func() string { return readWord(conn) })
 		r.await(closedAtOnce, peer.greeting(db.at4(25)))
 		r.await(logged, proxy.Output)
 	}

@@ -23,7 +23,7 @@ func TestLifecycle_Sidecar(t *testing.T) {
 	pod, node := dc.newHost(), r.bareHost()
 	status := func(path string) func() string { return node.get(pod.at4(15021) + path) }
 	pod.sh("mkdir -m 755 bin; umask 077; supercluster proxy install bin; bin/supercluster proxy install bin")
-	dc.sh("umask 077; supercluster token create pod --service other > pod.token; chown %d pod.token", proxyUID)
+	dc.sh("umask 077; supercluster token create --timeout 1m pod --service other > pod.token; chown %d pod.token", proxyUID)
 	const instance = `{kind: instance, namespace: shop, service: web, id: web-0, address: %s, port: 8080, sidecar_port: 15008}`
 	pod.redirect()
 	pod.env = append(pod.env, "HOME=")
@@ -34,7 +34,7 @@ func TestLifecycle_Sidecar(t *testing.T) {
 	r.await(`cannot run as service "web"`, proxy.Output)
 	r.want("^200", status("/live")())
 	dc.apply("{kind: namespace, name: shop}\n---\n"+instance, node.IP4) // the address of an earlier pod
-	dc.sh("umask 077; supercluster token create web --service web -n shop > new.token; chown %d new.token; mv new.token pod.token", proxyUID)
+	dc.sh("umask 077; supercluster token create --timeout 1m web --service web -n shop > new.token; chown %d new.token; mv new.token pod.token", proxyUID)
 	r.await("^200", status("/ready"))
 	dc.apply(instance, pod.IP4)
 
@@ -45,9 +45,9 @@ func TestLifecycle_Sidecar(t *testing.T) {
 	r.want("^200 ok\n$", node.get(pod.at6(15021)+"/probe/http")())
 
 	r.await("^200 web", node.get(pod.at4(15008)))
-	open := node.keptAlive(pod.at4(8080))
-	r.want("^200 close=false", open())
-	pod.sh("supercluster proxy drain")
+	open := node.awaitKeptAlive(pod.at4(8080))
+	r.want("cannot find the secret", pod.try("%s", strings.Join(netns.AsUser(proxyUID+1, "supercluster proxy drain --timeout 1m"), " ")))
+	pod.sh("supercluster proxy drain --timeout 1m")
 	r.want("^503 draining", status("/ready")())
 	r.await("^200 close=true", open)
 	r.want("^200 web", node.get(pod.at4(8080))())
@@ -63,20 +63,30 @@ func TestLifecycle_Edge(t *testing.T) {
 	r := newRig(t)
 	dc := r.newRegion("dc1")
 	dc.serveHTTP(":8080", "web")
-	dc.sh("supercluster service register web --id web-1 --address %s --port 8080", dc.IP4)
+	dc.sh("supercluster service register --timeout 1m web --id web-1 --address %s --port 8080", dc.IP4)
 	dc.apply(`{kind: route, name: web, hosts: [web], backends: [{service: web}]}`)
 	for n, engine := range []string{"envoy", "builtin"} {
 		listen, status := dc.at4(10000+n), fmt.Sprint("127.0.0.1:", 15021+n)
 		dc.start("supercluster", "proxy", "run", engine, "--engine", engine, "--listen", listen, "--status-listen", status)
 		r.await("^200", dc.get(status+"/ready"))
-		open := dc.keptAlive(listen)
-		r.await("^200 close=false", open)
-		dc.sh("supercluster proxy drain --status %s", status)
+		open := dc.awaitKeptAlive(listen)
+		dc.sh("supercluster proxy drain --timeout 1m --status %s", status)
 		r.want("^503 draining", dc.get(status+"/ready")())
 		r.await("^200 close=true", open)
 		r.want("^200 close=true", dc.keptAlive(listen)())
 		dc.awaitGoAway(listen)
 	}
+}
+
+// The token of a sidecar cannot read the instance, so only Envoy knows the port.
+func TestLifecycle_SidecarPortInUse(t *testing.T) {
+	r := newRig(t)
+	dc := r.newRegion("dc1")
+	h := dc.newHost()
+	h.serveTCP(h.at4(15008), "other")
+	dc.apply(`{kind: instance, service: db, id: db-1, address: %s, port: 3306, sidecar_port: 15008}`, h.IP4)
+	h.startProxy("db-1", "db", "--instance", "db-1", "--status-listen", ":15021")
+	r.await("^503 .*already in use", h.get("127.0.0.1:15021/ready"))
 }
 
 // awaitGoAway sends HTTP/2 requests, which must all succeed, until the client has opened a second connection.
@@ -111,6 +121,7 @@ func TestLifecycle_InvalidFlags(t *testing.T) {
 		{sidecar + "--upstream db=15001", "both use port 15001"},
 		{sidecar + "--status-listen :15006", "both use port 15006"},
 		{sidecar + "--status-listen 15021", "not host:port"},
+		{sidecar + "--status-listen :9000 --envoy missing", "--exclude-inbound-port 9000"},
 		{sidecar + "--probes {}", "requires --status-listen"},
 		{"drain --status " + h.at4(15021), "not a loopback address"},
 		{"drain", "cannot reach the proxy"},

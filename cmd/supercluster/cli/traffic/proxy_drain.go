@@ -19,7 +19,9 @@ func proxyDrainCommand(a *cli.App) *cobra.Command {
 		Long: `Prepare a proxy on this machine for its shutdown, for example in a preStop hook. It requires "proxy run --status-listen".
 
 The proxy reports that it is not ready, and asks HTTP clients to close their connections. Its ports stay open until
-SIGTERM, and the application of a sidecar can still call other services. A drain cannot be undone.`,
+SIGTERM, and the application of a sidecar can still call other services. A drain cannot be undone.
+
+Run the command as the proxy's user or as root, with the proxy's TMPDIR.`,
 		Example: "  supercluster proxy drain\n  supercluster proxy drain --status 127.0.0.1:15021 --wait 10s",
 		Args:    cli.Args(0, 0),
 	}

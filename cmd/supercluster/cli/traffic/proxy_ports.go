@@ -107,8 +107,11 @@ func (o *envoyOptions) redirectPorts() (ports []boundPort) {
 }
 
 // hasIPv6 reports whether this machine has the address to which outbound IPv6 is redirected.
-func hasIPv6(ctx context.Context) bool {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "[::1]:0")
+func hasIPv6(ctx context.Context) bool { return canListen(ctx, "::1") }
+
+// canListen reports whether an IP address belongs to this machine.
+func canListen(ctx context.Context, ip string) bool {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(ip, "0"))
 	return err == nil && l.Close() == nil
 }
 

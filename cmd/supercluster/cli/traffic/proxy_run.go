@@ -161,6 +161,11 @@ func (r *proxyRun) run(ctx context.Context) (err error) {
 	defer stop()
 	c.Missing, c.Ready, c.Remark = r.missing, r.printReady, r.app.Remark
 	c.Leave, c.NotReady = r.status.server.Leaving(), r.status.server.NotReady
+	c.OptionalPort = r.envoy.Instance != "" && r.patient && !r.envoy.Transparent
+	c.StopsLast = c.Sidecar && r.hasMinDrain && c.MinDrain == 0
+	if r.status.listen != "" {
+		c.Hung = r.status.server.SetHung
+	}
 	code, err := envoy.Run(ctx, c)
 	if err == nil && code != 0 {
 		return cli.ExitCode{Code: code}
@@ -255,7 +260,7 @@ func (r *proxyRun) missing(listeners []envoy.Listener) string {
 			return fmt.Sprintf("port %d of --transparent is not open", p.addr.Port())
 		}
 	}
-	if r.envoy.Transparent || r.patient && r.envoy.Instance != "" {
+	if r.envoy.Transparent || r.patient && r.envoy.Instance != "" && r.instance.GetSidecarPort() == 0 {
 		return "" // the instance of a Job or a client may never be registered
 	}
 	if r.envoy.Instance != "" && !slices.ContainsFunc(listeners, func(l envoy.Listener) bool { return strings.HasPrefix(l.Name, "inbound.") }) {

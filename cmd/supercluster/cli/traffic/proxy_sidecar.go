@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
@@ -14,6 +15,9 @@ import (
 	"supercluster/registry/access"
 	"supercluster/secrets/meshca"
 )
+
+// instanceTimeout is how long a sidecar with a status port tries to read its instance.
+const instanceTimeout = 2 * time.Second
 
 // checkSidecar compares the flags of a sidecar with the region and the credential. It returns warnings
 // for what can be corrected while the sidecar runs.
@@ -43,13 +47,20 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 	if o.Admin != "" && !client.IsLoopback(o.Admin) {
 		warnings = append(warnings, fmt.Sprintf("--admin %s is not a loopback address: anyone who can reach it can stop or reconfigure the sidecar", o.Admin))
 	}
-	if o.Instance == "" || b.patient { // the registration may still be that of an earlier pod with the same name
+	if o.Instance == "" {
 		return warnings, nil
+	}
+	if b.patient { // it must also start in a region without a leader
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, instanceTimeout)
+		defer cancel()
 	}
 	in, err := findInstance(ctx, c, who, o.Service, o.Instance, r.GetRegion())
 	name := o.Service + "/" + o.Instance
 	switch {
 	case fault.Is(err, fault.Denied): // a proxy does not need to read the registry
+	case err != nil && b.patient:
+		warnings = append(warnings, fmt.Sprintf("cannot check instance %s: %s", name, cli.ErrorText(err)))
 	case err != nil:
 		return nil, err
 	case o.Transparent && in.GetSidecarPort() == 0:
@@ -58,6 +69,9 @@ func (b *bootstrapFlags) checkSidecar(ctx context.Context, c *cli.Client, who pr
 		warnings = append(warnings, fmt.Sprintf("instance %s is not registered in namespace %s; the sidecar accepts no calls until it is registered with --sidecar-port", name, who.namespace))
 	case in.GetSidecarPort() == 0:
 		warnings = append(warnings, fmt.Sprintf("instance %s has no sidecar port; the sidecar accepts no calls until it is registered again with --sidecar-port", name))
+	case b.patient && o.SidecarBind == "" && !canListen(ctx, in.GetAddress()): // it may be an earlier pod with the same name
+		warnings = append(warnings, fmt.Sprintf("instance %s has the address %s of another machine; the sidecar port is closed until that changes", name, in.GetAddress()))
+		in = nil
 	}
 	b.instance = in
 	return warnings, o.checkPorts(in)

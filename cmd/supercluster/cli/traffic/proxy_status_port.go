@@ -12,6 +12,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/fault"
 	"supercluster/internal/proxystatus"
+	"supercluster/xds/resources"
 )
 
 // statusFlags configure the status port of `proxy run`.
@@ -64,6 +65,14 @@ func (r *proxyRun) serveStatus(cmd *cobra.Command) (stop func(), err error) {
 	if err != nil {
 		return nil, fault.Field("--status-listen", "%v", err).WithHint("choose a free port on an address of this machine")
 	}
+	removeSecret, err := r.status.server.AllowDrain(l.Addr().String())
+	if err != nil {
+		_ = l.Close() // nothing was accepted
+		return nil, err
+	}
+	if at := l.Addr().(*net.TCPAddr); r.envoy.Transparent && !at.IP.IsLoopback() && at.Port != resources.StatusPort {
+		r.app.Remark("warning: intentions and strict mutual TLS apply to the status port: use port %d, or `proxy redirect --exclude-inbound-port %d`", resources.StatusPort, at.Port)
+	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context())) // probes continue during a drain
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -71,5 +80,5 @@ func (r *proxyRun) serveStatus(cmd *cobra.Command) (stop func(), err error) {
 			r.app.Remark("warning: the status port has closed: %v", err)
 		}
 	})
-	return func() { cancel(); running.Wait() }, nil
+	return func() { cancel(); running.Wait(); removeSecret() }, nil
 }
