@@ -247,7 +247,7 @@ kubectl -n volumes cp dc1.scbackup copy:/to/dc1.scbackup`)
 	s.loseVolumes("data-sc-0", "data-sc-1", "data-sc-2")
 	s.kubectl("scale", "statefulset/sc", "--replicas=3")
 	s.awaitRefusal("sc-0", "sc-1", "sc-2")
-	s.must(s.tryUpgrade("--set", "restore=null"))
+	s.helm("upgrade", "sc", "deploy/helm", "--reset-then-reuse-values", "--set", "restore=null")
 	if spec := s.get("statefulset/sc", "{.spec}"); strings.Contains(spec, "/restore") {
 		s.t.Errorf("the backup is still mounted: %s", spec)
 	}
