@@ -49,6 +49,14 @@ func (p *parts) allApply(need uint32) error {
 		return fault.New(fault.Unavailable, "this operation requires feature level %d; the region is at level %d and is about to raise it", need, has).
 			WithHint("try again in a moment")
 	}
+	if absent := p.behind(1); len(absent) == len(behind) {
+		verb := "has"
+		if len(absent) > 1 {
+			verb = "have"
+		}
+		return fault.New(fault.Unsupported, "this operation requires feature level %d; the region stays at level %d because %s %s never started", need, has, strings.Join(absent, " and "), verb).
+			WithHint("start every node once, so that the region learns its version. If a node is lost, run `supercluster upgrade finish --without NODE`")
+	}
 	return fault.New(fault.Unsupported, "this operation requires feature level %d; the region stays at level %d pending the upgrade of %s", need, has, strings.Join(behind, " and ")).
 		WithHint("upgrade every node of the region; the features of earlier versions keep working until then. If a node is lost, run `supercluster upgrade finish --without NODE`")
 }
@@ -209,6 +217,8 @@ func (a *raising) finish(ctx context.Context, without []string) (uint32, error) 
 	for _, m := range a.p.folder.Roster().Current() {
 		switch level := levels[m.Name]; {
 		case slices.Contains(without, m.Name):
+		case level == 0:
+			behind = append(behind, m.Name+" (never started)")
 		case level <= has:
 			behind = append(behind, m.Name)
 		default:

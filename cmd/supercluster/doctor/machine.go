@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -28,7 +29,7 @@ const (
 func Machine(ctx context.Context, l Local) []Finding {
 	found := diagnosis.Run("configuration", func(c *diagnosis.Check) {
 		if l.Err != nil {
-			c.Add(Failed, "fix the configuration; run doctor as the server's user, who owns the keys", "%v", l.Err)
+			c.Add(Failed, "fix the configuration; run doctor as the server's user, who owns the keys", "%s", strings.ReplaceAll(l.Err.Error(), "\n", "; "))
 		}
 		c.Pass("valid, including the certificates and keys that it references")
 	})
