@@ -51,7 +51,7 @@ func installProgram(dir string) error {
 	path := filepath.Join(dir, programName)
 	temporary := atomicfile.TempName(path)
 	if err = copyProgram(temporary); err == nil {
-		err = os.Rename(temporary, path)
+		err = atomicfile.IgnoreDirSync(atomicfile.Rename(temporary, path))
 	}
 	if err != nil {
 		_ = os.Remove(temporary) // it may not exist
