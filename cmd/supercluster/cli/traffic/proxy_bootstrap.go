@@ -131,13 +131,8 @@ func (b *bootstrapFlags) generate(ctx context.Context, a *cli.App, c *cli.Client
 		r.Role = strings.Join(b.otherRoles(self.GetRoles()), ", ")
 	}
 	if b.tokenSecret != "" && who.token != nil {
+		who.remarks = followedRemarks(who.remarks, a.TokenOverride(), who.token.Value)
 		who.token = &resources.Token{Secret: b.tokenSecret}
-		who.remarks = slices.DeleteFunc(who.remarks, func(remark string) bool { return strings.HasPrefix(remark, embeddedRemark) })
-		for n, remark := range who.remarks {
-			if strings.HasSuffix(remark, expiryRemark) {
-				who.remarks[n] += ", unless the token comes from a file that is replaced in time"
-			}
-		}
 	}
 	warnings, err := b.checkSidecar(ctx, c, who, r)
 	if err != nil {

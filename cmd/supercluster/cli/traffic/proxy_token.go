@@ -132,6 +132,22 @@ func (who *proxyIdentity) embed(ctx context.Context, c *cli.Client, b *bootstrap
 	return nil
 }
 
+// followedRemarks adapts the remarks to a proxy that rereads its token from origin. A JWT in a file is
+// short-lived by design, and the platform replaces it.
+func followedRemarks(remarks []string, origin, token string) (kept []string) {
+	rotated := (origin == "--token-file" || origin == "SUPERCLUSTER_TOKEN_FILE") && !strings.HasPrefix(token, rbac.TokenPrefix)
+	for _, remark := range remarks {
+		switch {
+		case strings.HasPrefix(remark, embeddedRemark):
+		case !strings.HasSuffix(remark, expiryRemark):
+			kept = append(kept, remark)
+		case !rotated:
+			kept = append(kept, remark+", unless the token comes from a file that is replaced in time")
+		}
+	}
+	return kept
+}
+
 // otherRoles lists the roles other than proxy, those of services and, for the built-in proxy, authenticator.
 func (b *bootstrapFlags) otherRoles(roles []*pb.RoleGrant) (names []string) {
 	for _, r := range roles {
