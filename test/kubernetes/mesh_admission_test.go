@@ -44,6 +44,10 @@ func podInTwoServices(m *mesh) {
 func identityRequiresBinding(m *mesh) {
 	m.apply(serviceFor("payments", "payments", httpPort, ""))
 	m.run(workload{name: "relabelled", script: serveName + idle})
+	m.awaitOutput("already runs as relabelled", func() (string, error) {
+		_, err := m.tryKubectl("expose", "pod/relabelled", "--name", "late", "--port", "80", "--dry-run=server")
+		return fmt.Sprint(err), nil
+	})
 	m.kubectl("patch", "pod/relabelled", "-p", `{"metadata": {"labels": {"app": "payments"}}}`)
 	_, _ = m.tryKubectl("annotate", "pod/relabelled", "supercluster.io/service=payments") // rejected or without effect
 	m.start(

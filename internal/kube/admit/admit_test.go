@@ -189,7 +189,7 @@ func TestInject_BadInput(t *testing.T) {
 	in := newInjector()
 	for _, c := range [][2]string{
 		{"spec: {hostNetwork: true}", "hostNetwork"},
-		{"{metadata: {ownerReferences: [{name: a}]}, spec: {containers: [{name: a, ports: [{containerPort: 1}]}]}}", "create its Service"},
+		{"{metadata: {ownerReferences: [{name: a}]}, spec: {serviceAccountName: own, containers: [{name: a, ports: [{containerPort: 1}]}]}}", "create its Service"},
 		{"spec: {os: {name: windows}}", "Linux"},
 		{"spec: {serviceAccountName: a.b}", "not a service name"},
 		{"spec: {securityContext: {runAsUser: 1337}, containers: [{name: a}]}", "user ID 1337"},
@@ -269,6 +269,30 @@ func TestCheckResources(t *testing.T) {
 		config := inject.Config{Resources: *parse[corev1.ResourceRequirements](t, text)}
 		if err := config.CheckResources("resources"); (err == nil) != ok {
 			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestVerifyService(t *testing.T) {
+	service := func(name string) string {
+		return "{metadata: {namespace: shop, name: " + name + "}, spec: {selector: {app: web}}}"
+	}
+	for _, c := range []struct {
+		metadata, existing, name string
+		allowed                  bool
+	}{
+		{"labels: {app: web}", "other", "web", false},
+		{"labels: {app: web}", "other", "account", true},
+		{"labels: {app: web}", "account", "web", true},
+		{"labels: {app: web}", "web", "web", true},
+		{"labels: {app: db}", "other", "web", true},
+		{"labels: {app: web}, annotations: {supercluster.io/service: account}", "other", "web", true},
+		{"labels: {app: web}, annotations: {supercluster.io/inject: 'false'}", "other", "web", true},
+	} {
+		pod := admitted(t, newInjector(), "{metadata: {namespace: shop, name: early, "+c.metadata+"}, spec: {serviceAccountName: account}}")
+		v := ServiceVerifier{Live: fake.NewFakeClient(parse[corev1.Pod](t, pod), parse[corev1.Service](t, service(c.existing)))}
+		if got := v.Handle(t.Context(), requestOf(t, service(c.name))); got.Allowed != c.allowed {
+			t.Errorf("%+v: got %v", c, got.Result)
 		}
 	}
 }

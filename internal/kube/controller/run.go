@@ -91,6 +91,7 @@ func addWebhooks(manager ctrl.Manager, s *settings, certificate *admit.Certifica
 	server := manager.GetWebhookServer()
 	server.Register("/inject", &admission.Webhook{Handler: &admit.Injector{Config: s.Config, Cache: manager.GetCache(), Live: manager.GetAPIReader()}})
 	server.Register("/verify", &admission.Webhook{Handler: admission.HandlerFunc(admit.Verify)})
+	server.Register("/verify-service", &admission.Webhook{Handler: admit.ServiceVerifier{Live: manager.GetAPIReader()}})
 	// The manager starts the certificate's loop after the webhook server, and once the caches are filled.
 	ready := func(*http.Request) error {
 		_, err := certificate.Get(nil)

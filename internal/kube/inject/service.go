@@ -80,9 +80,9 @@ func ChooseService(pod *corev1.Pod, selecting []*corev1.Service) (string, error)
 	name, annotated := pod.Annotations[ServiceAnnotation]
 	switch {
 	case annotated:
-	case len(selecting) == 0 && Account(pod) == "default" && isServer(pod) && len(pod.OwnerReferences) > 0:
+	case len(selecting) == 0 && isServer(pod) && len(pod.OwnerReferences) > 0:
 		// The Service is probably next in the same apply. The pod's owner tries again.
-		return "", fault.New(fault.Invalid, "the pod has ports, but neither a Service nor a ServiceAccount of its own").WithHint("create its Service, or " + hint)
+		return "", fault.New(fault.Invalid, "the pod has ports, but no Service selects it").WithHint("create its Service, or " + hint)
 	case len(selecting) == 0 || Named(selecting, Account(pod)) != nil:
 		name = Account(pod)
 	default:
@@ -102,6 +102,19 @@ func ChooseService(pod *corev1.Pod, selecting []*corev1.Service) (string, error)
 	return name, nil
 }
 
+// CheckLateService rejects a Service that is about to select a pod that got another identity for lack of a Service.
+func CheckLateService(pod *corev1.Pod, name string, existing []corev1.Service) error {
+	service, selecting := RunsAs(pod), Selecting(pod, existing)
+	switch {
+	case service != Account(pod), service == name, pod.Annotations[ServiceAnnotation] == service:
+	case pod.DeletionTimestamp != nil, pod.Status.Phase == corev1.PodSucceeded, pod.Status.Phase == corev1.PodFailed:
+	case Named(selecting, service) == nil && Named(selecting, name) == nil:
+		return fault.New(fault.Conflict, "the pod %s already runs as %s, so the policies of %s would not protect it", pod.Name, service, name).
+			WithHint("create a Service named %s first, remove the pods until this Service exists, or name their service in the annotation %s", service, ServiceAnnotation)
+	}
+	return nil
+}
+
 func longRunning(pod *corev1.Pod) bool {
 	return pod.Spec.RestartPolicy == "" || pod.Spec.RestartPolicy == corev1.RestartPolicyAlways
 }
@@ -117,7 +130,7 @@ func ServiceWarnings(pod *corev1.Pod, selecting []*corev1.Service, service strin
 	case service != Account(pod):
 		return []string{"the pod runs as " + service + ", which requires a binding for its ServiceAccount " + Account(pod)}
 	case len(selecting) == 0 && isServer(pod):
-		return []string{"no Service selects the pod, so it runs as " + service + " even if one of another name is created later"}
+		return []string{"no Service selects the pod, so it runs as " + service + ", and its first Service must have that name"}
 	}
 	return nil
 }
