@@ -32,6 +32,8 @@ stopTimeoutSeconds: 86400
 # The image built by `make image` and pushed to your registry, with a tag or digest, from the same version as the chart. Required.
 image: ""
 imagePullSecrets: []
+# An existing service account for the servers, which the chart lets delete their pods. By default, it creates the account RELEASE.
+serviceAccountName: ""
 clusterDomain: cluster.local
 
 # Unless you set tlsSecret, the chart issues and renews the certificates in the Secrets RELEASE-tls, RELEASE-admin and RELEASE-controller.

@@ -117,6 +117,7 @@ func (r *rig) remove() {
 		}
 	}
 	if _, err := r.trySh(fmt.Sprintf(`for release in $(helm -n %[1]s list -q); do helm -n %[1]s uninstall --no-hooks "$release"; done
+kubectl -n %[1]s wait --for=delete pods -l app.kubernetes.io/name=supercluster --timeout=40s || true
 kubectl delete namespace %[1]s --ignore-not-found --wait=false
 kubectl -n %[1]s delete pods --all --now --wait=false --ignore-not-found`, r.namespace)); err != nil {
 		r.t.Error(err)

@@ -122,19 +122,19 @@ func (s servers) installWithTokens() {
 func (s servers) refuseBadValues() {
 	before := s.get("statefulset/sc", "{.metadata.generation}")
 	for values, want := range map[string]string{
-		"config.log.levle=debug":              `unknown key "log.levle"`,
-		"config.log.level=loud":               "sc-validate",
-		"region=dc2":                          "region cannot change",
-		"gateways.a.tlsSecret=nodes":          "is an operator",
-		"config.role=standby":                 "config.role",
-		"config.data-dir=/tmp/data":           "data-dir cannot change",
-		"clusterDomain=example":               "clusterDomain cannot change",
-		"storage.size=30Gi":                   "storage.size is fixed",
-		"storage.className=fast":              "storage.className is fixed",
-		"auditStorage.size=1Gi":               "auditStorage.size is fixed",
-		"restore.revision=5":                  "require restore.from",
-		"restore.from=/restore":               "requires restore.volume",
-		"replicas=7,readReplicas.replicas=10": "at most 16",
+		"config.log.levle=debug": `unknown key "log.levle"`,
+		"config.log.level=loud":  "sc-validate",
+		"region=dc2":             "region cannot change",
+		"gateways.a.tlsSecret=nodes,readReplicas.replicas=1": "is an operator",
+		"config.role=standby":                                "config.role",
+		"config.data-dir=/tmp/data":                          "data-dir cannot change",
+		"clusterDomain=example":                              "clusterDomain cannot change",
+		"storage.size=30Gi":                                  "storage.size is fixed",
+		"storage.className=fast":                             "storage.className is fixed",
+		"auditStorage.size=1Gi":                              "auditStorage.size is fixed",
+		"restore.revision=5":                                 "require restore.from",
+		"restore.from=/restore":                              "requires restore.volume",
+		"replicas=7,readReplicas.replicas=10":                "at most 16",
 	} {
 		s.refuses(values, want)
 	}

@@ -33,14 +33,11 @@ backup: {credentials: /secrets/backup/s3.ini}
 {{- if not (kindIs "map" ($config.members | default dict)) }}{{ fail "config.members must be a map" }}{{ end }}
 {{- $operators := $config.operators | default list }}
 {{- if not (kindIs "slice" $operators) }}{{ $operators = list $operators }}{{ end }}
-{{- range concat (values (.Values.gateways | default dict)) (list .Values.gatewayDefaults (ternary dict .Values.serviceMonitor (not (empty (.Values.serviceMonitor).tokenSecret)))) }}
-{{- if eq (get (. | default dict) "tlsSecret") (include "supercluster.tlsSecret" $) }}
-{{- fail "the certificate of the servers is an operator: give gateways and serviceMonitor their own tlsSecret, or a tokenSecret" }}
-{{- end }}
-{{- end }}
+{{- if not (include "supercluster.fixedMembers" .) }}
 {{- /* A certificate with one of these names can already act as a member. */}}
 {{- $domain := include "supercluster.domain" . }}
 {{- $operators = concat $operators (list (print "*." $domain) (print .Release.Name "-0." $domain)) }}
+{{- end }}
 {{- if and (include "supercluster.generated" .) (.Values.controller).enabled }}{{ $operators = append $operators "controller" }}{{ end }}
 {{- set $config "operators" (uniq $operators) | toYaml }}
 {{- end }}
@@ -77,5 +74,16 @@ backup: {credentials: /secrets/backup/s3.ini}
 {{- end }}
 {{- range $name, $value := $own }}
 - {name: SUPERCLUSTER_{{ $name }}, value: {{ quote $value }}}
+{{- end }}
+{{- end }}
+
+{{- /* A certificate that the servers share with a client keeps its role. The result explains that, or is empty. */}}
+{{- define "supercluster.fixedMembers" -}}
+{{- $secrets := list }}
+{{- range .Values.gateways }}{{ $secrets = append $secrets (dig "tlsSecret" ($.Values.gatewayDefaults).tlsSecret (. | default dict)) }}{{ end }}
+{{- with .Values.serviceMonitor }}{{ if and .enabled (not .tokenSecret) }}{{ $secrets = append $secrets .tlsSecret }}{{ end }}{{ end }}
+{{- $name := print "*." (include "supercluster.domain" .) }}
+{{- if and (has (include "supercluster.tlsSecret" .) $secrets) (not (contains (quote $name) (toJson (.Values.config).operators))) -}}
+servers can join or leave only if their certificate is an operator, but a gateway or serviceMonitor shares it: give those their own tlsSecret or a tokenSecret, or add {{ quote $name }} to config.operators
 {{- end }}
 {{- end }}

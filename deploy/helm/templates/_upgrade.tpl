@@ -1,6 +1,11 @@
 {{- /* Refuses changes that the running servers cannot follow. `helm template` has no cluster to compare with. */}}
 {{- define "supercluster.checkUpgrade" -}}
 {{- $guide := "see docs/kubernetes/operations.md" }}
+{{- with include "supercluster.fixedMembers" . }}
+{{- $size := dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" $.Release.Namespace $.Release.Name) }}
+{{- $resized := and (ne (int $size) (int $.Values.replicas)) (or $size $.Release.IsInstall) (lookup "v1" "ServiceAccount" $.Release.Namespace "default") }}
+{{- if or $resized (not $.Values.tlsSecret) ($.Values.readReplicas).replicas ($.Values.restore).from }}{{ fail . }}{{ end }}
+{{- end }}
 {{- range $set := list .Release.Name (print .Release.Name "-replica") }}
 {{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace $set }}
 {{- $claims := dict }}

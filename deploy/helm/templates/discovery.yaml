@@ -2,12 +2,6 @@
 {{- $labels := include "supercluster.labels" . }}
 {{- /* Roles are outside the namespace of the release, so their names include it. */}}
 {{- $name := printf "%s:%s:discovery" .Release.Namespace .Release.Name | quote }}
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: {{ .Release.Name }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{ $labels }}
 {{- range $namespace := .Values.discovery.namespaces | default (list "") }}
 {{- $kind := ternary "ClusterRole" "Role" (empty $namespace) }}
 ---
@@ -32,6 +26,6 @@ metadata:
   labels: {{ $labels }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ quote $.Release.Name }}, namespace: {{ quote $.Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ $.Values.serviceAccountName | default $.Release.Name | quote }}, namespace: {{ quote $.Release.Namespace }}}
 {{- end }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- $labels := include "supercluster.labels" . }}
 {{- $name := .Release.Name }}
-{{- if not (.Values.discovery).enabled }}
+{{- if not .Values.serviceAccountName }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -35,4 +35,4 @@ metadata:
   labels: {{ $labels }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}-servers}
 subjects:
-  - {kind: ServiceAccount, name: {{ quote $name }}, namespace: {{ quote .Release.Namespace }}}
+  - {kind: ServiceAccount, name: {{ .Values.serviceAccountName | default .Release.Name | quote }}, namespace: {{ quote .Release.Namespace }}}

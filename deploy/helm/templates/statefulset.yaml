@@ -35,9 +35,9 @@ spec:
       # The configuration is part of the pod, so a pod that has not been updated keeps its own.
       annotations: {{ merge (dict "servers.supercluster.io/config" (include "supercluster.config" .)) .Values.podAnnotations | toJson }}
     spec:
-      serviceAccountName: {{ .Release.Name }}
+      serviceAccountName: {{ .Values.serviceAccountName | default .Release.Name | quote }}
       # Kubernetes would fill in this alias, and keep it in a rollback to a chart that has no such account.
-      serviceAccount: {{ .Release.Name }}
+      serviceAccount: {{ .Values.serviceAccountName | default .Release.Name | quote }}
       automountServiceAccountToken: true
       enableServiceLinks: false
       # A server exits within seconds, unless the majority depends on it.

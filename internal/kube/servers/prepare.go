@@ -49,7 +49,7 @@ func (s *supervisor) prepare(ctx context.Context) (flags []string, err error) {
 	if err := s.volume.setAside(); err != nil {
 		return nil, err
 	}
-	return s.prepareEmpty(ctx)
+	return s.prepare(ctx)
 }
 
 func (s *supervisor) prepareEmpty(ctx context.Context) (flags []string, err error) {

@@ -66,7 +66,7 @@ func (s *supervisor) finishRecovery(ctx context.Context) error {
 		return errors.New("another pod is rebuilding the region")
 	}
 	// The directory holds at most an unfinished restore.
-	if err := errors.Join(os.RemoveAll(string(s.volume)), s.volume.markUsed()); err != nil {
+	if err := errors.Join(os.RemoveAll(s.volume.base()), s.volume.markUsed()); err != nil {
 		return err
 	}
 	return s.join(ctx, via)
@@ -77,7 +77,7 @@ func (s *supervisor) saveForRecovery(ctx context.Context, id *identity) error {
 	partial := s.volume.recoveryFile() + ".partial"
 	file, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err == nil {
-		err = s.cli(ctx, "", file, "backup", "create", "--level", "local", "--data-dir", string(s.volume), "--out", "-")
+		err = s.cli(ctx, "", file, "backup", "create", "--level", "local", "--data-dir", s.volume.dir(), "--out", "-")
 		err = errors.Join(err, file.Sync(), file.Close())
 	}
 	if err == nil {

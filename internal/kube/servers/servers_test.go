@@ -312,3 +312,27 @@ func TestMayHaveData_NewClaims(t *testing.T) {
 		t.Error("an ordinary claim counts as inherited")
 	}
 }
+
+func TestPrepare_DataAtTheRoot(t *testing.T) {
+	defer func(old string) { mountPoint = old }(mountPoint)
+	mountPoint = t.TempDir()
+	w := newWorld(t)
+	s := w.pod("sc-0")
+	s.volume, s.config.DataDir = volume(mountPoint), mountPoint
+	startsIn := func(dir string) {
+		t.Helper()
+		w.expect(s, "starts")
+		if text, err := os.ReadFile(s.file); !strings.Contains(string(text), "data-dir: "+dir+"\n") {
+			t.Fatalf("want the data in %s, got %s (%v)", dir, text, err)
+		}
+	}
+	w.check(os.Mkdir(filepath.Join(mountPoint, "raft"), 0o700))
+	w.fill(s, three)
+	startsIn(mountPoint)
+	w.check(s.requestRecovery(t.Context(), true))
+	startsIn(filepath.Join(mountPoint, "data"))
+	for _, kept := range []string{"data.scbackup", "data.previous/raft", "data.previous/identity.json"} {
+		_, err := os.Stat(filepath.Join(mountPoint, kept))
+		w.check(err)
+	}
+}

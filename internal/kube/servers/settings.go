@@ -53,11 +53,18 @@ func loadSettings(getenv func(string) string) (*settings, error) {
 		return nil, err
 	}
 	s.config, _, err = config.Load(config.Sources{File: file, Env: os.Environ()}) // the server prints the warnings
+	if err == nil && volume(s.config.DataDir).atRoot() {
+		err = os.Unsetenv("SUPERCLUSTER_DATA_DIR") // it would override the file
+	}
 	return s, err
 }
 
 func (s *settings) check() error {
-	if name := "*." + s.domain; !slices.Contains(s.config.Operators, name) {
+	var chart struct{ Operators []string }
+	if err := yaml.Unmarshal([]byte(s.template), &chart); err != nil {
+		return err
+	}
+	if name := "*." + s.domain; slices.Contains(chart.Operators, name) && !slices.Contains(s.config.Operators, name) {
 		return fault.Field("SUPERCLUSTER_OPERATORS", "must include %s, with which pods join the region", name).WithHint("use config.operators instead")
 	}
 	return s.config.Check()
@@ -78,6 +85,9 @@ func (s *settings) writeConfig(file string, others ...string) error {
 	maps.DeleteFunc(given, func(name string, _ any) bool { return len(others) == 0 && name != s.pod })
 	maps.Copy(members, given)
 	keys["members"] = members
+	if v := volume(s.config.DataDir); v.atRoot() {
+		keys["data-dir"] = v.dir()
+	}
 	text, err := yaml.Marshal(keys)
 	if err != nil {
 		return err

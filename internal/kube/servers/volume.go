@@ -15,12 +15,35 @@ import (
 	"supercluster/region/roster"
 )
 
-// volume is the path of the data directory. The supervisor keeps its own files beside it.
+const identityFile = "identity.json"
+
+// mountPoint is where the chart mounts the claim. Tests change it.
+var mountPoint = "/var/lib/supercluster"
+
+// volume is the configured path of the data directory. The supervisor keeps its own files beside it.
 type volume string
 
-func (v volume) ticketFile() string   { return string(v) + ".ticket" }
-func (v volume) recoveryFile() string { return string(v) + ".scbackup" }
-func (v volume) previous() string     { return string(v) + ".previous" }
+func (v volume) atRoot() bool { return filepath.Clean(string(v)) == mountPoint }
+
+// base is the directory for new data. The root of the claim cannot be renamed, and nothing can be written beside it.
+func (v volume) base() string {
+	if v.atRoot() {
+		return filepath.Join(mountPoint, "data")
+	}
+	return filepath.Clean(string(v))
+}
+
+// dir is the current data directory. Data at the root of the claim stays there.
+func (v volume) dir() string {
+	if _, err := os.Lstat(filepath.Join(string(v), identityFile)); errors.Is(err, fs.ErrNotExist) {
+		return v.base()
+	}
+	return filepath.Clean(string(v))
+}
+
+func (v volume) ticketFile() string   { return v.base() + ".ticket" }
+func (v volume) recoveryFile() string { return v.base() + ".scbackup" }
+func (v volume) previous() string     { return v.base() + ".previous" }
 
 // identity is a part of the file identity.json. Importing region/node for it would link the storage engines.
 type identity struct {
@@ -33,7 +56,7 @@ type identity struct {
 
 // identity returns nil if the volume belongs to no member yet. Otherwise, the result has a roster.
 func (v volume) identity() (*identity, error) {
-	data, err := os.ReadFile(filepath.Join(string(v), "identity.json"))
+	data, err := os.ReadFile(filepath.Join(v.dir(), identityFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -82,5 +105,24 @@ func (v volume) setAside() error {
 	if err := os.RemoveAll(v.previous()); err != nil {
 		return err
 	}
-	return atomicfile.Rename(string(v), v.previous())
+	if v.dir() == v.base() {
+		return atomicfile.Rename(v.base(), v.previous())
+	}
+	entries, err := os.ReadDir(mountPoint)
+	if err != nil {
+		return err
+	}
+	names := []string{identityFile} // first, so that a crash does not leave a member with part of its data
+	for _, e := range entries {
+		if !slices.Contains([]string{identityFile, "lost+found", filepath.Base(v.recoveryFile())}, e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	err = os.Mkdir(v.previous(), 0o700)
+	for _, name := range names {
+		if err == nil {
+			err = atomicfile.Rename(filepath.Join(mountPoint, name), filepath.Join(v.previous(), name))
+		}
+	}
+	return err
 }
