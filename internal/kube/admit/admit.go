@@ -1,4 +1,4 @@
-// Package admit serves the admission webhooks for pods, and maintains their serving certificate.
+// Package admit serves the admission webhooks for pods and Services, and maintains their serving certificate.
 // It never calls the region, so pods are admitted while the servers are down. Every replica of the
 // controller runs it. The handlers are safe for concurrent use.
 package admit
@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"net/http"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
@@ -15,6 +16,7 @@ import (
 
 	"supercluster/internal/fault"
 	"supercluster/internal/kube/inject"
+	"supercluster/internal/retry"
 )
 
 // Injector is the mutating webhook.
@@ -22,6 +24,9 @@ type Injector struct {
 	Config inject.Config
 	// Cache and Live read Services from the informer and from the API server.
 	Cache, Live kube.Reader
+	// ServiceWait is how long a long-running pod waits for a Service that may be next in the same apply.
+	// If both were admitted at once, neither webhook would see the other object.
+	ServiceWait time.Duration
 }
 
 // Handle adds the sidecar to a new pod.
@@ -34,6 +39,9 @@ func (in *Injector) Handle(ctx context.Context, request admission.Request) admis
 		return admission.Allowed("")
 	}
 	selecting, err := in.selecting(ctx, pod)
+	if err == nil && inject.MayExpectService(pod, selecting) && retry.Sleep(ctx, in.ServiceWait) {
+		selecting, err = in.selecting(ctx, pod)
+	}
 	if err != nil {
 		return admission.Errored(http.StatusServiceUnavailable, err)
 	}
@@ -55,7 +63,7 @@ func (in *Injector) Handle(ctx context.Context, request admission.Request) admis
 // selecting asks the API server unless the cache settles the pod's service. The choice is permanent,
 // and the cache may lack a Service that was created together with the pod.
 func (in *Injector) selecting(ctx context.Context, pod *corev1.Pod) ([]*corev1.Service, error) {
-	var found []*corev1.Service
+	var found, standby []*corev1.Service
 	for _, reader := range []kube.Reader{in.Cache, in.Live} {
 		if pod.Annotations[inject.ServiceAnnotation] != "" || inject.Named(found, inject.Account(pod)) != nil {
 			break
@@ -64,7 +72,10 @@ func (in *Injector) selecting(ctx context.Context, pod *corev1.Pod) ([]*corev1.S
 		if err := reader.List(ctx, &list, kube.InNamespace(pod.Namespace)); err != nil {
 			return nil, fault.Wrap(fault.Unavailable, err, "cannot list the Services of the namespace")
 		}
-		found = inject.Selecting(pod, list.Items)
+		found, standby = inject.Selecting(pod, list.Items), inject.StandbyFor(pod, list.Items)
+	}
+	if len(found) == 0 {
+		return standby, nil
 	}
 	return found, nil
 }

@@ -1,6 +1,7 @@
 package admit
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -295,4 +296,26 @@ func TestVerifyService(t *testing.T) {
 			t.Errorf("%+v: got %v", c, got.Result)
 		}
 	}
+}
+
+// lateReader finds nothing in its first list.
+type lateReader struct {
+	kube.Reader
+	lists int
+}
+
+func (r *lateReader) List(ctx context.Context, list kube.ObjectList, options ...kube.ListOption) error {
+	if r.lists++; r.lists == 1 {
+		return nil
+	}
+	return r.Reader.List(ctx, list, options...)
+}
+
+func TestInject_NotSelectedYet(t *testing.T) {
+	in := newInjector(parse[corev1.Service](t, "{metadata: {namespace: shop, name: web}, spec: {selector: {app: web, track: blue}}}"))
+	const server = "{metadata: {ownerReferences: [{name: a}], labels: {%s}}, spec: {serviceAccountName: web, containers: [{name: a, ports: [{containerPort: 1}]}]}}"
+	contains(t, admitted(t, in, fmt.Sprintf(server, "app: web, track: green")), `--service=web"`)
+	contains(t, admitted(t, in, fmt.Sprintf(server, "app: admin")), "create its Service")
+	in.Live = &lateReader{Reader: in.Live}
+	contains(t, admitted(t, in, "metadata: {labels: {app: web, track: blue}}"), `--service=web"`)
 }

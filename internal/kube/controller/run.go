@@ -89,7 +89,8 @@ func newManager(s *settings, certificate *admit.Certificate) (ctrl.Manager, erro
 
 func addWebhooks(manager ctrl.Manager, s *settings, certificate *admit.Certificate) error {
 	server := manager.GetWebhookServer()
-	server.Register("/inject", &admission.Webhook{Handler: &admit.Injector{Config: s.Config, Cache: manager.GetCache(), Live: manager.GetAPIReader()}})
+	injector := &admit.Injector{Config: s.Config, Cache: manager.GetCache(), Live: manager.GetAPIReader(), ServiceWait: time.Second}
+	server.Register("/inject", &admission.Webhook{Handler: injector})
 	server.Register("/verify", &admission.Webhook{Handler: admission.HandlerFunc(admit.Verify)})
 	server.Register("/verify-service", &admission.Webhook{Handler: admit.ServiceVerifier{Live: manager.GetAPIReader()}})
 	// The manager starts the certificate's loop after the webhook server, and once the caches are filled.

@@ -102,6 +102,29 @@ func ChooseService(pod *corev1.Pod, selecting []*corev1.Service) (string, error)
 	return name, nil
 }
 
+// StandbyFor returns the Service named like a pod's ServiceAccount if it may switch to the pod, as in a blue-green
+// release or a failover: it has no selector, or a part of its selector matches.
+func StandbyFor(pod *corev1.Pod, services []corev1.Service) []*corev1.Service {
+	at := slices.IndexFunc(services, func(s corev1.Service) bool { return s.Name == Account(pod) })
+	if at < 0 {
+		return nil
+	}
+	related := !HasSelector(&services[at])
+	for key, value := range services[at].Spec.Selector {
+		related = related || pod.Labels[key] == value
+	}
+	if !related {
+		return nil
+	}
+	return []*corev1.Service{&services[at]}
+}
+
+// MayExpectService reports whether a new pod's identity is a guess that a Service could still change.
+func MayExpectService(pod *corev1.Pod, services []*corev1.Service) bool {
+	return longRunning(pod) && RunsAs(pod) == "" && pod.Annotations[ServiceAnnotation] == "" &&
+		!slices.ContainsFunc(services, func(s *corev1.Service) bool { return selects(s, pod.Labels) })
+}
+
 // CheckLateService rejects a Service that is about to select a pod that got another identity for lack of a Service.
 func CheckLateService(pod *corev1.Pod, name string, existing []corev1.Service) error {
 	service, selecting := RunsAs(pod), Selecting(pod, existing)

@@ -336,3 +336,13 @@ func TestPrepare_DataAtTheRoot(t *testing.T) {
 		w.check(err)
 	}
 }
+
+func TestMayStop_OccasionalDenials(t *testing.T) {
+	w := newWorld(t)
+	s := w.fill(w.pod("sc-0"), three)
+	for _, failure := range slices.Repeat([]error{apierrors.NewUnauthorized(""), io.EOF}, 2*apiAttempts) {
+		if s.mayStopWithoutAPI(t.Context(), failure) == nil {
+			t.Fatal("a voter that the majority needs has stopped")
+		}
+	}
+}

@@ -88,6 +88,8 @@ func (s *supervisor) mayStop(ctx context.Context) error {
 func (s *supervisor) mayStopWithoutAPI(ctx context.Context, failure error) error {
 	if s.apiFailures++; apierrors.IsUnauthorized(failure) || apierrors.IsForbidden(failure) {
 		s.apiDenials++
+	} else {
+		s.apiDenials = 0 // an API server that keeps restarting denies a few calls each time
 	}
 	if s.apiDenials > apiAttempts {
 		return nil

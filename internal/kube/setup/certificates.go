@@ -95,7 +95,7 @@ func (j *job) issue(ctx context.Context, by issuer, c certificate) error {
 	case trusts(secret.Data, secret.Data, j.now) && (!trusts(secret.Data, data, j.now) || !trusts(data, secret.Data, j.now)):
 		// Pods receive a changed Secret at different times.
 		return fault.New(fault.Invalid, "the CA in Secret %s has changed, and the old and new certificates of %s would reject each other", j.caSecret, c.secret).
-			WithHint("undo the change, and follow the steps for replacing the CA in %s", guide)
+			WithHint("undo the change, and follow the steps for replacing the CA in %s; if nothing uses %s yet, delete it instead", guide, c.secret)
 	}
 	secret.Data = data
 	if err := j.cluster.Update(ctx, secret); err != nil {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path"
 	"testing"
+
+	"supercluster/registry/rbac"
 )
 
 func TestInspectKernel(t *testing.T) {
@@ -24,6 +26,17 @@ func TestInspectKernel(t *testing.T) {
 		})
 		if canCap != c.canCap || slow != c.slow {
 			t.Errorf("%q: canCap = %t, slow = %t", c.sysctls, canCap, slow)
+		}
+	}
+}
+
+func TestFollowedRemarks(t *testing.T) {
+	for _, c := range []struct {
+		origin, token string
+		want          int
+	}{{"--token-file", "eyJ", 0}, {"SUPERCLUSTER_TOKEN_FILE", "eyJ", 0}, {"--token", "eyJ", 1}, {"--token-file", rbac.TokenPrefix, 1}} {
+		if got := followedRemarks([]string{embeddedRemark, expiryRemark}, c.origin, c.token); len(got) != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
 }
