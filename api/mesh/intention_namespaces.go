@@ -19,5 +19,5 @@ func (c *intentionCheck) warnOfNamespace(source string, d intention.Decision) {
 		return
 	}
 	c.warn("only the default allows the call: to find service %q, sidecars of namespace %q need an intention (or a route, or for an --upstream a credential for namespace %q): "+
-		"run `supercluster intention allow %[2]s/%[4]s %[1]s -n %[3]s`", c.service.Name, s.Namespace, c.service.Namespace, s.Name.Name)
+		"run `supercluster intention allow %[2]s/%[4]s %[1]s -n %[3]s -t %[5]s`", c.service.Name, s.Namespace, c.service.Namespace, s.Name.Name, c.service.Tenant)
 }
