@@ -141,6 +141,19 @@ class Image(unittest.TestCase):
             self.assertEqual({"host": pod + ".d"}, objects["Service", pod]["metadata"]["annotations"])
             self.assertIn(pod, objects["Service", pod]["spec"]["selector"].values())
 
+    def test_chart_keeps_its_webhook(self):
+        text = sh(f"helm template sc {ROOT}/deploy/helm --set image=i:1,controller.enabled=true -s templates/controller-webhooks.yaml")
+        self.assertIn("helm.sh/resource-policy: keep", text.split("kind: ValidatingWebhookConfiguration")[1])
+
+    def test_chart_does_not_promote_a_shared_certificate(self):
+        for values, promoted in {
+            "gateways.a.tlsSecret=own": True,
+            "gateways.a.tlsSecret=t": False,
+            "serviceMonitor.enabled=true,serviceMonitor.tlsSecret=t": False,
+        }.items():
+            text = sh(f"helm template sc {ROOT}/deploy/helm --set image=i:1,tlsSecret=t,{values} -s templates/statefulset.yaml")
+            self.assertEqual(promoted, "*.sc-nodes" in text, values)
+
     def test_chart_rejects_values_that_cannot_work(self):
         for values, problem in {
             "tlsSecret=t,certificates.issuerRef.name=ca": "cannot be used with tlsSecret",

@@ -116,7 +116,8 @@ func (r *rig) remove() {
 			return
 		}
 	}
-	if _, err := r.trySh(fmt.Sprintf(`for release in $(helm -n %[1]s list -q); do helm -n %[1]s uninstall --no-hooks "$release"; done
+	if _, err := r.trySh(fmt.Sprintf(`for release in $(helm -n %[1]s list -q); do helm -n %[1]s uninstall --no-hooks "$release"
+kubectl delete validatingwebhookconfiguration "$release-controller.%[1]s" --ignore-not-found; done
 kubectl -n %[1]s wait --for=delete pods -l app.kubernetes.io/name=supercluster --timeout=40s || true
 kubectl delete namespace %[1]s --ignore-not-found --wait=false
 kubectl -n %[1]s delete pods --all --now --wait=false --ignore-not-found`, r.namespace)); err != nil {

@@ -48,6 +48,8 @@ kind: ValidatingWebhookConfiguration
 metadata:
   name: {{ $name }}.{{ .Release.Namespace }}
   labels: {{ $labels }}
+  # Without it, pods in labelled namespaces would start unprotected between an uninstallation and the next installation.
+  annotations: {helm.sh/resource-policy: keep}
 webhooks:
   - name: verify.supercluster.io
     clientConfig:

@@ -71,7 +71,7 @@ func (s *supervisor) prepareEmpty(ctx context.Context) (flags []string, err erro
 
 // restoreFrom restores a region whose only member is this pod.
 func (s *supervisor) restoreFrom(ctx context.Context, args ...string) error {
-	s.log.Info("restoring the region from a backup")
+	s.log.Info("restoring the region from a backup, with this pod as its only member until the others join")
 	if err := s.cli(ctx, "", os.Stdout, append([]string{"backup", "restore", "--config", s.file}, args...)...); err != nil {
 		return fmt.Errorf("%w: %w", errRestore, err)
 	}

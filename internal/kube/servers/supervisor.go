@@ -87,6 +87,7 @@ func (s *supervisor) serve(ctx context.Context, flags []string) error {
 			_ = cmd.Process.Signal(hangup) // it may have exited
 		case <-ctx.Done():
 			s.awaitStop(running)
+			s.log.Info("stopping the server", "timeout", exitTimeout.String())
 			stop()
 		case <-time.After(retry.Pause(pollEvery/4, tendEvery, round)):
 			if abandoned := s.tend(ctx); abandoned {
