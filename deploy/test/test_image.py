@@ -145,6 +145,22 @@ class Image(unittest.TestCase):
         text = sh(f"helm template sc {ROOT}/deploy/helm --set image=i:1,controller.enabled=true -s templates/controller-webhooks.yaml")
         self.assertIn("helm.sh/resource-policy: keep", text.split("kind: ValidatingWebhookConfiguration")[1])
 
+    def test_chart_keeps_the_scope_of_the_mesh(self):
+        at = folder()
+        installed = render(at, "controller.enabled=true")["ValidatingWebhookConfiguration", "sc-controller.mesh"]
+        sh(f"cp -r {ROOT}/deploy/helm chart", at)
+        path = at / "chart/templates/controller-webhooks.yaml"
+        template = path.read_text()
+        for label, values, refused in [
+            ("enabled", "tenant=a", True), ("enabled", "clusterName=a", True), ("enabled", "injectValue=a", True),
+            ("enabled", "replicas=3", False), ("other", "tenant=a", False),
+        ]:
+            # One object stands in for the results of both lookups.
+            installed["items"] = [{"metadata": {"name": "shop", "labels": {"supercluster.io/inject": label}}}]
+            path.write_text(template.replace("lookup ", f"or (fromJson `{json.dumps(installed)}`) "))
+            text = sh(f"helm template sc chart --set image=i:1,controller.enabled=true,controller.{values} || true", at)
+            self.assertIn("shop is in the mesh" if refused else "kind: Deployment", text, values)
+
     def test_chart_does_not_promote_a_shared_certificate(self):
         for values, promoted in {
             "gateways.a.tlsSecret=own": True,

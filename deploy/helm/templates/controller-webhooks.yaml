@@ -21,6 +21,15 @@ matchConditions:
 {{- if (.Values.controller).enabled }}
 {{- $name := printf "%s-controller" .Release.Name }}
 {{- $labels := include "supercluster.controllerLabels" . }}
+{{- /* With other values, new pods would be outside their policies. The record outlasts an uninstallation. */}}
+{{- $scope := pick .Values.controller "tenant" "clusterName" "injectValue" }}
+{{- $installed := lookup "admissionregistration.k8s.io/v1" "ValidatingWebhookConfiguration" "" (print $name "." .Release.Namespace) }}
+{{- $before := dig "metadata" "annotations" "supercluster.io/scope" "{}" $installed | fromJson }}
+{{- range $key, $value := $before }}{{ if ne $value (get $scope $key) }}
+{{- range (lookup "v1" "Namespace" "" "").items }}{{ if eq (dig "labels" "supercluster.io/inject" "" .metadata) $before.injectValue }}
+{{- fail (printf "controller.%s must stay %q while the namespace %s is in the mesh; see docs/kubernetes/injection.md" $key $value .metadata.name) }}
+{{- end }}{{ end }}
+{{- end }}{{ end }}
 # The controller stores its serving certificate here, and sets caBundle in both configurations.
 apiVersion: v1
 kind: Secret
@@ -48,8 +57,10 @@ kind: ValidatingWebhookConfiguration
 metadata:
   name: {{ $name }}.{{ .Release.Namespace }}
   labels: {{ $labels }}
-  # Without it, pods in labelled namespaces would start unprotected between an uninstallation and the next installation.
-  annotations: {helm.sh/resource-policy: keep}
+  annotations:
+    # Otherwise, pods in labelled namespaces would start unprotected between an uninstallation and the next installation.
+    helm.sh/resource-policy: keep
+    supercluster.io/scope: {{ toJson $scope | quote }}
 webhooks:
   - name: verify.supercluster.io
     clientConfig:

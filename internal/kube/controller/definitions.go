@@ -150,6 +150,6 @@ func (p *pass) atHome(ctx context.Context, object kube.Object, service string, w
 		}
 		p.homeFailedAt, p.have.readAt = p.now(), time.Time{} // the write may have been applied
 	}
-	p.plan.Warn(object, syncFailed, "The definition of %s is out of date, because its home region does not respond", service)
+	p.plan.Warn(object, syncFailed, "The definition of %s is out of date, because its home region does not respond or is fenced. See supercluster federation status", service)
 	return nil
 }
