@@ -33,7 +33,7 @@ func run(w io.Writer, args []string) error {
 	case len(args) > 4 && args[0] == "image":
 		return (&image{at: at, version: args[1], commit: args[2]}).write(w, args[3], args[4:])
 	}
-	return errors.New("usage: pack archive BINARY FILE... | sbom VERSION BINARY | image VERSION COMMIT CA-BUNDLE DIRECTORY...")
+	return errors.New("usage: pack archive BINARY FILE... | image VERSION COMMIT CA-BUNDLE DIRECTORY... | sbom VERSION BINARY")
 }
 
 // entry is a file of a tar archive, or a folder when its name ends with a slash.

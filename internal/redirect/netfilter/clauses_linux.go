@@ -113,6 +113,7 @@ func within(ports redirect.PortRange) clause {
 
 // syn matches the first packet of a TCP connection, and notSYN all its other packets.
 func syn() clause { return join(handshakeFlags(), newClause("== syn", equal(flagSYN))) }
+
 func notSYN() clause {
 	return join(handshakeFlags(), newClause("!= syn", compare(expr.CmpOpNeq, flagSYN)))
 }

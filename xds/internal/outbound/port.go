@@ -142,7 +142,7 @@ func appendClaims(all []claim, d addressing.Destination, to target) []claim {
 // gateway are left out, since their addresses belong to another network.
 func instanceClaims(v *registry.View, m *ir.Mesh, s *registry.ServiceView, c ir.Cluster) []claim {
 	all := make([]claim, 0, len(s.Instances))
-	strict, scope, private := v.Strict(s), uint32(record.ScopeRegion), false
+	strict, scope, private := v.Strict(s), record.ScopeRegion, false
 	for _, i := range s.Instances {
 		if i.Key.Scope != scope {
 			scope, private = i.Key.Scope, plan.MeshGatewaysOf(v, s.Key.In(), i.Key.Scope).Registered > 0
