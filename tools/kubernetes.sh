@@ -24,6 +24,7 @@ fi
 
 umask 022
 cluster=$PWD/tools/cluster.sh
+case $(realpath "${TMPDIR:-/tmp}")/ in /run/* | /var/lib/* | /var/log/*) export TMPDIR=/tmp ;; esac # the node hides these
 work=$(mktemp -d)
 export CLUSTER_DIR=$work/cluster CLUSTER_TOOLS=${CLUSTER_TOOLS:-$PWD/.tools/cluster} CGO_ENABLED=0
 export PATH=$CLUSTER_TOOLS/conda/bin:$PWD/.tools/bin:$PATH

@@ -86,9 +86,9 @@ func TestOutbound(t *testing.T) {
 {kind: frontend, name: site, addresses: [10.96.0.2], ports: [{port: 443}]}
 ---
 {kind: frontend, name: mail, addresses: [10.96.0.3], ports: [{port: 443}]}`)
-	dc.sh(`supercluster service register api --id api-1 --address %s --port 8080 --sidecar-port 21000
-		supercluster service register site --id site-1 --address %[2]s --port 8080
-		supercluster service register mail --id mail-1 --address %[2]s --port 25`, s.api.IP4, s.plain.IP4)
+	dc.sh(`supercluster service register --timeout 1m api --id api-1 --address %s --port 8080 --sidecar-port 21000
+		supercluster service register --timeout 1m site --id site-1 --address %[2]s --port 8080
+		supercluster service register --timeout 1m mail --id mail-1 --address %[2]s --port 25`, s.api.IP4, s.plain.IP4)
 	s.api.sidecar("api-1", "api", "--instance", "api-1")
 	caller := s.web.sidecar("web-1", "web", "--admin", "127.0.0.1:19000", "--", "--drain-time-s", "0")
 
@@ -140,9 +140,9 @@ func (s outboundScene) keepsConnections() {
 	socket := s.web.keep("10.96.0.2:443")
 	s.want("^101 ", socket.request("GET / HTTP/1.1\r\nHost: site\r\nConnection: Upgrade\r\nUpgrade: websocket"))
 
-	s.sh(`supercluster service register api --id api-2 --address 10.0.0.201 --port 8080 --sidecar-port 21000 --check ttl:1s
-		supercluster service register api --id api-4 --address 10.0.0.202 --port 8080 --sidecar-port 21000 --check ttl:1s
-		supercluster service register late --id late-1 --address %[1]s --port 25`, s.plain.IP6)
+	s.sh(`supercluster service register --timeout 1m api --id api-2 --address 10.0.0.201 --port 8080 --sidecar-port 21000 --check ttl:1s
+		supercluster service register --timeout 1m api --id api-4 --address 10.0.0.202 --port 8080 --sidecar-port 21000 --check ttl:1s
+		supercluster service register --timeout 1m late --id late-1 --address %[1]s --port 25`, s.plain.IP6)
 	s.apply("{kind: service, name: proxied, protocol: http, proxy_protocol: v2}")
 	s.apply("{kind: frontend, name: late, addresses: [%s], ports: [{port: 26}]}", s.plain.IP4)
 	s.await("^mail$", s.web.greeting(s.plain.at4(26)))
@@ -187,13 +187,13 @@ func (s outboundScene) appliesPolicies() {
 	const get = "GET / HTTP/1.1\r\nHost: site"
 	conn := s.web.keep(s.plain.at4(8080))
 	s.want("^200 site close=false", conn.request(get))
-	s.sh("supercluster service deregister site site-1")
+	s.sh("supercluster service deregister --timeout 1m site site-1")
 	s.await("^503 no service at this address\n close=true", func() string { return conn.request(get) })
-	s.sh("supercluster delete access all")
+	s.sh("supercluster delete --timeout 1m access all")
 
 	s.apply("{kind: limit, name: all, target: {kind: namespace}, rates: [{requests: 10000, per: 1s}]}")
 	s.await("calls to late, mail are forwarded as TCP", func() string { return s.try("supercluster proxy status web-1") })
-	s.sh("supercluster delete limit all")
+	s.sh("supercluster delete --timeout 1m limit all")
 }
 
 func (s outboundScene) keepsTheChosenInstance() {
@@ -201,7 +201,7 @@ func (s outboundScene) keepsTheChosenInstance() {
 	peer.serveHTTP(":8080", "api-3")
 	// It is not ready, since it never sends a heartbeat. Its host has no IPv6.
 	s.must(peer.Sysctl("ipv6/conf/all/disable_ipv6", "1"))
-	s.sh("supercluster service register api --id api-3 --address %s --port 8080 --sidecar-port 21001 --check ttl:1s", peer.IP4)
+	s.sh("supercluster service register --timeout 1m api --id api-3 --address %s --port 8080 --sidecar-port 21001 --check ttl:1s", peer.IP4)
 	s.apply(unusableLog) // which must not keep a new sidecar from starting
 	peer.sidecar("api-3", "api", "--instance", "api-3")
 	s.await("api-3.*critical", func() string { return s.try("supercluster service get api") })

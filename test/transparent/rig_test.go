@@ -58,7 +58,10 @@ func newRig(t *testing.T) *rig {
 	r := &rig{t: t, network: network}
 	r.must(err)
 	t.Cleanup(network.Close)
-	r.group = procs.GroupFor(t)
+	dir, err := os.MkdirTemp("/tmp", "transparent-") // the proxy's user may be unable to enter TMPDIR
+	r.must(err)
+	r.group = &procs.Group{Dir: dir}
+	t.Cleanup(r.group.Close)
 	r.must(os.Chmod(r.group.Dir, 0o755))
 	r.must(netns.ShareProgram(binary, r.path("supercluster")))
 	r.must(os.Mkdir(r.path("tmp"), 0o700))

@@ -133,7 +133,7 @@ func CheckLateService(pod *corev1.Pod, name string, existing []corev1.Service) e
 	case pod.DeletionTimestamp != nil, pod.Status.Phase == corev1.PodSucceeded, pod.Status.Phase == corev1.PodFailed:
 	case Named(selecting, service) == nil && Named(selecting, name) == nil:
 		return fault.New(fault.Conflict, "the pod %s already runs as %s, so the policies of %s would not protect it", pod.Name, service, name).
-			WithHint("create a Service named %s first, remove the pods until this Service exists, or name their service in the annotation %s", service, ServiceAnnotation)
+			WithHint("let a Service named %s select the pods first, remove the pods until this Service exists, or name their service in the annotation %s", service, ServiceAnnotation)
 	}
 	return nil
 }
