@@ -165,15 +165,20 @@ func TestCall_LateRequest(t *testing.T) {
 func TestAnswer_AbandonedHandshakes(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newPath("origin", "home")
+		waiting := func() int {
+			p.home.mu.Lock()
+			defer p.home.mu.Unlock()
+			return len(p.home.waiting)
+		}
 		for range maxWaiting + 5 {
 			p.origin.connect(t.Context(), p.origin.routeTo(homeID))
 		}
-		if _, err := p.origin.Call(t.Context(), homeID, nil); err != nil || len(p.home.waiting) >= maxWaiting {
-			t.Errorf("%d handshakes wait: %v", len(p.home.waiting), err)
+		if _, err := p.origin.Call(t.Context(), homeID, nil); err != nil || waiting() >= maxWaiting {
+			t.Errorf("%d handshakes wait: %v", waiting(), err)
 		}
 		time.Sleep(rpc.Timeout)
-		if synctest.Wait(); len(p.home.waiting) > 0 {
-			t.Errorf("%d handshakes have not expired", len(p.home.waiting))
+		if synctest.Wait(); waiting() > 0 {
+			t.Errorf("%d handshakes have not expired", waiting())
 		}
 	})
 }
