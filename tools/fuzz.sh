@@ -4,7 +4,7 @@
 #   FUZZTIME=1m       the time for each target, or a number of inputs such as 1000x
 #   FUZZ=REGEXP       selects targets by PACKAGE/NAME, such as migrate/nginx/FuzzImport
 #   FUZZWORKERS=N     the number of processes; the default is one for each core
-#   FUZZCOVER=./...   the packages whose coverage guides the search; the default is the package of the target
+#   FUZZCOVER=PATTERN the packages whose coverage guides the search, such as supercluster/...; the default is that of the target
 #
 # A failing input is saved in testdata/fuzz of its package. Commit it with the fix: `go test` replays it.
 #
@@ -27,7 +27,8 @@ built=
 fuzz() {
   local package=${1%/*} name=${1##*/}
   if [ "$built" != "$package" ]; then
-    go test -c -vet=off -ldflags=-w -gcflags="${FUZZCOVER:-./$package}=-d=libfuzzer" -o "$work/fuzz.test" "./$package" || return
+    # The package may belong to another module, such as internal/kube.
+    go -C "$package" test -c -vet=off -ldflags=-w -gcflags="${FUZZCOVER:-.}=-d=libfuzzer" -o "$work/fuzz.test" || return
     built=$package
   fi
   # By default, minimizing one new input can take a whole minute.
