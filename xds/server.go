@@ -47,9 +47,10 @@ type Server struct {
 	streamLog   *streamLog
 	overloadLog rate.Sometimes
 	// previewing holds a token while a preview runs.
-	previewing            chan struct{}
-	publishing, published atomic.Bool
-	control               [2][]byte // encoded field control_plane, for state of the world and delta
+	previewing chan struct{}
+	publishing atomic.Bool
+	published  chan struct{}
+	control    [2][]byte // encoded field control_plane, for state of the world and delta
 
 	mu      sync.Mutex
 	streams map[*stream]struct{}
@@ -67,6 +68,7 @@ func New(cfg Config) *Server {
 	}
 	s := &Server{
 		cfg: cfg, limits: cfg.Limits.withDefaults(), log: cfg.Log, cache: newCache(), streams: map[*stream]struct{}{}, previewing: make(chan struct{}, 1),
+		published: make(chan struct{}),
 	}
 	s.admission = admission.New(runtime.GOMAXPROCS(0), s.limits.NewStreams, s.limits.NewStreamsWait)
 	s.stats = newStats(cfg.Meter, s)
@@ -111,6 +113,7 @@ func (s *Server) Run(ctx context.Context) error {
 		background.Go(func() { s.followReach(ctx) })
 		background.Go(func() { s.publisher.runDeferred(ctx) })
 	}
+	published := sync.OnceFunc(func() { close(s.published) })
 	return s.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
 		began := time.Now()
 		s.calls.Changed(c)
@@ -119,7 +122,7 @@ func (s *Server) Run(ctx context.Context) error {
 		s.variants.apply(v, c)
 		s.wakeGateways(c)
 		s.publishing.Store(false)
-		s.published.Store(true)
+		published()
 		s.reports.Step(v, c)
 		pause(ctx, time.Since(began))
 		return nil

@@ -126,7 +126,17 @@ func (s *Server) streamCount() int {
 }
 
 // Ready reports whether the server has configuration to serve. It does not wait for the publisher.
-func (s *Server) Ready() bool { return s.published.Load() && s.synced() }
+func (s *Server) Ready() bool {
+	select {
+	case <-s.published:
+		return s.synced()
+	default:
+		return false
+	}
+}
+
+// Published returns a channel that is closed when Run has published the first view. Until then, streams are rejected.
+func (s *Server) Published() <-chan struct{} { return s.published }
 
 // configuring reports whether the server is publishing a change, or has streams that wait for their first responses.
 func (s *Server) configuring() bool { return s.publishing.Load() || s.admission.Waiting() > 0 }

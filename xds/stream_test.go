@@ -384,3 +384,24 @@ func TestServer_StoppingEndsStreams(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A node reports that it is ready when this channel is closed, so no stream may be rejected afterwards.
+func TestStream_IsAcceptedOncePublished(t *testing.T) {
+	s := New(testConfig(newRegistry(t)))
+	select {
+	case <-s.Published():
+		t.Fatal("a server that does not run has published a view")
+	default:
+	}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { _ = s.Run(t.Context()) })
+	select {
+	case <-s.Published():
+	case <-time.After(patience):
+		t.Fatal("the first view was not published")
+	}
+	if !s.publisher.ready() || !s.Ready() {
+		t.Error("the server still rejects streams")
+	}
+}

@@ -160,7 +160,7 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "health", Run: p.health.Run},
 		{Name: "discovery", Run: p.discovery.Run},
 		{Name: "dns", Run: p.dns.Run},
-		{Name: "xds", Run: p.xds.Run},
+		{Name: "xds", Run: p.xds.Run, Ready: p.xds.Published()},
 		{Name: "rollouts", Run: p.rollouts.Run},
 		{Name: "drains", Run: p.drains.Run},
 		acmePart(p),
