@@ -28,7 +28,6 @@ const (
 	protocolHTTPS       = pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS
 	protocolTLS         = pb.ListenerProtocol_LISTENER_PROTOCOL_TLS
 	protocolPassthrough = pb.ListenerProtocol_LISTENER_PROTOCOL_PASSTHROUGH
-	protocolTCP         = pb.ListenerProtocol_LISTENER_PROTOCOL_TCP
 	protocolUDP         = pb.ListenerProtocol_LISTENER_PROTOCOL_UDP
 )
 
