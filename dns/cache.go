@@ -64,7 +64,7 @@ func (c *cache) get(v *registry.View, reach *plan.Reach, key []byte) (*rrset, bo
 		return set, set.current(v)
 	}
 	now, ok := v.Service(set.key)
-	return set, ok && now == set.service && set.failover == registry.FailoverVersionOf(v)
+	return set, ok && now == set.service.Value() && set.failover == registry.FailoverVersionOf(v)
 }
 
 func (c *cache) put(key []byte, set *rrset) {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"weak"
 
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -42,8 +43,9 @@ const recordHeader = 10
 
 // rrset has the records for one name and type. It is valid while service, reach and region are current.
 type rrset struct {
-	key     registry.ServiceKey
-	service *registry.ServiceView
+	key registry.ServiceKey
+	// service is weak, because an outdated set stays in the cache until its name is queried again.
+	service weak.Pointer[registry.ServiceView]
 	reach   *plan.Reach
 	// failover is that of the view. Consul's names check it in current.
 	failover registry.FailoverVersion
@@ -105,7 +107,7 @@ type builder struct {
 
 // build makes the record set for a name of a service. zone is the domain in the query; SRV targets are below it.
 func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.ServiceView, s subject, kind uint16, zone string) *rrset {
-	set := &rrset{key: sv.Key, service: sv, reach: reach, failover: registry.FailoverVersionOf(v)}
+	set := &rrset{key: sv.Key, service: weak.Make(sv), reach: reach, failover: registry.FailoverVersionOf(v)}
 	s, found := s.withTag(sv)
 	q := plan.Query{Service: sv.Key, Port: s.port, Tag: s.tag, TagInAnyCase: true, AllRegions: s.region == wordGlobal}
 	q.Portless = kind != typeSRV
@@ -223,8 +225,9 @@ func remoteRegions(v *registry.View, set *rrset, p plan.Plan, used int) [][16]by
 		return out
 	}
 	if len(p.Tiers) == 0 {
-		for at := len(set.service.Local()); at < len(set.service.Instances); at++ {
-			add(v.RegionAt(set.service.Instances[at].Key.Scope))
+		sv, _ := v.Service(set.key)
+		for _, i := range sv.Instances[len(sv.Local()):] {
+			add(v.RegionAt(i.Key.Scope))
 		}
 	}
 	for _, tier := range p.Tiers[:used] {

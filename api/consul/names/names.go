@@ -10,6 +10,7 @@ package names
 import (
 	"cmp"
 	"slices"
+	"weak"
 
 	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/convert"
@@ -125,20 +126,23 @@ func sameView(v *registry.View) func(*registry.View) bool {
 }
 
 // sameService holds while a service is unchanged in some namespaces. A change of a node replaces its instances, and the
-// servers and regions are in the system shard.
+// servers and regions are in the system shard. The result does not keep the instances of a replaced service in memory.
 func sameService(v *registry.View, name string, namespaces ...registry.NamespaceKey) func(*registry.View) bool {
 	native := consulname.Service(name)
 	if native == serverService {
 		return sameView(v)
 	}
 	failover := registry.FailoverVersionOf(v)
-	system, services := v.At().System, make([]*registry.ServiceView, len(namespaces))
+	system, services := v.At().System, make([]weak.Pointer[registry.ServiceView], len(namespaces))
 	for i, ns := range namespaces {
-		services[i], _ = v.Service(ns.Service(native))
+		service, _ := v.Service(ns.Service(native))
+		services[i] = weak.Make(service)
 	}
 	return func(now *registry.View) bool {
 		for i, ns := range namespaces {
-			if service, _ := now.Service(ns.Service(native)); service != services[i] {
+			// The value of a collected service is nil too, but only a service that did not exist has the zero pointer.
+			existed := services[i] != weak.Pointer[registry.ServiceView]{}
+			if service, exists := now.Service(ns.Service(native)); exists != existed || service != services[i].Value() {
 				return false
 			}
 		}
