@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unique"
 
 	"google.golang.org/protobuf/proto"
 
@@ -36,7 +37,7 @@ func (i *IntentionView) target() TargetKey {
 // packedIntention is how the view holds an intention that has only a source, a destination and an action. A large mesh
 // has hundreds of thousands, whose messages would take twice the memory.
 type packedIntention struct {
-	namespace NamespaceKey
+	namespace unique.Handle[NamespaceKey]
 	origin    *record.Origin
 	// text is the key in contents.targets, which ends with the destination, a NUL and the name, followed by the source.
 	text                            string
@@ -56,7 +57,7 @@ func packIntention(r *RecordView[*pb.Intention], in NamespaceKey) policyView {
 	}
 	nameAt := len(key) - len(m.GetName())
 	return &packedIntention{
-		namespace: in, origin: r.Origin, text: key + m.GetSource(), action: m.GetAction(), Meta: r.Meta,
+		namespace: unique.Make(in), origin: r.Origin, text: key + m.GetSource(), action: m.GetAction(), Meta: r.Meta,
 		destinationAt: uint8(nameAt - 1 - len(target.Name)), nameAt: uint8(nameAt), sourceAt: uint8(len(key)),
 	}
 }
@@ -70,20 +71,21 @@ func unpacked(p policyView) policyView {
 }
 
 func (i *packedIntention) message() placedMessage {
+	in := i.namespace.Value()
 	return &pb.Intention{
-		Tenant: i.namespace.Tenant, Namespace: i.namespace.Namespace, Name: i.text[i.nameAt:i.sourceAt],
+		Tenant: in.Tenant, Namespace: in.Namespace, Name: i.text[i.nameAt:i.sourceAt],
 		Source: i.text[i.sourceAt:], Destination: i.target().Name, Action: i.action,
 	}
 }
 
 func (i *packedIntention) in(key NamespaceKey) policyView {
 	c := *i
-	c.namespace = key
+	c.namespace = unique.Make(key)
 	return &c
 }
 
 func (i *packedIntention) target() TargetKey {
-	return i.namespace.Target(pb.TargetKind_TARGET_KIND_SERVICE, i.text[i.destinationAt:i.nameAt-1])
+	return i.namespace.Value().Target(pb.TargetKind_TARGET_KIND_SERVICE, i.text[i.destinationAt:i.nameAt-1])
 }
 
 func (i *packedIntention) targetIndex() string { return i.text[:i.sourceAt] }

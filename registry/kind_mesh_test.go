@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -79,5 +80,11 @@ func TestIntention_PackingLosesNothing(t *testing.T) {
 			r.Set(f, protoreflect.ValueOfString("text"))
 		}
 		check(m)
+	}
+}
+
+func TestPackedIntention_Size(t *testing.T) {
+	if size := reflect.TypeFor[packedIntention]().Size(); size > 64 {
+		t.Errorf("a packed intention has %d bytes, want at most 64", size)
 	}
 }
