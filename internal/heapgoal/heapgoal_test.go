@@ -46,3 +46,15 @@ func TestPercent_IgnoresStacksWithinALimit(t *testing.T) {
 		}
 	}
 }
+
+func TestPercent_LimitsTheGarbageOfALargeServer(t *testing.T) {
+	for live, want := range map[uint64]int{large / 2: 100, large * 2 / 3: 50, large: 30, 100 * large: 30} {
+		if got := percent(live, 0); got != want {
+			t.Errorf("with %d live bytes: got %d, want %d", live, got, want)
+		}
+	}
+	defer roomy.Store(roomy.Swap(256 << 20))
+	if got := percent(100*large, 0); got != 100 {
+		t.Errorf("a proxy: got %d, want 100", got)
+	}
+}
