@@ -9,9 +9,9 @@
 // once. Under the lock of the cache it stores them and marks them as dirty in the subscriptions that want them. Then those
 // streams compose a response from their marks and send it, on all cores. The resource bytes are shared; a stream adds only a
 // header of some hundred bytes. While a response is not acknowledged, further changes are only marked, so they coalesce.
-// Responses are sent without a delay, with one exception: changes that concern only unreachable regions, while another one
-// serves, are deferred for up to 5 s, so that a region that catches up causes one update. A send that may block on a client
-// is left to the goroutine of its stream.
+// Responses are sent without a delay, with two exceptions. After an expensive step, changes are collected for the next one
+// (publish_pace.go). Changes that concern only unreachable regions, while another one serves, are deferred for up to 5 s, so
+// that a region that catches up causes one update. A send that may block on a client is left to the goroutine of its stream.
 //
 // Updates are make before break: clusters are sent before the routes to them, which wait until the client acknowledged
 // the clusters, and clusters are removed when nothing refers to them. Endpoints never wait for clusters: Envoy acknowledges a

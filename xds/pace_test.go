@@ -1,10 +1,62 @@
 package xds
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
+
+	"supercluster/internal/testutil/bubble"
+	"supercluster/registry"
 )
+
+func TestPacer_HoldsOnlyServicesAndOnlyUnderLoad(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		steps := make(chan registry.Changes, 100)
+		p := &pacer{holding: make(chan struct{}, 1), publish: func(_ *registry.View, c registry.Changes) { steps <- c }}
+		view := &registry.View{}
+		change := func(service string) registry.Changes {
+			return registry.Changes{Services: map[registry.ServiceKey]struct{}{registry.ServiceOf("", "", service): {}}}
+		}
+
+		slow := &pacer{publish: func(*registry.View, registry.Changes) { time.Sleep(time.Second) }}
+		var holds []time.Duration
+		for _, idle := range []time.Duration{0, 0, 0, 0, 0, 0, 0, time.Second} {
+			time.Sleep(slow.hold + idle)
+			slow.offer(view, change("a"))
+			holds = append(holds, slow.hold/time.Millisecond)
+		}
+		if want := []time.Duration{100, 200, 400, 800, 1600, 2000, 2000, 100}; !slices.Equal(holds, want) {
+			t.Errorf("holds of %d ms, want %d", holds, want)
+		}
+
+		go p.run(ctx)
+		for _, c := range []struct {
+			name  string
+			end   func()
+			after time.Duration
+		}{
+			{"time", func() {}, maxHold},
+			{"a policy", func() { p.offer(view, registry.Changes{Policy: true}) }, 0},
+			{"a waiting caller", func() { p.waiting.Add(1) }, holdPoll},
+		} {
+			time.Sleep(time.Minute)
+			began := time.Now()
+			p.mu.Lock()
+			p.hold, p.until = maxHold, began.Add(maxHold)
+			p.mu.Unlock()
+			p.offer(view, change("a"))
+			p.offer(view, change("b"))
+			c.end()
+			if got := <-steps; len(got.Services) != 2 || time.Since(began) != c.after {
+				t.Errorf("%s: %d services after %v, want 2 after %v", c.name, len(got.Services), time.Since(began), c.after)
+			}
+		}
+	})
+}
 
 func TestPauseAfter(t *testing.T) {
 	for worked, want := range map[time.Duration]time.Duration{

@@ -35,6 +35,7 @@ type Server struct {
 	cache     *cache
 	publisher *publisher // of the stable versions
 	variants  *variants
+	pacer     pacer
 	stats     *stats
 	figures   *figures.Server
 	reports   *lrs.Server
@@ -82,6 +83,7 @@ func New(cfg Config) *Server {
 	s.publisher.secrets = cfg.Secrets
 	s.publisher.domains, s.publisher.node = cfg.Domains, cfg.Node
 	s.variants = newVariants(s.publisher)
+	s.pacer.publish, s.pacer.holding = s.stepper(), make(chan struct{}, 1)
 	s.variants.pushes = pushtrace.New(cfg.Tracer)
 	s.started, s.streamLog, s.overloadLog.Interval = time.Now(), newStreamLog(), time.Minute
 	identifier := cfg.Region + "/" + cfg.Node
@@ -113,20 +115,28 @@ func (s *Server) Run(ctx context.Context) error {
 		background.Go(func() { s.followReach(ctx) })
 		background.Go(func() { s.publisher.runDeferred(ctx) })
 	}
-	published := sync.OnceFunc(func() { close(s.published) })
+	background.Go(func() { s.pacer.run(ctx) })
 	return s.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
-		began := time.Now()
 		s.calls.Changed(c)
 		s.consumers.Step(v, c) // first, so that it has every write that is published
+		if d := s.pacer.offer(v, c); d != 0 {
+			lifecycle.Sleep(ctx, d)
+		}
+		return nil
+	})
+}
+
+// stepper returns the function that publishes a view.
+func (s *Server) stepper() func(*registry.View, registry.Changes) {
+	published := sync.OnceFunc(func() { close(s.published) })
+	return func(v *registry.View, c registry.Changes) {
 		s.publishing.Store(true)
 		s.variants.apply(v, c)
 		s.wakeGateways(c)
 		s.publishing.Store(false)
 		published()
 		s.reports.Step(v, c)
-		pause(ctx, time.Since(began))
-		return nil
-	})
+	}
 }
 
 // Drain blocks until ctx ends, then ends all streams and waits for them. Run it in a part that stops before the gRPC
@@ -146,7 +156,10 @@ func (s *Server) catchUp(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.limits.CatchUp)
 	defer cancel()
-	return s.publisher.await(ctx, s.cfg.Recent(ctx))
+	at := s.cfg.Recent(ctx)
+	s.pacer.waiting.Add(1)
+	defer s.pacer.waiting.Add(-1)
+	return s.publisher.await(ctx, at)
 }
 
 // Register adds the discovery service, and those for figures, load and consumers, to a gRPC server, which must have ServerOptions.
