@@ -100,3 +100,16 @@ func (t *Template) With(name string, values []string) *Resource {
 		return r
 	}}
 }
+
+// ProtectedRoutes returns the route configuration whose only virtual host is the message of the template. That host is its
+// protection, as with EncodeProtected.
+func (t *Template) ProtectedRoutes(name string, values []string) *Resource {
+	const fieldName, fieldHosts = 1, 2
+	// The host is hashed twice: as field 1 for the digest, and as field 2 after the name.
+	b := protowire.AppendTag(appendString(t.scratch[:0], fieldName, name), 1, protowire.BytesType)
+	tag := len(b) - 1
+	b = t.message.appendTo(protowire.AppendVarint(b, uint64(t.message.size(values))), values)
+	marks := Marks{Security: versionOf(b[tag:]) | 1}
+	b[tag], t.scratch = byte(protowire.EncodeTag(fieldHosts, protowire.BytesType)), b
+	return wrapMarked(Route, name, versionOf(b), marks, b)
+}

@@ -230,6 +230,21 @@ func (i *Instance) filters(p Port, mutual bool) ([]*listenerv3.Filter, []string,
 
 // routes returns the route configuration of an HTTP port. The caller's proxy has the timeouts.
 func (i *Instance) routes(p Port) (*resources.Resource, error) {
+	rules, err := i.Guards.requests()
+	if err != nil {
+		return nil, err
+	}
+	host := i.host(p, rules)
+	m := &routev3.RouteConfiguration{Name: i.routeName(p), VirtualHosts: []*routev3.VirtualHost{host}}
+	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(host)
+	if err != nil {
+		return nil, err
+	}
+	return resources.EncodeProtected(resources.Route, m.GetName(), m, string(encoded))
+}
+
+// host returns the virtual host of an HTTP port, which enforces rules.
+func (i *Instance) host(p Port, rules *anypb.Any) *routev3.VirtualHost {
 	host := &routev3.VirtualHost{Name: "inbound", Domains: []string{"*"}, Routes: []*routev3.Route{resources.InvalidMethods(), {
 		Match: &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{Prefix: "/"}},
 		Action: &routev3.Route_Route{Route: &routev3.RouteAction{
@@ -242,17 +257,8 @@ func (i *Instance) routes(p Port) (*resources.Resource, error) {
 	if i.Transparent {
 		host.RequestHeadersToAdd = callerAddress()
 	}
-	rules, err := i.Guards.requests()
-	if err != nil {
-		return nil, err
-	}
 	host.TypedPerFilterConfig = map[string]*anypb.Any{rbacFilter: rules}
-	m := &routev3.RouteConfiguration{Name: i.routeName(p), VirtualHosts: []*routev3.VirtualHost{host}}
-	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(host)
-	if err != nil {
-		return nil, err
-	}
-	return resources.EncodeProtected(resources.Route, m.GetName(), m, string(encoded))
+	return host
 }
 
 // ClosedRoutes returns what a sidecar gets instead of a route configuration that it rejects. It forwards

@@ -16,11 +16,11 @@ import (
 // maxTemplates bounds the shapes that Templates keep. A mesh usually has a few.
 const maxTemplates = 64
 
-// Templates build inbound resources from parts that are encoded once: the listeners and clusters of most instances
-// differ only in names and addresses. The zero value is ready to use. It is not safe for concurrent use.
+// Templates build inbound resources from parts that are encoded once: those of most instances differ only in names,
+// addresses and intentions. The zero value is ready to use. It is not safe for concurrent use.
 type Templates struct{ byShape map[shape]*template }
 
-// shape is all that the listener and clusters of an instance with only HTTP ports depend on, apart from its values.
+// shape is all that the resources of an instance with only HTTP ports depend on, apart from its values.
 type shape struct {
 	dialect         resources.Dialect
 	proxyProtocol   pb.ProxyProtocol
@@ -32,6 +32,8 @@ type shape struct {
 type template struct {
 	listener *resources.Template
 	clusters []*resources.Template
+	// host is the virtual host of any port. Its values are the name of the cluster and the encoded rules.
+	host *resources.Template
 }
 
 // Build is like the function Build, but the listener and clusters may have Resource.Expand instead of bytes.
@@ -45,13 +47,14 @@ func (all *Templates) Build(i *Instance) (Inbound, error) {
 	if err != nil {
 		return Inbound{}, err
 	}
+	rules, err := i.Guards.requests()
+	if err != nil {
+		return Inbound{}, err
+	}
 	list := values.list()
 	out := Inbound{Listener: t.listener.With(i.listenerName(), list)}
 	for n, p := range i.Ports {
-		routes, err := i.routes(p)
-		if err != nil {
-			return Inbound{}, err
-		}
+		routes := t.host.ProtectedRoutes(i.routeName(p), []string{i.clusterName(p), string(rules.GetValue())})
 		out.Routes, out.Clusters = append(out.Routes, routes), append(out.Clusters, t.clusters[n].With(i.clusterName(p), list))
 	}
 	return out, nil
@@ -75,11 +78,28 @@ func (all *Templates) of(s shape) (*template, error) {
 			return nil, err
 		}
 	}
+	if t.host, err = hostTemplate(sample); err != nil {
+		return nil, err
+	}
 	if all.byShape == nil || len(all.byShape) >= maxTemplates {
 		all.byShape = map[shape]*template{}
 	}
 	all.byShape[s] = t
 	return t, nil
+}
+
+func hostTemplate(sample *Instance) (*resources.Template, error) {
+	const placeholder = "sample-rules"
+	rules, err := requestRules(sample.Policy)
+	if err != nil {
+		return nil, err
+	}
+	rules.Value = []byte(placeholder)
+	host, err := resources.Encode(resources.VirtualHost, "inbound", sample.host(sample.Ports[0], rules))
+	if err != nil {
+		return nil, err
+	}
+	return resources.NewTemplate(resources.VirtualHost, host, []string{sample.clusterName(sample.Ports[0]), placeholder})
 }
 
 // shape returns false if no template fits. In particular, the filters of a TCP port contain its intentions.
