@@ -56,11 +56,13 @@ type Dialect struct {
 // DialectOf returns the dialect of a version of Envoy, such as 1.39.3. An unknown version counts as
 // the newest.
 func DialectOf(version string) Dialect {
-	var minor uint32
-	if _, err := fmt.Sscanf(version, "1.%d.", &minor); err != nil || minor >= NewestEnvoy {
+	rest, first := strings.CutPrefix(version, "1.")
+	text, _, whole := strings.Cut(rest, ".")
+	minor, err := strconv.ParseUint(text, 10, 32)
+	if !first || !whole || err != nil || minor >= NewestEnvoy {
 		return Dialect{}
 	}
-	return Dialect{Minor: max(minor, OldestEnvoy-1)}
+	return Dialect{Minor: max(uint32(minor), OldestEnvoy-1)}
 }
 
 // Supported reports whether the dialect is that of a supported version.
