@@ -101,7 +101,7 @@ func TestResume_AKeptCertificateIsRenewedOnTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	adopt := func(at time.Time) (*renewal, bool) {
-		id := newIdentity(rigName("web"))
+		id := newIdentity(rigName("web"), &sharedRoots{})
 		if _, err := id.follow(ca.Trust(), at); err != nil {
 			t.Fatal(err)
 		}

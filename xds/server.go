@@ -44,6 +44,7 @@ type Server struct {
 	admission *admission.Queue
 	started   time.Time
 	moved     movedClients
+	roots     sharedRoots
 	// streamLog and overloadLog bound the lines about streams that end, and about the lack of room.
 	streamLog   *streamLog
 	overloadLog rate.Sometimes

@@ -29,7 +29,7 @@ func (s *Server) grantIdentity(ctx context.Context, p access.Principal, c *clien
 			return fault.New(fault.Unsupported, "this server cannot issue workload certificates").WithHint("set secrets.key on all servers of the region")
 		}
 	}
-	id := newIdentity(name)
+	id := newIdentity(name, &s.roots)
 	var err error
 	switch trust := s.trust(); {
 	case c.role == ir.RoleGRPC:

@@ -25,6 +25,7 @@ const issueTimeout = 10 * time.Second
 type identity struct {
 	name               workload.Name
 	certificate, roots meshSecret
+	shared             *sharedRoots
 
 	// mu guards the next three fields once the session is open. It is taken before the lock of the session.
 	mu sync.Mutex
@@ -59,8 +60,24 @@ type issueResult struct {
 	err  error
 }
 
-func newIdentity(name workload.Name) *identity {
-	return &identity{name: name, issued: make(chan issueResult, 1)}
+// sharedRoots keeps the roots of the latest trust, which are the same for all streams.
+type sharedRoots struct{ latest atomic.Pointer[meshVersion] }
+
+func (s *sharedRoots) of(trust *workload.Trust) (*meshVersion, error) {
+	if v := s.latest.Load(); v != nil && v.trust == trust {
+		return v, nil
+	}
+	r, err := resources.MeshRoots(trust)
+	if err != nil {
+		return nil, err
+	}
+	v := &meshVersion{encoded: encodedOf(r), trust: trust}
+	s.latest.Store(v)
+	return v, nil
+}
+
+func newIdentity(name workload.Name, roots *sharedRoots) *identity {
+	return &identity{name: name, shared: roots, issued: make(chan issueResult, 1)}
 }
 
 func (id *identity) secret(name string) *meshSecret {
@@ -117,13 +134,13 @@ func (id *identity) follow(trust *workload.Trust, now time.Time) (changed bool, 
 	if len(trust.All()) == 0 || before != nil && before.trust == trust {
 		return false, nil
 	}
-	r, err := resources.MeshRoots(trust)
+	roots, err := id.shared.of(trust)
 	if err != nil {
 		return false, err
 	}
-	id.roots.current.Store(&meshVersion{encoded: encodedOf(r), trust: trust})
+	id.roots.current.Store(roots)
 	id.renewal.trustChanged(trust, now)
-	return before == nil || before.version != r.Version, nil
+	return before == nil || before.version != roots.version, nil
 }
 
 // renewIdentity keeps the secrets of the mesh up to date without blocking. It returns when to call it
