@@ -121,7 +121,13 @@ func (s *wildcardSet) find(name string) (int, bool) {
 	})
 }
 
+// fewSets is the number of an entry's sets that are cheaper to compare than the names of a search.
+const fewSets = 64
+
 func (s *wildcardSet) has(e *entry) bool {
+	if found := slices.Contains(e.wildcards[:min(len(e.wildcards), fewSets)], s); found || len(e.wildcards) <= fewSets {
+		return found
+	}
 	at, ok := s.find(e.name)
 	return ok && s.members[at] == e
 }

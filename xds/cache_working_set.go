@@ -126,13 +126,15 @@ func (w *workingSet) dissolve(sets ...*wildcardSet) {
 
 func (w *workingSet) watch(kind watchKind, name string) {
 	k := watch{kind, name}
-	if _, has := w.dir.watchers[k][w]; has {
+	watchers := w.dir.watchers[k]
+	if _, has := watchers[w]; has {
 		return
 	}
-	if w.dir.watchers[k] == nil {
-		w.dir.watchers[k] = map[*workingSet]struct{}{}
+	if watchers == nil {
+		watchers = map[*workingSet]struct{}{}
+		w.dir.watchers[k] = watchers
 	}
-	w.watches, w.dir.watchers[k][w] = append(w.watches, k), struct{}{}
+	w.watches, watchers[w] = append(w.watches, k), struct{}{}
 }
 
 // ask adds a host name, and reports whether it is new. The caller calls refresh.
@@ -145,17 +147,20 @@ func (w *workingSet) ask(name string) bool {
 	return true
 }
 
-// adopt adds the hosts or clusters of its group that have some names. The caller calls refresh.
-func (w *workingSet) adopt(p *publication, t resources.Type, names []string) {
+// adopt adds the hosts or clusters of its group that have some names. If it added any, the caller calls refresh.
+func (w *workingSet) adopt(p *publication, t resources.Type, names []string) (added bool) {
 	group := w.dir.clusters
 	if t == resources.VirtualHost {
 		group = w.dir.hosts
 	}
 	for _, name := range names {
-		if _, has := group.find(name); has && w.onDemand() && (t == resources.Cluster || !w.dir.listed[name].isWildcard()) {
+		e := p.tenant.tables[t].entries[name]
+		if e != nil && w.onDemand() && group.has(e) && !w.sets[t].has(e) && (t == resources.Cluster || !w.dir.listed[name].isWildcard()) {
 			p.setMember(membership{t, w.sets[t], name, true})
+			added = true
 		}
 	}
+	return added
 }
 
 // refresh adds what the names and services of the sidecar lead to now.
@@ -168,7 +173,11 @@ func (w *workingSet) refresh(p *publication) {
 		return
 	}
 	hosts := w.sets[resources.VirtualHost]
-	load := func(e *entry) { p.setMember(membership{resources.VirtualHost, hosts, e.name, true}) }
+	load := func(e *entry) {
+		if !hosts.has(e) {
+			p.setMember(membership{resources.VirtualHost, hosts, e.name, true})
+		}
+	}
 	w.watch(watchCommon, "")
 	w.resolveAsked(p, load)
 	for e := range w.dir.eager {
@@ -254,12 +263,11 @@ func (w *workingSet) namesPort(host string) bool {
 
 func (w *workingSet) loadClusters(p *publication, names []string) {
 	for _, name := range names {
-		if _, loaded := w.sets[resources.Cluster].find(name); loaded {
-			continue
-		}
-		if _, exists := w.dir.clusters.find(name); exists {
+		switch e := p.tenant.tables[resources.Cluster].entries[name]; {
+		case e != nil && w.sets[resources.Cluster].has(e):
+		case e != nil && w.dir.clusters.has(e):
 			p.setMember(membership{resources.Cluster, w.sets[resources.Cluster], name, true})
-		} else {
+		default:
 			w.watch(watchCluster, name)
 		}
 	}

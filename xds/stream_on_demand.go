@@ -111,11 +111,10 @@ func (l *loading) demand(sub *subscription, names []string, has map[string]strin
 	if t == resources.Listener {
 		return names, nil
 	}
-	changed := len(has) > 0
-	if t == resources.VirtualHost && changed && w.onDemand() && has[w.dir.names.CatchAll] == "" {
+	if t == resources.VirtualHost && len(has) > 0 && w.onDemand() && has[w.dir.names.CatchAll] == "" {
 		w.grown = s.started // it had everything, and keeps its wildcard hosts until the loader works
 	}
-	w.adopt(p, t, slices.Sorted(maps.Keys(has)))
+	changed := w.adopt(p, t, slices.Sorted(maps.Keys(has)))
 	names = slices.DeleteFunc(names, func(name string) bool {
 		host, is := w.dir.names.Asked(name)
 		if !is || t != resources.VirtualHost {

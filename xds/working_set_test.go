@@ -256,3 +256,20 @@ func TestWorkingSet_FollowsCollectors(t *testing.T) {
 		t.Errorf("the sidecar gets %q, without the cluster of its collector", got)
 	}
 }
+
+func TestWildcardSet_HasAnEntryOfManySets(t *testing.T) {
+	p := publication{cache: newCache(), tenant: newTenantResources(envoyClients)}
+	p.put(put{typ: resources.Cluster, res: &resources.Resource{Name: "db"}})
+	e := p.tenant.tables[resources.Cluster].entries["db"]
+	sets := make([]*wildcardSet, 2*fewSets)
+	for n := range sets {
+		sets[n] = newWildcardSet()
+		p.setMember(membership{resources.Cluster, sets[n], "db", true})
+	}
+	for n, s := range slices.Backward(sets) {
+		had := s.has(e)
+		if p.setMember(membership{resources.Cluster, s, "db", false}); !had || s.has(e) {
+			t.Errorf("set %d has the entry: %t before its removal, %t after", n, had, s.has(e))
+		}
+	}
+}
