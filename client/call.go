@@ -193,7 +193,7 @@ func (c *Client) PrepareWrite(ctx context.Context, options *pb.WriteOptions) err
 }
 
 // newRequestID returns 26 base32 digits: the time in milliseconds, and 90 random bits. Every replica
-// looks up and stores each ID, which costs less if the IDs of the same moment are adjacent.
+// looks up and stores each ID, which costs less if the IDs of the same second share a prefix.
 func newRequestID(now time.Time) string {
 	const digits, timeDigits = "234567ABCDEFGHIJKLMNOPQRSTUVWXYZ", 8
 	var id [26]byte

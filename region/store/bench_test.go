@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"syscall"
 	"testing"
 	"time"
@@ -147,4 +148,49 @@ func BenchmarkFollow(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkUpdateRequests applies puts as the Go client sends them, 20 in each millisecond, to a tenant whose table of
+// request IDs is full. Use -benchtime=4000x or more, so that Pebble compacts several times.
+func BenchmarkUpdateRequests(b *testing.B) {
+	const puts, digits = 100, "234567ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	r, random, count := benchStore(b, 0), rand.New(rand.NewPCG(1, 1)), 0
+	entry := func() sm.Entry {
+		r.index++
+		e := record.Entry{Level: record.LevelHardened, Replica: 2, Boot: 1, Sequence: r.index, Time: 1}
+		for range puts {
+			count++
+			var id [26]byte
+			for i := range id {
+				if id[i] = digits[random.IntN(32)]; i < 8 {
+					id[i] = digits[count/20>>(5*(7-i))%32]
+				}
+			}
+			op := benchPut(random.IntN(10_000))
+			op.RequestID, op.Seen = string(id[:]), uint64(count)
+			op.Txn.Then[0].Key.Kind, op.Txn.Writer.Time = record.KindConfig, 1<<60+int64(count)*50_021
+			e.Ops = append(e.Ops, op)
+		}
+		cmd, err := record.AppendEntry(nil, &e)
+		if err != nil {
+			b.Fatal(err)
+		}
+		return sm.Entry{Index: r.index, Cmd: cmd}
+	}
+	entries := make([]sm.Entry, record.MaxRequests/puts+b.N)
+	for i := range entries {
+		entries[i] = entry()
+	}
+	var cpu time.Duration
+	b.ReportAllocs()
+	for i := range entries {
+		if i == len(entries)-b.N {
+			cpu = cpuTime(b)
+			b.ResetTimer()
+		}
+		if _, err := r.Update(entries[i : i+1]); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(cpuTime(b)-cpu)/float64(b.N*puts), "cpu-ns/put")
 }

@@ -92,8 +92,8 @@ func (o *overlay) Get(key []byte) ([]byte, bool, error) {
 	if w := o.find(key); w != nil {
 		return w.value, !w.deleted, nil
 	}
-	if len(key) > 0 && key[0] == record.SpaceRequests {
-		return o.base.getRequest(key)
+	if isRequest(key) {
+		return o.rowCache.requests.get(key, o.base)
 	}
 	if value, ok := o.rowCache.get(key); ok {
 		return value, value != nil, nil

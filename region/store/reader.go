@@ -23,8 +23,6 @@ type reader struct {
 	iter   *pebble.Iterator // iterator of First, opened on first use
 	ranges rangeIterator    // of scanShort
 
-	requests requestReads
-
 	shared   *sharedRows // cached rows of the publication; nil to use only Pebble
 	sequence uint64
 }

@@ -12,14 +12,10 @@ import (
 // scanShort is Scan for a reader that makes many short scans of records, as each registration does between its checks.
 // They share an iterator, which reaches a range shortly after the previous one without another search. The caller must
 // not change from and to during the scan.
-func (r *reader) scanShort(from, to []byte, reverse bool) (state.Iterator, error) {
+func (r *reader) scanShort(from, to []byte, reverse bool) (_ state.Iterator, err error) {
 	if r.ranges.open || reverse || to == nil || len(from) == 0 || from[0] != record.SpaceVersions {
 		return r.Scan(from, to, reverse)
 	}
-	return r.openRange(from, to)
-}
-
-func (r *reader) openRange(from, to []byte) (_ state.Iterator, err error) {
 	it := &r.ranges
 	if it.iter == nil {
 		if it.iter, err = r.rows.NewIter(nil); err != nil {

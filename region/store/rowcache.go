@@ -11,10 +11,13 @@ type rowCache struct {
 	// shared are rows that exports, imports and watches also read after each change: the head row, regions and the
 	// state of channels.
 	shared sharedRows
-	// counters are rows of counters and alarms. They are few and small in any real region.
+	// counters are rows of counters, alarms and the heads of the tables of request IDs. They are few and small in any
+	// real region.
 	counters boundedRows
 	// windows are the dedupe windows of proposers.
 	windows windows
+	// requests are the rows of request IDs.
+	requests requestCache
 	// channels are small rows of exported and imported records. Records that changed once, such as the health of an
 	// instance, change again, and each change reads them. There may be many, so they have a limit of their own.
 	channels boundedRows
@@ -39,6 +42,7 @@ func (c *rowCache) clear() {
 	clear(c.counters.rows)
 	clear(c.windows.rows)
 	clear(c.channels.rows)
+	c.requests = requestCache{}
 }
 
 // isShared reports whether a row belongs to shared.
@@ -64,9 +68,12 @@ func (c *rowCache) boundedFor(key []byte) *boundedRows {
 		return &c.counters
 	case record.SpaceExported, record.SpaceOrigins:
 		return &c.channels
-	default:
-		return nil
+	case record.SpaceRequests:
+		if len(key) == requestIDAt {
+			return &c.counters
+		}
 	}
+	return nil
 }
 
 // get returns a cached row. A nil value means that the row does not exist.
@@ -108,6 +115,10 @@ func (c *rowCache) putMissing(key []byte, sequence uint64) {
 func (c *rowCache) update(w *write, sequence uint64) {
 	if isShared(w.key) {
 		c.shared.update(w, sequence)
+		return
+	}
+	if isRequest(w.key) {
+		c.requests.update(w)
 		return
 	}
 	if window := windowOf(w.key); window != nil {
