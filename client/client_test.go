@@ -37,7 +37,7 @@ func (*fakeServer) ListTenants(context.Context, *pb.ListTenantsRequest) (*pb.Lis
 
 func (f *fakeServer) PutConfig(_ context.Context, r *pb.PutConfigRequest) (*pb.PutConfigResponse, error) {
 	f.entries.Store(r.GetConfig().GetName(), r.GetConfig())
-	return &pb.PutConfigResponse{}, nil
+	return &pb.PutConfigResponse{Header: &pb.WriteHeader{Revision: 42}, Config: r.GetConfig()}, nil
 }
 
 func (f *fakeServer) GetConfig(_ context.Context, r *pb.GetConfigRequest) (*pb.GetConfigResponse, error) {
@@ -104,6 +104,14 @@ func TestInvoke_ConcurrentCallsFailOver(t *testing.T) {
 func TestInvoke_UnreachableIsTemporary(t *testing.T) {
 	if err := connect(t, down).PrepareWrite(t.Context(), &pb.WriteOptions{}); !client.Temporary(err) {
 		t.Errorf("error %v is not temporary", err)
+	}
+}
+
+func TestPutConfig_ReturnsTheRevision(t *testing.T) {
+	address, stop := startServer()
+	defer stop()
+	if revision, err := connect(t, address).PutJSON(t.Context(), "a", 1); err != nil || revision != 42 {
+		t.Errorf("revision %d, error %v; want 42", revision, err)
 	}
 }
 
