@@ -39,7 +39,7 @@ func poolReads(secure, raw net.Conn) net.Conn {
 	if !isTLS || !isOurs {
 		return secure
 	}
-	tcp, ok := counted.Conn.(*net.TCPConn)
+	tcp, ok := counted.Conn.(syscall.Conn)
 	if !ok {
 		return secure
 	}
@@ -74,7 +74,7 @@ func (c *pooledConn) tryRead(fd uintptr) bool {
 	if c.buffer == nil {
 		c.buffer = readBuffers.Get().(*readBuffer)
 	}
-	n, err := syscall.Read(int(fd), c.buffer[:])
+	n, err := readSocket(fd, c.buffer[:])
 	if n > 0 {
 		*c.records = *bytes.NewBuffer(c.buffer[:n])
 		return true

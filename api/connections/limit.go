@@ -53,6 +53,7 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		if l.open.Add(1) <= l.most || l.table != nil && l.table.makeRoom() {
 			c := &conn{Conn: raw, open: l.open, table: l.table}
 			if l.table != nil {
+				c.Conn = writeDirectly(raw)
 				l.table.byAddress.Store(raw.RemoteAddr(), c)
 			}
 			return c, nil
