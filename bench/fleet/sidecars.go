@@ -71,6 +71,7 @@ func (f *fleet) template(ctx context.Context) (sidecar.Config, error) {
 	}
 	var bootstrap struct {
 		Node    json.RawMessage `json:"node"`
+		Flush   string          `json:"stats_flush_interval"`
 		Dynamic struct {
 			ADS json.RawMessage `json:"ads_config"`
 		} `json:"dynamic_resources"`
@@ -86,6 +87,10 @@ func (f *fleet) template(ctx context.Context) (sidecar.Config, error) {
 	if cfg.BackoffBase <= 0 || cfg.BackoffMax <= 0 {
 		return cfg, errors.New("the bootstrap has no retry_back_off")
 	}
+	if cfg.ReportInterval, err = time.ParseDuration(bootstrap.Flush); err != nil {
+		return cfg, fmt.Errorf("reading stats_flush_interval of a bootstrap: %w", err)
+	}
+	f.say("sidecars report statistics every %s", cfg.ReportInterval)
 	cfg.Node.UserAgentName = "envoy"
 	cfg.Node.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{
 		UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: 40}},

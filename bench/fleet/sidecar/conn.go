@@ -24,8 +24,8 @@ const (
 	metricsMethod = "/envoy.service.metrics.v3.MetricsService/StreamMetrics"
 	loadMethod    = "/envoy.service.load_stats.v3.LoadReportingService/StreamLoadStats"
 
-	pingInterval   = 10 * time.Second
-	reportInterval = 5 * time.Second
+	pingInterval = 10 * time.Second
+	loadRetry    = 5 * time.Second
 
 	initialWindow = 65535
 	receiveWindow = 16 << 20
@@ -62,7 +62,9 @@ type conn struct {
 	unconfirmed uint32
 
 	nextPing, nextReport time.Time
-	reports              int
+	// nextLoad is when it opens the stream for load reports; zero if that is open or not wanted.
+	nextLoad time.Time
+	reports  int
 }
 
 func dial(ctx context.Context, cfg *Config, address string) (*conn, error) {
@@ -82,7 +84,10 @@ func dial(ctx context.Context, cfg *Config, address string) (*conn, error) {
 	now := time.Now()
 	c := &conn{
 		cfg: cfg, address: address, socket: socket.(*tls.Conn), nextID: 1, streamWindow: initialWindow, connWindow: initialWindow,
-		nextPing: now.Add(pingInterval), nextReport: now.Add(rand.N(reportInterval)),
+		nextPing: now.Add(pingInterval), nextReport: now.Add(rand.N(cfg.ReportInterval)),
+	}
+	if cfg.ReportsLoad {
+		c.nextLoad = now.Add(rand.N(loadRetry))
 	}
 	c.in = bufio.NewReaderSize(c, 2048)
 	c.frames = http2.NewFramer(&c.out, c.in)
@@ -93,7 +98,7 @@ func dial(ctx context.Context, cfg *Config, address string) (*conn, error) {
 		c.frames.WriteSettings(http2.Setting{ID: http2.SettingInitialWindowSize, Val: receiveWindow}),
 		c.frames.WriteWindowUpdate(0, receiveWindow-initialWindow),
 		c.start(&c.ads, adsMethod),
-		c.socket.SetReadDeadline(c.nextReport),
+		c.awaitTick(),
 	)
 	if err != nil {
 		c.close()
@@ -169,7 +174,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 }
 
-// tick queues the ping and the report if they are due.
+// tick queues the ping, the report and the stream for load reports if they are due.
 func (c *conn) tick(now time.Time) error {
 	if !now.Before(c.nextPing) {
 		c.nextPing = now.Add(pingInterval)
@@ -178,15 +183,29 @@ func (c *conn) tick(now time.Time) error {
 		}
 	}
 	if !now.Before(c.nextReport) {
-		c.nextReport = now.Add(reportInterval)
-		if err := errors.Join(c.report(), c.openLoad()); err != nil {
+		c.nextReport = now.Add(c.cfg.ReportInterval)
+		if err := c.report(); err != nil {
 			return err
 		}
 	}
-	if c.nextPing.Before(c.nextReport) {
-		return c.socket.SetReadDeadline(c.nextPing)
+	if !c.nextLoad.IsZero() && !now.Before(c.nextLoad) {
+		c.nextLoad = time.Time{}
+		if err := c.openLoad(); err != nil {
+			return err
+		}
 	}
-	return c.socket.SetReadDeadline(c.nextReport)
+	return c.awaitTick()
+}
+
+// awaitTick makes reads return when the next periodic work is due.
+func (c *conn) awaitTick() error {
+	next := c.nextPing
+	for _, at := range [...]time.Time{c.nextReport, c.nextLoad} {
+		if !at.IsZero() && at.Before(next) {
+			next = at
+		}
+	}
+	return c.socket.SetReadDeadline(next)
 }
 
 func (c *conn) report() error {
@@ -205,11 +224,8 @@ func (c *conn) report() error {
 	return nil
 }
 
-// openLoad opens the stream for load reports unless it is open. Envoy also tries that every 5 seconds.
+// openLoad opens the stream for load reports.
 func (c *conn) openLoad() error {
-	if !c.cfg.ReportsLoad || c.load.id != 0 {
-		return nil
-	}
 	first, err := proto.Marshal(&lrsv3.LoadStatsRequest{Node: c.cfg.Node})
 	err = errors.Join(err, c.start(&c.load, loadMethod))
 	c.load.queue(first)
@@ -303,7 +319,8 @@ func (c *conn) ended(id uint32, reason string) error {
 	case c.metrics.id:
 		c.metrics = call{}
 	case c.load.id:
-		c.load = call{}
+		c.load, c.nextLoad = call{}, time.Now().Add(loadRetry)
+		return c.awaitTick()
 	}
 	return nil
 }

@@ -8,7 +8,7 @@
 //     their endpoints again.
 //   - When a stream ends, it waits for a random time below a doubling limit, connects to the next server, and repeats
 //     its subscriptions with initial_resource_versions.
-//   - It pings the server every 10 seconds, and reports statistics every 5 seconds on a second stream.
+//   - It pings the server every 10 seconds, and reports statistics at the interval of its bootstrap on a second stream.
 //   - It keeps a third stream open for load reports, if its bootstrap has them.
 //
 // Unlike Envoy, it accepts every resource that it can decode, never requests one on demand, does not time out pings or

@@ -35,6 +35,8 @@ type Config struct {
 	BackoffBase, BackoffMax time.Duration
 	// Report returns the nth StreamMetricsMessage of a stream, encoded. If it is nil, no statistics are sent.
 	Report func(n int) []byte
+	// ReportInterval is stats_flush_interval in a bootstrap. It must be positive.
+	ReportInterval time.Duration
 	// ReportsLoad opens a stream for load reports. It stays idle, as it does while no policy sets a capacity.
 	ReportsLoad bool
 
