@@ -35,7 +35,9 @@ func TestEnvoy_Figures(t *testing.T) {
 	}
 	r.route(t, "dead", "dead.example", "/", "dead")
 	s := start(t, r)
-	e := runEnvoy(t, s.address)
+	o := envoyOptions(t, s.address)
+	o.StatsInterval = 6 * time.Second
+	e := runEnvoyWith(t, o)
 	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("a.route.example", "/"); return code == 200 })
 	busy, broken := e.press("a.route.example", 3), e.pressPath("a.route.example", "/broken", 1)
 	for _, by := range []pb.TrafficBy{pb.TrafficBy_TRAFFIC_BY_SERVICE, pb.TrafficBy_TRAFFIC_BY_ROUTE, pb.TrafficBy_TRAFFIC_BY_PROXY} {
@@ -59,6 +61,11 @@ func TestEnvoy_Figures(t *testing.T) {
 		})
 	})
 	refused.stop()
+	measured := s.figures.Reports(figures.Scope{Tenant: "default"})[0].GetPeriod().AsDuration()
+	declared := s.TrafficHistory(&pb.GetTrafficHistoryRequest{}).GetReportInterval().AsDuration()
+	if onEnvoy(t) && (declared != o.StatsInterval || measured < o.StatsInterval-100*time.Millisecond) {
+		t.Errorf("Envoy declares an interval of %s and reports after %s, want %s", declared, measured, o.StatsInterval)
+	}
 	e.stop()
 	wait.For(t, patience, "an Envoy that left is gone", func() bool { return len(s.Traffic(pb.TrafficBy_TRAFFIC_BY_PROXY)) == 0 })
 }

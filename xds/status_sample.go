@@ -17,7 +17,7 @@ import (
 const maxReasons = 20
 
 // recovery is how long the last report of a former canary may cover time with the candidate: two reports.
-const recovery = 11 * time.Second
+func (c *client) recovery() time.Duration { return 2*c.statsInterval + time.Second }
 
 // Sample returns the Envoys of this server that a running rollout concerns, and the last reports that this server got about the requests to
 // its target.
@@ -44,7 +44,7 @@ func (s *Server) Sample(k registry.RolloutKey) (*pb.RolloutSample, error) {
 			continue
 		}
 		p := &pb.RolloutSample_Proxy{Key: c.client.key, Id: c.client.id, Applied: row.GetApplied() > 0, OnTrial: len(in.keys()) > 0}
-		p.Recovering = !p.GetOnTrial() && time.Since(time.Unix(0, c.movedAt.Load())) < recovery
+		p.Recovering = !p.GetOnTrial() && time.Since(time.Unix(0, c.movedAt.Load())) < c.client.recovery()
 		// A canary that has not moved yet rejects the stable version, which the candidate may mend.
 		if canary := r.HasCanary(p.GetKey()); len(row.GetRejections()) > 0 && canary == slices.Contains(in.keys(), k) {
 			why := row.GetRejections()[0]

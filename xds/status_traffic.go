@@ -45,7 +45,7 @@ func (s *Server) reporter(ctx context.Context, n *corev3.Node) (figures.Proxy, e
 	in := c.namespace
 	proxy := figures.Proxy{
 		ID: c.id, Tenant: in.Tenant, Namespace: in.Namespace, Key: c.key, Sidecar: c.role == ir.RoleSidecar, Stats: c.dialect.Stats,
-		Serves: func(tenant string) bool { return s.serves(c, tenant) },
+		Interval: c.statsInterval, Serves: func(tenant string) bool { return s.serves(c, tenant) },
 	}
 	s.followCalls(ctx, p, c, &proxy)
 	return proxy, nil

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
@@ -45,6 +46,8 @@ type client struct {
 	separateHosts bool
 	// reportsLoad is set if its bootstrap says that it sends load reports.
 	reportsLoad bool
+	// statsInterval is the time between its reports of statistics.
+	statsInterval time.Duration
 	// returning is set if its first request lists resources of an earlier stream.
 	returning bool
 	// outdated are the namespaces in which it may have newer configuration than this region.
@@ -120,6 +123,7 @@ func identify(n *corev3.Node, p access.Principal, limits *Limits) (*client, erro
 		agent: truncate(agent, limits.NodeIDBytes),
 	}
 	c.reportsLoad = metadata(n, resources.MetadataLoad) == "true"
+	c.statsInterval = resources.StatsIntervalOf(metadata(n, resources.MetadataStatsInterval))
 	c.key = registry.ProxyKey(c.namespace, c.id)
 	if p.Role != access.RoleDev {
 		c.principal = p.Name

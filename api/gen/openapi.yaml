@@ -11494,6 +11494,12 @@ components:
                     items:
                         type: string
                     description: The nodes that did not respond. The traffic that was reported to them is missing.
+                report_interval:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        The longest time between two reports of a connected proxy. An interval is complete only that
+                         long after its end.
         GetTrustBundleResponse:
             type: object
             properties:
@@ -13796,6 +13802,12 @@ components:
                 transparent:
                     type: boolean
                     description: True if every server of the region supports transparent sidecars. A server of an earlier release never sets it.
+                sidecar_stats_interval:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: |-
+                        How often a new sidecar should report its statistics. It grows with the number of sidecars in
+                         the region. Unset, which means 5 s, while the region has a server of an earlier release.
         MatchingRoute:
             type: object
             properties:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
@@ -14,6 +15,7 @@ import (
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry/access"
+	"supercluster/xds/resources"
 )
 
 // proxyService shows the xDS clients of the region and says what their bootstraps name.
@@ -77,6 +79,9 @@ func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequ
 		return nil, fault.New(fault.Unavailable, "no node of the region has advertised its address yet").WithRetryAfter(time.Second)
 	}
 	resp.Transparent = p.api.cfg.Region.Status().FeatureLevel >= record.LevelRecovery
+	if v := p.api.cfg.Views.View(); v != nil && p.api.cfg.Region.Status().FeatureLevel >= record.LevelRecovery { // older servers assume 5 s
+		resp.SidecarStatsInterval = durationpb.New(resources.SidecarStatsInterval(v.AllServices()))
+	}
 	if problem := p.api.cfg.MeshProblem; problem != nil {
 		err := problem(ctx)
 		resp.Mesh = err == nil

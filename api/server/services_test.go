@@ -14,6 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/wait"
+	"supercluster/region/record"
 )
 
 func TestTenants_CreateListDelete(t *testing.T) {
@@ -416,8 +417,14 @@ func TestProxies_OfEveryNodeThatAnswers(t *testing.T) {
 	_, err = h.proxy.GetProxy(ctx, &pb.GetProxyRequest{Id: "none"})
 	wantFault(t, err, fault.NotFound, "id")
 	boot, err := h.proxy.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{})
-	if err != nil || len(boot.GetServers()) != 2 || boot.GetTls() {
+	if err != nil || len(boot.GetServers()) != 2 || boot.GetTls() || boot.GetSidecarStatsInterval().AsDuration() != 0 { // older servers may remain
 		t.Errorf("bootstrap %v, %v", boot, err)
+	}
+	if _, err := h.region.Propose(ctx, record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}}); err != nil {
+		t.Fatal(err)
+	}
+	if boot, err = h.proxy.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{}); boot.GetSidecarStatsInterval().AsDuration() != 5*time.Second {
+		t.Errorf("bootstrap after an upgrade: %v, %v", boot, err)
 	}
 	own, err := h.HandleProxies(ctx, "n2", nil)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 
 const (
 	sampleEvery, storeEvery = time.Second, 15 * time.Second
-	// reportLag is the interval of Envoy's reports, so until then they are about the time before the drain.
+	// reportLag is the shortest interval of Envoy's reports, so until then they are about the time before the drain. Waiting
+	// for sidecars with a longer one would miss errors of the other proxies, whereas earlier responses add no excess.
 	reportLag = 5 * time.Second
 	// afterwards is how long responses are counted after the last step, unless the drain is a rehearsal.
 	afterwards = time.Minute

@@ -15,13 +15,10 @@ import (
 )
 
 const (
-	// confirmAfter is how long canaries must look worse before they count as worse. Proxies report every 5 s, each at its own moment, so
-	// a canary may be the first to report a failure that all have.
-	confirmAfter = 6 * time.Second
+	// minInterval and maxInterval bound the time between the reports of a proxy. A longer period means that one was lost.
+	minInterval, maxInterval = 5 * time.Second, 20 * time.Second
 	// desertedAfter is how long all canaries may be disconnected. No others take their place: the candidate may be what ended them.
 	desertedAfter = 2 * time.Minute
-	// grace is how long after `wait` a step may lack data before it is said to be waiting: two reports.
-	grace = 11 * time.Second
 	// maxNamed bounds the canaries that are named.
 	maxNamed = 20
 )
@@ -79,7 +76,7 @@ func (s *step) decide() Decision {
 	case done == 0 && s.baselineComes():
 	case done == 0:
 		d.Next = s.next()
-	case lack != "" && overdue >= grace:
+	case lack != "" && overdue >= s.grace():
 		d.Waiting = lack
 	case lack != "" || overdue < 0:
 	case done < len(s.plan.Steps):
@@ -89,6 +86,13 @@ func (s *step) decide() Decision {
 	}
 	return d
 }
+
+// confirmAfter is how long canaries must look worse before they count as worse. Each proxy reports at its own moment, so a canary may be
+// the first to report a failure that all have.
+func (s *step) confirmAfter() time.Duration { return s.fleet.interval + time.Second }
+
+// grace is how long after `wait` a step may lack data before it is said to be waiting: two reports.
+func (s *step) grace() time.Duration { return 2*s.fleet.interval + time.Second }
 
 // baseline returns the answers with the stable version: those of this step, or if they are too few the last that were enough.
 func (s *step) baseline() counts {
@@ -139,7 +143,7 @@ func (s *step) failure() string {
 		}
 	}
 	switch {
-	case s.whole && !s.suspect.IsZero() && s.Now.Sub(s.suspect) >= confirmAfter:
+	case s.whole && !s.suspect.IsZero() && s.Now.Sub(s.suspect) >= s.confirmAfter():
 		return s.comparison()
 	case !s.deserted.IsZero() && s.Now.Sub(s.deserted) >= desertedAfter:
 		return fmt.Sprintf("all proxies with the new version have been disconnected for %s, or the policy no longer applies to them", desertedAfter)

@@ -87,10 +87,12 @@ type fleet struct {
 	byKey         map[uint64]*proxy
 	// latest adds up the last reports of the controls.
 	latest counts
+	// interval is the time within which all of them report.
+	interval time.Duration
 }
 
 func fleetOf(r *registry.RolloutView, s *pb.RolloutSample) *fleet {
-	f := &fleet{byKey: map[uint64]*proxy{}}
+	f := &fleet{byKey: map[uint64]*proxy{}, interval: minInterval}
 	for _, m := range s.GetProxies() {
 		p := f.byKey[m.GetKey()]
 		if p == nil {
@@ -103,6 +105,7 @@ func fleetOf(r *registry.RolloutView, s *pb.RolloutSample) *fleet {
 	for _, m := range s.GetReports() {
 		if p := f.byKey[m.GetKey()]; p != nil {
 			p.latest = p.latest.plus(countsOf(m.GetAnswers()))
+			f.interval = min(max(f.interval, m.GetPeriod().AsDuration().Round(time.Second)), maxInterval)
 		}
 	}
 	slices.SortFunc(f.all, func(a, b *proxy) int { return cmp.Compare(a.key, b.key) })

@@ -44,7 +44,8 @@ func serve(t *testing.T, l Limits, m ...metric.Meter) *harness {
 		if n.GetId() == "" {
 			return Proxy{}, fault.Field("node.id", "is empty")
 		}
-		return Proxy{ID: n.GetId(), Tenant: "default", Namespace: "default"}, nil
+		interval, _ := time.ParseDuration(n.GetId()) // a proxy that has one is named after it
+		return Proxy{ID: n.GetId(), Tenant: "default", Namespace: "default", Interval: interval}, nil
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -192,6 +193,9 @@ func TestFigures_Limits(t *testing.T) {
 		t.Error("a silent proxy was answered")
 	}
 	wait.For(t, 10*time.Second, "a silent proxy is gone", func() bool { return len(quick.services()) == 0 })
+	if err := quick.open(t, "5.1s", many(1)...).RecvMsg(&metricsv3.StreamMetricsResponse{}); !strings.Contains(fmt.Sprint(err), "nothing for 150ms") {
+		t.Errorf("a longer interval must extend the limit: %v", err)
+	}
 	if _, err := quick.open(t, "").CloseAndRecv(); err == nil {
 		t.Error("a proxy without a name was taken")
 	}

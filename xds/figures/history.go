@@ -14,8 +14,8 @@ const (
 	historyStep = 10 * time.Second
 	// historyLength is the number of complete intervals in a full history.
 	historyLength = int64(15 * time.Minute / historyStep)
-	// historyLag is the time after which every proxy has reported the end of an interval.
-	historyLag = period + time.Second
+	// historyLag is the time that a report may take to arrive.
+	historyLag = time.Second
 )
 
 // historyName identifies a service with all its ports, a route or a proxy.
@@ -63,11 +63,13 @@ func intervalAt(t time.Time) int64 { return t.UnixNano() / int64(historyStep) }
 
 func startOf(number int64) time.Time { return time.Unix(0, number*int64(historyStep)) }
 
-// window returns the numbers of the first and the last interval that can be read at a time.
-func window(now time.Time) (first, last int64) {
-	last = intervalAt(now.Add(-historyLag)) - 1
-	return last - historyLength + 1, last
+// lastComplete returns the number of the last interval whose end all proxies have reported, if they report at least that often.
+func lastComplete(now time.Time, every time.Duration) int64 {
+	return intervalAt(now.Add(-every-historyLag)) - 1
 }
+
+// firstKept returns the number of the first interval that can be read at a time.
+func firstKept(now time.Time) int64 { return lastComplete(now, period) - historyLength + 1 }
 
 // share is the part of a report's period that falls into an interval.
 type share struct {
@@ -85,7 +87,7 @@ type track struct {
 // divide drops the intervals that have expired, and divides the period that ends now among those that it overlaps, so that
 // a rate does not depend on how many reports arrive within an interval. The result is valid until the next call.
 func (h *history) divide(now time.Time, period time.Duration) []share {
-	first, _ := window(now)
+	first := firstKept(now)
 	for len(h.intervals) > 0 && h.intervals[0].number < first {
 		h.dropOldest()
 	}

@@ -13,11 +13,14 @@ import (
 // had requests. The request must specify `by`, the tenant and the namespace.
 func (s *Server) History(req *pb.GetTrafficHistoryRequest, now time.Time) *pb.GetTrafficHistoryResponse {
 	key := keyOf(req.GetBy(), req.GetTenant(), req.GetNamespace(), req.GetName())
-	first, _ := window(now)
+	first, every := firstKept(now), period
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for p := range s.table.proxies {
+		every = max(every, p.Interval)
+	}
 	h := &s.table.history
-	part := &pb.GetTrafficHistoryResponse{Start: timestamppb.New(startOf(max(first, h.floor)))}
+	part := &pb.GetTrafficHistoryResponse{Start: timestamppb.New(startOf(max(first, h.floor))), ReportInterval: durationpb.New(every)}
 	for _, in := range h.intervals {
 		if p := in.points[key]; p != nil && in.number >= first {
 			part.Points = append(part.Points, &pb.TrafficPoint{
@@ -41,10 +44,10 @@ func divided(sums []float32, by float64) []float64 {
 // MergeHistory adds up the parts of several nodes. It omits the intervals that are not complete
 // yet, and those that a node has dropped, because their sums would be too low.
 func MergeHistory(parts []*pb.GetTrafficHistoryResponse, now time.Time) *pb.GetTrafficHistoryResponse {
-	first, last := window(now)
+	first, every := firstKept(now), period
 	sums := map[int64]*counts{}
 	for _, part := range parts {
-		first = max(first, intervalAt(part.GetStart().AsTime()))
+		first, every = max(first, intervalAt(part.GetStart().AsTime())), max(every, part.GetReportInterval().AsDuration())
 		for _, p := range part.GetPoints() {
 			number := intervalAt(p.GetTime().AsTime()) - 1
 			if sums[number] == nil {
@@ -54,8 +57,8 @@ func MergeHistory(parts []*pb.GetTrafficHistoryResponse, now time.Time) *pb.GetT
 			addTo(sums[number].times[:], p.GetTimes())
 		}
 	}
-	merged := &pb.GetTrafficHistoryResponse{Step: durationpb.New(historyStep), Start: timestamppb.New(startOf(first))}
-	for number := first; number <= last; number++ {
+	merged := &pb.GetTrafficHistoryResponse{Step: durationpb.New(historyStep), Start: timestamppb.New(startOf(first)), ReportInterval: durationpb.New(every)}
+	for number, last := first, lastComplete(now, every); number <= last; number++ {
 		sum := sums[number]
 		if sum == nil {
 			if len(merged.Points) == 0 {

@@ -85,6 +85,30 @@ func TestHistory_AddsUpNodesAndPorts(t *testing.T) {
 	})
 }
 
+// No point is too high for the first report, or too low for one that is still to come to another node.
+func TestHistory_WaitsForTheSlowestProxy(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a, _ := reporting(t, Limits{}, "a")
+		b, _ := reporting(t, Limits{}, "b")
+		slow := b.join(Proxy{ID: "slow", Tenant: "default", Namespace: "default", Interval: 20 * time.Second})
+		var points []*pb.TrafficPoint
+		for second := 1; second < 90; second++ {
+			if time.Sleep(time.Second); second%20 == 0 {
+				b.addFamilies(t, slow, []*dto.MetricFamily{counter("cluster.web.upstream_rq_2xx", 200, time.Now().UnixMilli())})
+			}
+			points = historyOf(byService, "web", a, b).GetPoints()
+			for _, p := range points {
+				if !near(p.GetRequestsPerSecond(), 10) {
+					t.Fatalf("after %d s: %v, want 10 requests per second", second, p)
+				}
+			}
+		}
+		if len(points) != 6 {
+			t.Errorf("%d points, want 6", len(points))
+		}
+	})
+}
+
 func TestHistory_OutlivesTheProxyAndExpires(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, p := reporting(t, Limits{}, "a")

@@ -6,6 +6,7 @@ import (
 	"io"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -69,6 +70,14 @@ func (r *Report) release() {
 	*r = Report{}
 }
 
+// silence measures how long a stream has sent nothing.
+type silence struct {
+	timer *time.Timer
+	limit atomic.Int64
+}
+
+func (s *silence) restart() { s.timer.Reset(time.Duration(s.limit.Load())) }
+
 // take processes the reports of a stream until it ends.
 func (s *Server) take(g grpc.ServerStream) error {
 	aborted := make(chan error, 1)
@@ -80,10 +89,12 @@ func (s *Server) take(g grpc.ServerStream) error {
 		}
 	}
 	defer context.AfterFunc(s.alive, func() { abort(codes.Unavailable, errStopping()) })()
-	silent := time.AfterFunc(s.limits.Silent, func() {
-		abort(codes.DeadlineExceeded, fault.New(fault.Deadline, "the proxy sent nothing for %s", s.limits.Silent))
+	silent := &silence{}
+	silent.limit.Store(int64(s.limits.Silent))
+	silent.timer = time.AfterFunc(s.limits.Silent, func() {
+		abort(codes.DeadlineExceeded, fault.New(fault.Deadline, "the proxy sent nothing for %s", time.Duration(silent.limit.Load())))
 	})
-	defer silent.Stop()
+	defer silent.timer.Stop()
 	err := s.receive(g, silent)
 	switch {
 	case len(aborted) > 0:
@@ -102,7 +113,7 @@ func interrupt(g grpc.ServerStream, reason *status.Status) {
 	}
 }
 
-func (s *Server) receive(g grpc.ServerStream, silent *time.Timer) (err error) {
+func (s *Server) receive(g grpc.ServerStream, silent *silence) (err error) {
 	var from *proxy
 	var report Report
 	defer func() {
@@ -114,7 +125,7 @@ func (s *Server) receive(g grpc.ServerStream, silent *time.Timer) (err error) {
 		if err := g.RecvMsg(&report); err != nil {
 			return err
 		}
-		silent.Reset(s.limits.Silent)
+		silent.restart()
 		now := time.Now()
 		if !pace.AllowN(now, 1) {
 			return fault.New(fault.Exhausted, "the proxy sends more than %g messages per second", s.limits.Messages)
@@ -126,6 +137,8 @@ func (s *Server) receive(g grpc.ServerStream, silent *time.Timer) (err error) {
 			if from, err = s.identify(g.Context(), report.bytes(new([]byte))); err != nil {
 				return err
 			}
+			silent.limit.Add(int64(max(0, from.Interval-period)))
+			silent.restart()
 		}
 		if err := s.process(from, &report); err != nil {
 			return err

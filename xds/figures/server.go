@@ -22,6 +22,8 @@ type Proxy struct {
 	Key                   uint64 // identifies it in rollouts
 	Sidecar               bool
 	Stats                 resources.StatsLevel
+	// Interval is the time between its reports, according to its bootstrap; zero for the default.
+	Interval time.Duration
 	// Serves reports whether it has requests of another tenant, too; nil: of none.
 	Serves func(tenant string) bool
 	// Reported, if set, also receives each of its messages, with the period that the counters cover. It must not keep the slice.
@@ -61,7 +63,7 @@ type Limits struct {
 	All      int           // those of all proxies together; default 200,000
 	Indexed  int           // entries kept so that names are parsed only once, 70 to 100 for a sidecar with 20 services; default 1,500,000
 	Named    int           // services and routes that metrics name; default 1,000
-	Silent   time.Duration // how long a proxy may send nothing; default 30 s
+	Silent   time.Duration // how long a proxy with the default interval may send nothing; default 30 s
 	Idle     time.Duration // how long metrics name what gets no requests; default 1 h
 	Points   int           // points of the history, about 130 bytes each; default 400,000
 	Wait     time.Duration // how long a message may wait for those of other proxies before it is skipped; default 4 s

@@ -16,8 +16,8 @@ import (
 const (
 	classes = 5 // of status codes, from 1xx
 	buckets = len(resources.FigureBounds) + 1
-	// period is how often a proxy sends its figures, unless it says otherwise by when it took them.
-	period    = 5 * time.Second
+	// period is how often a proxy sends its figures, unless it says otherwise by its Interval or by when it took them.
+	period    = resources.DefaultStatsInterval
 	maxPeriod = time.Minute
 )
 
@@ -120,7 +120,8 @@ func newTable(l *Limits) table {
 }
 
 func (s *Server) join(who Proxy) *proxy {
-	p := &proxy{Proxy: who, period: period, series: map[subject]*series{}}
+	who.Interval = cmp.Or(who.Interval, period)
+	p := &proxy{Proxy: who, period: who.Interval, series: map[subject]*series{}}
 	p.track.key = keyOf(pb.TrafficBy_TRAFFIC_BY_PROXY, who.Tenant, who.Namespace, who.ID)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,11 +1,13 @@
 package resources
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	bootstrapv3 "github.com/envoyproxy/go-control-plane/envoy/config/bootstrap/v3"
 	_ "github.com/envoyproxy/go-control-plane/envoy/config/metrics/v3"                                      // protojson reads its @type
@@ -56,6 +58,8 @@ type EnvoyBootstrapOptions struct {
 	AllowPaths []string
 	// Stats is the name of the StatsLevel of an edge; empty for the default.
 	Stats string
+	// StatsInterval is the time between two reports of statistics; zero for DefaultStatsInterval.
+	StatsInterval time.Duration `json:",omitempty"`
 	// CapBackoff makes Envoy notice a vanished host sooner; see cappedBackoff. It requires that Envoy's
 	// machine has BackoffSysctl. On any other, connections fail.
 	CapBackoff bool
@@ -93,8 +97,12 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 		return nil, err
 	}
 	stats, err := ParseStatsLevel("stats", o.Stats, role)
-	if err != nil {
+	interval := cmp.Or(o.StatsInterval, DefaultStatsInterval)
+	if err := cmp.Or(err, CheckStatsInterval("stats-interval", interval)); err != nil {
 		return nil, err
+	}
+	if interval != DefaultStatsInterval {
+		metadata[MetadataStatsInterval] = interval.String()
 	}
 	if stats != StatsRoutes {
 		metadata[MetadataStats] = o.Stats
@@ -134,7 +142,7 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if manager := o.clusterManager(role, metadata); len(manager) > 0 {
 		bootstrap["cluster_manager"] = manager
 	}
-	sendFigures(bootstrap, stats)
+	sendFigures(bootstrap, stats, interval)
 	return bootstrapYAML(bootstrap)
 }
 

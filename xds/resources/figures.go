@@ -2,6 +2,7 @@ package resources
 
 import (
 	"strings"
+	"time"
 
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/naming"
@@ -32,9 +33,6 @@ var figures = map[string]Figure{
 
 // FigureBounds are the upper bounds of the buckets of AnswerTime in ms; one more has what took longer. API clients know them.
 var FigureBounds = [...]float64{0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 30_000}
-
-// figuresPeriod is how often an Envoy sends its figures, all in one message: only since 1.37 it can send several.
-const figuresPeriod = "5s"
 
 // These patterns match the names of all stats that an Envoy keeps, and so sends. Those of clusters have no dot: behind one Envoy counts the same
 // requests again, by zone for instance. The last ones are of Envoy itself, some 5 KB in all, for who reads its admin interface.
@@ -98,8 +96,8 @@ func ParseService(of string) (service, namespace, port string, ok bool) {
 }
 
 // sendFigures makes an Envoy send its figures to the servers. It has hundreds of stats for each service and host, and a sink gets all that it
-// keeps: so it keeps few.
-func sendFigures(bootstrap object, level StatsLevel) {
+// keeps: so it keeps few. Each report is one message: only since 1.37 it can send several.
+func sendFigures(bootstrap object, level StatsLevel, interval time.Duration) {
 	var patterns []any
 	for _, p := range level.kept() {
 		patterns = append(patterns, object{"safe_regex": object{"regex": p}})
@@ -108,7 +106,7 @@ func sendFigures(bootstrap object, level StatsLevel) {
 	for _, b := range FigureBounds {
 		bounds = append(bounds, b)
 	}
-	bootstrap["stats_flush_interval"] = figuresPeriod
+	bootstrap["stats_flush_interval"] = interval.String()
 	bootstrap["stats_config"] = object{
 		"stats_matcher":             object{"inclusion_list": object{"patterns": patterns}},
 		"histogram_bucket_settings": []any{object{"match": object{"suffix": ".upstream_rq_time"}, "buckets": bounds}},

@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// simulated is a proxy. Like an Envoy it reports every 5 s, each at its own moment, and not always to the node that configures it.
+// simulated is a proxy. Like an Envoy it reports periodically, each at its own moment, and not always to the node that configures it.
 type simulated struct {
 	n       int
 	key     uint64
@@ -48,6 +48,7 @@ type region struct {
 	rejection string // what canaries say
 	random    *rand.Rand
 	seconds   int
+	interval  int // of reports, in seconds
 }
 
 func simulate(t *testing.T, proxies int, test func(r *region)) {
@@ -55,7 +56,7 @@ func simulate(t *testing.T, proxies int, test func(r *region)) {
 	bubble.Test(t, func(t *testing.T) {
 		r := &region{
 			Store: teststore.New(t, [16]byte{1}, "dc1"), t: t, alive: []string{"n1", "n2", "n3"}, leader: "n1",
-			status: answers(200, 200), random: rand.New(rand.NewPCG(1, 2)),
+			status: answers(200, 200), random: rand.New(rand.NewPCG(1, 2)), interval: 5,
 		}
 		r.restart()
 		r.connect(proxies)
@@ -121,7 +122,7 @@ func (r *region) sample(node string, k registry.RolloutKey) *pb.RolloutSample {
 	for _, p := range r.proxies {
 		if !p.gone && r.alive[p.n%len(r.alive)] == node {
 			m := &pb.RolloutSample_Proxy{Key: p.key, Id: fmt.Sprint("edge-", p.n), Applied: rollout.HasCanary(p.key), OnTrial: r.onTrial(p)}
-			m.Recovering = !m.GetOnTrial() && time.Since(p.hadAt) < 11*time.Second
+			m.Recovering = !m.GetOnTrial() && time.Since(p.hadAt) < time.Duration(2*r.interval+1)*time.Second
 			if m.GetApplied() && r.rejection != "" {
 				m.Applied, m.Rejection = false, r.rejection
 			}
@@ -129,7 +130,7 @@ func (r *region) sample(node string, k registry.RolloutKey) *pb.RolloutSample {
 		}
 		if !p.gone && r.alive[p.n/2%len(r.alive)] == node && p.report != nil {
 			out.Reports = append(out.Reports, &pb.RolloutSample_Report{
-				Key: p.key, Stamp: p.at.UnixMilli(), Age: durationpb.New(time.Since(p.at)), Period: durationpb.New(5 * time.Second), Answers: p.report,
+				Key: p.key, Stamp: p.at.UnixMilli(), Age: durationpb.New(time.Since(p.at)), Period: &durationpb.Duration{Seconds: int64(r.interval)}, Answers: p.report,
 			})
 		}
 	}
@@ -165,7 +166,7 @@ func (r *region) serve(p *simulated) {
 			p.counted.Succeeded++
 		}
 	}
-	if (r.seconds+2*p.n)%5 == 0 {
+	if (r.seconds+2*p.n)%r.interval == 0 {
 		p.report, p.at, p.counted = p.counted, time.Now(), &pb.AnswerCounts{}
 	}
 }
@@ -175,7 +176,7 @@ func refOf(name string) registry.Ref { return registry.RefTo(record.KindResilien
 // begin writes policies with a rollout, once all proxies have reported.
 func (r *region) begin(plan *pb.Rollout, names ...string) {
 	r.t.Helper()
-	r.run(10 * time.Second)
+	r.run(time.Duration(2*r.interval) * time.Second)
 	r.write(plan, names...)
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
@@ -87,6 +88,26 @@ func TestRollout_WaitsDuringAnOutage(t *testing.T) {
 				r.after(3*minute, "PROMOTED", proxies)
 			})
 		}
+	}
+}
+
+func TestRollout_WithLongReportIntervals(t *testing.T) {
+	for shift := range 20 {
+		simulate(t, 2, func(r *region) {
+			r.interval = 20
+			r.begin(&pb.Rollout{Wait: durationpb.New(time.Hour)}, "web")
+			r.after(time.Duration(60+shift)*second, "RUNNING 1", 1)
+			r.status = answers(503, 503) // the canary may report this 18 s before the other proxy
+			r.after(minute, "WAITING 1 outage in progress", 1)
+			r.status = answers(200, 503)
+			r.after(2*minute, "ROLLED_BACK 1", 1)
+		})
+		simulate(t, 20, func(r *region) {
+			r.interval, r.status = 20, answers(200, 503)
+			r.run(time.Duration(shift) * second)
+			r.begin(&pb.Rollout{}, "web")
+			r.after(45*second, "ROLLED_BACK 1", 1)
+		})
 	}
 }
 

@@ -2053,9 +2053,12 @@ type MakeBootstrapResponse struct {
 	// The reason why `mesh` is false, if the server knows one.
 	MeshProblem string `protobuf:"bytes,6,opt,name=mesh_problem,json=meshProblem,proto3" json:"mesh_problem,omitempty"`
 	// True if every server of the region supports transparent sidecars. A server of an earlier release never sets it.
-	Transparent   bool `protobuf:"varint,7,opt,name=transparent,proto3" json:"transparent,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Transparent bool `protobuf:"varint,7,opt,name=transparent,proto3" json:"transparent,omitempty"`
+	// How often a new sidecar should report its statistics. It grows with the number of sidecars in
+	// the region. Unset, which means 5 s, while the region has a server of an earlier release.
+	SidecarStatsInterval *durationpb.Duration `protobuf:"bytes,8,opt,name=sidecar_stats_interval,json=sidecarStatsInterval,proto3" json:"sidecar_stats_interval,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *MakeBootstrapResponse) Reset() {
@@ -2135,6 +2138,13 @@ func (x *MakeBootstrapResponse) GetTransparent() bool {
 		return x.Transparent
 	}
 	return false
+}
+
+func (x *MakeBootstrapResponse) GetSidecarStatsInterval() *durationpb.Duration {
+	if x != nil {
+		return x.SidecarStatsInterval
+	}
+	return nil
 }
 
 var File_supercluster_v1_operate_proto protoreflect.FileDescriptor
@@ -2307,7 +2317,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\x02id\"D\n" +
 	"\x10GetProxyResponse\x120\n" +
 	"\aproxies\x18\x01 \x03(\v2\x16.supercluster.v1.ProxyR\aproxies\"\x16\n" +
-	"\x14MakeBootstrapRequest\"\xc8\x01\n" +
+	"\x14MakeBootstrapRequest\"\x99\x02\n" +
 	"\x15MakeBootstrapResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12\x10\n" +
@@ -2315,7 +2325,8 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x04role\x18\x04 \x01(\tR\x04role\x12\x12\n" +
 	"\x04mesh\x18\x05 \x01(\bR\x04mesh\x12!\n" +
 	"\fmesh_problem\x18\x06 \x01(\tR\vmeshProblem\x12 \n" +
-	"\vtransparent\x18\a \x01(\bR\vtransparent*k\n" +
+	"\vtransparent\x18\a \x01(\bR\vtransparent\x12O\n" +
+	"\x16sidecar_stats_interval\x18\b \x01(\v2\x19.google.protobuf.DurationR\x14sidecarStatsInterval*k\n" +
 	"\tTrafficBy\x12\x1a\n" +
 	"\x16TRAFFIC_BY_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TRAFFIC_BY_SERVICE\x10\x01\x12\x14\n" +
@@ -2415,33 +2426,34 @@ var file_supercluster_v1_operate_proto_depIdxs = []int32{
 	21, // 24: supercluster.v1.Proxy.working_set:type_name -> supercluster.v1.WorkingSet
 	20, // 25: supercluster.v1.ListProxiesResponse.proxies:type_name -> supercluster.v1.Proxy
 	20, // 26: supercluster.v1.GetProxyResponse.proxies:type_name -> supercluster.v1.Proxy
-	1,  // 27: supercluster.v1.ClusterService.GetStatus:input_type -> supercluster.v1.GetStatusRequest
-	10, // 28: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
-	2,  // 29: supercluster.v1.ClusterService.ListServers:input_type -> supercluster.v1.ListServersRequest
-	13, // 30: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
-	4,  // 31: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
-	18, // 32: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
-	23, // 33: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
-	25, // 34: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
-	15, // 35: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
-	31, // 36: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
-	32, // 37: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
-	6,  // 38: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
-	12, // 39: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
-	3,  // 40: supercluster.v1.ClusterService.ListServers:output_type -> supercluster.v1.ListServersResponse
-	14, // 41: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
-	5,  // 42: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
-	22, // 43: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
-	24, // 44: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
-	26, // 45: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
-	17, // 46: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
-	33, // 47: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
-	34, // 48: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
-	38, // [38:49] is the sub-list for method output_type
-	27, // [27:38] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	27, // 27: supercluster.v1.MakeBootstrapResponse.sidecar_stats_interval:type_name -> google.protobuf.Duration
+	1,  // 28: supercluster.v1.ClusterService.GetStatus:input_type -> supercluster.v1.GetStatusRequest
+	10, // 29: supercluster.v1.ClusterService.ListMembers:input_type -> supercluster.v1.ListMembersRequest
+	2,  // 30: supercluster.v1.ClusterService.ListServers:input_type -> supercluster.v1.ListServersRequest
+	13, // 31: supercluster.v1.ClusterService.Compact:input_type -> supercluster.v1.CompactRequest
+	4,  // 32: supercluster.v1.ClusterService.Backup:input_type -> supercluster.v1.BackupRequest
+	18, // 33: supercluster.v1.ProxyService.ListProxies:input_type -> supercluster.v1.ListProxiesRequest
+	23, // 34: supercluster.v1.ProxyService.GetProxy:input_type -> supercluster.v1.GetProxyRequest
+	25, // 35: supercluster.v1.ProxyService.MakeBootstrap:input_type -> supercluster.v1.MakeBootstrapRequest
+	15, // 36: supercluster.v1.ProxyService.ListTraffic:input_type -> supercluster.v1.ListTrafficRequest
+	31, // 37: supercluster.v1.ProxyService.ListTrafficStatus:input_type -> supercluster.v1.ListTrafficStatusRequest
+	32, // 38: supercluster.v1.ProxyService.PreviewTraffic:input_type -> supercluster.v1.PreviewTrafficRequest
+	6,  // 39: supercluster.v1.ClusterService.GetStatus:output_type -> supercluster.v1.GetStatusResponse
+	12, // 40: supercluster.v1.ClusterService.ListMembers:output_type -> supercluster.v1.ListMembersResponse
+	3,  // 41: supercluster.v1.ClusterService.ListServers:output_type -> supercluster.v1.ListServersResponse
+	14, // 42: supercluster.v1.ClusterService.Compact:output_type -> supercluster.v1.CompactResponse
+	5,  // 43: supercluster.v1.ClusterService.Backup:output_type -> supercluster.v1.BackupResponse
+	22, // 44: supercluster.v1.ProxyService.ListProxies:output_type -> supercluster.v1.ListProxiesResponse
+	24, // 45: supercluster.v1.ProxyService.GetProxy:output_type -> supercluster.v1.GetProxyResponse
+	26, // 46: supercluster.v1.ProxyService.MakeBootstrap:output_type -> supercluster.v1.MakeBootstrapResponse
+	17, // 47: supercluster.v1.ProxyService.ListTraffic:output_type -> supercluster.v1.ListTrafficResponse
+	33, // 48: supercluster.v1.ProxyService.ListTrafficStatus:output_type -> supercluster.v1.ListTrafficStatusResponse
+	34, // 49: supercluster.v1.ProxyService.PreviewTraffic:output_type -> supercluster.v1.PreviewTrafficResponse
+	39, // [39:50] is the sub-list for method output_type
+	28, // [28:39] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_operate_proto_init() }

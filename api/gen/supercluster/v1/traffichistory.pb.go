@@ -209,9 +209,12 @@ type GetTrafficHistoryResponse struct {
 	// memory limit.
 	Start *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start,proto3" json:"start,omitempty"`
 	// The nodes that did not respond. The traffic that was reported to them is missing.
-	SilentNodes   []string `protobuf:"bytes,4,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SilentNodes []string `protobuf:"bytes,4,rep,name=silent_nodes,json=silentNodes,proto3" json:"silent_nodes,omitempty"`
+	// The longest time between two reports of a connected proxy. An interval is complete only that
+	// long after its end.
+	ReportInterval *durationpb.Duration `protobuf:"bytes,5,opt,name=report_interval,json=reportInterval,proto3" json:"report_interval,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetTrafficHistoryResponse) Reset() {
@@ -272,6 +275,13 @@ func (x *GetTrafficHistoryResponse) GetSilentNodes() []string {
 	return nil
 }
 
+func (x *GetTrafficHistoryResponse) GetReportInterval() *durationpb.Duration {
+	if x != nil {
+		return x.ReportInterval
+	}
+	return nil
+}
+
 var File_supercluster_v1_traffichistory_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_traffichistory_proto_rawDesc = "" +
@@ -290,12 +300,13 @@ const file_supercluster_v1_traffichistory_proto_rawDesc = "" +
 	"\x03p50\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03p50\x12+\n" +
 	"\x03p99\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03p99\x12\x18\n" +
 	"\aanswers\x18\x06 \x03(\x01R\aanswers\x12\x14\n" +
-	"\x05times\x18\a \x03(\x01R\x05times\"\xd6\x01\n" +
+	"\x05times\x18\a \x03(\x01R\x05times\"\x9a\x02\n" +
 	"\x19GetTrafficHistoryResponse\x125\n" +
 	"\x06points\x18\x01 \x03(\v2\x1d.supercluster.v1.TrafficPointR\x06points\x12-\n" +
 	"\x04step\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04step\x120\n" +
 	"\x05start\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05start\x12!\n" +
-	"\fsilent_nodes\x18\x04 \x03(\tR\vsilentNodes2\xa5\x01\n" +
+	"\fsilent_nodes\x18\x04 \x03(\tR\vsilentNodes\x12B\n" +
+	"\x0freport_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x0ereportInterval2\xa5\x01\n" +
 	"\x15TrafficHistoryService\x12\x8b\x01\n" +
 	"\x11GetTrafficHistory\x12).supercluster.v1.GetTrafficHistoryRequest\x1a*.supercluster.v1.GetTrafficHistoryResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/api/v1/traffic/historyB\xbc\x01\n" +
 	"\x13com.supercluster.v1B\x13TraffichistoryProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
@@ -329,13 +340,14 @@ var file_supercluster_v1_traffichistory_proto_depIdxs = []int32{
 	1, // 4: supercluster.v1.GetTrafficHistoryResponse.points:type_name -> supercluster.v1.TrafficPoint
 	5, // 5: supercluster.v1.GetTrafficHistoryResponse.step:type_name -> google.protobuf.Duration
 	4, // 6: supercluster.v1.GetTrafficHistoryResponse.start:type_name -> google.protobuf.Timestamp
-	0, // 7: supercluster.v1.TrafficHistoryService.GetTrafficHistory:input_type -> supercluster.v1.GetTrafficHistoryRequest
-	2, // 8: supercluster.v1.TrafficHistoryService.GetTrafficHistory:output_type -> supercluster.v1.GetTrafficHistoryResponse
-	8, // [8:9] is the sub-list for method output_type
-	7, // [7:8] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	5, // 7: supercluster.v1.GetTrafficHistoryResponse.report_interval:type_name -> google.protobuf.Duration
+	0, // 8: supercluster.v1.TrafficHistoryService.GetTrafficHistory:input_type -> supercluster.v1.GetTrafficHistoryRequest
+	2, // 9: supercluster.v1.TrafficHistoryService.GetTrafficHistory:output_type -> supercluster.v1.GetTrafficHistoryResponse
+	9, // [9:10] is the sub-list for method output_type
+	8, // [8:9] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_traffichistory_proto_init() }

@@ -20,8 +20,8 @@ func graphCommand(a *cli.App) *cobra.Command {
 		Use: "graph [SERVICE]", Short: "Show which services call each other, and whether the calls are encrypted and allowed",
 		Long: `Show the calls to the services of a namespace, or the calls to and from one service.
 
-The counts are requests for HTTP and gRPC, and connections for TCP. Sidecars report them every 5s.
-The servers keep them in memory for 24h.
+The counts are requests for HTTP and gRPC, and connections for TCP. Sidecars report them every 5s,
+or up to every 20s in a large region. The servers keep them in memory for 24h.
 
 ERRORS is the share of the allowed requests that ended with a 5xx status, a gRPC server error or no response. It is
 "unknown" if no response was measured, as for TCP. P50 and P99 are percentiles of the duration of the requests.`,
@@ -86,7 +86,7 @@ func graphTable(t *cli.Table, r *pb.GetServiceGraphResponse, calls string) {
 			errorsText(e), latencyText(e.GetResponses().GetP50()), latencyText(e.GetResponses().GetP99()))
 	}
 	if len(r.GetEdges()) == 0 {
-		t.Note("no sidecar has reported a call %s in the last %s; reports arrive every 5s", calls, r.GetWindow().AsDuration())
+		t.Note("no sidecar has reported a call %s in the last %s; reports arrive every 5s, or up to every 20s in a large region", calls, r.GetWindow().AsDuration())
 	}
 	for _, gap := range graphGaps(r) {
 		t.Note("%s", gap)

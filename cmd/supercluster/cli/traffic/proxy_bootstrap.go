@@ -17,6 +17,7 @@ import (
 	"supercluster/internal/fault"
 	"supercluster/internal/tlsfiles"
 	"supercluster/registry/access"
+	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
@@ -179,6 +180,9 @@ func renderBootstrap(a *cli.App, id string, who proxyIdentity, b *bootstrapFlags
 	options := resources.EnvoyBootstrapOptions(b.envoy)
 	options.ID, options.Servers, options.Region = id, r.GetServers(), r.GetRegion()
 	options.Tenant, options.Namespace, options.TLS, options.Token = who.tenant, who.namespace, files, who.token
+	if options.Role == string(ir.RoleSidecar) {
+		options.StatsInterval = cmp.Or(options.StatsInterval, r.GetSidecarStatsInterval().AsDuration())
+	}
 	b.resolved = options
 	data, err := resources.EnvoyBootstrap(options)
 	if err == nil && remark != "" {

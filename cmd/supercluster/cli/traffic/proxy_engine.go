@@ -63,7 +63,8 @@ func (e *engineFlags) check(cmd *cobra.Command, role string, envoyArguments []st
 	}
 	e.dataDir, err = config.Path(e.dataDir)
 	return cmp.Or(err, cli.RejectFlags(cmd, "requires Envoy, because the built-in proxy cannot be a sidecar or a mesh gateway",
-		"service", "instance", "upstream", "uses", "services", "sidecar-bind", "app-address", "mesh-gateway", "transparent"))
+		"service", "instance", "upstream", "uses", "services", "sidecar-bind", "app-address", "mesh-gateway", "transparent"),
+		cli.RejectFlags(cmd, "requires Envoy, because the built-in proxy always reports every 5s", "stats-interval"))
 }
 
 func (e *engineFlags) checkFileMode(cmd *cobra.Command) error {

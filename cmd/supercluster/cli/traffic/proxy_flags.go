@@ -57,6 +57,7 @@ func (b *bootstrapFlags) add(f *pflag.FlagSet) {
 	f.Uint32Var(&b.envoy.TrustedHops, "trusted-hops", 0, "number of proxies in front of an edge whose x-forwarded-for and x-forwarded-proto are trusted: 1 behind a load balancer that terminates TLS")
 	f.StringArrayVar(&b.envoy.AllowPaths, "allow-path", nil, "directory on the proxy's machine from which it may serve files and error pages, and in which it may use Unix sockets; can be repeated")
 	f.StringVar(&b.envoy.Stats, "stats", "", "finest level at which an edge counts requests: routes, services or listeners; fewer statistics use less CPU (default routes)")
+	f.DurationVar(&b.envoy.StatsInterval, "stats-interval", 0, "time between Envoy's reports of statistics, from 5s to 20s (default 5s, or longer for a sidecar in a region with more than 2,500)")
 	f.StringVar(&b.envoy.Zone, "zone", "", "zone of the client")
 	f.StringVar(&b.files.Cert, "proxy-cert", "", "path of the client's PEM certificate on the client's machine")
 	f.StringVar(&b.files.Key, "proxy-key", "", "PEM file of the certificate's private key")
@@ -76,7 +77,7 @@ func (b *bootstrapFlags) check(cmd *cobra.Command) error {
 	if err := b.checkMeshGateway(cmd); err != nil {
 		return err
 	}
-	if err := cmp.Or(b.checkService(cmd), b.checkWorkingSet(cmd), b.checkCertDir(cmd), b.checkAllowedPaths(), b.checkStats(cmd)); err != nil {
+	if err := cmp.Or(b.checkService(cmd), b.checkWorkingSet(cmd), b.checkCertDir(cmd), b.checkAllowedPaths(), b.checkStats(cmd), b.checkStatsInterval(cmd)); err != nil {
 		return err
 	}
 	if !b.grpc && b.envoy.Listen == "" && b.envoy.Gateway == "" && b.envoy.Service == "" {
@@ -105,6 +106,14 @@ func (b *bootstrapFlags) checkStats(cmd *cobra.Command) error {
 	}
 	_, err := resources.ParseStatsLevel(flag, b.envoy.Stats, ir.Role(cmp.Or(b.envoy.Role, string(ir.RoleEdge))))
 	return err
+}
+
+func (b *bootstrapFlags) checkStatsInterval(cmd *cobra.Command) error {
+	const name = "stats-interval"
+	if b.grpc || !cmd.Flags().Changed(name) {
+		return cli.RejectFlags(cmd, "is only valid for Envoy, not with --grpc", name)
+	}
+	return resources.CheckStatsInterval("--"+name, b.envoy.StatsInterval)
 }
 
 // checkWorkingSet validates --uses and --services, once the role is known.

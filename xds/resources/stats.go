@@ -1,13 +1,16 @@
 package resources
 
 import (
+	"iter"
 	"slices"
+	"time"
 
 	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"supercluster/internal/fault"
+	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"
 )
@@ -71,4 +74,46 @@ func (l StatsLevel) router(m *hcmv3.HttpConnectionManager) error {
 	packed, err := envoyconf.Pack(&router)
 	last.ConfigType = &hcmv3.HttpFilter_TypedConfig{TypedConfig: packed}
 	return err
+}
+
+// MetadataStatsInterval is the key of node.metadata that repeats stats_flush_interval, if that is not DefaultStatsInterval.
+const MetadataStatsInterval = "sc.stats-interval"
+
+// The range of the time between two reports of an Envoy's statistics.
+const (
+	// DefaultStatsInterval is also the shortest.
+	DefaultStatsInterval = 5 * time.Second
+	// MaxStatsInterval is well below the 30 s of silence after which servers of every release end a stream.
+	MaxStatsInterval = 20 * time.Second
+)
+
+// reportsPerSecond is the rate that the sidecars of a region should not exceed together.
+const reportsPerSecond = 500
+
+// SidecarStatsInterval returns the interval for a new sidecar in a region with these services. It counts registered sidecars
+// instead of connected ones, so that all servers agree, also while a fleet starts or reconnects.
+func SidecarStatsInterval(services iter.Seq[*registry.ServiceView]) time.Duration {
+	interval, sidecars := DefaultStatsInterval, 0
+	for s := range services {
+		for sidecars += s.LocalMesh.Sidecars; sidecars > reportsPerSecond*int(interval/time.Second); {
+			if interval += DefaultStatsInterval; interval == MaxStatsInterval {
+				return interval
+			}
+		}
+	}
+	return interval
+}
+
+// CheckStatsInterval validates the interval for a bootstrap.
+func CheckStatsInterval(field string, interval time.Duration) error {
+	if interval < DefaultStatsInterval || interval > MaxStatsInterval || interval%time.Second != 0 {
+		return fault.Field(field, "%s is not a whole number of seconds from %s to %s", interval, DefaultStatsInterval, MaxStatsInterval)
+	}
+	return nil
+}
+
+// StatsIntervalOf returns the valid interval that is closest to a value of MetadataStatsInterval.
+func StatsIntervalOf(text string) time.Duration {
+	interval, _ := time.ParseDuration(text) // zero if it is absent or malformed
+	return min(max(interval, DefaultStatsInterval), MaxStatsInterval)
 }
