@@ -45,7 +45,7 @@ func (t jsonText) decode(data []byte, v any) error {
 		return decodeError{fault.New(fault.Invalid, "the request body is encoded as UTF-16").WithHint("send it as UTF-8")}
 	}
 	data = bytes.TrimPrefix(data, []byte(syntax.Mark))
-	if m, ok := v.(proto.Message); ok && t.UnmarshalOptions.Unmarshal(data, m) == nil {
+	if m, ok := v.(proto.Message); ok && (messagejson.Decode(data, m) || t.UnmarshalOptions.Unmarshal(data, m) == nil) {
 		return nil // the gateway's decoder parses the text twice, so that it can ignore what follows the message
 	}
 	err := t.Unmarshal(data, v)

@@ -1,7 +1,7 @@
-// Package messagejson encodes messages in the JSON form of the HTTP API.
+// Package messagejson encodes and decodes messages in the JSON form of the HTTP API.
 //
 // The result is that of protojson without its random spaces. protojson inspects and sorts the fields of each message
-// that it encodes. This package does so once for each type, and leaves the less common types to protojson.
+// that it handles. This package does so once for each type, and leaves the less common types to protojson.
 package messagejson
 
 import (
@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // Options defines the form: the names of the proto files, with default values.
@@ -54,6 +55,9 @@ type field struct {
 }
 
 func compile(t reflect.Type) encoder {
+	if t == reflect.TypeFor[*durationpb.Duration]() {
+		return appendDuration
+	}
 	fields, ok := fieldsOf(t)
 	if !ok {
 		return appendWithLibrary
@@ -76,9 +80,14 @@ func compile(t reflect.Type) encoder {
 	}
 }
 
+// isNative reports whether a type is that of a message of the native API.
+func isNative(t reflect.Type) bool {
+	return t.Kind() == reflect.Pointer && t.Elem().PkgPath() == "supercluster/api/gen/supercluster/v1"
+}
+
 // fieldsOf returns the fields of a message of the native API, or false if one of them is not supported.
 func fieldsOf(t reflect.Type) (fields []field, ok bool) {
-	if t.Kind() != reflect.Pointer || t.Elem().PkgPath() != "supercluster/api/gen/supercluster/v1" {
+	if !isNative(t) {
 		return nil, false
 	}
 	declared := reflect.Zero(t).Interface().(proto.Message).ProtoReflect().Descriptor().Fields()
@@ -210,6 +219,22 @@ func appendString(b []byte, s string) ([]byte, error) {
 		}
 	}
 	return append(append(b, s[from:]...), '"'), nil
+}
+
+// appendDuration leaves negative and invalid durations to protojson.
+func appendDuration(b []byte, v reflect.Value) ([]byte, error) {
+	d := v.Interface().(*durationpb.Duration)
+	if !d.IsValid() || d.GetSeconds() < 0 || d.GetNanos() < 0 {
+		return appendWithLibrary(b, v)
+	}
+	b = strconv.AppendInt(append(b, '"'), d.GetSeconds(), 10)
+	if d.GetNanos() > 0 {
+		point := len(b)
+		b = strconv.AppendInt(b, 1e9+int64(d.GetNanos()), 10) // the leading 1 pads the fraction with zeros
+		b[point] = '.'
+		b = bytes.TrimSuffix(bytes.TrimSuffix(b, []byte("000")), []byte("000"))
+	}
+	return append(b, 's', '"'), nil
 }
 
 func appendWithLibrary(b []byte, v reflect.Value) ([]byte, error) {

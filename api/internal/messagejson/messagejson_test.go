@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -34,6 +35,11 @@ func TestAppend_EqualsProtojson(t *testing.T) {
 	}
 	compare(t, &pb.Instance{Tags: []string{"\xff"}})
 	compare(t, &pb.Instance{Checks: []*pb.Check{nil}})
+	for _, seconds := range []int64{-1, 0, 1000, 315_576_000_000, 315_576_000_001} {
+		for _, nanos := range []int32{-1, 0, 1, 1000, 120_000, 1_000_000, 500_000_000, 999_999_999, 1_000_000_000} {
+			compare(t, &pb.Check{Interval: &durationpb.Duration{Seconds: seconds, Nanos: nanos}})
+		}
+	}
 	if _, ok := fieldsOf(reflect.TypeFor[*pb.Instance]()); !ok {
 		t.Error("instances are left to protojson")
 	}
