@@ -3,9 +3,13 @@ package consul
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
+	"sort"
+
+	"golang.org/x/sync/errgroup"
 
 	"supercluster/api/consul/intention"
 	"supercluster/api/consul/wire"
@@ -14,6 +18,9 @@ import (
 )
 
 const wildcard = "*"
+
+// destinationConcurrency is the number of destinations whose intentions are copied at a time.
+const destinationConcurrency = 32
 
 // defaultIntention is `* => *`, which decides the calls that match no other intention.
 func defaultIntention() subject { return subject{KindIntention, wildcard, wildcard} }
@@ -61,7 +68,7 @@ func (m *importer) readIntentions(ctx context.Context) (all []wire.Intention, er
 	return all, nil
 }
 
-// intentionCopy copies intentions one at a time.
+// intentionCopy is the state of copyIntentions.
 type intentionCopy struct {
 	*importer
 	all  []wire.Intention
@@ -80,16 +87,12 @@ func (m *importer) copyIntentions(ctx context.Context) (err error) {
 	if c.here, err = m.native.list(ctx); err != nil {
 		return err
 	}
-	for i := range c.all {
-		in := &c.all[i]
-		result, err := c.copyIntention(ctx, in)
-		if err != nil {
+	for rest := c.all; len(rest) > 0; {
+		n := sort.Search(len(rest), func(i int) bool { return order(&rest[i]) > order(&rest[0]) })
+		if err := c.copyTogether(ctx, rest[:n]); err != nil {
 			return err
 		}
-		if result != Unchanged && !isWrite(result) && has(in, "deny") {
-			c.missing = append(c.missing, in)
-			m.report.MissingDenies++
-		}
+		rest = rest[n:]
 	}
 	// An intention that can no longer be translated has no native name, and must not look removed.
 	if !m.seesAll(PartIntentions) || len(c.missing) > 0 {
@@ -105,7 +108,42 @@ func (m *importer) copyIntentions(ctx context.Context) (err error) {
 	return nil
 }
 
-func (c *intentionCopy) copyIntention(ctx context.Context, in *wire.Intention) (string, error) {
+// copyTogether copies intentions of the same order. It copies several destinations at a time, so that the client
+// batches the writes.
+func (c *intentionCopy) copyTogether(ctx context.Context, all []wire.Intention) error {
+	wanted, results := make([]policies, len(all)), make([]string, len(all))
+	byDestination := map[string][]int{}
+	for i := range all {
+		if wanted[i], results[i] = c.translate(&all[i]); wanted[i] != nil {
+			destination := subjectOf(wanted[i][0]).Part
+			byDestination[destination] = append(byDestination[destination], i)
+		}
+	}
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(destinationConcurrency)
+	for _, destination := range slices.Sorted(maps.Keys(byDestination)) {
+		group.Go(func() (err error) {
+			for _, i := range byDestination[destination] {
+				// A write that has started gets its result even if another one fails, so that the ledger has it.
+				if err == nil && (running.Err() == nil || ctx.Err() != nil) {
+					results[i], err = c.replace(ctx, subjectOf(wanted[i][0]), wanted[i])
+				}
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	for i, result := range results {
+		if result != "" && result != Unchanged && !isWrite(result) && has(&all[i], "deny") {
+			c.missing = append(c.missing, &all[i])
+			c.report.MissingDenies++
+		}
+	}
+	return err
+}
+
+// translate returns the resources of an intention, or reports and returns the result of one that is not copied.
+func (c *intentionCopy) translate(in *wire.Intention) (_ policies, result string) {
 	written := subject{KindIntention, in.SourceName, in.DestinationName}
 	want, err := intention.Translate(*in, c.native.Namespace)
 	if err == nil && len(in.Permissions) > 0 {
@@ -115,19 +153,19 @@ func (c *intentionCopy) copyIntention(ctx context.Context, in *wire.Intention) (
 	}
 	if err != nil {
 		c.note(written, Skipped, describe(in)+err.Error())
-		return Skipped, nil
+		return nil, Skipped
 	}
 	s := subjectOf(want[0])
 	if first, taken := c.seen[s]; taken {
 		c.note(written, Failed, fmt.Sprintf("%sit has the same names here as %s", describe(in), first))
-		return Failed, nil
+		return nil, Failed
 	}
 	c.seen[s] = written
 	if deny := c.exception(in); deny != nil && c.here[s].version() != policies(want).version() {
 		c.note(written, Skipped, fmt.Sprintf("%sit would admit calls that %s => %s denies in Consul", describe(in), deny.SourceName, deny.DestinationName))
-		return Skipped, nil
+		return nil, Skipped
 	}
-	return c.replace(ctx, s, want)
+	return want, ""
 }
 
 func describe(in *wire.Intention) string {
