@@ -39,6 +39,11 @@ const (
 // wait for a newer view and try again. The instance it answers has defaults and the server's fields filled in. It
 // writes records of this region only. It does not end maintenance.
 func RegisterOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, error) {
+	return registerOp(v, in, w, (*registration).replace)
+}
+
+// registerOp validates a registration, and has build add its operations and their comparisons to the transaction.
+func registerOp(v *View, in *pb.Instance, w Write, build func(*registration, *record.Txn) error) (record.Op, *pb.Instance, error) {
 	if err := w.check(); err != nil {
 		return record.Op{}, nil, err
 	}
@@ -49,18 +54,9 @@ func RegisterOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, err
 	if err := v.checkIDOnNode(r, nil); err != nil {
 		return record.Op{}, nil, err
 	}
-	ops, err := r.replacingOps()
-	if err != nil {
+	op := w.txn(r.ids.tenant, record.ShardData, nil, nil, nil)
+	if err := build(r, op.Txn); err != nil {
 		return record.Op{}, nil, err
-	}
-	op := w.txn(r.ids.tenant, record.ShardData, nil, ops, nil)
-	if len(r.anew) > 0 {
-		op.Txn.Compare, op.Txn.Else = expecting(r.ids.instance(r.key), r.was.ModifyRevision)
-	}
-	// The operations keep maintenance only if the view shows it.
-	mark := r.ids.check(record.KindCheck, r.key, consulname.MaintenanceCheck)
-	if revision, ordinary := r.maintenanceRevision(); !ordinary {
-		op.Txn.Compare, op.Txn.Else = append(op.Txn.Compare, unchanged(mark, revision)), append(op.Txn.Else, peek(mark))
 	}
 	if err := v.guardService(r, op.Txn); err != nil {
 		return record.Op{}, nil, err
@@ -152,7 +148,7 @@ func (r *registration) puts(maintenance bool) ([]record.TxnOp, error) {
 	if err != nil {
 		return nil, err
 	}
-	ops := append(make([]record.TxnOp, 0, registrationOps(len(checks))), put(r.ids.instance(r.key), value))
+	ops := append(make([]record.TxnOp, 0, 1+len(checks)), put(r.ids.instance(r.key), value))
 	for _, c := range checks {
 		value, err := encode(c)
 		if err != nil {
@@ -166,6 +162,20 @@ func (r *registration) puts(maintenance bool) ([]record.TxnOp, error) {
 // registrationOps is the number of operations that replacingOps returns for a number of checks, outside maintenance.
 func registrationOps(checks int) int { return 3 + 3*checks }
 
+// replace builds the transaction of RegisterOp.
+func (r *registration) replace(t *record.Txn) (err error) {
+	if len(r.anew) > 0 {
+		t.Compare, t.Else = expecting(r.ids.instance(r.key), r.was.ModifyRevision)
+	}
+	// The operations keep maintenance only if the view shows it.
+	mark := r.ids.check(record.KindCheck, r.key, consulname.MaintenanceCheck)
+	if revision, ordinary := r.maintenanceRevision(); !ordinary {
+		t.Compare, t.Else = append(t.Compare, unchanged(mark, revision)), append(t.Else, peek(mark))
+	}
+	t.Then, err = r.replacingOps()
+	return err
+}
+
 // replacingOps returns the puts, and deletes of the ranges between the checks and statuses that stay. So a check
 // that this node has not seen yet goes too.
 func (r *registration) replacingOps() ([]record.TxnOp, error) {
@@ -174,6 +184,7 @@ func (r *registration) replacingOps() ([]record.TxnOp, error) {
 	if err != nil {
 		return nil, err
 	}
+	ops = slices.Grow(ops, registrationOps(len(r.now.GetChecks()))-len(ops))
 	stay := make([]string, 0, len(r.now.GetChecks())+1)
 	for _, c := range r.now.GetChecks() {
 		stay = append(stay, c.GetId())

@@ -68,6 +68,37 @@ func EditOp(v *View, e Edit, w Write) (record.Op, error) {
 	return b.op, nil
 }
 
+// RegisterAsSeenOp makes the changes of RegisterOp, but holds only while the instance is as the view shows it, or is
+// still absent. That spares every node the search for checks that the view lacks. On Conflict or Exists, use RegisterOp.
+func RegisterAsSeenOp(v *View, in *pb.Instance, w Write) (record.Op, *pb.Instance, error) {
+	if v.Undecodable() > 0 { // the view may lack a check of the instance
+		return RegisterOp(v, in, w)
+	}
+	return registerOp(v, in, w, (*registration).replaceSeen)
+}
+
+// replaceSeen builds the transaction of RegisterAsSeenOp. Checks and maintenance change only together with their
+// instance, so one comparison covers them.
+func (r *registration) replaceSeen(t *record.Txn) (err error) {
+	key := r.ids.instance(r.key)
+	_, maintenance := r.was.Maintenance()
+	if t.Then, err = r.puts(maintenance); err != nil || r.was == nil {
+		t.Compare, t.Else = []record.Compare{absent(key)}, []record.TxnOp{peek(key)}
+		return err
+	}
+	t.Compare, t.Else = []record.Compare{unchanged(key, r.was.ModifyRevision)}, []record.TxnOp{peek(key)}
+	for _, kind := range [...]record.Kind{record.KindCheck, record.KindCheckStatus} {
+		for _, old := range r.was.Checks {
+			id := old.GetId()
+			stays := hasCheck(r.now.GetChecks(), id) || maintenance && id == consulname.MaintenanceCheck
+			if !stays || kind == record.KindCheckStatus && r.anew[id] {
+				t.Then = append(t.Then, remove(r.ids.check(kind, r.key, id)))
+			}
+		}
+	}
+	return nil
+}
+
 // editor builds the transaction of an Edit.
 type editor struct {
 	view  *View

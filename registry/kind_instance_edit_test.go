@@ -2,6 +2,8 @@ package registry
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -329,4 +331,55 @@ func TestView_NodesWithID(t *testing.T) {
 	expect(strings.ToUpper(second), "a")
 	s.edit(t, Edit{Deregister: []InstanceKey{keyOfInstance(a)}})
 	expect(second)
+}
+
+// Two stores get the same writes. One prefers RegisterAsSeenOp, as the API does, and its view is sometimes behind.
+func TestRegisterAsSeenOp_ChangesWhatRegisterOpDoes(t *testing.T) {
+	r, key := rand.New(rand.NewPCG(1, 0)), keyOfInstance(web("a"))
+	ours, theirs := newStore(t), newStore(t)
+	views, held := []*View{}, 0
+	for step := range 1500 {
+		in := web("a")
+		in.Port += uint32(r.IntN(4) / 3)
+		for _, id := range []string{"a", consulname.MaintenanceCheck, "z"} {
+			if r.IntN(4) > 2*len(id)/len(consulname.MaintenanceCheck) {
+				in.Checks = append(in.Checks, tcpCheck(id))
+			}
+		}
+		build := func(v *View) (op record.Op, err error) { op, _, err = RegisterOp(v, in, Write{}); return op, err }
+		change, enable := r.IntN(10), r.IntN(2) == 0
+		switch change {
+		case 0:
+			build = func(v *View) (record.Op, error) { return DeregisterOp(v, key, Write{}) }
+		case 1:
+			build = func(v *View) (record.Op, error) { return EditOp(v, maintenanceEdit(in, enable, ""), Write{}) }
+		case 2, 3:
+			status := StatusEdit{Key: key, Status: &pb.CheckStatus{CheckId: []string{"a", "z"}[change-2], Health: pb.Health_HEALTH_PASSING}}
+			build = func(v *View) (record.Op, error) { return EditOp(v, Edit{Status: []StatusEdit{status}}, Write{}) }
+		}
+		op, err := build(theirs.view)
+		if err != nil {
+			continue
+		}
+		if views = append(views, ours.view); change > 3 {
+			seen, _, err := RegisterAsSeenOp(views[max(0, len(views)-1-r.IntN(3))], in, Write{})
+			if err == nil {
+				_, err = ours.run(t, seen)
+			}
+			if err == nil {
+				held++
+			} else {
+				ours.must(t, op)
+			}
+		} else {
+			_, _ = ours.run(t, op) // the instance may not exist
+		}
+		_, _ = theirs.run(t, op)
+		if got, want := ours.records(t), theirs.records(t); !reflect.DeepEqual(got, want) {
+			t.Fatalf("step %d:\n got %v\nwant %v", step, got, want)
+		}
+	}
+	if held < 200 {
+		t.Errorf("only %d operations held", held)
+	}
 }

@@ -41,10 +41,16 @@ func (i *Instances) Register(ctx context.Context, c *Caller, in *pb.Instance, o 
 		return record.Result{}, nil, err
 	}
 	var written *pb.Instance
-	res, err := i.writes.Rewrite(ctx, func(v *registry.View) (op record.Op, err error) {
-		op, written, err = registry.RegisterOp(v, in, i.writes.Of(ctx, c, o))
+	register := registry.RegisterAsSeenOp
+	build := func(v *registry.View) (op record.Op, err error) {
+		op, written, err = register(v, in, i.writes.Of(ctx, c, o))
 		return op, err
-	})
+	}
+	res, err := i.writes.Write(ctx, build)
+	if fault.Is(err, fault.Conflict) || fault.Is(err, fault.Exists) {
+		register = registry.RegisterOp
+		res, err = i.writes.Rewrite(ctx, build)
+	}
 	if err != nil {
 		return res, nil, err
 	}
