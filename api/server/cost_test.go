@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -46,7 +48,7 @@ func TestCostCeilings(t *testing.T) {
 		objects, bytes uint64
 	}{
 		{"put", put, 114, 11_800},
-		{"registration", overHTTP(http.MethodPost, "/api/v1/instances", instance), 438, 34_500},
+		{"registration", overHTTP(http.MethodPost, "/api/v1/instances", instance), 321, 28_400},
 		{"lookup", overHTTP(http.MethodGet, "/api/v1/lookup/web", ""), 92, 7_000},
 	} {
 		// Background tasks allocate too, so the lowest cost counts.
@@ -85,4 +87,21 @@ func TestRegistration_FailsLikeTheGateway(t *testing.T) {
 	if n := (&pb.RegisterInstanceRequest{}).ProtoReflect().Descriptor().Fields().Len(); n != 2 {
 		t.Errorf("the request has %d fields, but httpHandler.register copies 2", n)
 	}
+}
+
+func TestRegistration_ConcurrentOnesOfAnInstanceSucceed(t *testing.T) {
+	h := realNode(t)
+	var writers sync.WaitGroup
+	for i := range 16 {
+		writers.Go(func() {
+			in := &pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80, Checks: []*pb.Check{{Id: strconv.Itoa(i), Type: pb.CheckType_CHECK_TYPE_EXTERNAL}}}
+			for range 4 {
+				resp, err := h.registry.RegisterInstance(t.Context(), &pb.RegisterInstanceRequest{Instance: in})
+				if err != nil || len(resp.GetInstance().GetChecks()) != 1 {
+					t.Errorf("got %v, %v, want one check", resp, err)
+				}
+			}
+		})
+	}
+	writers.Wait()
 }
