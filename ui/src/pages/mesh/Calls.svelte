@@ -106,7 +106,7 @@
         {/snippet}
         {#snippet empty()}
           <Empty title="No sidecar has reported a call">
-            Sidecars report every 5 seconds. To start one, see <code>supercluster proxy run --help</code>.
+            Sidecars report every 5 to 20 seconds. To start one, see <code>supercluster proxy run --help</code>.
           </Empty>
         {/snippet}
       </Table>

@@ -103,7 +103,7 @@
 <StaleCopies kind="route" rows={configuration.data?.records} />
 <StaleNote copies={otherCopies} />
 
-<Card title="Request flow" description="Rates are those of this region's proxies in their last 5 seconds." flush>
+<Card title="Request flow" description="Rates are those of this region's proxies in their last reports." flush>
   {#snippet actions()}
     <input
       type="search"
