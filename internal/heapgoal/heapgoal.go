@@ -20,7 +20,7 @@ const minimum = 96 << 20
 // The heap of a server doubles only up to large bytes. Beyond that it grows by its live size divided by largeDivisor,
 // which multiplies the number of collections by as much.
 const (
-	large        = 576 << 20
+	large        = 640 << 20
 	largeDivisor = 3
 )
 
