@@ -128,9 +128,9 @@ var scalarDecoders = map[protoreflect.Kind]decoder{
 	},
 	protoreflect.BytesKind: func(s *scanner, v reflect.Value) bool {
 		text, ok := s.text()
-		value, err := base64.StdEncoding.AppendDecode([]byte{}, text)
+		value, err := base64.StdEncoding.AppendDecode(nil, text)
 		v.SetBytes(value)
-		return ok && err == nil
+		return ok && err == nil && len(value) > 0 // protojson makes empty bytes nil in a field, but not in a list
 	},
 	protoreflect.BoolKind: func(s *scanner, v reflect.Value) bool {
 		word := s.word()

@@ -77,6 +77,14 @@ func TestDecode_MutatedRequests(t *testing.T) {
 	}
 }
 
+// proto.Equal does not distinguish nil from empty bytes, but a handler can.
+func TestDecode_EmptyBytesAreNil(t *testing.T) {
+	var m pb.Config
+	if Decode([]byte(`{"value":""}`), &m) && m.GetValue() != nil {
+		t.Error("the value is empty, but protojson and gRPC leave it nil")
+	}
+}
+
 func TestDecode_BoundsTheDepth(t *testing.T) {
 	s := scanner{rest: []byte(strings.Repeat("[", maxDepth+1) + strings.Repeat("]", maxDepth+1))}
 	var nested func() bool
