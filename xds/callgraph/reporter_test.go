@@ -62,6 +62,11 @@ func TestReporter_AgreesWithParsingEachReport(t *testing.T) {
 // sidecarReport is that of a sidecar with 20 callers that calls 20 services, in two frames.
 func sidecarReport(t *testing.T, at int64) mem.BufferSlice {
 	t.Helper()
+	return reportAbout(t, at, rand.New(rand.NewPCG(1, 2)).Perm(20))
+}
+
+func reportAbout(t testing.TB, at int64, services []int) mem.BufferSlice {
+	t.Helper()
 	count := &dto.Metric{TimestampMs: &at, Counter: &dto.Counter{Value: proto.Float64(1)}}
 	times := &dto.Metric{TimestampMs: &at, Histogram: &dto.Histogram{SampleCount: proto.Uint64(1)}}
 	for _, bound := range resources.FigureBounds {
@@ -71,7 +76,7 @@ func sidecarReport(t *testing.T, at int64) mem.BufferSlice {
 	add := func(name string, metric *dto.Metric) {
 		m.EnvoyMetrics = append(m.EnvoyMetrics, &dto.MetricFamily{Name: &name, Metric: []*dto.Metric{metric}})
 	}
-	for i := range 20 {
+	for _, i := range services {
 		name := fmt.Sprint("s", i)
 		add("server."+name, count)
 		add("cluster."+name+".upstream_rq_2xx", count)

@@ -32,7 +32,7 @@ func service(name string) workload.Name {
 	return workload.Name{Tenant: "acme", Namespace: "shop", Name: name}
 }
 
-func newStore(t *testing.T, cfg Config) *Store {
+func newStore(t testing.TB, cfg Config) *Store {
 	t.Helper()
 	s, err := New(cfg, epoch)
 	if err != nil {
