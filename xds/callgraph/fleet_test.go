@@ -1,3 +1,7 @@
+// The race detector makes pools drop their content at random, which changes the allocations.
+
+//go:build !race
+
 package callgraph
 
 import (
@@ -83,6 +87,16 @@ func (f *fleet) load() (allocations, bytes, kept int64) {
 	runtime.ReadMemStats(&after)
 	each := func(before, after uint64) int64 { return int64(after-before) / int64(len(f.turns)) }
 	return each(before.Mallocs, after.Mallocs), each(before.TotalAlloc, after.TotalAlloc), each(before.HeapAlloc, after.HeapAlloc)
+}
+
+// The mesh has three services for each sidecar, as on one of three servers.
+func TestAllocations_FirstStatisticsReport(t *testing.T) {
+	const maxAllocations, maxBytes, maxKept = 290, 44_000, 30_000
+	allocations, bytes, kept := newFleet(t, 200, 600).load()
+	t.Logf("a first report takes %d allocations and %d bytes, of which %d remain", allocations, bytes, kept)
+	if allocations > maxAllocations || bytes > maxBytes || kept > maxKept {
+		t.Errorf("the ceilings are %d allocations, %d bytes and %d that remain", maxAllocations, maxBytes, maxKept)
+	}
 }
 
 // BenchmarkReport_Fleet has one of three servers of 10,000 sidecars, whose data does not fit into the caches of a CPU.

@@ -1,6 +1,8 @@
 package callgraph
 
 import (
+	"encoding/binary"
+	"math"
 	"slices"
 	"time"
 )
@@ -25,10 +27,15 @@ type tally struct {
 	responses         responses
 }
 
-func (t *tally) add(o tally) {
+func (t *tally) add(o *tally) {
 	t.allowed, t.denied, t.audited = t.allowed+o.allowed, t.denied+o.denied, t.audited+o.audited
 	t.open, t.openAudited = max(t.open, o.open), max(t.openAudited, o.openAudited)
 	t.responses.add(&o.responses)
+}
+
+// integers returns the fields of 64 bits, in the order of their encoding.
+func (t *tally) integers() [5]*uint64 {
+	return [...]*uint64{&t.allowed, &t.denied, &t.audited, &t.responses.count, &t.responses.errors}
 }
 
 type interval struct {
@@ -36,24 +43,79 @@ type interval struct {
 	tally
 }
 
-// history has the intervals in which an edge had calls, oldest first, at each resolution.
-type history struct {
-	intervals [len(resolutions)][]interval
-	last      time.Time
+// packed is a list of encoded intervals. Most counts are small and most buckets empty, so an interval takes about a
+// third of its usual size. Each has a byte with its length, its number, its integers as varints, and the index and
+// value of each bucket that has samples.
+type packed []byte
+
+const (
+	packedHeader = 1 + 4
+	packedBucket = 1 + 4
+)
+
+func (p packed) append(in *interval) packed {
+	start := len(p)
+	p = binary.LittleEndian.AppendUint32(append(p, 0), uint32(in.number))
+	for _, n := range in.integers() {
+		p = binary.AppendUvarint(p, *n)
+	}
+	p = binary.AppendUvarint(p, uint64(in.openAudited)<<32|uint64(in.open))
+	for i, n := range in.responses.times {
+		if n != 0 {
+			p = binary.LittleEndian.AppendUint32(append(p, byte(i)), math.Float32bits(n))
+		}
+	}
+	p[start] = byte(len(p) - start) // at most 145
+	return p
 }
 
-func (h *history) add(t tally, now time.Time) {
-	h.last = now
-	for i, r := range resolutions {
-		list, number := h.intervals[i], r.numberAt(now)
-		// If the clock has been set back, the calls go into the newest interval.
-		if n := len(list); n == 0 || list[n-1].number < number {
-			first := r.numberAt(now.Add(-r.span))
-			list = append(slices.DeleteFunc(list, func(in interval) bool { return in.number < first }), interval{number: number})
-		}
-		list[len(list)-1].add(t)
-		h.intervals[i] = list
+// from returns the intervals from a number on.
+func (p packed) from(number int32) packed {
+	for len(p) > 0 && int32(binary.LittleEndian.Uint32(p[1:])) < number {
+		p = p[p[0]:]
 	}
+	return p
+}
+
+// cut decodes the first interval into an empty tally, and returns the others.
+func (p packed) cut(t *tally) packed {
+	b := p[packedHeader:p[0]]
+	for _, field := range t.integers() {
+		n, size := binary.Uvarint(b)
+		*field, b = n, b[size:]
+	}
+	open, size := binary.Uvarint(b)
+	t.open, t.openAudited = uint32(open), uint32(open>>32)
+	for b = b[size:]; len(b) > 0; b = b[packedBucket:] {
+		t.responses.times[b[0]] = math.Float32frombits(binary.LittleEndian.Uint32(b[1:]))
+	}
+	return p[p[0]:]
+}
+
+// history has the intervals in which an edge had calls, at each resolution.
+type history struct {
+	last   time.Time
+	newest [len(resolutions)]interval
+	older  [len(resolutions)]packed // oldest first
+}
+
+func (h *history) add(t *tally, now time.Time) {
+	for i, r := range resolutions {
+		// If the clock has been set back, the calls go into the newest interval.
+		switch newest, number := &h.newest[i], r.numberAt(now); {
+		case h.last.IsZero():
+			newest.number = number
+		case newest.number < number:
+			first := r.numberAt(now.Add(-r.span))
+			older := append(h.older[i][:0], h.older[i].from(first)...)
+			if newest.number >= first {
+				older = older.append(newest)
+			}
+			h.older[i], *newest = older, interval{number: number}
+		}
+		h.newest[i].add(t)
+	}
+	h.last = now
 }
 
 // period is a window that has been extended to whole intervals.
@@ -73,10 +135,13 @@ func (p period) start() time.Time {
 }
 
 func (h *history) sum(p period) (sum tally) {
-	for _, in := range h.intervals[p.resolution] {
-		if in.number >= p.first {
-			sum.add(in.tally)
-		}
+	for rest := h.older[p.resolution].from(p.first); len(rest) > 0; {
+		var t tally
+		rest = rest.cut(&t)
+		sum.add(&t)
+	}
+	if newest := &h.newest[p.resolution]; newest.number >= p.first {
+		sum.add(&newest.tally)
 	}
 	return sum
 }

@@ -56,7 +56,7 @@ func (s *Store) Skipped(tenant string, now time.Time) {
 
 // received notes calls to the reporting sidecar.
 func (f *finding) received(at position, n float64, period time.Duration) {
-	if at.timed {
+	if at.figure == resources.AnswerTime {
 		f.responses.count += uint64(n)
 	}
 	switch {
@@ -112,7 +112,7 @@ func (r *Reporter) find(f *finding, l *link, positions []position, stats []envoy
 		if at.outcome != sidecar.Allowed {
 			f.rules[sidecar.Denied-at.outcome] = r.rules[at.stat]
 		}
-		if l.edge != nil && (at.timed || at.figure == resources.AnswerTime) {
+		if l.edge != nil && at.figure == resources.AnswerTime {
 			f.responses.addTimes(stat)
 		}
 	}
@@ -159,7 +159,7 @@ func (r *Reporter) record(stats []envoystats.Stat, period time.Duration, now tim
 			f.open += e.open
 		}
 		e.report, e.open = s.reports, f.open
-		e.add(f.tally, now)
+		e.add(&f.tally, now)
 		lines = r.appendLines(lines, l, &f, now)
 	}
 	if s.dropped > dropped {

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"hash/maphash"
 	"slices"
-	"strings"
-	"unique"
+	"sync"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
-	"supercluster/registry/valid"
 	"supercluster/registry/workload"
 	"supercluster/xds/envoystats"
 	"supercluster/xds/naming"
@@ -29,12 +27,9 @@ type Reporter struct {
 	rules map[int32]string
 }
 
-// peer is a caller of the proxy, or a port of a service that the proxy calls.
-type peer struct{ caller, namespace, service, port string }
-
 // link is the source of an edge in the reports of a proxy.
 type link struct {
-	peer unique.Handle[peer]
+	peer *peer
 	// edge, which is nil at a limit, and total are valid while sweeps equals that of the store.
 	edge   *edge
 	total  *total
@@ -49,11 +44,12 @@ type link struct {
 }
 
 // position says what a statistic counts: a figure on an outbound link, and otherwise the fields of a sidecar.Count.
+// The figure of a timed count is AnswerTime.
 type position struct {
-	stat                int32
-	figure              resources.Figure
-	outcome             sidecar.Outcome
-	open, timed, failed bool
+	stat         int32
+	figure       resources.Figure
+	outcome      sidecar.Outcome
+	open, failed bool
 }
 
 // Reporter returns a Reporter for a proxy. The caller must have verified that the proxy may assume the identity, and
@@ -78,84 +74,103 @@ func (s *Store) stripeOf(k registry.ServiceKey) uint16 {
 	return uint16(maphash.Comparable(s.seed, k) % stripes)
 }
 
+type linkKey struct {
+	peer
+	protocol pb.Protocol
+}
+
+type linkedPosition struct {
+	position
+	link int32
+}
+
+// scratch is the working memory of Resolve.
+type scratch struct {
+	numbers   map[linkKey]int32
+	links     []link
+	positions []linkedPosition
+}
+
+// maxScratch is the number of positions up to which a scratch is used again.
+const maxScratch = 1024
+
+var scratches = sync.Pool{New: func() any { return &scratch{numbers: map[linkKey]int32{}} }}
+
+func (w *scratch) release() {
+	if len(w.positions) <= maxScratch {
+		clear(w.numbers)
+		w.links, w.positions = w.links[:0], w.positions[:0]
+		scratches.Put(w)
+	}
+}
+
 // Resolve parses the names of the statistics that the following calls of Add have. It returns the size of what it keeps.
 func (r *Reporter) Resolve(stats []envoystats.Stat) (entries int) {
-	type key struct {
-		peer
-		protocol pb.Protocol
-	}
-	type found struct {
-		position
-		link int
-	}
-	all, numbers := make([]found, 0, len(stats)), map[key]int{}
-	r.links, r.rules = nil, nil
+	w, _ := scratches.Get().(*scratch)
+	defer w.release()
+	r.rules = nil
 	for i := range stats {
 		at := position{stat: int32(i)}
-		p, protocol, ok := r.parse(stats[i].Name, &at)
-		if !ok {
+		p, protocol := r.parse(stats[i].Name, &at)
+		if p == nil {
 			delete(r.rules, at.stat)
 			continue
 		}
 		if r.rules[at.stat] != "" {
 			entries += envoystats.Entries(stats[i].Name)
 		}
-		n, known := numbers[key{p, protocol}]
+		n, known := w.numbers[linkKey{*p, protocol}]
 		if !known {
 			entries += envoystats.Entries(stats[i].Name)
-			n = len(r.links)
-			numbers[key{p, protocol}] = n
-			r.links = append(r.links, link{peer: unique.Make(p), protocol: protocol, outbound: p.service != "", stripe: r.store.stripeOf(r.serviceOf(p))})
+			n = int32(len(w.links))
+			w.numbers[linkKey{*p, protocol}] = n
+			w.links = append(w.links, link{peer: p, protocol: protocol, outbound: p.service != "", stripe: r.store.stripeOf(r.serviceOf(p))})
 		}
-		r.links[n].positions++
-		all = append(all, found{at, n})
+		w.links[n].positions++
+		w.positions = append(w.positions, linkedPosition{at, n})
 	}
-	slices.SortStableFunc(all, func(a, b found) int { return cmp.Compare(a.link, b.link) })
-	r.links, r.positions = slices.Clone(r.links), make([]position, len(all)) // without spare capacity
-	for i, f := range all {
+	slices.SortStableFunc(w.positions, func(a, b linkedPosition) int { return cmp.Compare(a.link, b.link) })
+	r.links, r.positions = append([]link(nil), w.links...), make([]position, len(w.positions))
+	for i, f := range w.positions {
 		r.positions[i] = f.position
 	}
 	return entries + len(r.positions)/envoystats.PositionsPerEntry
 }
 
-// parse accepts the names of calls to the proxy, and of its calls to services of its tenant.
-func (r *Reporter) parse(name string, at *position) (p peer, _ pb.Protocol, ok bool) {
+// parse accepts the names of calls to the proxy, and of its calls to services of its tenant. It returns nil for others.
+func (r *Reporter) parse(name string, at *position) (_ *peer, _ pb.Protocol) {
 	if len(name) > maxStatName {
-		return p, 0, false
+		return nil, 0
 	}
 	if c, ok := sidecar.ParseCount(name); ok {
-		at.outcome, at.open, at.timed, at.failed = c.Outcome, c.Open, c.Timed, c.Failed
+		if r.identity.Gateway {
+			return nil, 0
+		}
+		at.outcome, at.open, at.failed = c.Outcome, c.Open, c.Failed
+		if c.Timed {
+			at.figure = resources.AnswerTime
+		}
 		if c.Rule != "" {
 			if r.rules == nil {
 				r.rules = map[int32]string{}
 			}
 			r.rules[at.stat] = c.Rule
 		}
-		return peer{caller: c.Caller}, c.Protocol, !r.identity.Gateway && (c.Caller == "" || wellFormed(c.Caller))
+		return r.store.peers.get(inbound, c.Caller), c.Protocol
 	}
 	cluster, route, figure, ok := resources.ParseFigure(name)
 	if !ok || route || r.store.cfg.Bare == nil || figure > resources.AnswerTime && figure != resources.ActiveRequests {
-		return p, 0, false
+		return nil, 0
 	}
 	at.figure = figure
 	tenant, cluster := naming.CutTenant(cluster)
-	p.service, p.namespace, p.port, ok = resources.ParseService(cluster)
-	return p, 0, ok && p.service != "" && cmp.Or(tenant, r.identity.Tenant) == r.identity.Tenant
+	if cmp.Or(tenant, r.identity.Tenant) != r.identity.Tenant {
+		return nil, 0
+	}
+	return r.store.peers.get(outbound, cluster), 0
 }
 
-// wellFormed reports whether a text is the ID of a workload. Its parts end up in suggested intentions.
-func wellFormed(id string) bool {
-	domain, n, ok := workload.ParseID(id)
-	for label := range strings.SplitSeq(domain, ".") {
-		ok = ok && valid.Label("caller", label) == nil
-	}
-	for _, label := range [...]string{n.Tenant, n.Namespace, n.Name} {
-		ok = ok && valid.Label("caller", label) == nil
-	}
-	return ok
-}
-
-func (r *Reporter) serviceOf(p peer) registry.ServiceKey {
+func (r *Reporter) serviceOf(p *peer) registry.ServiceKey {
 	return registry.ServiceKey{Tenant: r.identity.Tenant, Namespace: p.namespace, Name: p.service}
 }
 
@@ -167,7 +182,7 @@ func (r *Reporter) refresh() {
 			continue
 		}
 		if version := r.store.versions[l.stripe].Load(); !l.known || version != l.version {
-			p := l.peer.Value()
+			p := l.peer
 			l.protocol, l.bare = r.store.cfg.Bare(r.serviceOf(p), p.port)
 			l.version, l.known, l.total = version, true, nil
 		}
@@ -175,7 +190,7 @@ func (r *Reporter) refresh() {
 }
 
 func (r *Reporter) keyOf(l *link) edgeKey {
-	p := l.peer.Value()
+	p := l.peer
 	if l.outbound {
 		return edgeKey{namespace: p.namespace, destination: p.service, caller: r.identity.ID(""), protocol: l.protocol}
 	}

@@ -71,6 +71,7 @@ type Store struct {
 	// versions count the changes of services, which share them by their hash.
 	versions [stripes]atomic.Uint32
 	seed     maphash.Seed
+	peers    peers
 
 	mu       sync.Mutex
 	tenants  map[string]*tenant

@@ -77,7 +77,13 @@ func TestStore_CountsMatchTheStatedWindow(t *testing.T) {
 			}
 		}
 		for _, e := range nodes[0].tenants["acme"].edges {
-			if n := len(e.intervals[0]) + len(e.intervals[1]) + len(e.intervals[2]); n > 31+13+25 {
+			n := len(e.newest)
+			for _, rest := range e.older {
+				for ; len(rest) > 0; n++ {
+					rest = rest.cut(&tally{})
+				}
+			}
+			if n > 31+13+25 {
 				t.Fatalf("seed %d: an edge has %d intervals", seed, n)
 			}
 		}
