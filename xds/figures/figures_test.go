@@ -214,7 +214,7 @@ func TestFigures_FullTableIsSearchedOnlyWhenANameCanBeIdle(t *testing.T) {
 	limits := Limits{Named: 2, Idle: time.Hour}.withDefaults()
 	table, start, one := newTable(&limits), time.Unix(1_800_000_000, 0), &counts{answers: [classes]float64{1}}
 	count := func(name string, after time.Duration) bool {
-		table.count(&series{who: who{name: name}}, one, start.Add(after))
+		table.count(&target{who: who{name: name}}, one, start.Add(after))
 		return table.names[who{name: name}] != nil
 	}
 	if !count("a", 0) || !count("b", 10*time.Minute) || count("c", 20*time.Minute) {

@@ -44,12 +44,6 @@ type point struct {
 	times   [buckets]float32
 }
 
-// interval has a point for each name that had requests in it.
-type interval struct {
-	number int64
-	points map[historyKey]*point
-}
-
 // history holds the recent intervals. At its limit, it gets shorter for all names alike.
 type history struct {
 	limit, size int        // in points
@@ -57,6 +51,10 @@ type history struct {
 	// floor is the number of the first interval that has lost nothing to the limit.
 	floor  int64
 	shares []share
+	// current is the number of the interval of the last report. packings counts the intervals that were packed, which
+	// invalidates pointers to their points.
+	current  int64
+	packings uint64
 }
 
 func intervalAt(t time.Time) int64 { return t.UnixNano() / int64(historyStep) }
@@ -77,11 +75,15 @@ type share struct {
 	part   float64
 }
 
-// track is a name with the point that it last added to, which saves most lookups.
+// track is a name with the points that it last added to, which saves most lookups. A period often overlaps two intervals,
+// so it has a point for an even number and one for an odd number.
 type track struct {
-	key    historyKey
-	number int64
-	point  *point
+	key      historyKey
+	packings uint64 // those of the history when recent was valid
+	recent   [2]struct {
+		number int64
+		point  *point
+	}
 }
 
 // divide drops the intervals that have expired, and divides the period that ends now among those that it overlaps, so that
@@ -91,6 +93,7 @@ func (h *history) divide(now time.Time, period time.Duration) []share {
 	for len(h.intervals) > 0 && h.intervals[0].number < first {
 		h.dropOldest()
 	}
+	h.advance(intervalAt(now))
 	h.shares = h.shares[:0]
 	end := now.UnixNano()
 	for from := end - int64(period); from < end; {
@@ -102,22 +105,47 @@ func (h *history) divide(now time.Time, period time.Duration) []share {
 	return h.shares
 }
 
+// advance packs the intervals that reports no longer add to. If a proxy with a long period has reopened one, it waits
+// until no period can overlap it.
+func (h *history) advance(current int64) {
+	if current == h.current {
+		return
+	}
+	h.current = current
+	for i := range h.intervals {
+		in, reach := &h.intervals[i], historyStep
+		if in.reopened {
+			reach = maxPeriod
+		}
+		if in.points != nil && in.number < current-int64(reach/historyStep) {
+			in.pack()
+			h.packings++
+		}
+	}
+}
+
 // add records the counts of a period.
 func (h *history) add(t *track, c *counts, shares []share) {
+	if t.packings != h.packings {
+		*t = track{key: t.key, packings: h.packings}
+	}
 	for _, s := range shares {
-		if t.point == nil || t.number != s.number {
-			t.point, t.number = h.pointOf(t.key, s.number), s.number
+		r := &t.recent[s.number&1]
+		if r.point == nil || r.number != s.number {
+			r.point, r.number = h.pointOf(t.key, s.number), s.number
 		}
-		if t.point != nil {
-			accumulate(t.point.answers[:], c.answers[:], s.part)
-			accumulate(t.point.times[:], c.times[:], s.part)
+		if r.point != nil {
+			accumulate(r.point.answers[:], c.answers[:], s.part)
+			accumulate(r.point.times[:], c.times[:], s.part)
 		}
 	}
 }
 
 func accumulate(sum []float32, more []float64, share float64) {
 	for i, n := range more {
-		sum[i] += float32(n * share)
+		if n != 0 { // most are zero, and reading the sum may miss the cache
+			sum[i] += float32(n * share)
+		}
 	}
 }
 
@@ -132,9 +160,9 @@ func (h *history) pointOf(key historyKey, number int64) *point {
 		i--
 	}
 	if i == len(h.intervals) || h.intervals[i].number != number {
-		h.intervals = slices.Insert(h.intervals, i, interval{number, map[historyKey]*point{}})
+		h.intervals = slices.Insert(h.intervals, i, interval{number: number, points: map[historyKey]*point{}})
 	}
-	points := h.intervals[i].points
+	points := h.intervals[i].open()
 	if p := points[key]; p != nil {
 		return p
 	}
@@ -150,6 +178,6 @@ func (h *history) pointOf(key historyKey, number int64) *point {
 }
 
 func (h *history) dropOldest() {
-	h.size -= len(h.intervals[0].points)
+	h.size -= h.intervals[0].size()
 	h.intervals = slices.Delete(h.intervals, 0, 1)
 }

@@ -22,7 +22,7 @@ func (s *Server) History(req *pb.GetTrafficHistoryRequest, now time.Time) *pb.Ge
 	h := &s.table.history
 	part := &pb.GetTrafficHistoryResponse{Start: timestamppb.New(startOf(max(first, h.floor))), ReportInterval: durationpb.New(every)}
 	for _, in := range h.intervals {
-		if p := in.points[key]; p != nil && in.number >= first {
+		if p, ok := in.find(key); ok && in.number >= first {
 			part.Points = append(part.Points, &pb.TrafficPoint{
 				Time: timestamppb.New(startOf(in.number + 1)), Answers: perSecond(p.answers[:]), Times: perSecond(p.times[:]),
 			})
@@ -84,11 +84,11 @@ func (s *Server) Since(from time.Time) (all []*pb.Traffic) {
 		if in.number < intervalAt(from) {
 			continue
 		}
-		for key, p := range in.points {
+		in.each(func(key historyKey, p point) {
 			if w := key.Value(); w.by == pb.TrafficBy_TRAFFIC_BY_SERVICE {
 				all = append(all, &pb.Traffic{Tenant: w.tenant, Namespace: w.namespace, Name: w.name, Answers: divided(p.answers[:], 1), Times: divided(p.times[:], 1)})
 			}
-		}
+		})
 	}
 	return Merge(all)
 }

@@ -3,6 +3,7 @@ package figures
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"runtime"
 	"testing"
 	"time"
@@ -144,7 +145,7 @@ func TestHistory_GetsShorterAtItsLimit(t *testing.T) {
 			roomy.addFamilies(t, q, report)
 			stored := 0
 			for _, in := range full.table.history.intervals {
-				stored += len(in.points)
+				stored += in.size()
 			}
 			if stored > 100 {
 				t.Fatalf("%d points are stored, with a limit of 100", stored)
@@ -160,6 +161,54 @@ func TestHistory_GetsShorterAtItsLimit(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Long periods and a clock that is set back add to intervals that have been packed.
+func TestHistory_PackingChangesNoPoint(t *testing.T) {
+	r, h, now := rand.New(rand.NewPCG(1, 2)), history{limit: 1000}, startOf(1000)
+	tracks := make([]track, 5)
+	for n := range tracks {
+		tracks[n].key = keyOf(byService, "default", "default", fmt.Sprint("s", n))
+	}
+	type place struct {
+		key    historyKey
+		number int64
+	}
+	want := map[place]point{}
+	for range 400 {
+		now = now.Add(time.Duration(r.IntN(44)-20) * time.Second)
+		var c counts
+		c.answers[r.IntN(classes)], c.times[r.IntN(buckets)] = r.Float64(), r.Float64()
+		track, shares := &tracks[r.IntN(len(tracks))], h.divide(now, time.Second<<r.IntN(7))
+		h.add(track, &c, shares)
+		for _, s := range shares {
+			p := want[place{track.key, s.number}]
+			accumulate(p.answers[:], c.answers[:], s.part)
+			accumulate(p.times[:], c.times[:], s.part)
+			want[place{track.key, s.number}] = p
+		}
+	}
+	open, points := 0, 0
+	h.divide(now.Add(2*maxPeriod), period)
+	for _, in := range h.intervals {
+		if in.number < intervalAt(now) {
+			open += len(in.points)
+		}
+		in.each(func(key historyKey, p point) {
+			if points++; p != want[place{key, in.number}] {
+				t.Fatalf("interval %d has %v, want %v", in.number, p, want[place{key, in.number}])
+			}
+		})
+		for _, track := range tracks {
+			p, ok := in.find(track.key)
+			if expected, exists := want[place{track.key, in.number}]; p != expected || ok != exists {
+				t.Fatalf("interval %d: found %v, want %v", in.number, p, expected)
+			}
+		}
+	}
+	if open != 0 || points != h.size || points < 100 {
+		t.Errorf("%d points, counted as %d, of which %d old ones are not packed", points, h.size, open)
+	}
 }
 
 // BenchmarkHistory_10000Services records 15 minutes in which every service has requests.

@@ -3,7 +3,7 @@ package figures
 import (
 	"cmp"
 	"slices"
-	"unique"
+	"strings"
 
 	"supercluster/xds/envoystats"
 	"supercluster/xds/resources"
@@ -28,39 +28,62 @@ type position struct {
 type source struct {
 	// series is nil until it has found a place in the table.
 	series *series
-	// Thousands of proxies report the same names.
-	of        unique.Handle[subject]
-	positions int
+	// name and route are its subject. The name is dropped once it has a series.
+	name      string
+	route     bool
+	positions int32
 }
 
+type sourcePosition struct {
+	position
+	source int32
+}
+
+// indexer is the working memory for building indexes. The zero value is ready.
+type indexer struct {
+	numbers   map[subject]int32
+	sources   []source
+	positions []sourcePosition
+}
+
+// maxScratch is the number of positions up to which an indexer keeps its memory.
+const maxScratch = 1024
+
 // indexOf also returns the size of the index, including the names that the table will reject.
-func indexOf(stats []envoystats.Stat) (x index, entries int) {
-	type found struct {
-		position
-		source int
+func (w *indexer) indexOf(stats []envoystats.Stat) (x index, entries int) {
+	if w.numbers == nil {
+		w.numbers = map[subject]int32{}
 	}
-	all, numbers := make([]found, 0, len(stats)), map[subject]int{}
+	defer w.reset()
 	for i := range stats {
 		if class, ok := resources.ParseSent(stats[i].Name); ok {
 			x.sent = append(x.sent, position{int32(i), class})
 		} else if name, route, figure, ok := resources.ParseFigure(stats[i].Name); ok {
-			of := subject{route, name}
-			n, known := numbers[of]
+			n, known := w.numbers[subject{route, name}]
 			if !known {
-				n = len(x.sources)
-				numbers[of], x.sources = n, append(x.sources, source{of: unique.Make(of)})
+				n = int32(len(w.sources))
+				w.numbers[subject{route, name}], w.sources = n, append(w.sources, source{name: strings.Clone(name), route: route})
 				entries += envoystats.Entries(name)
 			}
-			x.sources[n].positions++
-			all = append(all, found{position{int32(i), figure}, n})
+			w.sources[n].positions++
+			w.positions = append(w.positions, sourcePosition{position{int32(i), figure}, n})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b found) int { return cmp.Compare(a.source, b.source) })
-	x.positions = make([]position, len(all))
-	for i, f := range all {
+	slices.SortStableFunc(w.positions, func(a, b sourcePosition) int { return cmp.Compare(a.source, b.source) })
+	x.sources, x.positions = append(x.sources, w.sources...), make([]position, len(w.positions))
+	for i, f := range w.positions {
 		x.positions[i] = f.position
 	}
 	return x, entries + (len(x.sent)+len(x.positions))/envoystats.PositionsPerEntry
+}
+
+func (w *indexer) reset() {
+	if len(w.positions) > maxScratch {
+		*w = indexer{}
+	}
+	clear(w.numbers)
+	clear(w.sources)
+	w.sources, w.positions = w.sources[:0], w.positions[:0]
 }
 
 // moment returns when the proxy took a report, or false if the report has no figures.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"runtime"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 // decoder has the memory for processing one report.
 type decoder struct {
 	envoystats.Decoder
+	indexer
 	encoded []byte
 }
 
@@ -134,7 +136,7 @@ func (s *Server) receive(g grpc.ServerStream, silent *silence) (err error) {
 			s.priority.yield()
 		}
 		if last = now; from == nil {
-			if from, err = s.identify(g.Context(), report.bytes(new([]byte))); err != nil {
+			if from, err = s.identify(g.Context(), &report); err != nil {
 				return err
 			}
 			silent.limit.Add(int64(max(0, from.Interval-period)))
@@ -146,8 +148,13 @@ func (s *Server) receive(g grpc.ServerStream, silent *silence) (err error) {
 	}
 }
 
-func (s *Server) identify(ctx context.Context, report []byte) (*proxy, error) {
-	node, err := envoystats.Node(report)
+// firstReports has buffers for reading the node in a report, which does not wait for a decoder.
+var firstReports = sync.Pool{New: func() any { return new([]byte) }}
+
+func (s *Server) identify(ctx context.Context, report *Report) (*proxy, error) {
+	buffer, _ := firstReports.Get().(*[]byte)
+	node, err := envoystats.Node(report.bytes(buffer))
+	firstReports.Put(buffer)
 	if err != nil {
 		return nil, undecodable(err)
 	}
@@ -182,7 +189,7 @@ func (s *Server) process(from *proxy, report *Report) error {
 		return undecodable(err)
 	}
 	if named {
-		x, entries := indexOf(stats)
+		x, entries := d.indexOf(stats)
 		from.layout, from.index = d.Layout(), x
 		if from.Follower != nil {
 			entries += from.Follower.Resolve(stats)

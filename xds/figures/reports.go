@@ -51,13 +51,13 @@ func (p *proxy) answersIn(scope Scope) *pb.AnswerCounts {
 		byRoute, selects = false, scope.Service
 	}
 	var inside, outside [classes]float64
-	for of, x := range p.series {
-		switch {
-		case x.at != p.at || of.route != byRoute:
+	for _, x := range p.series {
+		switch c := x.counts(); {
+		case x.at != p.at || x.who.route != byRoute:
 		case x.who.tenant == scope.Tenant && selects(x.who.namespace, x.who.name):
-			addTo(inside[:], x.answers[:])
+			addTo(inside[:], c.answers[:])
 		default:
-			addTo(outside[:], x.answers[:])
+			addTo(outside[:], c.answers[:])
 		}
 	}
 	// The figures of services include calls that no client sees, such as copies and those to a firewall: clients got at most what was sent.

@@ -7,18 +7,25 @@ import (
 	"supercluster/xds/resources"
 )
 
+func seriesAt(at int64, answers map[who][classes]float64) map[*target]*series {
+	all := map[*target]*series{}
+	for w, n := range answers {
+		x := &series{target: &target{who: w}, at: at}
+		x.add(&counts{answers: n})
+		all[x.target] = x
+	}
+	return all
+}
+
 // The requests of other routes and tenants neither hide the errors of a small route nor add to them.
 func TestAnswersIn(t *testing.T) {
-	p := &proxy{series: map[subject]*series{}, sent: [classes]float64{0, 9010, 0, 57, 32}} // filters refused 7
-	for _, x := range []*series{
-		{who: who{route: true, tenant: "a", name: "shop"}, counts: counts{answers: [classes]float64{0, 10, 0, 0, 2}}},
-		{who: who{route: true, tenant: "a", name: "blog"}, counts: counts{answers: [classes]float64{0, 8000, 0, 50, 0}}},
-		{who: who{route: true, tenant: "b", name: "shop"}, counts: counts{answers: [classes]float64{0, 1000, 0, 0, 30}}},
-		{who: who{tenant: "a", name: "shop"}, counts: counts{answers: [classes]float64{0, 20, 0, 0, 3}}},
-		{who: who{tenant: "a", name: "mirror"}, counts: counts{answers: [classes]float64{0, 0, 0, 50, 500}}},
-	} {
-		p.series[subject{x.who.route, x.who.tenant + x.who.name}] = x
-	}
+	p := &proxy{sent: [classes]float64{0, 9010, 0, 57, 32}, series: seriesAt(0, map[who][classes]float64{ // filters refused 7
+		{route: true, tenant: "a", name: "shop"}: {0, 10, 0, 0, 2},
+		{route: true, tenant: "a", name: "blog"}: {0, 8000, 0, 50, 0},
+		{route: true, tenant: "b", name: "shop"}: {0, 1000, 0, 0, 30},
+		{tenant: "a", name: "shop"}:              {0, 20, 0, 0, 3},
+		{tenant: "a", name: "mirror"}:            {0, 0, 0, 50, 500},
+	})}
 	shop := func(_, name string) bool { return name == "shop" }
 	for _, tt := range []struct {
 		sidecar bool
@@ -34,10 +41,10 @@ func TestAnswersIn(t *testing.T) {
 
 // An edge with fewer statistics reports only for the scopes that it can tell apart.
 func TestReports_StatsLevels(t *testing.T) {
-	p := &proxy{Proxy: Proxy{Tenant: "a"}, at: 1, sent: [classes]float64{0, 9010, 0, 0, 32}, series: map[subject]*series{
-		{name: "shop"}: {at: 1, who: who{tenant: "a", name: "shop"}, counts: counts{answers: [classes]float64{0, 10, 0, 0, 2}}},
-		{name: "blog"}: {at: 1, who: who{tenant: "a", name: "blog"}, counts: counts{answers: [classes]float64{0, 9000, 0, 0, 30}}},
-	}}
+	p := &proxy{Proxy: Proxy{Tenant: "a"}, at: 1, sent: [classes]float64{0, 9010, 0, 0, 32}, series: seriesAt(1, map[who][classes]float64{
+		{tenant: "a", name: "shop"}: {0, 10, 0, 0, 2},
+		{tenant: "a", name: "blog"}: {0, 9000, 0, 0, 30},
+	})}
 	s := &Server{table: table{proxies: map[*proxy]struct{}{p: {}}}}
 	shop := func(_, name string) bool { return name == "shop" }
 	gateway, service, route := Scope{Tenant: "a"}, Scope{"a", shop, shop}, Scope{Tenant: "a", Route: shop}

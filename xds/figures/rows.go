@@ -27,8 +27,8 @@ func (s *Server) Traffic(by pb.TrafficBy) []*pb.Traffic {
 		if by == pb.TrafficBy_TRAFFIC_BY_PROXY {
 			rowOf(rows, mine, self, by)
 		}
-		for subject, x := range p.series {
-			if x.at != p.at || subject.route != (by == pb.TrafficBy_TRAFFIC_BY_ROUTE) {
+		for _, x := range p.series {
+			if x.at != p.at || x.who.route != (by == pb.TrafficBy_TRAFFIC_BY_ROUTE) {
 				continue // gone since, or the other kind; a proxy's own row has what goes to services, by a route or not
 			}
 			w := x.who
@@ -36,16 +36,16 @@ func (s *Server) Traffic(by pb.TrafficBy) []*pb.Traffic {
 				w = self
 			}
 			row := rowOf(rows, mine, w, by)
-			second := counts{}
-			second.add(&x.counts, 1/p.period.Seconds())
+			second, all := counts{}, x.counts()
+			second.add(&all, 1/p.period.Seconds())
 			addTo(row.Answers, second.answers[:])
 			addTo(row.Times, second.times[:])
-			if !subject.route {
+			if !x.who.route {
 				*row.ActiveRequests += uint64(x.active)
 				*row.Connections += uint64(x.connections)
 			}
 			if by == pb.TrafficBy_TRAFFIC_BY_SERVICE {
-				*row.EjectedBackends = max(row.GetEjectedBackends(), uint32(x.ejected))
+				*row.EjectedBackends = max(row.GetEjectedBackends(), x.ejected)
 			}
 		}
 	}

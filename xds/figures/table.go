@@ -2,14 +2,11 @@ package figures
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/xds/envoystats"
-	"supercluster/xds/ir"
-	"supercluster/xds/naming"
 	"supercluster/xds/resources"
 )
 
@@ -33,22 +30,6 @@ type who struct {
 	tenant, namespace, name, port string
 }
 
-// whoIs finds whom a proxy means; false: a service that no region has, or one of a tenant that the proxy has nothing to do with.
-func (p *proxy) whoIs(s subject) (w who, ok bool) {
-	if s.route {
-		in, route := ir.ParseFigure(s.name)
-		w, ok = who{route: true, tenant: in.Tenant, namespace: cmp.Or(in.Namespace, p.Namespace), name: route}, true
-	} else {
-		var service string
-		w.tenant, service = naming.CutTenant(s.name)
-		w.name, w.namespace, w.port, ok = resources.ParseService(service)
-	}
-	if w.tenant == "" {
-		w.tenant = p.Tenant
-	}
-	return w, ok && (w.tenant == p.Tenant || p.Serves != nil && p.Serves(w.tenant))
-}
-
 // counts are answers by the class of their status, and by the time they took.
 type counts struct {
 	answers [classes]float64
@@ -64,18 +45,6 @@ func (c *counts) add(o *counts, times float64) {
 	}
 }
 
-// series are the last figures of a service or route on one proxy.
-type series struct {
-	at    int64
-	track track
-	// named is the entry of who in table.names, or nil, as of a value of table.renamed.
-	named                        *named
-	renamed                      uint64
-	active, connections, ejected float64
-	counts
-	who who
-}
-
 // proxy is one that is connected, with what it reported.
 type proxy struct {
 	Proxy
@@ -88,7 +57,7 @@ type proxy struct {
 	// at is when it took its last figures, in ms of its own clock, and period the time that they cover.
 	at      int64
 	period  time.Duration
-	series  map[subject]*series
+	series  map[*target]*series
 	current int // the series of the moment at
 	// came is when they arrived. sent are the answers that its clients got, from services or from the proxy itself.
 	came time.Time
@@ -106,6 +75,7 @@ type table struct {
 	limits  *Limits
 	proxies map[*proxy]struct{}
 	series  int
+	targets map[targetKey]*target
 	indexed int // entries in the indexes of all proxies and their followers
 	names   map[who]*named
 	renamed uint64 // counts the changes of names
@@ -116,12 +86,12 @@ type table struct {
 }
 
 func newTable(l *Limits) table {
-	return table{limits: l, proxies: map[*proxy]struct{}{}, names: map[who]*named{}, history: history{limit: l.Points}}
+	return table{limits: l, proxies: map[*proxy]struct{}{}, targets: map[targetKey]*target{}, names: map[who]*named{}, history: history{limit: l.Points}}
 }
 
 func (s *Server) join(who Proxy) *proxy {
 	who.Interval = cmp.Or(who.Interval, period)
-	p := &proxy{Proxy: who, period: who.Interval, series: map[subject]*series{}}
+	p := &proxy{Proxy: who, period: who.Interval, series: map[*target]*series{}}
 	p.track.key = keyOf(pb.TrafficBy_TRAFFIC_BY_PROXY, who.Tenant, who.Namespace, who.ID)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,7 +106,9 @@ func (s *Server) forget(p *proxy) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.table.series -= len(p.series)
+	for _, x := range p.series {
+		s.table.remove(p, x)
+	}
 	s.table.indexed -= p.indexed
 	delete(s.table.proxies, p)
 }
@@ -173,8 +145,8 @@ func (s *Server) add(p *proxy, stats []envoystats.Stat, now time.Time) {
 		if figures == 0 {
 			continue
 		}
-		x.add(&c, 1)
-		if !t.count(x, &c, now) {
+		x.add(&c)
+		if !t.count(x.target, &c, now) {
 			t.dropped += figures
 		}
 		t.history.add(&x.track, &c, shares)
@@ -192,10 +164,12 @@ func (t *table) renew(p *proxy) {
 	for i := range p.index.sources {
 		source := &p.index.sources[i]
 		if source.series == nil {
-			source.series = t.seriesOf(p, source.of.Value())
+			if source.series = t.seriesOf(p, subject{source.route, source.name}); source.series != nil {
+				source.name = ""
+			}
 		}
 		if x := source.series; x != nil && x.at != p.at {
-			x.at, x.counts, x.active, x.connections, x.ejected = p.at, counts{}, 0, 0, 0
+			*x = series{target: x.target, at: p.at}
 			p.current++
 		}
 	}
@@ -207,31 +181,17 @@ func (t *table) advance(p *proxy, at int64, now time.Time) {
 		return
 	}
 	if p.current != len(p.series) {
-		t.series -= len(p.series)
-		maps.DeleteFunc(p.series, func(_ subject, x *series) bool { return x.at != p.at })
-		t.series += len(p.series)
+		for _, x := range p.series {
+			if x.at != p.at {
+				t.remove(p, x)
+			}
+		}
 	}
 	p.current = 0
 	if took := time.Duration(at-p.at) * time.Millisecond; p.at != 0 && took > 0 && took <= maxPeriod {
 		p.period = max(took, time.Second)
 	}
 	p.at, p.came, p.sent = at, now, [classes]float64{}
-}
-
-// seriesOf finds or creates the series of a service or route; nil: there are too many, or it is neither.
-func (t *table) seriesOf(p *proxy, of subject) *series {
-	if x := p.series[of]; x != nil || len(p.series) >= t.limits.PerProxy || t.series >= t.limits.All {
-		return x
-	}
-	w, ok := p.whoIs(of)
-	if !ok {
-		return nil
-	}
-	x := &series{who: w, track: track{key: w.key()}, at: p.at}
-	p.series[of] = x
-	p.current++
-	t.series++
-	return x
 }
 
 // take reads a figure: gauges into the series, what is counted into c. It reports whether it added to c.
@@ -244,7 +204,7 @@ func (x *series) take(f resources.Figure, m *envoystats.Stat, c *counts) bool {
 	case resources.ActiveConnections:
 		x.connections = amount(m.Gauge)
 	case resources.Ejected:
-		x.ejected = amount(m.Gauge)
+		x.ejected = uint32(amount(m.Gauge))
 	default:
 		n := amount(m.Counter)
 		c.answers[f-resources.Answers1xx] += n
@@ -287,7 +247,7 @@ func (c *counts) spread(h *envoystats.Stat) bool {
 }
 
 // count adds to what metrics say. It returns false if they have no place for the name.
-func (t *table) count(x *series, c *counts, now time.Time) bool {
+func (t *table) count(x *target, c *counts, now time.Time) bool {
 	if x.renamed != t.renamed {
 		x.named, x.renamed = t.names[x.who], t.renamed
 	}
