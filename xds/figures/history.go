@@ -55,6 +55,8 @@ type history struct {
 	// invalidates pointers to their points.
 	current  int64
 	packings uint64
+	// fetched is never read. It keeps the compiler from removing prefetch.
+	fetched float32
 }
 
 func intervalAt(t time.Time) int64 { return t.UnixNano() / int64(historyStep) }
@@ -122,6 +124,22 @@ func (h *history) advance(current int64) {
 			h.packings++
 		}
 	}
+}
+
+// prefetch reads the points that a report will add to. In a large mesh, few of them are in the CPU's cache. This loop is
+// short enough for the CPU to wait for all of them at once, while add would wait for one after the other.
+func (h *history) prefetch(sources []source, shares []share) {
+	var sum float32
+	for _, s := range shares {
+		for i := range sources {
+			if x := sources[i].series; x != nil {
+				if p := x.track.recent[s.number&1].point; p != nil {
+					sum += p.answers[1] + p.times[buckets/2]
+				}
+			}
+		}
+	}
+	h.fetched = sum
 }
 
 // add records the counts of a period.

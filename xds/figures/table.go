@@ -129,6 +129,7 @@ func (s *Server) add(p *proxy, stats []envoystats.Stat, now time.Time) {
 	t.renew(p)
 	var own counts // of all services
 	shares, rest := t.history.divide(now, p.period), p.index.positions
+	t.history.prefetch(p.index.sources, shares)
 	for _, source := range p.index.sources {
 		x, positions := source.series, rest[:source.positions]
 		if rest = rest[source.positions:]; x == nil {
