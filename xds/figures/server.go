@@ -65,7 +65,7 @@ type Limits struct {
 	Named    int           // services and routes that metrics name; default 1,000
 	Silent   time.Duration // how long a proxy with the default interval may send nothing; default 30 s
 	Idle     time.Duration // how long metrics name what gets no requests; default 1 h
-	Points   int           // points of the history, 40 to 130 bytes each; default 400,000
+	Points   int           // points of the history, 20 to 130 bytes each; default 400,000
 	Wait     time.Duration // how long a message may wait for those of other proxies before it is skipped; default 4 s
 }
 
