@@ -69,7 +69,9 @@ func For(v *registry.View, trust *workload.Trust, k registry.ServiceKey) Policy 
 	for _, d := range trust.All() {
 		p.Domains = append(p.Domains, "spiffe://"+d.Name+"/")
 	}
-	for i := range v.IntentionsTo(k) {
+	intentions := slices.AppendSeq(make([]*registry.IntentionView, 0, 32), v.IntentionsTo(k))
+	p.Rules = slices.Grow(p.Rules, len(intentions)) // rules are large, so they are allocated once
+	for _, i := range intentions {
 		p.Rules = append(p.Rules, r.rule(i))
 	}
 	tie := [...]int{Deny: 0, Audit: 1, Allow: 2}
@@ -137,10 +139,12 @@ func (p Policy) ForConnections() Policy {
 }
 
 // Effective returns the rules that can change a decision or an audit: it leaves out those that match
-// nobody, and those that only repeat what would happen without them.
+// nobody, and those that only repeat what would happen without them. The caller must not change the result.
 func (p Policy) Effective() []Rule {
-	var kept, allows, others []Rule
-	for _, r := range slices.Backward(p.Rules) {
+	allows, others := make([]*Rule, 0, 32), make([]*Rule, 0, 32)
+	var dropped []int // descending
+	for n := range slices.Backward(p.Rules) {
+		r := &p.Rules[n]
 		var matters bool
 		switch r.Action {
 		case Allow:
@@ -148,19 +152,25 @@ func (p Policy) Effective() []Rule {
 		default:
 			matters = p.DefaultAction == Allow || p.DefaultAction == Audit || overlapsAny(r, allows)
 		}
-		if !matters || r.Nobody() {
-			continue
-		}
-		if kept = append(kept, r); r.Action == Allow {
+		switch {
+		case !matters || r.Nobody():
+			dropped = append(dropped, n)
+		case r.Action == Allow:
 			allows = append(allows, r)
-		} else {
+		default:
 			others = append(others, r)
 		}
 	}
-	slices.Reverse(kept)
-	return kept
+	if len(dropped) == 0 {
+		return slices.Clip(p.Rules)
+	}
+	kept, from := slices.Grow([]Rule(nil), len(p.Rules)-len(dropped)), 0
+	for _, n := range slices.Backward(dropped) {
+		kept, from = append(kept, p.Rules[from:n]...), n+1
+	}
+	return append(kept, p.Rules[from:]...)
 }
 
-func overlapsAny(r Rule, rules []Rule) bool {
-	return slices.ContainsFunc(rules, func(o Rule) bool { return r.Overlaps(o.Callers) })
+func overlapsAny(r *Rule, rules []*Rule) bool {
+	return slices.ContainsFunc(rules, func(o *Rule) bool { return r.Overlaps(o.Callers) })
 }

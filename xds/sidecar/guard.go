@@ -129,10 +129,11 @@ const maxRepeated = 512
 // the same callers. Envoy tries the policies in the order of their names, as Policy.Decide does within a rank.
 func matching(action pb.IntentionAction, p intention.Policy, rules []intention.Rule) *rbacv3.RBAC {
 	out := &rbacv3.RBAC{Action: rbacv3.RBAC_DENY, Policies: map[string]*rbacv3.Policy{}}
+	groups := bySource(rules, action)
 	if p.DefaultAction == action {
-		rules = append(slices.Clip(rules), intention.Rule{Action: action, Rank: intention.RankEveryone - 1, Callers: intention.Callers{Everyone: true}})
+		groups = append(groups, []intention.Rule{{Action: action, Rank: intention.RankEveryone - 1, Callers: intention.Callers{Everyone: true}}})
 	}
-	for _, same := range bySource(rules, action) {
+	for _, same := range groups {
 		var exceptions, all []*rbacv3.Principal
 		for _, o := range rules {
 			if o.Rank > same[0].Rank && (o.Action == action || o.Action == intention.Allow) && o.Overlaps(same[0].Callers) {
