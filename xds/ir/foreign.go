@@ -69,9 +69,16 @@ func (s *step) offers(planned []registry.ServiceKey, c registry.Changes) {
 	if m.trust == nil {
 		return
 	}
+	if len(m.offers) == 0 && !hasSeveralNamespaces(s.view, m.tenant) {
+		m.offersUnread = true
+		return
+	}
 	due := m.touchedTargets(s.view, c)
 	if c.All {
 		due = planned
+	}
+	if m.offersUnread {
+		due, m.offersUnread = slices.AppendSeq(slices.Clip(due), maps.Keys(m.ports)), false
 	}
 	for _, k := range planned {
 		if !c.All && m.offers[k].byDeny {
@@ -99,6 +106,16 @@ func (s *step) offers(planned []registry.ServiceKey, c registry.Changes) {
 	for _, k := range inOrder(slices.Clone(due)) {
 		s.offer(k)
 	}
+}
+
+func hasSeveralNamespaces(v *registry.View, tenant string) bool {
+	count := 0
+	for range v.Namespaces(tenant) {
+		if count++; count > 1 {
+			return true
+		}
+	}
+	return false
 }
 
 // offer updates the hosts that other namespaces have for a service.

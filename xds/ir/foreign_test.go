@@ -68,6 +68,26 @@ func TestForeign_IntentionsDecideWhoHasTheHost(t *testing.T) {
 	}
 }
 
+func TestForeign_IntentionsAreReadWhenASecondNamespaceIsCreated(t *testing.T) {
+	for _, source := range []string{"late/web", "*"} {
+		f := &fixture{t: t, view: registry.Empty("dc1")}
+		f.put(record.Key{Kind: record.KindTenant, Name: "default"}, 1, &pb.Tenant{Name: "default"})
+		f.put(record.Key{Kind: record.KindNamespace, Tenant: 1, Name: "default"}, 1, &pb.Namespace{Name: "default"})
+		f.instance("", "db", 80)
+		f.intend("", source, allow)
+		m := f.identified()
+		if len(m.offers) > 0 {
+			t.Errorf("%s: a single namespace has the offers %v", source, m.offers)
+		}
+		f.changes = registry.Changes{}
+		f.put(record.Key{Kind: record.KindNamespace, Tenant: 1, Name: "late"}, 2, &pb.Namespace{Name: "late"})
+		f.step(m)
+		if got, want := text(hostsOf(m, RoleSidecar, "late")), text(hostsOf(f.identified(), RoleSidecar, "late")); got == "" || got != want {
+			t.Errorf("%s: got:\n%swant:\n%s", source, got, want)
+		}
+	}
+}
+
 func TestForeign_ADenyOpensNoPathToAnInstanceWithoutASidecar(t *testing.T) {
 	f := newFixture(t)
 	f.define(&pb.Service{Namespace: "prod", Name: "db"})

@@ -40,6 +40,8 @@ type Mesh struct {
 	rulesTo map[string]map[registry.RouteKey]struct{}
 	// offers are the services for which the sidecars of other namespaces have hosts.
 	offers map[registry.ServiceKey]offer
+	// offersUnread is set while the tenant has a single namespace, since finding the offers takes reading every intention.
+	offersUnread bool
 	// filtered are the offers whose policies name each cluster, existing or not.
 	filtered map[string]map[registry.ServiceKey]struct{}
 	// pins are what routes ask for of each service in one region, with the number of these routes.
