@@ -2,6 +2,7 @@ package xds
 
 import (
 	"fmt"
+	"unicode/utf8"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/grpc/encoding"
@@ -71,11 +72,68 @@ func (r *deltaRequest) read(data mem.BufferSlice) error {
 	defer buf.Free()
 	b := buf.ReadOnlyData()
 	r.ResourceNamesSubscribe = make([]string, 0, countField(b, deltaSubscribe)) // growing it would allocate three times as much
+	if count := countField(b, deltaVersions); count > 0 {
+		r.InitialResourceVersions = make(map[string]string, min(count, len(b)/shortestVersion))
+		return r.decodeWithVersions(b)
+	}
+	return r.merge(b)
+}
+
+// The fields resource_names_subscribe and initial_resource_versions of a DeltaDiscoveryRequest.
+const deltaSubscribe, deltaVersions = 3, 5
+
+// shortestVersion is the size of an entry of deltaVersions that has a version of this server. It bounds the room that a
+// request can reserve with empty entries.
+const shortestVersion = 25
+
+func (r *deltaRequest) merge(b []byte) error {
 	return pbproto.UnmarshalOptions{Merge: true}.Unmarshal(b, &r.DeltaDiscoveryRequest)
 }
 
-// deltaSubscribe is the field resource_names_subscribe of a DeltaDiscoveryRequest.
-const deltaSubscribe = 3
+// decodeWithVersions decodes the versions that a reconnecting client lists, since protobuf decodes maps by reflection.
+// It leaves all other fields, unusual entries and errors to protobuf.
+func (r *deltaRequest) decodeWithVersions(b []byte) error {
+	from := 0
+	for at := 0; at < len(b); {
+		field, kind, size := protowire.ConsumeField(b[at:])
+		if size < 0 {
+			break
+		}
+		start := at
+		if at += size; field != deltaVersions || kind != protowire.BytesType {
+			continue
+		}
+		name, version, ok := versionEntry(b[start:at])
+		if !ok {
+			continue
+		}
+		if from < start {
+			if err := r.merge(b[from:start]); err != nil {
+				return err
+			}
+		}
+		r.InitialResourceVersions[string(name)], from = string(version), at
+	}
+	return r.merge(b[from:])
+}
+
+// versionEntry parses a field of deltaVersions, if it has exactly a key and then a value.
+func versionEntry(b []byte) (name, version []byte, ok bool) {
+	next := func(b []byte, field protowire.Number) (value, rest []byte, ok bool) {
+		if len(b) == 0 || uint64(b[0]) != protowire.EncodeTag(field, protowire.BytesType) {
+			return nil, nil, false
+		}
+		value, n := protowire.ConsumeBytes(b[1:])
+		if n < 0 {
+			return nil, nil, false
+		}
+		return value, b[1+n:], true
+	}
+	entry, _, _ := next(b, deltaVersions)
+	name, entry, _ = next(entry, 1)
+	version, entry, ok = next(entry, 2)
+	return name, version, ok && len(entry) == 0 && utf8.Valid(name) && utf8.Valid(version)
+}
 
 // countField returns how often a field occurs in a message, up to the first error.
 func countField(b []byte, want protowire.Number) (count int) {

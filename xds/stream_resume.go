@@ -46,7 +46,7 @@ func (r *resumption) resume(sub *subscription, a *acceptance, filters *filterStr
 	sub.sendAll = !skips
 	sub.dirtySeq, sub.goneSeq = s.cache.seq, s.cache.seq
 	have := make(map[string]bool, len(versions))
-	var kept []*entry
+	kept := make([]*entry, 0, len(versions))
 	for _, e := range s.covered(sub.typ) {
 		have[e.name] = true
 		text, had := versions[e.name]
@@ -54,7 +54,7 @@ func (r *resumption) resume(sub *subscription, a *acceptance, filters *filterStr
 			sub.have.add(e.id)
 		}
 		version, marks := resources.ParseMarks(text)
-		form := &encoded{version: version, marks: marks}
+		var form *encoded
 		switch given := e.served(); {
 		case skips && s.working != nil && s.working.narrowed[e] != nil: // its version depends on its domains
 			if version == s.working.narrow(e, given).version {
@@ -70,6 +70,9 @@ func (r *resumption) resume(sub *subscription, a *acceptance, filters *filterStr
 			form, kept = given, append(kept, e)
 		case skips:
 			sub.dirty.add(e)
+		}
+		if form == nil {
+			form = &encoded{version: version, marks: marks}
 		}
 		if sub.typ == resources.Listener {
 			filters.resume(e.name, marks, form)
@@ -118,7 +121,7 @@ func (r *resumption) resumeNamed(sub *subscription, a *acceptance, first bool, n
 	if sub.typ == resources.Endpoint && (!s.subscriptions[resources.Cluster].requested || len(versions) < len(names)) {
 		return
 	}
-	var kept []sentEntry
+	kept := make([]sentEntry, 0, min(len(versions), len(sub.forced.list)))
 	sub.forced.list = slices.DeleteFunc(sub.forced.list, func(e *entry) bool {
 		text, had := versions[e.name]
 		if !had || !r.keeps(sub, e, text) {
