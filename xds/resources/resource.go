@@ -206,13 +206,17 @@ func (m Marks) Text(version uint64) string {
 
 // ParseMarks parses a result of Marks.Text. What it cannot read is 0.
 func ParseMarks(text string) (version uint64, m Marks) {
-	fields := []*uint64{&version, &m.Security, &m.Holds, &m.Generation}
-	for n, part := range strings.SplitN(text, "-", len(fields)) {
+	var fields [4]uint64
+	for n, more := 0, true; more; n++ {
+		part := text
+		if more = n < len(fields)-1; more {
+			part, text, more = strings.Cut(text, "-")
+		}
 		if v, ok := ParseVersion(part); ok {
-			*fields[n] = v
+			fields[n] = v
 		}
 	}
-	return version, m
+	return fields[0], Marks{Security: fields[1], Holds: fields[2], Generation: fields[3]}
 }
 
 // marked returns the resource with marks in its version.
