@@ -66,6 +66,7 @@ type Guards struct {
 	policy        intention.Policy
 	ofRequests    *anypb.Any
 	ofConnections *connectionGuard
+	list          *allowList
 }
 
 // NewGuards returns the guards of a policy.
@@ -80,6 +81,13 @@ func (g *Guards) requests() (*anypb.Any, error) {
 		g.ofRequests = rules
 	}
 	return g.ofRequests, nil
+}
+
+func (g *Guards) allowList() allowList {
+	if g.list == nil {
+		g.list = new(allowListOf(g.policy))
+	}
+	return *g.list
 }
 
 func (g *Guards) connections() connectionGuard {

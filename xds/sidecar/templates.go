@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/types/known/anypb"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
@@ -34,6 +36,29 @@ type template struct {
 	clusters []*resources.Template
 	// host is the virtual host of any port. Its values are the name of the cluster and the encoded rules.
 	host *resources.Template
+	// allowListHosts are used instead for the policies that they fit, by allowList.rest.
+	allowListHosts map[string]*resources.Template
+}
+
+// hostFor returns the template of the virtual hosts of an instance, and its second value.
+func (t *template) hostFor(s shape, g *Guards) (*resources.Template, string, error) {
+	list := g.allowList()
+	if list.callers == "" {
+		rules, err := g.requests()
+		return t.host, string(rules.GetValue()), err
+	}
+	if host := t.allowListHosts[list.rest]; host != nil {
+		return host, list.callers, nil
+	}
+	host, err := allowListHost(s.sample(), g.policy)
+	if err != nil {
+		return nil, "", err
+	}
+	if t.allowListHosts == nil || len(t.allowListHosts) >= maxTemplates {
+		t.allowListHosts = map[string]*resources.Template{}
+	}
+	t.allowListHosts[list.rest] = host
+	return host, list.callers, nil
 }
 
 // Build is like the function Build, but the listener and clusters may have Resource.Expand instead of bytes.
@@ -47,14 +72,14 @@ func (all *Templates) Build(i *Instance) (Inbound, error) {
 	if err != nil {
 		return Inbound{}, err
 	}
-	rules, err := i.Guards.requests()
+	host, rules, err := t.hostFor(s, i.Guards)
 	if err != nil {
 		return Inbound{}, err
 	}
 	list := values.list()
 	out := Inbound{Listener: t.listener.With(i.listenerName(), list)}
 	for n, p := range i.Ports {
-		routes := t.host.ProtectedRoutes(i.routeName(p), []string{i.clusterName(p), string(rules.GetValue())})
+		routes := host.ProtectedRoutes(i.routeName(p), []string{i.clusterName(p), rules})
 		out.Routes, out.Clusters = append(out.Routes, routes), append(out.Clusters, t.clusters[n].With(i.clusterName(p), list))
 	}
 	return out, nil
@@ -95,6 +120,11 @@ func hostTemplate(sample *Instance) (*resources.Template, error) {
 		return nil, err
 	}
 	rules.Value = []byte(placeholder)
+	return hostWith(sample, rules, placeholder)
+}
+
+// hostWith returns the template of a virtual host whose rules contain a placeholder.
+func hostWith(sample *Instance, rules *anypb.Any, placeholder string) (*resources.Template, error) {
 	host, err := resources.Encode(resources.VirtualHost, "inbound", sample.host(sample.Ports[0], rules))
 	if err != nil {
 		return nil, err

@@ -2,6 +2,8 @@ package sidecar
 
 import (
 	"bytes"
+	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -9,6 +11,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/xds/resources"
@@ -68,5 +71,53 @@ func TestTemplates_GiveTheBytesOfBuild(t *testing.T) {
 				t.Errorf("edits %d and %d give other resources than expected; from a template: %t", a, b, used)
 			}
 		}
+	}
+}
+
+func instanceWith(p intention.Policy) *Instance {
+	return &Instance{
+		Service: registry.ServiceOf("", "", "db"), ID: "1", Listen: netip.MustParseAddrPort("127.0.0.1:21000"), Policy: p, Guards: NewGuards(p),
+		Ports: []Port{{Addr: netip.MustParseAddrPort("127.0.0.1:80"), Protocol: pb.Protocol_PROTOCOL_HTTP}},
+	}
+}
+
+func TestTemplates_GiveTheRulesOfBuild(t *testing.T) {
+	random := rand.New(rand.NewPCG(7, 42))
+	pick := func(all ...string) string { return all[random.IntN(len(all))] }
+	rarely := func() bool { return random.IntN(8) == 0 }
+	var templates Templates
+	lists := 0
+	for round := range 600 {
+		w, fallback := newGuardWorld(t), deny
+		w.trust.Domains = w.trust.Domains[:1+random.IntN(4)]
+		if rarely() {
+			fallback = pb.IntentionAction(random.IntN(4))
+		}
+		if w.mesh("m", pb.MutualTLS(random.IntN(3)), fallback); rarely() {
+			w.put(guardKey(2, record.KindGateway, "edge"), 0, w.encode(&pb.Gateway{Serves: []*pb.ServedHosts{{Tenant: "default", Hosts: []string{"a.example"}}}}))
+		}
+		for n := range random.IntN(6) {
+			w.intend(fmt.Sprint("i", n), pick("web", "prod/web", "gateway:edge", strings.Repeat("n", 63)+"/"+strings.Repeat("s", 63))+pick("", "", "@dc1", "@dc2"), allow)
+		}
+		switch random.IntN(8) {
+		case 0:
+			w.intend("other", pick("*", "default/*", "acme/prod/web", "acme/default/gateway:edge"), allow)
+		case 1:
+			w.intend("other", pick("web", "api", "*"), []pb.IntentionAction{deny, audit}[random.IntN(2)])
+		case 2:
+			w.intend("other", "api", allow, &pb.HTTPRule{Path: "/a"})
+		}
+		i := instanceWith(w.policy())
+		got, err := templates.Build(i)
+		want, wantErr := Build(i)
+		if err != nil || wantErr != nil || !bytes.Equal(got.Routes[0].Delta, want.Routes[0].Delta) {
+			t.Fatalf("round %d: other rules than those of Build for %+v; errors: %v, %v", round, i.Policy, err, wantErr)
+		}
+		if i.Guards.allowList().callers != "" {
+			lists++
+		}
+	}
+	if lists < 150 || lists > 450 {
+		t.Errorf("%d of 600 policies are allow lists", lists)
 	}
 }
