@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"io"
+	"slices"
 
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -71,7 +72,10 @@ type mark struct {
 	at    record.Positions
 }
 
-func encodeFrame(m mark, changes []change) ([]byte, error) {
+// frameEncoder reuses its memory, so a frame is valid only until the next one is encoded.
+type frameEncoder struct{ frame, body []byte }
+
+func (f *frameEncoder) encode(m mark, changes []change) ([]byte, error) {
 	const perRecord = 64 // an estimate, apart from the name and the value
 	total, largest := 256, 0
 	for _, c := range changes {
@@ -81,11 +85,11 @@ func encodeFrame(m mark, changes []change) ([]byte, error) {
 		}
 		total, largest = total+size, max(largest, size)
 	}
-	b := make([]byte, frameHeader, total)
+	f.frame, f.body = slices.Grow(f.frame[:0], total), slices.Grow(f.body[:0], largest)
+	b, body := f.frame[:frameHeader], f.body
 	for _, n := range []uint64{uint64(m.until), m.at.System, m.at.Data} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	body := make([]byte, 0, largest)
 	for _, c := range changes {
 		kind := byte(entryRecords)
 		body = appendBytes(body[:0], []byte(c.author))

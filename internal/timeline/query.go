@@ -272,7 +272,7 @@ func (r *Recorder) respond(ctx context.Context, q *question) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return encodeFrame(mark{}, changes)
+		return new(frameEncoder).encode(mark{}, changes)
 	}
 	out, err := r.localEvents(ctx, q)
 	if err != nil {

@@ -105,7 +105,11 @@ type writer struct {
 }
 
 func (w *writer) write(m mark, changes []change) error {
-	frame, err := encodeFrame(m, changes)
+	return w.writeWith(new(frameEncoder), m, changes)
+}
+
+func (w *writer) writeWith(encoder *frameEncoder, m mark, changes []change) error {
+	frame, err := encoder.encode(m, changes)
 	if err != nil {
 		return err
 	}
@@ -175,6 +179,7 @@ func (r *Recorder) writeSnapshot(ctx context.Context, w *writer) (at record.Posi
 	}
 	var events []record.Event
 	var size int64
+	var encoder frameEncoder
 	at, err = r.cfg.Store.Load(ctx, func(rec record.Record) error {
 		r.setReady() // the store has fixed the snapshot, so later writes are recorded as changes
 		if !isRecorded(&rec.Key) {
@@ -187,7 +192,7 @@ func (r *Recorder) writeSnapshot(ctx context.Context, w *writer) (at record.Posi
 		if size < snapshotFrame {
 			return nil
 		}
-		err := w.write(mark{}, []change{{events: events}})
+		err := w.writeWith(&encoder, mark{}, []change{{events: events}})
 		events, size = events[:0], 0
 		return err
 	}, slices.Sorted(slices.Values(recordedKinds))...)
