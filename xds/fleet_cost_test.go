@@ -125,7 +125,7 @@ func checkCost(t *testing.T, what string, ceiling cost, prepare func(n int), run
 func TestFleet_CostCeilings(t *testing.T) {
 	f := newSmallFleet(t, fleetUses+1)
 	sidecars := make([]*session, fleetUses)
-	checkCost(t, "the first load of a sidecar", cost{objects: 1060, bytes: 132_000, sent: 200_000}, func(int) {}, func(n int) (sent int) {
+	checkCost(t, "the first load of a sidecar", cost{objects: 850, bytes: 92_000, sent: 200_000}, func(int) {}, func(n int) (sent int) {
 		sidecars[n], sent = f.load(n)
 		return sent
 	})
