@@ -40,7 +40,8 @@ func TestDeltaRequest_DecodesVersionsLikeTheLibrary(t *testing.T) {
 	self, _ := proto.Marshal(&discoveryv3.DeltaDiscoveryRequest{Node: node(ir.RoleSidecar), ResourceNamesSubscribe: []string{"a"}})
 	parts := [][]byte{
 		self, resumingRequest(t, 3), entry(key, one), entry(two, key), entry(key), entry(one), entry(), entry(key, one, two),
-		entry(key, appendField(nil, 2, "\xff")), entry(appendField(nil, 1, "\xff"), one), {deltaVersions << 3, 1},
+		entry(key, appendField(nil, 2, "\xff")), entry(appendField(nil, 1, "\xff"), one),
+		{deltaVersions << 3, 1},
 	}
 	random := rand.New(rand.NewPCG(7, 42))
 	for range 5000 {
