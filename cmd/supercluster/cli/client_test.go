@@ -23,6 +23,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/internal/fault"
@@ -100,7 +101,7 @@ func runCLI(t *testing.T, env map[string]string, args ...string) (out, errOut st
 	t.Helper()
 	var o, e bytes.Buffer
 	app := &cli.App{In: strings.NewReader(""), Out: &o, Err: &e, Getenv: func(name string) string { return env[name] }, Version: "test"}
-	root := cli.New(app, cli.Commands{Resources: append(resource.KindCommands(app), resource.ApplyCommand(app), resource.ConfigCommand(app), traffic.TrafficCommand(app))})
+	root := cli.New(app, cli.Commands{Resources: append(resource.KindCommands(app), resource.ApplyCommand(app), resource.ConfigCommand(app), traffic.TrafficCommand(app), federation.FederationCommand(app))})
 	root.SetArgs(args)
 	err := root.ExecuteContext(t.Context())
 	code = cli.Report(&e, err)

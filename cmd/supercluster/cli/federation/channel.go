@@ -47,7 +47,7 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 		request := &pb.PutChannelRequest{Channel: channel}
 		find := func(ctx context.Context, c *cli.Client) error { return findChannel(ctx, c, channel) }
 		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_PutChannel{PutChannel: request}}
-		return g.run(change, find, func(ctx context.Context, c *cli.Client) error {
+		put := func(ctx context.Context, c *cli.Client) error {
 			r, err := c.Federation.PutChannel(ctx, request)
 			if err != nil {
 				return err
@@ -59,7 +59,12 @@ Kinds in selectors: service, instance, check, check-status, route, config, summa
 				t.Note("channel %d, %s of class %s: selects %s, for %s", x.GetId(), x.GetName(), x.GetClass(),
 					selectorText(x.GetSelector()), cmp.Or(strings.Join(x.GetAudience(), ", "), "every peer"))
 			})
-		})
+		}
+		if err := g.run(change, find, put); channel.GetId() != 0 || !fault.Is(err, fault.Exists) {
+			return err
+		}
+		// The channel was created meanwhile, as the leader of a new region does with `all`. Changing it needs another preview.
+		return g.run(change, find, put)
 	}
 	return cmd
 }
