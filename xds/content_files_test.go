@@ -182,7 +182,7 @@ func testFilePolicies(t *testing.T, s *contentSite) {
 	s.expect(t, "GET /scripted", byEngine(t, "400", "503*")) // the built-in proxy runs no Lua
 	s.expect(t, "GET /closed/none", "403*")
 	s.expect(t, "GET /limited/open/", "200 open")
-	s.expect(t, "GET /limited/open/", "429*")
+	s.awaitStatus("shop.example", "/limited/open/", 429) // an update of the routes refills the bucket
 	s.expect(t, "GET /styled/a.txt?a=b", "200 text*", "origin: https://a.example", "<x-for: /styled/a.txt?a=b", "<access-control-allow-origin: https://a.example")
 	res := s.expect(t, "GET /styled/a.txt", "200 *", "accept-encoding: gzip", "<content-encoding: gzip", "<content-type: text/plain")
 	s.expect(t, "GET /styled/a.txt", "304", "accept-encoding: gzip", "if-none-match: "+res.Header.Get("etag"))
