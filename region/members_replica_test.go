@@ -6,9 +6,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/lni/dragonboat/v4/raftpb"
+
+	"supercluster/internal/testutil/wait"
 )
 
 // stalledDisk creates no files while its lock is held.
@@ -69,4 +72,43 @@ func TestMembers_ReplicaDoesNotDelayWrites(t *testing.T) {
 	s.write()() // it catches up
 	s.cutPower("n2")
 	write(30)
+}
+
+func TestMembers_ReplicaNoticesTheLossOfTheLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("SKIP: waits for several seconds of silence")
+	}
+	t.Parallel()
+	s := newSite(t, 1)
+	var busy atomic.Bool // like a leader that is always confirming reads
+	var withheld atomic.Int64
+	s.tune = func(r *Region) {
+		r.cfg.Tuning.Sent = func(messages []raftpb.Message) {
+			for i := range messages {
+				if m := &messages[i]; m.Type == raftpb.Heartbeat && busy.Load() {
+					m.Type = raftpb.NoOP
+					withheld.Add(1)
+				}
+			}
+		}
+	}
+	s.found("n1")
+	cfg, token := s.newConfig("n2"), s.invite("n2", "")
+	cfg.Standby, cfg.Replica, token.Standby = true, true, true
+	s.must(s.useToken(cfg, token))
+	s.start("n2")
+	s.settle("n1", "n2:replica")
+	leaderless := func() bool { return s.node("n2").Leaderless() > 0 }
+
+	busy.Store(true)
+	if wait.Until(3*time.Second, 10*time.Millisecond, leaderless) || withheld.Load() == 0 {
+		t.Errorf("the replica lost a working leader: %v, after %d withheld heartbeats", leaderless(), withheld.Load())
+	}
+	busy.Store(false)
+	s.cutPower("n1")
+	s.await("the replica has no leader", leaderless)
+	s.start("n1")
+	s.await("the replica has a leader", func() bool { return !leaderless() })
+	_, err := s.node("n2").Propose(t.Context(), putOp("a", "1"))
+	s.must(err)
 }

@@ -17,6 +17,8 @@ type incoming struct {
 	durable *durable
 	fail    func(error)
 	log     atomic.Pointer[dragonboat.ReadonlyLogReader] // nil until the replica runs
+	// heard is set by each message that only a leader sends.
+	heard atomic.Bool
 }
 
 // watch starts the checks, with the log of the running replica.
@@ -34,6 +36,9 @@ func (in *incoming) admit(batch *pb.MessageBatch) bool {
 	}
 	for i := range batch.Requests {
 		m := &batch.Requests[i]
+		if m.Type == pb.Heartbeat || m.Type == pb.Replicate || m.Type == pb.ReadIndexResp {
+			in.heard.Store(true)
+		}
 		var err error
 		switch {
 		case m.To != in.replica:

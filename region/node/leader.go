@@ -22,6 +22,8 @@ type leaderCell struct {
 	mu      sync.Mutex
 	leader  Leader
 	changed chan struct{}
+	// reported is the leader that Raft last named. It differs from leader while that one is silent.
+	reported Leader
 
 	// lost is since when there is no leader; nil while there is one. Every write and read loads it.
 	lost atomic.Pointer[time.Time]
@@ -52,7 +54,26 @@ func (c *leaderCell) begin() {
 func (c *leaderCell) set(l Leader) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l.Term < c.leader.Term || l == c.leader {
+	if l.Term >= c.leader.Term {
+		c.reported = l
+		c.change(l)
+	}
+}
+
+// setSilent withdraws the leader that Raft last named, or restores it. It reports whether that was a change.
+func (c *leaderCell) setSilent(silent bool, self uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l, before := c.reported, c.leader
+	if silent && l.Replica != self {
+		l.Replica = 0
+	}
+	c.change(l)
+	return l != before
+}
+
+func (c *leaderCell) change(l Leader) {
+	if l == c.leader {
 		return
 	}
 	c.leader = l

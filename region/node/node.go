@@ -139,6 +139,9 @@ func (n *Node) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
 	parts.Go(func() { n.grouper.run(inner, log) })
 	parts.Go(func() { n.reads.run(inner, log) })
+	if n.cfg.Folder.self().Joined() {
+		parts.Go(func() { n.watchLeader(inner) })
+	}
 	n.setHostOpen(true)
 	close(n.running)
 	if !lifecycle.Await(ctx, n.failed) {

@@ -1,10 +1,12 @@
 package node
 
 import (
+	"context"
 	"strings"
 	"time"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/lifecycle"
 )
 
 // OutageAfter is how long a region may be without a leader before that is an outage. Until then writes and linearizable reads
@@ -72,4 +74,29 @@ const answerTime = 100 * time.Millisecond
 // answerBy is when a caller with a deadline must be answered.
 func answerBy(deadline, now time.Time) time.Time {
 	return deadline.Add(-min(deadline.Sub(now)/10, answerTime))
+}
+
+// The leader is probed after probeAfter checks without a message from it, and counts as lost after lostAfter. Counting
+// checks instead of measuring time keeps a node that was itself paused from blaming the leader.
+const (
+	leaderCheck           = 250 * time.Millisecond
+	probeAfter, lostAfter = 2, 8
+)
+
+// watchLeader notices the loss of the leader on a member that does not vote. Raft does not, since such a member never
+// starts an election.
+func (n *Node) watchLeader(ctx context.Context) {
+	for silent := 0; lifecycle.Sleep(ctx, leaderCheck); {
+		if silent++; n.incoming.heard.Swap(false) {
+			silent = 0
+		}
+		if n.leader.setSilent(silent >= lostAfter, n.cfg.Folder.Replica()) {
+			n.grouper.leaderChanged()
+			n.reads.wake()
+		}
+		// A leader that is confirming reads sends heartbeats only to voters. Only the arrival of its response matters here.
+		if leader, _ := n.leader.get(); silent >= probeAfter && leader.Replica != n.cfg.Folder.Replica() {
+			_, _ = n.host.ReadIndex(shard, time.Second)
+		}
+	}
 }

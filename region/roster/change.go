@@ -35,8 +35,12 @@ func (r *Roster) Invite(o *Offer, reports Reports) (joined bool, err error) {
 			return false, r.unknown(o.ReplacesName)
 		}
 		if old.Role != Voter {
+			add := o.Node
+			if old.AsReplica {
+				add += " --role replica"
+			}
 			return false, fault.New(fault.Conflict, "node %s is not a voter, and only voters can be replaced", old.Name).
-				WithHint("run `supercluster members remove %s`, then `supercluster members add %s`", old.Name, o.Node)
+				WithHint("run `supercluster members remove %s`, then `supercluster members add %s`", old.Name, add)
 		}
 		o.Replaces = old.Replica
 	}
