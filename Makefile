@@ -10,7 +10,7 @@ DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -37,7 +37,7 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
 TIERS := $(addprefix tier-,long race race-servers race-federation race-commands race-controller seeds seeds-operator)
-TESTS := lean-build released demo test test-all test-ui test-clients test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
+TESTS := lean-build released demo test test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -64,6 +64,9 @@ test-ui: tools build ## test the web UI in Chromium; SHORT=1 skips the tests tha
 
 test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients
 	tools/clients.sh test
+
+test-clients-released: build ## run the tests and scenarios of the 0.3.0 client libraries against bin/supercluster
+	tools/clients.sh released
 
 test-programs: build ## test the etcd and Consul APIs with kube-apiserver, Patroni, Traefik, Prometheus, consul-template, both CLIs and client libraries (requires micromamba and Maven); SHORT=1 runs the short form
 	tools/third-party.sh $(if $(SHORT),short,full)

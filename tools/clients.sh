@@ -1,20 +1,47 @@
 #!/usr/bin/env bash
 # Checks the Python, Node.js and Rust libraries. The check.sh of each installs what it needs.
 #
-#   tools/clients.sh lint   linters and type checkers
-#   tools/clients.sh test   each library's tests and package, then the scenarios with every client
+#   tools/clients.sh lint      linters and type checkers
+#   tools/clients.sh test      each library's tests and package, then the scenarios with every client
+#   tools/clients.sh released  the tests and scenarios of the previous release, with its four libraries and the current server
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 
 each() { for language in python node rust; do "client/$language/check.sh" "$1"; done; }
+scenarios() { SUPERCLUSTER_SDKS=all go test -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
+
+release=5ca196e
+
+# enter_release changes to a new copy of the release.
+enter_release() {
+	local dir=$PWD/.tools/released-clients/$release
+	if ! git rev-parse --quiet --verify "$release^{commit}" >/dev/null 2>&1; then
+		echo "this clone does not have commit $release: git fetch --unshallow" >&2
+		exit 1
+	fi
+	rm -rf "$dir/source"
+	mkdir -p "$dir/source"
+	# Without its main package, no test can build the release's own server.
+	git archive "$release" -- . ':!cmd/supercluster' | tar -x -C "$dir/source"
+	cd "$dir/source"
+	# In a shared directory, the released and the current driver would replace each other.
+	export CARGO_TARGET_DIR=$dir/cargo
+}
 
 case "${1:-}" in
 lint) each lint ;;
 test)
 	each test
 	each package
-	SUPERCLUSTER_SDKS=all go test -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario
+	scenarios
 	;;
-*) echo "usage: tools/clients.sh lint|test" >&2 && exit 2 ;;
+released)
+	"$SUPERCLUSTER_BINARY" version
+	enter_release
+	go test -count=1 -vet=off -ldflags=-w -skip '^TestScenarios$' ./client/...
+	each test
+	scenarios
+	;;
+*) echo "usage: tools/clients.sh lint|test|released" >&2 && exit 2 ;;
 esac

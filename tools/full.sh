@@ -18,6 +18,7 @@ seeds-operator | all seeds of operator actions in one process    | make tier-see
 fuzz           | each fuzz target for 30 seconds                 | make fuzz FUZZTIME=30s
 ui             | all browser tests                               | make test-ui
 clients        | the client libraries                            | make test-clients
+clients-released | those of 0.3.0, against the current server    | make test-clients-released
 programs       | third-party programs                            | make test-programs
 conformance    | the suites of etcd and Consul                   | make test-etcd test-consul test-etcd-differential
 deploy         | packages, the image and the chart               | make test-deploy
