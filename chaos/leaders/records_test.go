@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,9 +63,37 @@ const (
 ---
 {kind: backup-schedule, name: main, to: SCHEDULED, every: 1h, changes_every: 1s}
 `
+	level6Documents = `---
+{kind: role, name: deployer, rules: [{verbs: [get, put], kinds: [config], names: [vVERSION]}]}
+---
+{kind: binding, name: ci, namespaces: [default], roles: [deployer], subjects: [{token: vVERSION}]}
+---
+{kind: discovery, name: old, consul: {address: "SOURCE"}, services: [vVERSION]}
+---
+{kind: flag, name: checkout, variants: {a: 0, b: VERSION}, default_variant: b}
+---
+{kind: intention, name: web-db, source: web, destination: db, action: allow, http: [{prefix: /vVERSION}]}
+---
+{kind: mesh, name: web, target: {kind: service, name: web}, mtls: strict, default_action: deny}
+---
+{kind: secret, name: db, labels: {version: vVERSION}}
+---
+{kind: webhook, name: deploys, url: "SOURCE", kinds: [config], prefix: vVERSION/, secret: whsec_cmVwbGFjZSB0aGlzIGV4YW1wbGUgc2VjcmV0ISEhISE=}
+`
+	// level6Commands write the records that have no documents.
+	level6Commands = `secret put db password=vVERSION
+token create vVERSION
+issuer add vVERSION --url https://127.0.0.1:PORT/vVERSION --audience dc1
+tenant quota acme --max-entries 10VERSION
+lease grant 1h --id VERSION
+kv put leased/VERSION value --lease VERSION
+kv put plain vVERSION`
 )
 
-var level5Kinds = strings.Fields("schema fault resilience transform gateway telemetry waf limit access consumer certificate backup-schedule")
+var (
+	level5Kinds = strings.Fields("schema fault resilience transform gateway telemetry waf limit access consumer certificate backup-schedule")
+	level6Kinds = strings.Fields("role binding discovery flag intention mesh secret webhook")
+)
 
 // Every record that a release wrote is unchanged in its upgraded data directory, in its full backup and, from the release that has
 // them, in its incremental backups.
@@ -104,6 +134,11 @@ func testUpgradeRecords(t *testing.T, released, current string, level uint32) {
 		documents += strings.NewReplacer("CHAIN", fmt.Sprintf("%q", chain), "KEY", fmt.Sprintf("%q", key), "SCHEDULED", path("scheduled"),
 			"UNTIL", time.Now().Add(time.Hour).UTC().Format(time.RFC3339)).Replace(level5Documents)
 	}
+	if level >= 6 {
+		source := httptest.NewServer(http.NotFoundHandler())
+		defer source.Close()
+		documents += strings.ReplaceAll(level6Documents, "SOURCE", source.URL)
+	}
 	region, err := group.StartRegionAt(ctx, released, 1, place)
 	must(err)
 	conns, err := region.Connect(0, 1)
@@ -132,6 +167,11 @@ func testUpgradeRecords(t *testing.T, released, current string, level uint32) {
 		t.Helper()
 		must(os.WriteFile(path("all.yaml"), []byte(strings.ReplaceAll(documents, "VERSION", version)), 0o600))
 		ask("apply", "-f", path("all.yaml"), "-m", "version "+version)
+		if level >= 6 {
+			for command := range strings.Lines(strings.NewReplacer("VERSION", version, "PORT", fmt.Sprint(ports[1])).Replace(level6Commands)) {
+				ask(strings.Fields(command)...)
+			}
+		}
 		if level >= 5 {
 			ask("backup", "status", "--wait", "2m")
 		}
@@ -139,6 +179,12 @@ func testUpgradeRecords(t *testing.T, released, current string, level uint32) {
 	}
 	read(0)
 	ask("namespace", "federate", "default", "--home", "dc1")
+	if level >= 6 {
+		ask("mesh", "ca", "rotate", "--force")
+		ask("lease", "grant", "1h", "--id", "ff")
+		_, err = pb.NewLockServiceClient(conns[0]).AcquireLock(ctx, &pb.AcquireLockRequest{Name: "job", Lease: 0xff})
+		must(err)
+	}
 	write("1")
 	atBackup := write("2")
 	ask("backup", "create", "--out", path("full"))
@@ -206,6 +252,27 @@ func readRecords(ctx context.Context, conn *grpc.ClientConn, level uint32) (all 
 			add(kind + " history")(resources.ListResourceHistory(ctx, &pb.ListResourceHistoryRequest{Kind: kind, Name: "shop"}))
 		}
 	}
+	if level >= 6 {
+		for _, kind := range level6Kinds {
+			add(kind)(pb.NewResourceServiceClient(conn).ListResources(ctx, &pb.ListResourcesRequest{Kind: kind}))
+		}
+		add("key")(pb.NewKVServiceClient(conn).ListKeys(ctx, &pb.ListKeysRequest{Range: &pb.KeyRange{Prefix: true}}))
+		add("lock")(pb.NewLockServiceClient(conn).ListLocks(ctx, &pb.ListLocksRequest{}))
+		add("token")(pb.NewRBACServiceClient(conn).ListTokens(ctx, &pb.ListTokensRequest{}))
+		add("issuer")(pb.NewLoginServiceClient(conn).ListIssuers(ctx, &pb.ListIssuersRequest{}))
+		add("workload CA")(pb.NewMeshCAServiceClient(conn).GetMeshCA(ctx, &pb.GetMeshCARequest{}))
+		leases, err := pb.NewLeaseServiceClient(conn).ListLeases(ctx, &pb.ListLeasesRequest{})
+		for _, lease := range leases.GetLeases() {
+			lease.Remaining = nil // depends on the time of the read
+		}
+		add("lease")(leases, err)
+		quota, err := pb.NewQuotaServiceClient(conn).GetTenantQuota(ctx, &pb.GetTenantQuotaRequest{Tenant: "acme"})
+		all["quota"], problems = quota.GetQuota().GetEntries(), errors.Join(problems, err)
+		for name, version := range map[string]uint64{"current secret value": 0, "first secret value": 1} {
+			secret, err := pb.NewSecretServiceClient(conn).RevealSecret(ctx, &pb.RevealSecretRequest{Name: "db", Version: version})
+			all[name], problems = secret.GetValue(), errors.Join(problems, err)
+		}
+	}
 	return all, problems
 }
 
@@ -213,7 +280,7 @@ func readRecords(ctx context.Context, conn *grpc.ClientConn, level uint32) (all 
 func keeps(after, before protoreflect.Message) bool {
 	same := true
 	before.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		if f.Name() == "source" || f.Name() == "sources" { // the age of the read, which is not stored
+		if f.Message() != nil && f.Message().Name() == "Source" { // the age and incarnation of the read, which are not stored
 			return true
 		}
 		if f.Message() != nil && !f.IsList() && !f.IsMap() {
