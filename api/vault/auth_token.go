@@ -179,7 +179,7 @@ func (h *Handler) useToken(req *request) error {
 	if err != nil || d.Uses == 0 && d.Networks.contains(req.address()) {
 		return err
 	}
-	return h.Gate.Serve(req.http, methodUseToken, anyToken, func(ctx context.Context) error {
+	return h.Calls.Serve(req.http, methodUseToken, anyToken, func(ctx context.Context) error {
 		if !d.Networks.contains(req.address()) {
 			return fault.New(fault.Denied, "the token of %q cannot be used from %v", req.caller.Name, req.address())
 		}

@@ -19,6 +19,10 @@ type Gate interface {
 	Authenticate(r *http.Request) (access.Principal, error)
 	// Admit reports whether a caller may call a method, given by its full name, for a resource.
 	Admit(r *http.Request, caller access.Principal, method string, want access.Request) error
+}
+
+// Calls runs the operations that Vault's policies authorize.
+type Calls interface {
 	// Serve runs handle as a call of one of Methods, if the caller has a permission.
 	Serve(r *http.Request, m *Method, want access.Request, handle func(context.Context) error) error
 	// Delegate makes the further calls of a request act as a principal.
@@ -29,12 +33,13 @@ type Gate interface {
 // HTTP request.
 type Handler struct {
 	Gate      Gate
+	Calls     Calls
 	Secrets   pb.SecretServiceClient
 	Resources pb.ResourceServiceClient
 	RBAC      pb.RBACServiceClient
 	// Engines is nil if the server does not store secrets.
 	Engines *engines.Engines
-	// Author describes the caller of the call that a context of Gate.Serve belongs to.
+	// Author describes the caller of the call that a context of Calls.Serve belongs to.
 	Author func(ctx context.Context) engines.Author
 	// Revoke revokes the token of the request that a context belongs to.
 	Revoke func(ctx context.Context) error

@@ -125,5 +125,5 @@ func (h *Handler) delegate(req *request, capabilities []capability) error {
 	in := req.in()
 	req.delegated, req.caller.Limit = true, nil // can has applied the limit
 	req.caller.Rights = access.NewRights([]access.Source{{Tenant: in.Tenant, Namespaces: []string{in.Namespace}, Rules: access.CompileRules([]*pb.RoleRule{rule}, "")}})
-	return h.Gate.Delegate(req.http, &req.caller)
+	return h.Calls.Delegate(req.http, &req.caller)
 }

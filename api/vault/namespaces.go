@@ -17,7 +17,7 @@ func (h *Handler) readNamespace(req *request) (resp response, err error) {
 	if tenant, namespace, ok := strings.Cut(req.name, "/"); ok {
 		req.tenant, req.namespace = tenant, namespace
 	}
-	err = h.Gate.Serve(req.http, methodRead, req.need(capRead, req.policyPath()), func(context.Context) error {
+	err = h.Calls.Serve(req.http, methodRead, req.need(capRead, req.policyPath()), func(context.Context) error {
 		if in := req.in(); h.HasNamespace(in.Tenant, in.Namespace) {
 			resp = response{data: object{"id": in.Tenant + "/" + in.Namespace, "path": req.name + "/", "custom_metadata": object{}}}
 		} else {
