@@ -55,6 +55,35 @@ func TestACL_RulesApplyToTheSpellingOfANode(t *testing.T) {
 	}
 }
 
+func TestACL_ReverseDNSAppliesNodeRules(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	c.put(catalogRegister, `{"Node": "web1", "Address": "192.0.2.1", "Service": {"Service": "shop"}}`)
+	c.put(catalogRegister, `{"Node": "WEB2", "Address": "192.0.2.2", "Service": {"Service": "shop", "Address": "192.0.2.3"}}`)
+	owners := map[string]string{"192.0.2.1": "web1.node", "192.0.2.2": "WEB2.node", "192.0.2.3": "shop.service", "127.0.0.1": "n1.node"}
+	const services, nodes = `service_prefix "" { policy = "read" } `, `node_prefix "" { policy = "read" } `
+	for _, test := range []struct{ name, rules, visible string }{
+		{"all nodes", services + nodes, "web1.node WEB2.node shop.service n1.node"},
+		{"no nodes", services, ""},
+		{"spelling", services + `node_prefix "web" { policy = "read" }`, "web1.node"},
+		{"denied node", services + nodes + `node "web1" { policy = "deny" }`, "WEB2.node shop.service n1.node"},
+		{"no services", `node "WEB2" { policy = "read" }`, "WEB2.node"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			answers := map[string]string{}
+			for address, owner := range owners {
+				answers[address+" PTR"] = "NXDOMAIN | |"
+				if strings.Contains(test.visible, owner) {
+					answers[address+" PTR"] = "NOERROR | @ PTR " + owner + ".dc1.consul. |"
+				}
+			}
+			admin := *c
+			admin.t = t
+			admin.withRules(test.rules).wantDNS(answers)
+		})
+	}
+}
+
 // Without its record, the spelling of a node of another region is not known.
 func TestACL_NodesThatAreNotExported(t *testing.T) {
 	t.Parallel()
