@@ -2,5 +2,5 @@ apiVersion: v2
 name: supercluster
 description: One region of SuperCluster, a service registry and service mesh control plane
 type: application
-version: 0.2.0
+version: 0.4.0
 kubeVersion: ">=1.27.0-0"
