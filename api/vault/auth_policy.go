@@ -273,6 +273,9 @@ func (c *authCall) capabilitiesAction(name string) action {
 
 // capabilitiesOf returns what the caller of a request may do on a path, by its policies or its roles.
 func (c *authCall) capabilitiesOf(as *request, path string) []string {
+	if c.h.kvOnly() {
+		return capabilitiesOn(*as, path)
+	}
 	names := slices.DeleteFunc(capabilitiesOn(*as, path), func(name string) bool { return name == vaultpolicy.Deny })
 	if isRoot(&as.caller, c.realm) {
 		if len(names) == 0 {

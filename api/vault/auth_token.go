@@ -171,6 +171,13 @@ func (h *Handler) authenticate(req *request) (err error) {
 
 // useToken enforces the networks of the caller's token, and counts the request against its uses.
 func (h *Handler) useToken(req *request) error {
+	if !req.caller.Credential.Granted {
+		return nil
+	}
+	if h.kvOnly() {
+		return fault.New(fault.Denied, "this server cannot enforce the restrictions of a token that has policies").
+			WithHint("use a token from `supercluster token create`")
+	}
 	realm, t := h.ownToken(req)
 	if t == nil {
 		return nil

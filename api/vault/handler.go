@@ -29,8 +29,10 @@ type Calls interface {
 	Delegate(r *http.Request, p *access.Principal) error
 }
 
-// Handler serves the API. All fields are required. The clients are called with the context of the
-// HTTP request.
+// Handler serves the API. The clients are called with the context of the HTTP request.
+//
+// All fields are required except Calls, Engines, Author and Logins. Without Calls, Author or Logins, it serves
+// only KV version 2 at secret/, the status paths and the *-self paths, and Vault's policies grant nothing.
 type Handler struct {
 	Gate      Gate
 	Calls     Calls
@@ -103,6 +105,11 @@ func (h *Handler) serve(req *request) (response, error) {
 	e, name, err := route(req.path)
 	if err != nil {
 		return response{}, err
+	}
+	if e == authEndpoint && h.kvOnly() {
+		if e = kvOnlyAuth[strings.TrimSuffix(req.path, "/")]; e == nil {
+			return response{}, errKVOnly()
+		}
 	}
 	if req.query, err = url.ParseQuery(r.URL.RawQuery); err != nil {
 		return response{}, fault.New(fault.Invalid, "the query of the URL is malformed")

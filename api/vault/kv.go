@@ -95,7 +95,7 @@ func (h *Handler) delegate(req *request, capabilities []capability) error {
 		creates = creates || c.name == capCreate && req.capability == capUpdate
 		needed = needed || c.name == req.capability && !req.may(c.verb)
 	}
-	if !needed {
+	if !needed || h.kvOnly() {
 		return nil
 	}
 	path := req.policyPath()

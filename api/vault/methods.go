@@ -36,6 +36,9 @@ var Methods = []*Method{methodRead, methodWrite, methodEncrypt, methodReveal, me
 // on its path. op finds the latest mounts in req.space.
 func (m *Method) guard(op operation) operation {
 	return func(h *Handler, req *request) (resp response, err error) {
+		if h.kvOnly() {
+			return response{}, errKVOnly()
+		}
 		err = h.Calls.Serve(req.http, m, req.need(req.capability, req.policyPath()), func(ctx context.Context) (err error) {
 			if req.ctx = ctx; req.space == nil {
 				if req.space, err = h.Engines.Latest(ctx, req.in()); err != nil {

@@ -58,7 +58,7 @@ func describeMount(m *engines.Mount) object {
 // enginesFor returns nil for a caller without a permission on any secret or path of the namespace. It then gets
 // only the built-in mount, and so learns nothing of the others.
 func (h *Handler) enginesFor(req *request) *engines.Engines {
-	if !req.usesSecrets() && !req.caller.Allows(req.need(capRead, "").ForAnyName()) {
+	if h.kvOnly() || !req.usesSecrets() && !req.caller.Allows(req.need(capRead, "").ForAnyName()) {
 		return nil
 	}
 	return h.Engines
@@ -161,7 +161,7 @@ func (h *Handler) writeMount(req *request) (response, error) {
 	switch {
 	case !strings.HasSuffix(req.name, "/tune"):
 		return methodWrite.guard((*Handler).enableMount)(h, req)
-	case req.name != mount+"tune" || req.can(capUpdate, req.policyPath()):
+	case req.name != mount+"tune" || !h.kvOnly() && req.can(capUpdate, req.policyPath()):
 		return methodWrite.guard((*Handler).tuneMount)(h, req)
 	}
 	// Any caller may send the request of `vault kv enable-versioning secret`, as long as it changes nothing.

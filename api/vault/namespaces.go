@@ -10,6 +10,9 @@ import (
 // readNamespace reports whether NAMESPACE or TENANT/NAMESPACE exists. `nomad setup vault` asks for the value of
 // VAULT_NAMESPACE, without the header. The caller needs the capability in the namespace that it asks for.
 func (h *Handler) readNamespace(req *request) (resp response, err error) {
+	if h.kvOnly() {
+		return response{}, errKVOnly()
+	}
 	if req.name == "" {
 		return manageNamespaces(h, req)
 	}
