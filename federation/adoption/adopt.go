@@ -40,7 +40,8 @@ type Config struct {
 	TenantOperator func(region [16]byte, principal string, tenant uint32) bool
 
 	// Moves, takeovers and retirements also need the time since any channel of a region was confirmed, calls
-	// to peers, and whether a peer rejects the connections of this region.
+	// to peers, and whether a peer rejects the connections of this region. By default, no region is silent,
+	// calls fail, and no peer rejects.
 	Silence func(region [16]byte) (time.Duration, bool)
 	Ask     func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error)
 	Rejects func(region [16]byte) bool
@@ -74,6 +75,17 @@ type placementID struct {
 
 // New returns the Adopter of this region.
 func New(cfg Config) *Adopter {
+	if cfg.Silence == nil {
+		cfg.Silence = func([16]byte) (time.Duration, bool) { return 0, true }
+	}
+	if cfg.Ask == nil {
+		cfg.Ask = func(context.Context, [16]byte, rpc.Method, []byte) ([]byte, error) {
+			return nil, fault.New(fault.Unavailable, "this region cannot call its peers").WithHint("set adoption.Config.Ask")
+		}
+	}
+	if cfg.Rejects == nil {
+		cfg.Rejects = func([16]byte) bool { return false }
+	}
 	return &Adopter{
 		cfg: cfg, swept: map[placementID]int64{}, since: map[move.Attempt]time.Time{}, started: time.Now(), handovers: handovers{last: map[[16]byte]handover{}},
 	}
