@@ -31,6 +31,9 @@ type injected struct {
 
 // step injects the faults of a step, waits, and heals them.
 func (r *run) step(ctx context.Context, s step) (err error) {
+	if r.mover.awaitHandover(ctx) {
+		r.report.Handovers++
+	}
 	var active []injected
 	for _, f := range s.faults {
 		var in injected

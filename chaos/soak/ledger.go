@@ -41,10 +41,11 @@ type ledger struct {
 	acknowledged atomic.Int64
 }
 
-func (r *run) addLedger(feature string, u *user, s store) {
+func (r *run) addLedger(feature string, u *user, s store) *ledger {
 	l := &ledger{store: s, allowed: map[string][]string{}}
 	l.probe = r.add(feature, u, writeEvery, l.write)
 	r.ledgers = append(r.ledgers, l)
+	return l
 }
 
 func (l *ledger) write(ctx context.Context, n int) (err error) {
@@ -116,8 +117,10 @@ func (l *ledger) verify(ctx context.Context) error {
 // verifyLedgers verifies all ledgers, and then compares the digests of the regions.
 func (r *run) verifyLedgers(ctx context.Context) error {
 	if r.defect == defectLostWrite {
-		if err := r.ledgers[0].remove(ctx, "kept1"); err != nil {
-			return err
+		for _, l := range []*ledger{r.ledgers[0], r.ledgers[len(r.ledgers)-1]} { // the last one is in the moved namespace
+			if err := l.remove(ctx, "kept1"); err != nil {
+				return err
+			}
 		}
 	}
 	problems := make([]error, len(r.ledgers))

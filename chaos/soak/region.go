@@ -52,6 +52,11 @@ func (r *region) next() *region { return r.world.regions[(r.index+1)%len(r.world
 // in returns the user of the same tenant in another region.
 func (u *user) in(r *region) *user { return r.users[slices.Index(tenantNames, u.tenant)] }
 
+// everywhere returns the users of the same tenant in all regions.
+func (u *user) everywhere() []*user {
+	return []*user{u, u.in(u.region.next()), u.in(u.region.next().next())}
+}
+
 func (w *world) users() (all []*user) {
 	for _, r := range w.regions {
 		all = append(all, r.users...)

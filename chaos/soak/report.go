@@ -30,6 +30,8 @@ type report struct {
 	Growth       []growth          `json:"growth"`
 	Faults       []faultRecord     `json:"faults"`
 	Points       []point           `json:"quiet_points"`
+	// Handovers is how many pairs of faults were started while the home had stopped accepting writes for a move.
+	Handovers int `json:"handovers_with_faults"`
 }
 
 // counts are the requests of a probe, of a feature or of the run.
@@ -79,9 +81,9 @@ func (r *report) summarize(probes []*probe, ledgers []*ledger) {
 }
 
 func (r *report) printFeatures(out io.Writer) {
-	text := fmt.Sprintf("\n%-26s %9s %10s %15s\n", "FEATURE", "REQUESTS", "SUCCEEDED", "LONGEST OUTAGE")
+	text := fmt.Sprintf("\n%-28s %9s %10s %15s\n", "FEATURE", "REQUESTS", "SUCCEEDED", "LONGEST OUTAGE")
 	row := func(name string, c counts) {
-		text += fmt.Sprintf("%-26s %9d %9.2f%% %13.1f s\n", name, c.Requests, c.Percent, c.LongestOutageSeconds)
+		text += fmt.Sprintf("%-28s %9d %9.2f%% %13.1f s\n", name, c.Requests, c.Percent, c.LongestOutageSeconds)
 	}
 	for _, name := range slices.SortedFunc(maps.Keys(r.Features), func(a, b string) int { return strings.Compare(strings.ToLower(a), strings.ToLower(b)) }) {
 		row(name, r.Features[name])
@@ -112,6 +114,7 @@ func (r *report) judge(t *tally.Tally) {
 	check(len(r.Features) > 0, never, "each of %d features succeeded", len(r.Features))
 	check(true, r.NotRecovered, "all features recovered from %d faults", len(r.Faults))
 	check(r.Acknowledged > 0, r.LostWrites, "none of %d acknowledged writes was lost", r.Acknowledged)
+	check(r.Handovers > 0, nil, "faults were started during %d moves", r.Handovers)
 	check(true, r.Crashes, "no process crashed")
 	check(true, leaks, "goroutines, file descriptors and memory did not grow")
 }

@@ -45,6 +45,7 @@ type run struct {
 	began   time.Time
 	probes  []*probe
 	ledgers []*ledger
+	mover   *mover
 	report  report
 }
 
@@ -126,7 +127,8 @@ func (r *run) soak(ctx context.Context) error {
 		return fmt.Errorf("start the regions: %w", err)
 	}
 	if err := errors.Join(
-		r.addLedgers(ctx), r.addStoreProbes(ctx), r.addRegistryProbes(ctx), r.addOperationProbes(ctx), r.addTraffic(ctx), r.addMesh(ctx), r.addAgent(),
+		r.addLedgers(ctx), r.addMoves(ctx), r.addStoreProbes(ctx), r.addRegistryProbes(ctx), r.addOperationProbes(ctx),
+		r.addTraffic(ctx), r.addMesh(ctx), r.addAgent(),
 	); err != nil {
 		return fmt.Errorf("set up the features: %w", err)
 	}
@@ -172,6 +174,9 @@ func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) 
 	}
 	recovery := time.Since(healed)
 	if err := r.verifyLedgers(ctx); err != nil {
+		return err
+	}
+	if err := eventually(ctx, r.mover.agreed); err != nil {
 		return err
 	}
 	if r.defect == defectLeak {

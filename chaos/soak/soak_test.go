@@ -119,13 +119,14 @@ func TestReport_Judge(t *testing.T) {
 		"FAIL all features": func(r *report) { r.NotRecovered = []string{"DNS"} },
 		"FAIL none of 5":    func(r *report) { r.LostWrites = []string{"k1"} },
 		"FAIL none of 0":    func(r *report) { r.Acknowledged = 0 },
+		"FAIL faults were":  func(r *report) { r.Handovers = 0 },
 		"FAIL no process":   func(r *report) { r.Crashes = []string{panicIn([]byte("ok\npanic: nil map\n"))} },
 		"grew from":         func(r *report) { r.Growth[0].Late += 100 },
 		"are too few to tell": func(r *report) {
 			r.Growth = growths(pointsOf(minRounds-1, func(int64) usage { return usage{Heap: 1} }))
 		},
 	} {
-		r := &report{Features: map[string]counts{"DNS": {Requests: 9, Succeeded: 1}}, Acknowledged: 5}
+		r := &report{Features: map[string]counts{"DNS": {Requests: 9, Succeeded: 1}}, Acknowledged: 5, Handovers: 1}
 		r.Growth = growths(pointsOf(minRounds, func(int64) usage { return usage{Goroutines: 300} }))
 		spoil(r)
 		var out strings.Builder

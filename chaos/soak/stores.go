@@ -24,9 +24,9 @@ var localRead = &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL}
 // addLedgers adds a ledger for each API that stores data, in each tenant of each region.
 func (r *run) addLedgers(ctx context.Context) error {
 	for _, u := range r.users() {
-		everywhere := []*user{u, u.in(u.region.next()), u.in(u.region.next().next())}
-		r.addLedger("config", u, configStore(u, u.region.Name+"/own/", everywhere))
-		r.addLedger("forwarded writes", u, configStore(u, u.region.next().Name+"/forwarded/", everywhere))
+		everywhere := u.everywhere()
+		r.addLedger("config", u, configStore(u, "default", u.region.Name+"/own/", everywhere))
+		r.addLedger("forwarded writes", u, configStore(u, "default", u.region.next().Name+"/forwarded/", everywhere))
 		r.addLedger("keys", u, keyStore(u))
 		r.addLedger("etcd keys", u, etcdStore(u))
 		r.addLedger("Consul keys", u, consulStore(u))
@@ -55,17 +55,24 @@ func (u *user) putText(ctx context.Context, name, value string) error {
 	return err
 }
 
-func configStore(u *user, prefix string, readers []*user) store {
+func configStore(u *user, namespace, prefix string, readers []*user) store {
 	return store{
 		readers: readers,
-		put:     func(ctx context.Context, key, value string) error { return u.putText(ctx, prefix+key, value) },
+		put: func(ctx context.Context, key, value string) error {
+			_, err := u.PutConfig(ctx, &pb.Config{Namespace: namespace, Name: prefix + key, Value: []byte(value), Format: pb.Format_FORMAT_TEXT})
+			return err
+		},
 		remove: func(ctx context.Context, key string) error {
-			_, err := u.DeleteConfig(ctx, prefix+key)
+			request := &pb.DeleteConfigRequest{Tenant: u.tenant, Namespace: namespace, Name: prefix + key, Options: &pb.WriteOptions{}}
+			if err := u.PrepareWrite(ctx, request.GetOptions()); err != nil {
+				return err
+			}
+			_, err := pb.NewConfigServiceClient(u).DeleteConfig(ctx, request)
 			return unlessMissing(err)
 		},
 		read: func(ctx context.Context, reader *user, node int, _ []string) (map[string]string, error) {
 			found := map[string]string{}
-			request := &pb.ListConfigsRequest{Tenant: u.tenant, Prefix: prefix, Read: localRead}
+			request := &pb.ListConfigsRequest{Tenant: u.tenant, Namespace: namespace, Prefix: prefix, Read: localRead}
 			for {
 				page, err := pb.NewConfigServiceClient(reader.nodes[node]).ListConfigs(ctx, request)
 				for _, c := range page.GetConfigs() {
@@ -277,7 +284,7 @@ func (w *world) webhookStore(ctx context.Context, u *user) (store, error) {
 	if err != nil {
 		return store{}, err
 	}
-	s := configStore(u, prefix, []*user{u})
+	s := configStore(u, "default", prefix, []*user{u})
 	s.read = func(context.Context, *user, int, []string) (map[string]string, error) {
 		mu.Lock()
 		defer mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -38,6 +39,16 @@ var trafficDocuments = []string{
 	"{kind: transform, name: canary, target: {kind: route, name: canary}, response: {headers: {set: {x-version: '0'}}}}",
 }
 
+// proxyToken creates a token with a binding, and writes it to the file ID.token.
+func (r *region) proxyToken(ctx context.Context, id, grant string) error {
+	token, err := pb.NewRBACServiceClient(r.admin).CreateToken(ctx, &pb.CreateTokenRequest{Tenant: tenantNames[0], Name: id})
+	if err != nil {
+		return err
+	}
+	binding := fmt.Sprintf("{kind: binding, tenant: default, name: %s, %s, subjects: [{token: %[1]s}]}", id, grant)
+	return errors.Join(r.world.write(id+".token", token.GetSecret()), apply(ctx, r.admin, binding))
+}
+
 // startEnvoy starts Envoy with a generated bootstrap and a token of its own, which has the role proxy unless the flags name a service.
 func (r *region) startEnvoy(ctx context.Context, id string, steady bool, flags ...string) error {
 	w := r.world
@@ -45,12 +56,7 @@ func (r *region) startEnvoy(ctx context.Context, id string, steady bool, flags .
 	if i := slices.Index(flags, "--service"); i >= 0 {
 		grant = "namespaces: [default], services: [" + flags[i+1] + "]"
 	}
-	token, err := pb.NewRBACServiceClient(r.admin).CreateToken(ctx, &pb.CreateTokenRequest{Tenant: tenantNames[0], Name: id})
-	if err != nil {
-		return err
-	}
-	binding := fmt.Sprintf("{kind: binding, tenant: default, name: %s, %s, subjects: [{token: %[1]s}]}", id, grant)
-	if err := errors.Join(w.write(id+".token", token.GetSecret()), apply(ctx, r.admin, binding)); err != nil {
+	if err := r.proxyToken(ctx, id, grant); err != nil {
 		return err
 	}
 	path := w.path(id + ".yaml")
@@ -61,10 +67,28 @@ func (r *region) startEnvoy(ctx context.Context, id string, steady bool, flags .
 	if err != nil {
 		return err
 	}
-	p, err := w.launch(&program{steady: steady, launch: func() (*procs.Process, error) {
+	return w.launchProxy(&program{steady: steady, launch: func() (*procs.Process, error) {
 		return procs.StartEnvoy(w.fleet.Group, id, w.envoy, bootstrap)
 	}})
-	if err == nil && !steady {
+}
+
+// startBuiltin starts the built-in proxy. It has a data directory, from which it restarts if no server responds.
+func (r *region) startBuiltin(ctx context.Context, id string, steady bool, flags ...string) error {
+	w := r.world
+	admin, err := freeAddresses(1)
+	if err := errors.Join(err, r.proxyToken(ctx, id, "roles: [proxy, authenticator]")); err != nil {
+		return err
+	}
+	args := []string{w.binary, "proxy", "run", id, "--engine", "builtin", "--admin", admin[0], "--data-dir", w.path(id)}
+	return w.launchProxy(&program{steady: steady, admin: admin[0], launch: func() (*procs.Process, error) {
+		return w.fleet.Group.Start(id, slices.Concat(args, flags, r.flags(id+".token"))...)
+	}})
+}
+
+// launchProxy starts a proxy, which faults may kill unless it is steady.
+func (w *world) launchProxy(p *program) error {
+	_, err := w.launch(p)
+	if err == nil && !p.steady {
 		w.proxies = append(w.proxies, p)
 	}
 	return err
@@ -93,10 +117,17 @@ func inTurn(even, odd func(context.Context, int) error) func(context.Context, in
 	}
 }
 
-// addTraffic starts an HTTPS gateway and a second edge proxy in dc1, with the firewall and the authenticator, and an edge proxy in dc2.
+// gatewayDocument returns an HTTPS gateway for the proxy with the same name.
+func gatewayDocument(name, address string) string {
+	return fmt.Sprintf("{kind: gateway, name: %s, proxies: ['default/token:%[1]s'],"+
+		" listeners: [{name: https, address: 127.0.0.1, port: %s, protocol: https, certificates: [{certificate: shop}]}]}", name, portOf(address))
+}
+
+// addTraffic starts an HTTPS gateway and an edge proxy of each engine in dc1, with the firewall and the authenticator that Envoy calls,
+// and an edge proxy in dc2.
 func (r *run) addTraffic(ctx context.Context) error {
 	dc1 := r.regions[0]
-	a, err := freeAddresses(7)
+	a, err := freeAddresses(9)
 	if err != nil {
 		return err
 	}
@@ -104,40 +135,57 @@ func (r *run) addTraffic(ctx context.Context) error {
 	key, keyErr := os.ReadFile(r.path("node.key"))
 	if err := errors.Join(chainErr, keyErr, apply(ctx, dc1.admin, append(slices.Clone(trafficDocuments),
 		fmt.Sprintf("{kind: certificate, name: shop, chain: %q, key: %q}", chain, key),
-		fmt.Sprintf("{kind: gateway, name: edge, proxies: ['default/token:gateway'], listeners: [{name: https, address: 127.0.0.1, port: %s, protocol: https, certificates: [{certificate: shop}]}]}", portOf(a[0])),
+		gatewayDocument("gateway", a[0]), gatewayDocument("builtin-gateway", a[7]),
 	)...)); err != nil {
 		return err
 	}
 	apiKey, err := dc1.command(ctx, "consumer", "key", "add", "alice")
 	if err := errors.Join(err,
-		dc1.startEnvoy(ctx, "gateway", true, "--gateway", "edge"),
+		dc1.startEnvoy(ctx, "gateway", true, "--gateway", "gateway"),
 		dc1.startEnvoy(ctx, "edge-dc1", false, "--listen", a[1]),
 		r.regions[1].startEnvoy(ctx, "edge-dc2", false, "--listen", a[2]),
+		dc1.startBuiltin(ctx, "builtin-gateway", true, "--gateway", "builtin-gateway"),
+		dc1.startBuiltin(ctx, "builtin-edge", false, "--listen", a[8]),
 		r.launchSteady("waf", "http://"+a[4]+"/metrics", append(dc1.flags("dc1.token"), "waf", "--listen", a[3], "--metrics", a[4])...),
 		r.launchSteady("auth", "http://"+a[6]+"/metrics", append(dc1.flags("dc1.token"), "auth", "--listen", a[5], "--metrics", a[6])...),
 	); err != nil {
 		return err
 	}
-	gateway := "https://" + a[0]
-	proxies := map[string]string{"gateway": gateway, "edge-dc1": "http://" + a[1], "edge-dc2": "http://" + a[2]}
-	for name, proxy := range proxies {
-		r.add("gateway requests", name, 200*time.Millisecond, r.wants(http.StatusOK, proxy, shopHost, "/canary"))
-		r.addRouteChanges(name, proxy)
+	local := map[string]string{"gateway": "https://" + a[0], "edge-dc1": "http://" + a[1], "builtin-gateway": "https://" + a[7], "builtin-edge": "http://" + a[8]}
+	for name, proxy := range local {
+		r.addRoutes(name, proxy)
 	}
-	r.add("global rate limits", "gateway", time.Second, r.wants(http.StatusTooManyRequests, gateway, shopHost, "/limited"))
-	r.add("API keys", "gateway", 500*time.Millisecond, inTurn(
-		r.wants(http.StatusOK, gateway, shopHost, "/private", "X-Api-Key", apiKey),
-		r.wants(http.StatusUnauthorized, gateway, shopHost, "/private", "X-Api-Key", "wrong")))
-	r.add("firewall", "gateway", 500*time.Millisecond, inTurn(
-		r.wants(http.StatusOK, gateway, shopHost, "/guarded?name=ann"),
-		r.wants(http.StatusForbidden, gateway, shopHost, "/guarded?name="+url.QueryEscape("' OR '1'='1"))))
-	r.addRollouts(gateway, proxies["edge-dc1"])
-	return r.addProxyless(ctx)
+	r.addRoutes("edge-dc2", "http://"+a[2])
+	for _, name := range []string{"gateway", "builtin-gateway", "builtin-edge"} {
+		r.addPolicies(name, local[name], apiKey)
+	}
+	r.addRollouts(slices.Collect(maps.Values(local))...)
+	return errors.Join(r.addDrains(ctx, local), r.addProxyless(ctx))
 }
 
-// addRouteChanges changes a route, and waits until a proxy follows it.
-func (r *run) addRouteChanges(name, proxy string) {
-	r.add("route changes", name, 3*time.Second, func(ctx context.Context, n int) error {
+// byEngine returns the name under which a feature of a proxy is reported, so that one engine does not hide the failures of the other.
+func byEngine(feature, proxyName string) string {
+	if strings.HasPrefix(proxyName, "builtin-") {
+		return "built-in " + feature
+	}
+	return feature
+}
+
+// addPolicies sends requests that the policies of a proxy must admit or reject.
+func (r *run) addPolicies(name, proxy, apiKey string) {
+	r.add(byEngine("global rate limits", name), name, time.Second, r.wants(http.StatusTooManyRequests, proxy, shopHost, "/limited"))
+	r.add(byEngine("API keys", name), name, 500*time.Millisecond, inTurn(
+		r.wants(http.StatusOK, proxy, shopHost, "/private", "X-Api-Key", apiKey),
+		r.wants(http.StatusUnauthorized, proxy, shopHost, "/private", "X-Api-Key", "wrong")))
+	r.add(byEngine("firewall", name), name, 500*time.Millisecond, inTurn(
+		r.wants(http.StatusOK, proxy, shopHost, "/guarded?name=ann"),
+		r.wants(http.StatusForbidden, proxy, shopHost, "/guarded?name="+url.QueryEscape("' OR '1'='1"))))
+}
+
+// addRoutes sends requests through a proxy. It also changes a route, and waits until the proxy follows it.
+func (r *run) addRoutes(name, proxy string) {
+	r.add(byEngine("gateway requests", name), name, 200*time.Millisecond, r.wants(http.StatusOK, proxy, shopHost, "/canary"))
+	r.add(byEngine("route changes", name), name, 3*time.Second, func(ctx context.Context, n int) error {
 		want := fmt.Sprint(load.PathAnswer, n)
 		route := fmt.Sprintf("{kind: route, name: %s, hosts: [%[1]s.example], match: {prefix: /x}, service: web, rewrite: {prefix: %s}}", name, want)
 		if err := apply(ctx, r.regions[0].users[0], route); err != nil {

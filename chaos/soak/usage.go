@@ -31,15 +31,16 @@ type usage struct {
 	Tail     int64 `json:"tail_bytes,omitempty"`
 }
 
-// measure returns the usage of each process that is never restarted, and saves the profiles of the servers among them.
+// measure returns the usage of each process that is never restarted, and saves the profiles of those that serve them.
 func (r *run) measure(ctx context.Context, round int) (map[string]usage, error) {
 	all := map[string]usage{}
+	prefix := func(name string) string { return filepath.Join(r.out, fmt.Sprintf("%s-round%02d", name, round+1)) }
 	for reading := range readings {
 		for _, p := range r.programs {
 			if !p.steady {
 				continue
 			}
-			u, err := r.readProgram(ctx, p)
+			u, err := r.readProgram(ctx, p, reading == 0, prefix(p.Name))
 			if err != nil {
 				return nil, fmt.Errorf("measure %s: %w", p.Name, err)
 			}
@@ -47,7 +48,7 @@ func (r *run) measure(ctx context.Context, round int) (map[string]usage, error) 
 		}
 		for _, region := range r.regions {
 			name := region.Servers[0].Name
-			u, err := region.readServer(ctx, reading == 0, filepath.Join(r.out, fmt.Sprintf("%s-round%02d", name, round+1)))
+			u, err := r.readProfiled(ctx, region.Servers[0], region.Listen[0]["admin"], reading == 0, prefix(name))
 			if err != nil {
 				return nil, fmt.Errorf("measure %s: %w", name, err)
 			}
@@ -78,7 +79,10 @@ func readProcess(p *procs.Process) (usage, error) {
 	return usage{Descriptors: int64(len(open)), Resident: resident - files, CPUSeconds: p.CPU().Seconds()}, err
 }
 
-func (w *world) readProgram(ctx context.Context, p *program) (usage, error) {
+func (w *world) readProgram(ctx context.Context, p *program, collect bool, prefix string) (usage, error) {
+	if p.admin != "" {
+		return w.readProfiled(ctx, p.Process, p.admin, collect, prefix)
+	}
 	u, err := readProcess(p.Process)
 	if err != nil || p.metrics == "" {
 		return u, err
@@ -93,23 +97,23 @@ func (w *world) readProgram(ctx context.Context, p *program) (usage, error) {
 	return u, err
 }
 
-// readServer measures the first node. If collect is set, it also saves profiles under a path prefix, and measures the heap.
-func (r *region) readServer(ctx context.Context, collect bool, prefix string) (usage, error) {
-	u, err := readProcess(r.Servers[0])
+// readProfiled measures a process that serves profiles. If collect is set, it also saves them under a path prefix, and measures the heap.
+func (w *world) readProfiled(ctx context.Context, p *procs.Process, admin string, collect bool, prefix string) (usage, error) {
+	u, err := readProcess(p)
 	if err != nil {
 		return u, err
 	}
 	err = eventually(ctx, func(ctx context.Context) error {
 		if collect {
-			text, err := r.profile(ctx, "heap?gc=1&debug=1")
+			text, err := w.profile(ctx, admin, "heap?gc=1&debug=1")
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(u.readHeap(text), r.saveProfiles(ctx, prefix)); err != nil {
+			if err := errors.Join(u.readHeap(text), w.saveProfiles(ctx, admin, prefix)); err != nil {
 				return err
 			}
 		}
-		text, err := r.profile(ctx, "goroutine?debug=1")
+		text, err := w.profile(ctx, admin, "goroutine?debug=1")
 		if err == nil {
 			u.Goroutines, u.Connections, err = countGoroutines(text)
 		}
@@ -118,15 +122,15 @@ func (r *region) readServer(ctx context.Context, collect bool, prefix string) (u
 	return u, err
 }
 
-// profile returns a profile of the first node.
-func (r *region) profile(ctx context.Context, query string) (string, error) {
-	got, err := r.world.fetch(ctx, http.MethodGet, "http://"+r.Listen[0]["admin"]+"/debug/pprof/"+query, "")
+// profile returns a profile from an admin address.
+func (w *world) profile(ctx context.Context, admin, query string) (string, error) {
+	got, err := w.fetch(ctx, http.MethodGet, "http://"+admin+"/debug/pprof/"+query, "")
 	return string(got.body), got.is(err, http.StatusOK)
 }
 
-func (r *region) saveProfiles(ctx context.Context, prefix string) error {
+func (w *world) saveProfiles(ctx context.Context, admin, prefix string) error {
 	for _, name := range []string{"goroutine", "heap"} {
-		profile, err := r.profile(ctx, name)
+		profile, err := w.profile(ctx, admin, name)
 		if err != nil {
 			return err
 		}

@@ -56,6 +56,7 @@ type program struct {
 	*procs.Process
 	launch  func() (*procs.Process, error)
 	metrics string // the URL of its Go metrics, if it has any
+	admin   string // the address at which it serves Go profiles, if it does
 	steady  bool   // it is never killed, so its resources are measured
 }
 
@@ -130,7 +131,28 @@ func (w *world) start(ctx context.Context) (err error) {
 			return fmt.Errorf("%s: %w", r.Name, err)
 		}
 	}
+	if err := w.makeMembers(ctx); err != nil {
+		return err
+	}
 	return w.fleet.Share(ctx, tenantNames[1])
+}
+
+// makeMembers makes the regions members for the first tenant, since only members follow each other's drains.
+// The second tenant is linked by hand, so its forwarded writes depend on bindings.
+func (w *world) makeMembers(ctx context.Context) error {
+	for _, r := range w.regions[1:] {
+		if err := eventually(ctx, func(ctx context.Context) error { // a new region must first raise its feature level
+			invitation, err := w.regions[0].command(ctx, "federation", "invite", "--share", tenantNames[0])
+			if err := errors.Join(err, w.write("invitation", invitation)); err != nil {
+				return err
+			}
+			_, err = r.command(ctx, "federation", "join", w.path("invitation"))
+			return err
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (w *world) configure(p *procs.Place) {
