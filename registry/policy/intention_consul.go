@@ -2,7 +2,7 @@ package policy
 
 import (
 	"encoding/json"
-	"regexp"
+	"strings"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -29,10 +29,16 @@ type ConsulFields struct {
 
 const maxConsulFields = 64 << 10
 
-var consulID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
-
 // IsConsulID reports whether id is a UUID in lower case.
-func IsConsulID(id string) bool { return consulID.MatchString(id) }
+func IsConsulID(id string) bool {
+	const form = "00000000-0000-0000-0000-000000000000"
+	return len(id) == len(form) && form == strings.Map(func(r rune) rune {
+		if strings.ContainsRune("123456789abcdef", r) {
+			return '0'
+		}
+		return r
+	}, id)
+}
 
 // ConsulFieldsOf decodes the Consul form of an intention, which need not have one.
 func ConsulFieldsOf(m *pb.Intention) (f ConsulFields, err error) {

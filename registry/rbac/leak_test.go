@@ -34,3 +34,15 @@ func TestRedactAll_AnyContext(t *testing.T) {
 		t.Errorf("%q is taken for a token", name)
 	}
 }
+
+func TestContainsToken_Bounds(t *testing.T) {
+	half := TokenPrefix + strings.Repeat("a2", 8) + "_" + strings.Repeat("z7", 13)
+	for i := range len(half) {
+		if !ContainsToken(half[:i] + half) {
+			t.Errorf("missed a token after %q", half[:i])
+		}
+		if ContainsToken(half[:i]) || ContainsToken(half[:i]+"8"+half[i+1:]) {
+			t.Errorf("found a token that is cut or invalid at byte %d", i)
+		}
+	}
+}
