@@ -67,9 +67,6 @@ func (c Chain) Covers(other Chain) bool {
 	return overruled(theirs[0]) || slices.ContainsFunc(own, func(s Step) bool { return s.Kind == Majority })
 }
 
-// Competes reports whether only an operator can decide between two chains.
-func (c Chain) Competes(other Chain) bool { return !c.Covers(other) && !other.Covers(c) }
-
 // Keeps returns the revision up to which a copy that belongs to another chain also belongs to this one.
 func (c Chain) Keeps(other Chain, revision uint64) uint64 {
 	own, theirs := c.fork(other)

@@ -19,7 +19,7 @@ func (w *world) check() {
 			if s != other && s.Writable() && other.Writable() && !takeoverBetween(s.Chain, other.Chain) {
 				w.failf("two regions accept writes")
 			}
-			if s.Chain.Competes(other.Chain) && !w.force {
+			if compete(s.Chain, other.Chain) && !w.force {
 				w.failf("chains compete without a forced takeover")
 			}
 			if s.Chain.Head().ID != other.Chain.Head().ID && s.Chain.Covers(other.Chain) && other.Chain.Covers(s.Chain) {
@@ -34,7 +34,7 @@ func (w *world) check() {
 func (w *world) finish() {
 	w.settle()
 	all := w.survivors()
-	if s := all[w.IntN(len(all))]; w.lost != nil || slices.ContainsFunc(all, func(o *site) bool { return s.Chain.Competes(o.Chain) }) {
+	if s := all[w.IntN(len(all))]; w.lost != nil || slices.ContainsFunc(all, func(o *site) bool { return compete(s.Chain, o.Chain) }) {
 		w.takeOver(s, "decision", s.Force)
 		s.publish()
 		w.settle()
@@ -141,3 +141,6 @@ func TestProperty_FindsSeededFaults(t *testing.T) {
 		}
 	}
 }
+
+// compete reports whether only an operator can decide between two chains.
+func compete(a, b Chain) bool { return !a.Covers(b) && !b.Covers(a) }
