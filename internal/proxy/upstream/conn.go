@@ -23,7 +23,6 @@ type Conn struct {
 	endpoint  *Endpoint // nil for a check
 	pool      *pool     // nil for a check or a TCP session
 	closed    atomic.Bool
-	reused    bool
 	idleSince time.Duration
 
 	raw     syscall.RawConn
@@ -73,9 +72,6 @@ func (c *Conn) quiet() bool {
 	c.wire.paused = false
 	return n == 0 && errors.Is(err, os.ErrDeadlineExceeded)
 }
-
-// Reused reports whether the connection came from a pool.
-func (c *Conn) Reused() bool { return c.reused }
 
 // Release returns the connection to its pool, or closes it if that pool is no longer in use. Deadlines are left as
 // they are. The caller must not use the connection afterwards.

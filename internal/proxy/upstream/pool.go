@@ -199,7 +199,7 @@ func (p *pool) pop() *Conn {
 }
 
 func (p *pool) put(c *Conn) bool {
-	c.reused, c.idleSince = true, p.endpoint.cluster.set.tasks.now()
+	c.idleSince = p.endpoint.cluster.set.tasks.now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.retired.Load() {
