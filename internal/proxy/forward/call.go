@@ -14,6 +14,7 @@ import (
 
 	"supercluster/internal/proxy/message"
 	"supercluster/internal/proxy/upstream"
+	"supercluster/internal/retry"
 )
 
 // Policy says how the requests of a route are sent. A request that no backend can have processed is always retriable.
@@ -176,9 +177,8 @@ func (c *call) another() *attempt {
 
 // backOff waits for a random part of a delay that doubles with each retry, up to ten times its base.
 func (c *call) backOff() {
-	const maxFactor, maxShift = 10, 4
-	factor := min(1<<min(c.request.Attempts-2, maxShift), maxFactor)
-	pause := time.NewTimer(rand.N(time.Duration(factor)*c.policy.Backoff + 1))
+	delay := retry.Pause(c.policy.Backoff, 10*c.policy.Backoff, c.request.Attempts-1)
+	pause := time.NewTimer(rand.N(delay + 1))
 	c.mu.Lock()
 	aborted := c.cause != nil
 	c.pause = pause
