@@ -1,6 +1,6 @@
 // Package hcltree parses HCL 1 into the tree that package syntax builds for JSON, with the line of each value.
 //
-// Its errors never repeat the text, which may contain a secret. It is safe for concurrent use.
+// Its errors never repeat the text, which may contain a secret. Parse is safe for concurrent use.
 package hcltree
 
 import (
@@ -51,6 +51,24 @@ func Parse(text []byte) ([]*yaml.Node, error) {
 	return []*yaml.Node{root}, nil
 }
 
+// Nesting counts the open blocks and lists of one text. It keeps them apart, because the parser skips a stray brace.
+type Nesting struct{ blocks, lists int }
+
+// After takes the text of the next token of HCL or JSON, and returns the depth that follows it.
+func (n *Nesting) After(symbol string) int {
+	switch symbol {
+	case "{":
+		n.blocks++
+	case "[":
+		n.lists++
+	case "}":
+		n.blocks = max(n.blocks-1, 0)
+	case "]":
+		n.lists = max(n.lists-1, 0)
+	}
+	return n.blocks + n.lists
+}
+
 // checkTokens rejects deep nesting, and an assignment at the end of the file, which the parser drops.
 func checkTokens(text []byte) error {
 	if before, _, found := strings.Cut(string(text), "\x00"); found { // the scanner reports the end there, but the parser continues
@@ -59,21 +77,12 @@ func checkTokens(text []byte) error {
 	s := scanner.New([]byte(strings.ReplaceAll(string(text), "\r\n", "\n")))
 	s.Error = func(token.Pos, string) {} // the parser reports these
 	var last token.Token
-	var blocks, lists int // apart, because the parser skips a stray brace
+	var nesting Nesting
 	for t := s.Scan(); t.Type != token.EOF; t = s.Scan() {
-		switch t.Type {
-		case token.COMMENT:
+		if t.Type == token.COMMENT {
 			continue
-		case token.LBRACE:
-			blocks++
-		case token.LBRACK:
-			lists++
-		case token.RBRACE:
-			blocks = max(blocks-1, 0)
-		case token.RBRACK:
-			lists = max(lists-1, 0)
 		}
-		if blocks+lists > maxDepth {
+		if nesting.After(t.Text) > maxDepth {
 			return &syntax.Error{Line: t.Pos.Line, Text: fmt.Sprintf("blocks and lists are nested more than %d deep", maxDepth)}
 		}
 		last = t

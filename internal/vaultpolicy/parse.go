@@ -22,6 +22,7 @@ import (
 	jsontoken "github.com/hashicorp/hcl/json/token"
 
 	"supercluster/internal/fault"
+	"supercluster/internal/hcltree"
 )
 
 // Limits of one policy.
@@ -109,30 +110,17 @@ func parseFile(text string) (file *ast.File, err error) {
 
 // depthOf returns how deeply blocks and lists are nested. The library's time is quadratic in that.
 func depthOf(text string) (deepest int) {
-	var blocks, lists int // apart, because the library skips a stray brace
-	count := func(symbol string) {
-		switch symbol {
-		case "{":
-			blocks++
-		case "[":
-			lists++
-		case "}":
-			blocks = max(blocks-1, 0)
-		case "]":
-			lists = max(lists-1, 0)
-		}
-		deepest = max(deepest, blocks+lists)
-	}
+	var nesting hcltree.Nesting
 	if strings.HasPrefix(strings.TrimSpace(text), "{") { // this is how the library detects JSON
 		s := jsonscanner.New([]byte(text))
 		s.Error = func(jsontoken.Pos, string) {} // the parser reports these
 		// The library reads strings without a separator as the keys of nested blocks.
 		keys := 0
 		for t := s.Scan(); t.Type != jsontoken.EOF; t = s.Scan() {
-			if count(t.Text); t.Type == jsontoken.STRING {
-				deepest, keys = max(deepest, blocks+lists+keys), keys+1
+			if depth := nesting.After(t.Text); t.Type == jsontoken.STRING {
+				deepest, keys = max(deepest, depth+keys), keys+1
 			} else {
-				keys = 0
+				deepest, keys = max(deepest, depth), 0
 			}
 		}
 		return deepest
@@ -140,7 +128,7 @@ func depthOf(text string) (deepest int) {
 	s := scanner.New([]byte(strings.ReplaceAll(text, "\r\n", "\n")))
 	s.Error = func(token.Pos, string) {}
 	for t := s.Scan(); t.Type != token.EOF; t = s.Scan() {
-		count(t.Text)
+		deepest = max(deepest, nesting.After(t.Text))
 	}
 	return deepest
 }
