@@ -98,7 +98,8 @@ func (s *Server) Run(ctx context.Context, l net.Listener) error {
 }
 
 // admit enforces the limit by closing the oldest connection of the address that has the most. Refusing new
-// connections would lock out the kubelet, which would restart the application.
+// connections would lock out the kubelet, which would restart the application. It does not count by
+// sourcelimit.Source, because the kubelet can share its IPv6 /64 with the pods of its node.
 func (s *Server) admit(ctx context.Context, c net.Conn) context.Context {
 	s.mu.Lock()
 	defer s.mu.Unlock()
