@@ -233,17 +233,12 @@ func TestRegions_HomeIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A write that is under way when the link goes may have been applied. Soon the link is known to be gone.
-	deadline := time.Now().Add(30 * time.Second)
 	var err error
-	for {
+	wait.For(t, 30*time.Second, "a write with a known outcome", func() bool {
 		_, err = dc2.put(within(t, 2*time.Second), "a", "2", "")
-		if fault.Is(err, fault.Unavailable) {
-			break
-		}
-		if kind := fault.KindOf(err); kind != fault.OutcomeUnknown && kind != fault.Deadline || time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+		kind := fault.KindOf(err)
+		return kind != fault.OutcomeUnknown && kind != fault.Deadline
+	})
 	requireKind(t, err, fault.Unavailable, `"dc1"`, "can still be read")
 	// Everything of its own goes on.
 	if _, err := dc2.registry.RegisterInstance(ctx, &pb.RegisterInstanceRequest{Instance: &pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80}}); err != nil {

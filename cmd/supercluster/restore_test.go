@@ -229,11 +229,10 @@ func TestRestore_PowerLoss(t *testing.T) {
 	d.backedUp()
 	want := d.contentHash()
 	cut := func(p *procs.Process, at string) {
-		for ; !p.Exited(); time.Sleep(200 * time.Microsecond) {
-			if found, _ := filepath.Glob(filepath.Join(data, at)); len(found) > 0 {
-				break
-			}
-		}
+		wait.Until(wait.NoTimeout, 200*time.Microsecond, func() bool {
+			found, _ := filepath.Glob(filepath.Join(data, at))
+			return len(found) > 0 || p.Exited()
+		})
 		t.Logf("power loss at %s; the process had ended: %v", at, p.Exited())
 		_, err := volume.PowerLoss()
 		d.check(err)
