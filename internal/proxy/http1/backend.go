@@ -104,7 +104,7 @@ func (b *Backend) Receive(r *message.Request, res *message.Response) error {
 		res.Length, chunked = message.UnknownLength, false
 	}
 	connection, _ := h.Lookup("connection")
-	b.persists = res.Status >= http.StatusOK && r.Upgrade == "" && persists(connection, p.IsHTTP11())
+	b.persists = res.Status >= http.StatusOK && r.Upgrade == "" && persists(connection, p.IsHTTP11()) && !strings.HasPrefix(first, "HTTP/0.")
 	res.Header, b.body = h.EndToEnd(), body{complete: true}
 	if switched || res.Status >= http.StatusOK && res.Length != 0 && message.HasBody(r.Method, res.Status) {
 		b.body = newBody(&b.reader, res.Length, chunked)
