@@ -15,7 +15,9 @@ race-commands  | cmd/supercluster, likewise                      | make tier-rac
 race-controller | the Kubernetes controller, likewise            | make tier-race-controller
 seeds          | all seeds, and the full counts of large tests   | make tier-seeds
 seeds-operator | all seeds of operator actions in one process    | make tier-seeds-operator
-fuzz           | each fuzz target for 30 seconds                 | make fuzz FUZZTIME=30s
+counts         | many watchers, leases, endpoints and imports    | make tier-counts
+fuzz           | fuzz targets in packages a to l, 30 s each      | make fuzz FUZZTIME=30s FUZZ=^[a-l]
+fuzz-rest      | the other fuzz targets, likewise                | make fuzz FUZZTIME=30s FUZZ=^[^a-l]
 ui             | all browser tests                               | make test-ui
 clients        | the client libraries                            | make test-clients
 clients-released | those of 0.3.0, against the current server    | make test-clients-released
@@ -28,6 +30,7 @@ kube-chart     | certificates, gateways and federation, likewise | make test-kub
 kube-resources | custom resources, likewise                      | make test-kubernetes RUN=^TestCustomResources
 kube-gateway   | the suite of the Gateway API, likewise          | make test-gateway-api ENGINE=builtin
 kube-gateway-envoy | the same suite with Envoy                   | make test-gateway-api ENGINE=envoy
+kube-injection | the delay that injection adds to a pod          | make bench BENCH=injection
 story          | the tutorial, with the package and the image    | make test-story
 bench          | the benchmark gate                              | make bench BENCH=gate
 demo           | the tour                                        | make demo

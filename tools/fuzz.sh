@@ -33,13 +33,17 @@ fuzz() {
   fi
   # By default, minimizing one new input can take a whole minute.
   (cd "$package" && "$work/fuzz.test" -test.run='^$' -test.fuzz="^$name\$" -test.fuzztime="${FUZZTIME:-1m}" -test.fuzzminimizetime=100x \
-    -test.fuzzcachedir="$corpus/$package" ${FUZZWORKERS:+"-test.parallel=$FUZZWORKERS"})
+    -test.fuzzcachedir="$corpus/$package" ${FUZZWORKERS:+"-test.parallel=$FUZZWORKERS"}) | tee "$work/log"
 }
+
+# Go's fuzzer can report the end of FUZZTIME as an error, if it notices the deadline before its workers do. Such a run is repeated once.
+ended_by_deadline() { grep -qx ' *context deadline exceeded' "$work/log" && ! grep -q 'Failing input' "$work/log"; }
 
 passed=0 failed=()
 for target in $targets; do
   echo "=== $target"
-  if fuzz "$target"; then passed=$((passed + 1)); else failed+=("$target"); fi
+  : >"$work/log"
+  if fuzz "$target" || { ended_by_deadline && fuzz "$target"; }; then passed=$((passed + 1)); else failed+=("$target"); fi
 done
 echo "$passed passed, ${#failed[@]} failed"
 if [ ${#failed[@]} -gt 0 ]; then

@@ -7,7 +7,7 @@
 #   tools/test.sh prepare  also compiles what `all` runs under the race detector
 #   tools/test.sh cover    the default and the slow tests, with a report of their coverage
 #
-# long, race, race-servers, race-federation, race-commands, race-controller, seeds and seeds-operator are parts of `make test-full`; see tools/full.sh.
+# The other tiers are parts of `make test-full`; see tools/full.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
@@ -126,6 +126,16 @@ seeds_tier() {
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region
 }
 
+counts_tier() {
+	SUPERCLUSTER_ETCD_SCALE=1 run -run TestEtcdKeys_ManyWatchersAndLeases ./api/server
+	SUPERCLUSTER_ALL_SIDECARS=1 run -run TestSidecar_ChangedInstanceBuildsOnlyItsOwnResources ./xds
+	SUPERCLUSTER_BLOCKING_QUERIES=5000 run -run 'TestCatalog_BlockingQueries|TestFront_BlockingQueriesEnd' ./api/consul
+	SUPERCLUSTER_LEASES=100000 run -run TestKeeper_ManyLeases ./region/lease
+	SUPERCLUSTER_NGINX_SEEDS=3000 SUPERCLUSTER_HAPROXY_SEEDS=1000 run -run 'TestImport_(Random|RoutesSelect)' ./migrate/nginx ./migrate/haproxy
+	SUPERCLUSTER_DISCOVERY_ENDPOINTS=10000 SUPERCLUSTER_THIRD_PARTY=${SUPERCLUSTER_THIRD_PARTY:-$PWD/.tools/third-party} \
+		run -parallel 1 -run TestThirdParty_DiscoveryScale ./test/programs
+}
+
 # The tests and the servers that they start write their counters to one directory. A process that is killed writes none.
 cover_tier() {
 	local out=$PWD/.tools/cover product status=0
@@ -169,6 +179,7 @@ race-commands)
 	race_tier ./cmd/supercluster
 	;;
 seeds) seeds_tier ;;
+counts) counts_tier ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 40m -run TestOperatorActions ./federation ;;
-*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|race-controller|seeds|seeds-operator]" >&2 && exit 2 ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|race-controller|seeds|seeds-operator|counts]" >&2 && exit 2 ;;
 esac

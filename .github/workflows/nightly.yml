@@ -63,8 +63,8 @@ jobs:
       - run: |
           sudo git config --system --add safe.directory '*'
           sudo env "PATH=$PATH" "TEST_KUBECONFIG=$RUNNER_TEMP/kubeconfig" make test-full PART=${{ matrix.part }}
-      - if: failure() && matrix.part == 'fuzz'
+      - if: failure() && startsWith(matrix.part, 'fuzz')
         uses: actions/upload-artifact@v4
         with:
-          name: fuzz-inputs
+          name: ${{ matrix.part }}-inputs
           path: "**/testdata/fuzz"
