@@ -45,9 +45,12 @@ type offers struct {
 	home *offer
 	// own is the metadata record of this region, or nil.
 	own *pb.StoredSecretReplica
-	// followed is read only if there are claims or competing offers.
+	// followed is read only if the secret is claimed.
 	followed takeovers
 }
+
+// claimed reports whether there are claims or competing offers.
+func (all offers) claimed() bool { return len(all.claims) > 0 || len(all.named) > 1 }
 
 func (r *Runner) readOffers(rows state.Reader, id secretID, namespace, homeID string) (all offers, err error) {
 	regions, err := state.Regions(rows)
@@ -80,7 +83,7 @@ func (r *Runner) readOffers(rows state.Reader, id secretID, namespace, homeID st
 			return all, err
 		}
 	}
-	if len(all.claims) > 0 || len(all.named) > 1 {
+	if all.claimed() {
 		all.followed, err = readTakeovers(rows, id)
 		all.followed = r.withVoted(r.permitted(all.followed, all.claims, id.tenant), all.claims, id.tenant)
 	}

@@ -79,7 +79,10 @@ func (r *Runner) receive(ctx context.Context, id secretID) (outcome, error) {
 	if err != nil && !transient(err) {
 		found = problemf(reasonUnstored, "the secret from region %q cannot be stored: %s", c.nameOf(home), cause(err))
 	}
-	out := outcome{copied: c.local.GetStatus().GetHomeId() != "", offered: len(c.named)+len(c.claims) > 0, problem: cmp.Or(found, c.collision)}
+	out := outcome{
+		copied: c.local.GetStatus().GetHomeId() != "", offered: len(c.named)+len(c.claims) > 0, claimed: c.claimed(),
+		problem: cmp.Or(found, c.collision),
+	}
 	if out.notice = noticeOf(c.local); found.reason == reasonDetached && (home == nil || c.orphaned(c.local, c.offers)) {
 		out.problem = cmp.Or(contested, found)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/following"
@@ -40,6 +41,8 @@ type outcome struct {
 	sent, copied bool
 	// offered is set if another region names this one for a secret of the name.
 	offered bool
+	// claimed is set if the home of the secret depends on the takeovers in all namespaces of its tenant.
+	claimed bool
 	// recorded is set if this region has records for the name, which can be just a tombstone.
 	recorded bool
 	problem  problem
@@ -63,6 +66,10 @@ type term struct {
 	at record.Positions
 	// dirty has the secrets that have changed. The value is false if only the secret's own record has.
 	dirty map[secretID]bool
+	// placed has the names of the namespaces whose placements have changed. It omits their tenants, for which peers have other IDs.
+	placed map[string]bool
+	// regions has the documents of the regions that have changed in this term, as regionChanged compares them.
+	regions map[record.Key]*pb.Region
 	// tracked has the secrets that take part in replication.
 	tracked map[secretID]outcome
 	failed  map[secretID]attempt
@@ -73,7 +80,7 @@ type term struct {
 func newTerm(r *Runner) *term {
 	return &term{
 		Runner: r, wake: make(chan struct{}, 1), dirty: map[secretID]bool{}, tracked: map[secretID]outcome{}, failed: map[secretID]attempt{},
-		problems: map[string]int64{},
+		placed: map[string]bool{}, regions: map[record.Key]*pb.Region{}, problems: map[string]int64{},
 	}
 }
 
@@ -127,7 +134,11 @@ func (t *term) note(commits []record.Commit, at record.Positions) error {
 		for j := range commits[i].Events {
 			if k := commits[i].Events[j].Record.Key; slices.Contains(followedKinds, k.Kind) {
 				t.mark(k)
-			} else if k.Shard == record.ShardSystem && affectsAll(k) {
+			} else if k.Kind == record.KindPlacement {
+				_, rest, _ := strings.Cut(k.Name, "/")
+				namespace, _, _ := strings.Cut(rest, "/")
+				t.placed[namespace] = true
+			} else if k.Shard == record.ShardSystem && t.affectsAll(&commits[i].Events[j].Record) {
 				all = true
 			}
 		}
@@ -137,19 +148,38 @@ func (t *term) note(commits []record.Commit, at record.Positions) error {
 			t.dirty[id] = true
 		}
 	}
-	if t.at = at; len(t.dirty) > 0 {
+	if t.at = at; len(t.dirty)+len(t.placed) > 0 {
 		lifecycle.Wake(t.wake)
 	}
 	return nil
 }
 
 // affectsAll reports whether a system record describes peers, or what this region exchanges with them.
-func affectsAll(k record.Key) bool {
+func (t *term) affectsAll(rec *record.Record) bool {
+	k := rec.Key
 	if k.Kind == record.KindSetting {
 		group, _, _ := strings.Cut(k.Name, "/")
 		return slices.Contains([]string{"link", "channel", "fence", "healing"}, group) || strings.HasPrefix(k.Name, rbac.SharingPrefix)
 	}
-	return k.Kind == record.KindRegion || k.Kind == record.KindPlacement
+	return k.Kind == record.KindRegion && t.regionChanged(rec)
+}
+
+// regionChanged reports whether the document of a region may have changed by more than a drain or a move.
+func (t *term) regionChanged(rec *record.Record) bool {
+	before, doc := t.regions[rec.Key], &pb.Region{}
+	if len(rec.Value) == 0 || proto.Unmarshal(rec.Value, doc) != nil {
+		delete(t.regions, rec.Key)
+		return true
+	}
+	doc.Drains = nil
+	doc.Milestones = slices.DeleteFunc(doc.Milestones, func(m *pb.RegionMilestone) bool { return strings.HasPrefix(m.GetEvent(), "adoption/") })
+	t.regions[rec.Key] = doc
+	// The same document arrives again when the peering or the feed changes.
+	if before == nil || proto.Equal(before.GetUpdated(), doc.GetUpdated()) {
+		return true
+	}
+	before.Updated = doc.GetUpdated()
+	return !proto.Equal(before, doc)
 }
 
 func (t *term) work(ctx context.Context) error {
@@ -178,12 +208,27 @@ func (t *term) work(ctx context.Context) error {
 	}
 }
 
+// takeDirty returns the secrets that have changed or that depend on a changed placement, and forgets those changes.
+// No step may be running, because it could be about to store that its secret is claimed.
+func (t *term) takeDirty(namespaceNamed func(tenant, namespace uint32) (registry.NamespaceKey, bool)) map[secretID]bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	dirty := t.dirty
+	if len(t.placed) > 0 {
+		for id, last := range t.tracked {
+			if in, ok := namespaceNamed(id.tenant, id.namespace); !ok || last.claimed || t.placed[in.Namespace] {
+				dirty[id] = true
+			}
+		}
+	}
+	t.dirty = map[secretID]bool{}
+	clear(t.placed)
+	return dirty
+}
+
 // pass reconciles the secrets that have changed.
 func (t *term) pass(ctx context.Context) error {
-	t.mu.Lock()
-	dirty := t.dirty
-	t.dirty = map[secretID]bool{}
-	t.mu.Unlock()
+	dirty := t.takeDirty(t.cfg.Views.View().NamespaceNamed)
 	if err := t.awaitView(ctx); err != nil {
 		return err
 	}
@@ -256,7 +301,10 @@ func (t *term) step(ctx context.Context, id secretID) {
 		out, outErr = t.send(limited, id)
 		in, inErr = t.receive(limited, id)
 	}
-	now := outcome{sent: out.sent, recorded: out.recorded, copied: in.copied, offered: in.offered, notice: in.notice, problem: cmp.Or(out.problem, in.problem)}
+	now := outcome{
+		sent: out.sent, recorded: out.recorded, copied: in.copied, offered: in.offered, claimed: in.claimed,
+		notice: in.notice, problem: cmp.Or(out.problem, in.problem),
+	}
 	err := errors.Join(outErr, inErr)
 
 	t.mu.Lock()
