@@ -17,6 +17,7 @@ profile read -against etcd -quick -servers 1 "$@"
 profile registry -quick "$@"
 profile fleet -quick -services 300 "$@"
 profile federation -quick -servers 1 -rate 1000 "$@"
+profile builtin -rows http,tls,http2,grpc -proxies none -rounds 1 -round 2s "$@"
 
 mapfile -d '' profiles < <(find "$work" -name '*.pprof' ! -name 'heap-*' -print0)
 go tool pprof -proto -symbolize=none "${profiles[@]}" >"$work/merged"
