@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
 	"supercluster/federation/progress"
+	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
@@ -572,6 +573,32 @@ func TestRetire(t *testing.T) {
 		w.ends(a.joins(invite(t, b)), "")
 		b.removesMember(a)
 		w.until(time.Minute, "a later removal is no retirement", func() bool { return a.hasProblem("peer-rejects", "beta") })
+	})
+}
+
+// The removal can end a call before the link counts as rejected.
+func TestRetire_RemovalInterruptsACall(t *testing.T) {
+	withMembers(t, func(w *world, a, b, _ *site) {
+		order := adoption.RegionOrder{Region: b.id, Principal: "ops"}
+		interrupted := func(kind fault.Kind) (*pb.MoveProgress, error) {
+			return adoption.New(adoption.Config{
+				Here: a.fed().here, Peers: a.fed().peers,
+				Ask: func(context.Context, [16]byte, rpc.Method, []byte) ([]byte, error) {
+					return nil, fault.New(kind, "no longer a peer")
+				},
+			}).Retire(context.Background(), a.id, order)
+		}
+		_, err := interrupted(fault.Denied)
+		w.ends(err, "no longer a peer") // no peer has been asked to remove the region
+		_, err = untilDone(time.Minute, func(*pb.MoveProgress) (*pb.MoveProgress, error) {
+			return a.fed().Adopter().Retire(context.Background(), a.id, order)
+		})
+		w.ends(err, "")
+		for _, kind := range []fault.Kind{fault.Denied, fault.Unauthenticated, fault.Unavailable} {
+			if got, err := interrupted(kind); err != nil || !strings.Contains(got.GetWaiting(), "has not confirmed") {
+				t.Errorf("after an error of the kind %v, got %v, %v; want the retirement to wait", kind, got, err)
+			}
+		}
 	})
 }
 

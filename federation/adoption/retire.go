@@ -123,25 +123,43 @@ func (a *Adopter) moveAll(ctx context.Context, o RegionOrder, progress *pb.MoveP
 func (a *Adopter) askToLeave(ctx context.Context, step byte, principal string) error {
 	peers, _ := a.cfg.Peers.List()
 	return inParallel(len(peers), func(i int) error {
-		id, asked := peers[i].ID, false
-		mark := peering.RetirementKey(id)
-		err := a.cfg.Here.Read(func(r state.Reader) (err error) {
-			_, asked, err = state.Get(r, mark, 0)
-			return err
-		})
+		id := peers[i].ID
+		asked, err := a.askedToRemove(id)
 		if err == nil && step == leaveRemove && !asked {
+			mark := peering.RetirementKey(id)
 			_, err = a.cfg.Here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{Writer: record.Writer{Actor: principal}, Then: []record.TxnOp{{Type: record.TxnPut, Key: mark}}}})
 			asked = true
 		}
 		if err != nil || asked && a.cfg.Rejects(id) {
 			return err
 		}
-		_, err = a.askPeer(ctx, id, rpc.Leave, append([]byte{step}, principal...))
-		if step == leaveRemove && err == nil || asked && fault.Is(err, fault.Unavailable) {
+		_, err = a.askWhileRetiring(ctx, id, rpc.Leave, append([]byte{step}, principal...))
+		if step == leaveRemove && err == nil {
 			return busy("region %s has not confirmed the retirement", a.cfg.Peers.Name(id))
 		}
 		return err
 	})
+}
+
+// askWhileRetiring calls a peer that may be removing this region. The removal can end a call before the link
+// counts as rejected, so such a call fails as Busy and is repeated.
+func (a *Adopter) askWhileRetiring(ctx context.Context, peer [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
+	body, err := a.askPeer(ctx, peer, method, payload)
+	if e, ok := fault.As(err); ok && (e.Kind == fault.Unavailable || e.Kind == fault.Denied || e.Kind == fault.Unauthenticated) {
+		if asked, readErr := a.askedToRemove(peer); asked || readErr != nil {
+			return nil, cmp.Or(readErr, busy("region %s has not confirmed the retirement: %s", a.cfg.Peers.Name(peer), e.Message))
+		}
+	}
+	return body, err
+}
+
+// askedToRemove reports whether this region has asked a peer to remove it.
+func (a *Adopter) askedToRemove(peer [16]byte) (asked bool, err error) {
+	err = a.cfg.Here.Read(func(r state.Reader) (err error) {
+		_, asked, err = state.Get(r, peering.RetirementKey(peer), 0)
+		return err
+	})
+	return asked, err
 }
 
 // AnswerLeave answers the call rpc.Leave. A peer needs no right to end its own membership, but it must not

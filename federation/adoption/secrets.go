@@ -195,7 +195,7 @@ func (p *secretPlan) ask(ctx context.Context, region [16]byte, keys []record.Key
 	}
 	body, err := local.Encode(call)
 	if err == nil {
-		body, err = p.askPeer(ctx, region, rpc.SecretHandover, body)
+		body, err = p.askWhileRetiring(ctx, region, rpc.SecretHandover, body)
 	}
 	if err == nil && proto.Unmarshal(body, result) != nil {
 		return fault.New(fault.Invalid, "the response of region %s is malformed", p.cfg.Peers.Name(region))
