@@ -112,6 +112,11 @@ func (d *Disk) Remount() error {
 	if err := d.unmount(); err != nil {
 		return fmt.Errorf("the disk is still in use: %w", err)
 	}
+	// A container that has started meanwhile has a copy of the mount, which keeps the failed file system alive.
+	// Removing the mount point detaches such copies.
+	if err := errors.Join(os.Remove(d.Dir), os.Mkdir(d.Dir, 0o700)); err != nil {
+		return fmt.Errorf("replace the mount point: %w", err)
+	}
 	return d.mount()
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -64,6 +65,23 @@ func TestPowerLoss_KeepsWhatWasSyncedAndNothingElse(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(d.Dir, "unsynced")); err == nil && bytes.Equal(got, content) {
 		t.Error("the file that was not synced survived the power loss")
 	}
+}
+
+func TestRemount_WhileAnotherNamespaceHasTheMount(t *testing.T) {
+	d := newDisk(t)
+	container := exec.CommandContext(t.Context(), "sleep", "600")
+	container.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if err := container.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = container.Wait() })
+	if _, err := d.PowerLoss(); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Remount(); err != nil {
+		t.Fatal(err)
+	}
+	write(t, filepath.Join(d.Dir, "after"), []byte("x"), true)
 }
 
 func syncDir(path string) error {
