@@ -26,7 +26,7 @@ func TestRun(t *testing.T) {
 	p.Nemeses = []schedule.Nemesis{
 		{Kind: cutLink, Start: 0, Duration: 600, Targets: []string{"dc1", "dc2"}},
 		{Kind: kill, Start: 100, Duration: 500, Targets: []string{"dc1/n2"}},
-		{Kind: slowWatch, Start: 200, Duration: 700, Targets: []string{"dc3"}, Parameters: map[string]int64{"pause_ms": 50}},
+		{Kind: slowWatch, Start: 200, Duration: 700, Targets: []string{"dc2"}, Parameters: map[string]int64{"pause_ms": 50}},
 		{Kind: powerLoss, Start: 200, Duration: 400, Targets: []string{"dc3"}, Parameters: map[string]int64{"kept": 1}},
 		{Kind: powerLoss, Start: 800, Duration: 400, Targets: []string{"dc1"}, Parameters: map[string]int64{"kept": 2}},
 		{Kind: diskStall, Start: 900, Duration: 400, Targets: []string{"dc2/n1"}},
