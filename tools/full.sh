@@ -11,6 +11,7 @@ long           | the tests in tools/long-tests.txt               | make tier-lon
 race           | most packages under the race detector           | make tier-race
 race-servers   | api/server and xds, likewise                    | make tier-race-servers
 race-federation | federation, likewise                           | make tier-race-federation
+race-operator  | its sequences of operator actions, likewise     | make tier-race-operator
 race-commands  | cmd/supercluster, likewise                      | make tier-race-commands
 race-controller | the Kubernetes controller, likewise            | make tier-race-controller
 seeds          | all seeds, and the full counts of large tests   | make tier-seeds

@@ -172,7 +172,8 @@ race)
 	;;
 race-controller) with_cgo go -C internal/kube test -race "${flags[@]}" ./... ;;
 race-servers) race_tier ./api/server ./xds ;;
-race-federation) race_tier ./federation ;;
+race-federation) race -timeout 40m -skip '^TestOperatorActions$' ./federation ;;
+race-operator) race_tier -run '^TestOperatorActions$' ./federation ;;
 race-commands)
 	build_releases
 	build_next_release
@@ -181,5 +182,5 @@ race-commands)
 seeds) seeds_tier ;;
 counts) counts_tier ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 40m -run TestOperatorActions ./federation ;;
-*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-commands|race-controller|seeds|seeds-operator|counts]" >&2 && exit 2 ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-operator|race-commands|race-controller|seeds|seeds-operator|counts]" >&2 && exit 2 ;;
 esac
