@@ -3,6 +3,7 @@ package federation
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
+	"supercluster/federation/local"
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
 	"supercluster/internal/fault"
@@ -599,6 +601,29 @@ func TestRetire_RemovalInterruptsACall(t *testing.T) {
 				t.Errorf("after an error of the kind %v, got %v, %v; want the retirement to wait", kind, got, err)
 			}
 		}
+	})
+}
+
+// A refused link proves that a released secret was adopted only if the peer was asked to remove the region.
+func TestRetire_RefusedLinkIsNoHandover(t *testing.T) {
+	withMembers(t, func(w *world, a, b, _ *site) {
+		key, to := config("password"), hex.EncodeToString(b.id[:])
+		key.Kind, key.Scope = record.KindSecret, record.ScopeRegion
+		secret, err := local.Encode(&pb.Secret{Status: &pb.SecretStatus{Successor: to, HomeRegions: []string{to}}})
+		w.ends(err, "")
+		a.put(key, string(secret))
+		_, err = adoption.New(adoption.Config{
+			Here: a.fed().here, Peers: a.fed().peers,
+			Secrets: func() adoption.Secrets { return struct{ adoption.Secrets }{} },
+			Rejects: func([16]byte) bool { return true },
+			Ask: func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error) {
+				if method == rpc.SecretHandover {
+					return nil, fault.New(fault.Unavailable, "the link is refused")
+				}
+				return a.fed().uplinks.Ask(ctx, region, method, payload)
+			},
+		}).Retire(context.Background(), a.id, adoption.RegionOrder{Region: b.id, Principal: "ops", DryRun: true})
+		w.ends(err, "the link is refused")
 	})
 }
 

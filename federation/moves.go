@@ -7,7 +7,6 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
 )
 
 // Adopter returns the part that changes homes; nil for a nil Federation.
@@ -34,10 +33,10 @@ func (f *Federation) TenantOperator(region [16]byte, principal string, tenant ui
 	return f.cfg.Operator != nil && f.cfg.Operator(&ForwardedCall{Origin: region, RuleName: f.peers.RuleName(region), Principal: principal, Tenant: tenant})
 }
 
-// rejects reports whether the link to a peer is refused, as it is after the peer has removed this region.
+// rejects reports whether a peer refuses the link, as it does after it has removed this region.
 func (f *Federation) rejects(region [16]byte) bool {
 	s, _ := f.uplinks.Status(region)
-	return s.State == link.Refused && (fault.Is(s.Err, fault.Denied) || fault.Is(s.Err, fault.Unauthenticated))
+	return s.State == link.Refused && link.DeniedByPeer(s.Err)
 }
 
 // Route returns where the writes of a name go while its home moves, and a channel that is closed when

@@ -188,8 +188,9 @@ func (p *secretPlan) ask(ctx context.Context, region [16]byte, keys []record.Key
 		}
 		return err
 	})
+	asked, askedErr := p.askedToRemove(region)
 	// A peer removes this region only after the secrets that were released have been adopted.
-	if err != nil || call.GetNamespace() == "" || p.cfg.Rejects(region) {
+	if err = cmp.Or(err, askedErr); err != nil || call.GetNamespace() == "" || asked && p.cfg.Rejects(region) {
 		result.Missing = unreleased
 		return err
 	}

@@ -39,6 +39,9 @@ func refuse(t *testing.T, expect [16]byte, change func(sim *network, client, ser
 
 func TestDial_Refused(t *testing.T) {
 	none := func(*network, *Config, *Config) {}
+	notDenied := map[string]bool{
+		"another region answers": true, "server certificate of a stranger": true, "expired server certificate": true, "versions do not overlap": true,
+	}
 	for _, tt := range []struct {
 		name   string
 		expect [16]byte
@@ -85,6 +88,9 @@ func TestDial_Refused(t *testing.T) {
 				err, served := refuse(t, tt.expect, tt.change)
 				if !fault.Is(err, tt.kind) || !strings.Contains(err.Error(), tt.text) || served {
 					t.Errorf("served %v: %s %v", served, fault.KindOf(err), err)
+				}
+				if got := DeniedByPeer(err); got == notDenied[tt.name] {
+					t.Errorf("DeniedByPeer(%v) = %v", err, got)
 				}
 			})
 		})
