@@ -15,6 +15,7 @@ race-operator  | its sequences of operator actions, likewise     | make tier-rac
 race-commands  | cmd/supercluster, likewise                      | make tier-race-commands
 race-controller | the Kubernetes controller, likewise            | make tier-race-controller
 seeds          | all seeds, and the full counts of large tests   | make tier-seeds
+seeds-consul   | all seeds of the comparison with Consul         | make tier-seeds-consul
 seeds-operator | all seeds of operator actions in one process    | make tier-seeds-operator
 counts         | many watchers, leases, endpoints and imports    | make tier-counts
 fuzz           | fuzz targets in packages a to l, 30 s each      | make fuzz FUZZTIME=30s FUZZ=^[a-l]

@@ -117,7 +117,6 @@ seeds_tier() {
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI ./cmd/supercluster
 	SUPERCLUSTER_VAULT_SEEDS=200 SUPERCLUSTER_VAULT_LOGINS=100000 run -run 'TestVaultLogins_(AgainstVault|LeaveNoRecords)' ./cmd/supercluster
 	SUPERCLUSTER_LEAF_ROTATIONS=1000 run -run TestMeshCA_RotationUnderLoad ./cmd/supercluster
-	SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul ./test/differential
 	SUPERCLUSTER_WAF_SEEDS=30 run -run TestPrefilter ./waf/engine
 	SUPERCLUSTER_MOVE_SEEDS=3000 run ./federation/internal/move
 	SUPERCLUSTER_ENGINE_SEEDS=40 run -run TestEngines_Differential ./xds
@@ -181,6 +180,7 @@ race-commands)
 	;;
 seeds) seeds_tier ;;
 counts) counts_tier ;;
+seeds-consul) SUPERCLUSTER_CONSUL_SEEDS=50 run -timeout 40m -run TestDifferential_Consul ./test/differential ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 40m -run TestOperatorActions ./federation ;;
-*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-operator|race-commands|race-controller|seeds|seeds-operator|counts]" >&2 && exit 2 ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-operator|race-commands|race-controller|seeds|seeds-consul|seeds-operator|counts]" >&2 && exit 2 ;;
 esac

@@ -65,24 +65,29 @@ func TestDifferential_ConsulACLs(t *testing.T) {
 	consul := need.Program(t, "tools/third-party.sh consul", "../../.tools/bin/consul", "consul")
 	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_CONSUL_SEEDS"), "1"))
 	must(t, err)
-	p := startACLPair(t, consul, server)
+	var allowed, denied, stricter int
 	for seed := range seeds {
-		p.Rand = rand.New(rand.NewPCG(uint64(seed), 0))
-		for n := range tokensPerSeed {
-			p.createToken(fmt.Sprintf("%d-%d", seed, n), seed*tokensPerSeed+n)
-			for range requestsPerToken {
-				p.compare()
+		// Each seed has its own servers, because the policies of all seeds would exceed the limit of a namespace.
+		t.Run(strconv.Itoa(seed), func(t *testing.T) {
+			p := startACLPair(t, consul, server)
+			p.Rand = rand.New(rand.NewPCG(uint64(seed), 0))
+			for n := range tokensPerSeed {
+				p.createToken(fmt.Sprintf("%d-%d", seed, n), seed*tokensPerSeed+n)
+				for range requestsPerToken {
+					p.compare()
+				}
+				if t.Failed() {
+					t.Fatalf("token %d with the policies\n%s", n, strings.Join(p.policies, "--\n"))
+				}
 			}
-			if t.Failed() {
-				t.Fatalf("seed %d, token %d with the policies\n%s", seed, n, strings.Join(p.policies, "--\n"))
-			}
-		}
+			allowed, denied, stricter = allowed+p.outcomes[true], denied+p.outcomes[false], stricter+p.stricter
+		})
 	}
-	if allowed, denied := p.outcomes[true], p.outcomes[false]; min(allowed, denied) < (allowed+denied)/5 {
+	if min(allowed, denied) < (allowed+denied)/5 {
 		t.Errorf("%d requests were allowed and %d denied, so the generator is one-sided", allowed, denied)
 	}
-	t.Logf("Consul allowed %d requests and denied %d; a rule for another spelling limited %d", p.outcomes[true], p.outcomes[false], p.stricter)
-	if p.stricter > p.outcomes[true]/10 {
+	t.Logf("Consul allowed %d requests and denied %d; a rule for another spelling limited %d", allowed, denied, stricter)
+	if stricter > allowed/10 {
 		t.Error("too many differences are put down to spellings")
 	}
 }
