@@ -414,10 +414,7 @@ func TestEnvoy_NoCollectorHoldsUpRequests(t *testing.T) {
 		o.registry.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, AccessLog: &pb.AccessLog{Otlp: &pb.Collector{Service: name}}, Tracing: tracing(name)})
 		wait.For(t, patience, "the collector "+name, func() bool { return o.listenerVersion() != before })
 		p := o.press("shop.example", 4)
-		// Requests must keep completing. Their rate depends on the machine.
-		for sent := int64(200); sent <= 2000; sent += 200 {
-			wait.For(t, patience, "requests", func() bool { return p.sent.Load() > sent })
-		}
+		wait.For(t, patience, "requests", func() bool { return p.sent.Load() > 2000 })
 		if p.stop(); p.failed.Load() > 0 {
 			t.Errorf("with a collector that is %s %d of %d failed: %s", name, p.failed.Load(), p.sent.Load(), p.first)
 		}
