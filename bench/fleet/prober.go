@@ -86,11 +86,15 @@ func Probe(ctx context.Context, in io.Reader, out io.Writer) error {
 		})
 	})
 	group.Go(func() error {
-		return repeat(done, &result.Heartbeats, func(int) error {
+		return repeat(done, &result.Heartbeats, func(int) error { return c.heartbeat(ctx) })
+	})
+	// The check can expire only while a heartbeat is delayed, so the reads must not wait for the heartbeats.
+	group.Go(func() error {
+		return repeat(done, new(measure.Sample), func(int) error {
 			if !c.passing(ctx) {
 				result.Unhealthy++
 			}
-			return c.heartbeat(ctx)
+			return nil
 		})
 	})
 	_, err = io.Copy(io.Discard, in)
