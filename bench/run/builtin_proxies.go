@@ -147,6 +147,9 @@ func (r *proxyRig) kinds() []proxyKind {
 			kinds = append(kinds, k)
 		}
 	}
+	if r.opt.baseline != "" {
+		kinds = append(kinds, proxyKind{"baseline", true, r.baselineCommand})
+	}
 	return kinds
 }
 
@@ -164,6 +167,14 @@ func (r *proxyRig) proxyRun(c proxyConfig, flags ...string) []string {
 
 func (r *proxyRig) builtinCommand(ctx context.Context, c proxyConfig) ([]string, error) {
 	return r.proxyRun(c, "--engine", "builtin", "--server", r.server), r.apply(ctx, c)
+}
+
+// baselineCommand runs the built-in proxy of an earlier build, with the current server.
+func (r *proxyRig) baselineCommand(ctx context.Context, c proxyConfig) ([]string, error) {
+	command, err := r.builtinCommand(ctx, c)
+	program, pathErr := filepath.Abs(r.opt.baseline)
+	command[0] = program
+	return command, errors.Join(err, pathErr)
 }
 
 func (r *proxyRig) fileCommand(_ context.Context, c proxyConfig) ([]string, error) {

@@ -28,7 +28,7 @@ type options struct {
 	binary   string        // ours
 	peers    string        // folder with the peers' binaries
 	out      string        // folder of the JSON files
-	baseline string        // an earlier build of ours, for `release`, `fleet` and `etcd`
+	baseline string        // an earlier build of ours, for `release`, `fleet`, `etcd` and `builtin`
 	against  []kvBaseline  // of `write` and `read`
 	profile  string        // folder of the profiles of our server
 	round    time.Duration // length of one load round
@@ -126,7 +126,7 @@ func main() {
 	flag.BoolVar(&opt.moves, "moves", false, "federation: measure only the pause of a move")
 	flag.IntVar(&opt.rate, "rate", 300, "federation with -servers: changes a second")
 	flag.StringVar(&opt.profile, "profile", "", "write, read, secrets, registry, xds, fleet, federation and start: write profiles of our server to this folder; builtin: of the proxy")
-	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; fleet: repeat the run with it; etcd: also compare native puts with it")
+	flag.StringVar(&opt.baseline, "baseline", "", "release: the earlier build of the server; fleet: repeat the run with it; etcd: also compare native puts with it; builtin: also compare with its proxy")
 	flag.IntVar(&opt.services, "services", 0, "fleet: measure only this number of services and sidecars; 0: 1,000 and 10,000, or 100 with -quick")
 	flag.BoolVar(&opt.upstreams, "upstreams", false, "fleet: sidecars declare their services with --upstream instead of --listen and --uses")
 	prober := flag.Bool(proberFlag, false, "internal: the process that writes while fleet restarts servers")
