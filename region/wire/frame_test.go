@@ -74,6 +74,16 @@ func TestFrame_MemoryFollowsArrival(t *testing.T) {
 	}
 }
 
+func TestDecoder_TextLimit(t *testing.T) {
+	for size, accepted := range map[int]bool{1024: true, 1025: false} {
+		d := decoder{b: append(binary.BigEndian.AppendUint16(nil, uint16(size)), make([]byte, size)...)}
+		d.text()
+		if err := d.done(); (err == nil) != accepted {
+			t.Errorf("a text of %d bytes: error %v, want accepted = %t", size, err, accepted)
+		}
+	}
+}
+
 func FuzzFrames(f *testing.F) {
 	h := hello{kind: KindNode, region: "dc1", from: "n1", to: "n2"}
 	f.Add(newFrame(frameHello, h.encode()))

@@ -111,9 +111,12 @@ func decodeWelcome(b []byte) (welcome, error) {
 	return w, d.done()
 }
 
-// appendText appends a length of two bytes and the text, cut at 1,024 bytes.
+// maxText is the length in bytes of the longest text that any release sends.
+const maxText = 1024
+
+// appendText appends a length of two bytes and the text, cut at maxText.
 func appendText(b []byte, s string) []byte {
-	s = s[:min(len(s), 1024)]
+	s = s[:min(len(s), maxText)]
 	b = binary.BigEndian.AppendUint16(b, uint16(len(s)))
 	return append(b, s...)
 }
@@ -122,6 +125,7 @@ func appendText(b []byte, s string) []byte {
 type decoder struct {
 	b     []byte
 	short bool
+	long  bool // a text exceeded maxText
 }
 
 func (d *decoder) take(n int) []byte {
@@ -134,11 +138,16 @@ func (d *decoder) take(n int) []byte {
 	return v
 }
 
-func (d *decoder) u8() byte     { return d.take(1)[0] }
-func (d *decoder) u16() uint16  { return binary.BigEndian.Uint16(d.take(2)) }
-func (d *decoder) u32() uint32  { return binary.BigEndian.Uint32(d.take(4)) }
-func (d *decoder) u64() uint64  { return binary.BigEndian.Uint64(d.take(8)) }
-func (d *decoder) text() string { return string(d.take(int(d.u16()))) }
+func (d *decoder) u8() byte    { return d.take(1)[0] }
+func (d *decoder) u16() uint16 { return binary.BigEndian.Uint16(d.take(2)) }
+func (d *decoder) u32() uint32 { return binary.BigEndian.Uint32(d.take(4)) }
+func (d *decoder) u64() uint64 { return binary.BigEndian.Uint64(d.take(8)) }
+
+func (d *decoder) text() string {
+	n := int(d.u16())
+	d.long = d.long || n > maxText
+	return string(d.take(n))
+}
 
 // rest gives what is left.
 func (d *decoder) rest() []byte {
@@ -151,6 +160,8 @@ func (d *decoder) done() error {
 	switch {
 	case d.short:
 		return fault.New(fault.Corrupt, "frame is too short")
+	case d.long:
+		return fault.New(fault.Corrupt, "frame has a text of more than %d bytes", maxText)
 	case len(d.b) > 0:
 		return fault.New(fault.Corrupt, "frame has %d trailing bytes", len(d.b))
 	default:
