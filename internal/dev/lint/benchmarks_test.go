@@ -141,8 +141,8 @@ func ratioChart(t *testing.T) string {
 	const (
 		width, top, rowHeight = 900, 64, 26
 		baselineX, oneX       = 372, 584 // the second column, and the ratio 1
-		perDoubling           = 66
-		lowest, highest       = 0.5, 16
+		perDoubling           = 58
+		lowest, highest       = 0.5, 32
 	)
 	x := func(ratio float64) int { return oneX + int(math.Round(perDoubling*math.Log2(ratio))) }
 	bottom := top + rowHeight*len(summary)
