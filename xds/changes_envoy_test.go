@@ -41,7 +41,7 @@ func TestEnvoy_ChangesFailNoRequest(t *testing.T) {
 	port, other := freePort(t), freePort(t)
 	plain := &pb.GatewayListener{Name: "web", Address: "127.0.0.1", Port: uint32(port)}
 	r.gateway(t, plain)
-	s := start(t, r, func(c *Config) { c.Limits.Linger = time.Second })
+	s := start(t, r)
 	e := runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})
 	e.listen = fmt.Sprintf("127.0.0.1:%d", port)
 	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == 200 })

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"sync"
 	"testing"
 	"time"
@@ -229,8 +230,14 @@ type running struct {
 	counting *counting
 }
 
-func testConfig(r *registryOf) Config {
+// carriesRequests matches the tests that send requests through a real proxy.
+var carriesRequests = regexp.MustCompile(`^Test(Envoy_|Builtin/|Engines_)`)
+
+func testConfig(t testing.TB, r *registryOf) Config {
 	cfg := Config{Views: r, Region: "dc1", Node: "n1", Authorize: everyone, Limits: Limits{Linger: 1}}
+	if carriesRequests.MatchString(t.Name()) {
+		cfg.Limits.Linger = time.Second // a request that has matched the previous route still needs its cluster
+	}
 	if os.Getenv("XDS_TEST_LOG") != "" {
 		cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	}
@@ -240,7 +247,7 @@ func testConfig(r *registryOf) Config {
 // start runs a server until the test ends.
 func start(t testing.TB, r *registryOf, edit ...func(*Config)) *running {
 	t.Helper()
-	cfg := testConfig(r)
+	cfg := testConfig(t, r)
 	for _, e := range edit {
 		e(&cfg)
 	}

@@ -88,7 +88,7 @@ func testReconnects(t *testing.T) {
 	envoyBinary(t)
 	r, ca, tap, app := newRegistry(t), newRigCA(t, rigDomain, "dc1"), &wiretap{}, rigApp(t)
 	r.register(t, "web", app, withSidecarPort(freePort(t)))
-	cfg := testConfig(r)
+	cfg := testConfig(t, r)
 	cfg.Authority, cfg.Limits.Join = ca, time.Nanosecond
 	first := startWith(t, cfg, tap.option())
 	cfg.Synced = first.isClosed

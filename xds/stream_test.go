@@ -387,7 +387,7 @@ func TestServer_StoppingEndsStreams(t *testing.T) {
 
 // A node reports that it is ready when this channel is closed, so no stream may be rejected afterwards.
 func TestStream_IsAcceptedOncePublished(t *testing.T) {
-	s := New(testConfig(newRegistry(t)))
+	s := New(testConfig(t, newRegistry(t)))
 	select {
 	case <-s.Published():
 		t.Fatal("a server that does not run has published a view")

@@ -48,7 +48,7 @@ func TestTLS_BootstrapsOfBothClients(t *testing.T) {
 	r.register(t, "web", runBackend(t, "one").port)
 	r.route(t, "shop", "shop.example", "/", "web")
 	a := newAuthority(t)
-	s := startWith(t, testConfig(r), a.server())
+	s := startWith(t, testConfig(t, r), a.server())
 
 	t.Run("gRPC", func(t *testing.T) {
 		c := grpcClientWith(t, "greeter", resources.GRPCBootstrapOptions{

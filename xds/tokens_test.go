@@ -156,7 +156,7 @@ func TestGRPC_SendsAJWT(t *testing.T) {
 	}
 	r.addNamespace(t, 1, "prod", 2)
 	r.register(t, "web", grpcBackend(t), func(in *pb.Instance) { in.Namespace = "prod" })
-	cfg := testConfig(r)
+	cfg := testConfig(t, r)
 	cfg.Authorize = func(ctx context.Context) access.Principal {
 		if slices.Equal(grpcmetadata.ValueFromIncomingContext(ctx, "authorization"), []string{"Bearer " + jwt}) {
 			return proxyToken("prod")

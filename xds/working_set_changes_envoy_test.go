@@ -46,7 +46,7 @@ func TestEnvoy_ReconnectsWithAWorkingSet(t *testing.T) {
 		d.r.register(t, name, d.app)
 	}
 	d.r.routing(t, "wide", &pb.Route{Hosts: []string{"*.example.org"}, Service: "called"})
-	cfg := testConfig(d.r)
+	cfg := testConfig(t, d.r)
 	patientLoading(&cfg)
 	cfg.Authority, cfg.Synced = d.ca, d.isClosed
 	other := startWith(t, cfg, tap.option())
