@@ -15,7 +15,12 @@ export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 
 # names prints the tests in a list, and pattern a regular expression for `go test` that matches them.
 names() { sed -e '/^#/d' -e '/^$/d' "tools/$1-tests.txt"; }
-pattern() { names "$1" | sed -e 's,[^/]\{1\,\},^&$,g' -e 's/\*\$//' | paste -sd '|' -; }
+# A test binary compiles each alternative again for every subtest, unless it is in parentheses, so names are grouped by parent.
+pattern() {
+	names "$1" | sed 's/\*$/.*/' | awk -F / '
+		{ parent = ""; for (i = 1; i < NF; i++) parent = parent "^" $i "$/"; group[parent] = group[parent] "|" $NF }
+		END { for (parent in group) print parent "^(" substr(group[parent], 2) ")$" }' | LC_ALL=C sort | paste -sd '|' -
+}
 slow=$(pattern slow)
 long=$(pattern long)
 # These slow tests count the requests that fail before a failover, so they must not compete with others for the CPU.
