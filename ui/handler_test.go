@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -111,5 +112,18 @@ func TestHandler_ServesTheEmbeddedFiles(t *testing.T) {
 	}
 	if w := get(h, "GET", "/ui/config.json"); !strings.Contains(w.Body.String(), `"servers":[]`) {
 		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}
+
+func TestHandler_FirstPageStaysSmall(t *testing.T) {
+	h := New(Config{})
+	page := get(h, "GET", "/ui/").Body.String()
+	files := regexp.MustCompile(`/ui/assets/[^"]+`).FindAllString(page, -1)
+	size := len(page)
+	for _, file := range files {
+		size += get(h, "GET", file, "Accept-Encoding", "gzip").Body.Len()
+	}
+	if len(files) == 0 || size >= 150_000 {
+		t.Errorf("the first page loads %v with %d bytes gzipped, want less than 150 kB", files, size)
 	}
 }

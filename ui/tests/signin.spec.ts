@@ -144,10 +144,12 @@ test("pages stay live when their server is lost, also through supercluster ui @l
   });
   const lost = Number(((await status.json()) as { node: string }).node.slice(1));
   const typed = region.url("access", lost).replace("127.0.0.1", "localhost");
+  const preloaded = page.waitForEvent("requestfinished", (request) => /Secrets-.*\.js/.test(request.url()));
   await page.goto(`${typed}#as=${await region.token("steady", "*", "admin")}`);
   await expect(tenantRow(page, "shop")).toBeVisible();
   expect(await storedToken(proxied)).not.toBe(token);
 
+  await preloaded;
   await region.nodes[lost - 1].kill();
   await region.sh("supercluster tenant create later --timeout 60s");
   await expect(tenantRow(page, "later")).toBeVisible();
@@ -160,5 +162,7 @@ test("pages stay live when their server is lost, also through supercluster ui @l
     expect(String(await changes.jsonValue())).toContain("web/");
   }).toPass();
   await expect(page.getByText("Live updates have stopped")).toBeHidden();
+  await page.getByRole("link", { name: "Secrets", exact: true }).click();
+  await expect(page.getByRole("heading", { name: "Secrets", level: 1 })).toBeVisible();
   await Promise.all([region.kill("SIGINT"), region.startNode(lost - 1)]);
 });

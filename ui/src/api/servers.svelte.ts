@@ -10,8 +10,8 @@ interface Config {
   regions?: string[];
 }
 
-/** `proxied` is true if `supercluster ui` serves the page. */
-export const servers = $state({ region: "", node: "", outdated: false, proxied: false });
+/** `proxied` is true if `supercluster ui` serves the page, and `several` if the region has other members. */
+export const servers = $state({ region: "", node: "", outdated: false, proxied: false, several: false });
 
 let addresses = $state.raw<string[]>([]);
 
@@ -66,6 +66,7 @@ export async function loadServers(): Promise<void> {
     // The content security policy allows only the members that there were when the page was loaded.
     allowed ??= config.servers ?? [];
     members = allowed.filter((member) => config.servers?.includes(member));
+    servers.several = members.some((member) => member !== location.origin);
     const script = document.querySelector<HTMLScriptElement>("script[type=module]")?.src ?? "";
     servers.outdated = import.meta.env.PROD && !!config.build && !script.endsWith(config.build);
   } catch {

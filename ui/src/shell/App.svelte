@@ -1,6 +1,7 @@
 <script lang="ts">
   import { untrack } from "svelte";
   import { notify } from "../api/changes.svelte";
+  import { servers } from "../api/servers.svelte";
   import { session } from "../api/session.svelte";
   import { actions } from "../components/action.svelte";
   import ActionDialog from "../components/ActionDialog.svelte";
@@ -10,7 +11,7 @@
   import Toasts from "../components/Toasts.svelte";
   import RemotePage from "../remote/RemotePage.svelte";
   import Banners from "./Banners.svelte";
-  import { pages } from "./pages";
+  import { pages, preloadPages } from "./pages";
   import { href, remoteRegion, route, scope } from "./router.svelte";
   import Sidebar from "./Sidebar.svelte";
   import SignIn from "./SignIn.svelte";
@@ -26,6 +27,9 @@
 
   // The browser's history can select another region while the dialog of a local change is open.
   $effect(() => void (remoteRegion() && actions.open && untrack(() => actions.open?.close(false))));
+
+  // Requests can fail over to another member, but files come only from the server that the tab was opened on.
+  $effect(() => void (servers.several && setTimeout(preloadPages, 1000)));
 
   let shown = route.page;
   $effect(() => {
@@ -44,8 +48,18 @@
         <Banners />
         {#key view}
           <svelte:boundary onerror={(error) => console.error(error)}>
-            {#if page && remoteRegion()}<RemotePage {page} region={remoteRegion()} />{:else if page}
+            {#if page && remoteRegion()}
+              <RemotePage {page} region={remoteRegion()} />
+            {:else if typeof page?.component === "function"}
               <page.component />
+            {:else if page}
+              {#await page.component.load()}
+                <p class="muted" role="status" aria-busy="true">Loading the page…</p>
+              {:then { default: Loaded }}
+                <Loaded />
+              {:catch error}
+                <Page title="This page could not be loaded"><ErrorNote {error} retry={() => location.reload()} /></Page>
+              {/await}
             {:else}
               <Page title="Page not found">
                 <Empty title="There is no page at this address">
