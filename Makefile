@@ -36,7 +36,7 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
-TIERS := $(addprefix tier-,long race race-servers race-federation race-operator race-commands race-controller seeds seeds-consul seeds-operator counts)
+TIERS := $(addprefix tier-,long race race-suites race-servers race-federation race-operator race-commands race-controller seeds seeds-consul seeds-operator counts)
 TESTS := lean-build released demo test test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400

@@ -9,6 +9,7 @@ parts='
 tests          | every package, the slow tests and upgrades      | make test-all
 long           | the tests in tools/long-tests.txt               | make tier-long
 race           | most packages under the race detector           | make tier-race
+race-suites    | the suites in test and chaos, likewise          | make tier-race-suites
 race-servers   | api/server and xds, likewise                    | make tier-race-servers
 race-federation | federation, likewise                           | make tier-race-federation
 race-operator  | its sequences of operator actions, likewise     | make tier-race-operator

@@ -170,9 +170,13 @@ cover) cover_tier ;;
 long) long_tier ;;
 race)
 	build_releases
-	race_tier $(go list ./... | grep -vE "$pure|$largest")
-	race -run '^TestKillLeader$' ./chaos/leaders
+	race_tier $(go list ./... | grep -vE "$pure|$largest|^supercluster/(chaos|test)(/|$)")
 	(cd bench && with_cgo go test -race "${flags[@]}" ./unary ./gate ./fleet/...)
+	;;
+race-suites)
+	build_releases
+	race_tier ./test/... ./chaos/...
+	race -run '^TestKillLeader$' ./chaos/leaders
 	;;
 race-controller) with_cgo go -C internal/kube test -race "${flags[@]}" ./... ;;
 race-servers) race_tier ./api/server ./xds ;;
@@ -187,5 +191,5 @@ seeds) seeds_tier ;;
 counts) counts_tier ;;
 seeds-consul) SUPERCLUSTER_CONSUL_SEEDS=50 run -timeout 40m -run TestDifferential_Consul ./test/differential ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -timeout 40m -run TestOperatorActions ./federation ;;
-*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-servers|race-federation|race-operator|race-commands|race-controller|seeds|seeds-consul|seeds-operator|counts]" >&2 && exit 2 ;;
+*) echo "usage: tools/test.sh [all|compile|prepare|cover|long|race|race-suites|race-servers|race-federation|race-operator|race-commands|race-controller|seeds|seeds-consul|seeds-operator|counts]" >&2 && exit 2 ;;
 esac
