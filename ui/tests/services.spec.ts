@@ -274,3 +274,11 @@ test("a mesh policy is listed among the policies of its service", async ({ page,
   await page.goto(dev.url("services/billing-api?tab=policies&namespace=locked"));
   await expect(page.getByRole("row", { name: /^lockdown mesh service billing-api/ })).toBeVisible();
 });
+
+test("with built-in roles, the first list does not wait for an access check", async ({ page, dev }) => {
+  await page.route("**/api/v1/{access-checks,changes}", () => {});
+  await dev.sh("supercluster tenant create prompt");
+  await dev.apply("{kind: service, name: early}", "-t prompt");
+  await page.goto(dev.url("services?tenant=prompt"));
+  await expect(page.getByRole("link", { name: "early" })).toBeVisible();
+});
