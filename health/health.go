@@ -49,6 +49,9 @@ type Config struct {
 	// Alive returns the names of the region's live nodes, this one included, sorted. If nil, this node is the only
 	// one.
 	Alive func() []string
+	// Announce, if set, is told when this node begins and ceases to run checks. Only in between should Alive list it
+	// on the other nodes.
+	Announce func(running bool)
 	// Call calls a method of another node over the node channel. If nil, there is no other node.
 	Call func(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error)
 	// AllowLinkLocal lets checks connect to link-local and metadata addresses.
@@ -97,6 +100,7 @@ type Runner struct {
 	filter   *addressFilter
 	changes  chan change
 	results  chan result
+	ready    chan struct{}
 
 	// ordered makes reports and expiries reach the writer in the order in which they changed their sessions.
 	ordered sync.Mutex
@@ -116,6 +120,7 @@ func New(cfg Config) *Runner {
 		sessions:   newSessions(check.Guard{MaxGap: maxGap, Percent: 50, Minimum: 20}),
 		changes:    make(chan change),
 		results:    make(chan result, cfg.MaxProbes),
+		ready:      make(chan struct{}),
 		forwarders: map[string]*forwarder{},
 	}
 	r.metrics = newMetrics(cfg.Meter, r)
@@ -129,6 +134,11 @@ func (r *Runner) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	defer r.tasks.end()
 	l := r.newLoop(ctx)
+	if r.cfg.Announce != nil {
+		r.cfg.Announce(true)
+		defer r.cfg.Announce(false)
+	}
+	close(r.ready)
 	g.Go(l.run)
 	g.Go(func() error { return r.writer.run(ctx) })
 	g.Go(func() error {
@@ -142,6 +152,9 @@ func (r *Runner) Run(ctx context.Context) error {
 	})
 	return g.Wait()
 }
+
+// Ready is closed once Run accepts heartbeats.
+func (r *Runner) Ready() <-chan struct{} { return r.ready }
 
 // now returns the monotonic time since the Runner was created.
 func (r *Runner) now() time.Duration { return time.Since(r.epoch) }

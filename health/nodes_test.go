@@ -212,6 +212,56 @@ func TestNodes_Heartbeats(t *testing.T) {
 	})
 }
 
+// A node that has started owns its checks a moment before the previous owner lets go of them.
+func TestNodes_NewOwnerKeepsTheLastReport(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r := newRegion(t)
+		previous, next := r.node("n1"), r.node("n2")
+		var announced atomic.Bool
+		next.cfg.Announce = announced.Store
+		next.cfg.Alive = func() []string { return []string{"n2"} }
+		previous.cfg.Alive = func() []string {
+			if announced.Load() {
+				return []string{"n2"}
+			}
+			return []string{"n1"}
+		}
+		report := func(health pb.Health) {
+			t.Helper()
+			synctest.Wait()
+			if err := previous.Report(t.Context(), &pb.HeartbeatTarget{Service: "web", Instance: "1", Check: "ttl", Health: health}, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expect := func(want pb.Health) {
+			t.Helper()
+			time.Sleep(5 * time.Minute)
+			if got := r.health("web", "1"); got != want {
+				t.Errorf("health %v (%s), want %v", got, r.output("web", "1"), want)
+			}
+		}
+		t.Cleanup(run(t, previous))
+		r.register(ttlInstance("web", "1", 3600))
+		report(critical)
+		stop := run(t, next)
+		t.Cleanup(stop)
+		report(passing)
+		expect(passing)
+		if count, _ := previous.sessions.counts(); count != 0 {
+			t.Errorf("the previous owner has %d sessions, want 0", count)
+		}
+
+		// Once the new owner has a result, it corrects a late write of the previous one.
+		report(warning)
+		in, _ := r.View().Instance(key("web", "1"))
+		r.must(statusOp(in, &pb.CheckStatus{CheckId: "ttl", Health: critical, Node: "n1"}))
+		expect(warning)
+		if stop(); announced.Load() {
+			t.Error("a stopped node still announces that it runs checks")
+		}
+	})
+}
+
 // TestNodes_Disagree: while nodes disagree about which nodes live, a heartbeat is forwarded to the owner that its
 // receiver computes, at most maxHops times.
 func TestNodes_Disagree(t *testing.T) {

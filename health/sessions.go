@@ -15,7 +15,7 @@ import (
 )
 
 // session is the state of one TTL check at its owner. It has 48 bytes and no timer or goroutine of its own. Times are
-// nanoseconds since the Runner was created. All fields but seen are guarded by sessions.mu.
+// nanoseconds since the Runner was created. All fields but seen and decided are guarded by sessions.mu.
 type session struct {
 	// seen is the time of the last heartbeat. Heartbeats store it under the read lock.
 	seen atomic.Int64
@@ -33,6 +33,9 @@ type session struct {
 	// health.
 	written    uint8
 	mismatches uint8
+	// decided is set by the first heartbeat, report or expiry on this node. Until then, health follows the view, because
+	// the previous owner can still accept results for a moment.
+	decided atomic.Bool
 }
 
 // none is the nil index of the lists of sessions. Index 0 of the slab is never used.
@@ -105,7 +108,7 @@ func (s *sessions) put(now time.Duration, in *registry.InstanceView, index int) 
 		x := s.at(i)
 		ttl, status := x.timeout(), x.in.Status[x.check]
 		x.in, x.check, x.written = in, uint8(index), uint8(written)
-		if isInitial(in.Status[index]) && !proto.Equal(status, in.Status[index]) {
+		if !x.decided.Load() && x.health != x.written || isInitial(in.Status[index]) && !proto.Equal(status, in.Status[index]) {
 			s.become(x, check.State{Health: written})
 			x.seen.Store(int64(now))
 		}
@@ -122,6 +125,7 @@ func (s *sessions) put(now time.Duration, in *registry.InstanceView, index int) 
 	x.in, x.check = in, uint8(index)
 	x.health, x.written, x.mismatches, x.held = uint8(written), uint8(written), 0, -1
 	x.seen.Store(int64(now))
+	x.decided.Store(false)
 	x.sibling = s.byInstance[in.Key]
 	s.byInstance[in.Key] = i
 	s.count++
@@ -188,6 +192,7 @@ func (s *sessions) heartbeat(now time.Duration, k registry.InstanceKey, t *pb.He
 		}
 		known = true
 		x.seen.Store(int64(now))
+		x.decided.Store(true)
 		if x.health != uint8(reported) {
 			change = true
 		} else if reported != pb.Health_HEALTH_PASSING {
@@ -227,6 +232,7 @@ func (s *sessions) renew(now time.Duration, k registry.CheckKey, health pb.Healt
 	}
 	x := s.at(i)
 	x.seen.Store(int64(now))
+	x.decided.Store(true)
 	changed = x.health != uint8(health)
 	s.become(x, check.State{Health: health})
 	return changed, true

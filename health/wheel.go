@@ -59,6 +59,7 @@ func (s *sessions) advance(now, gap time.Duration) (changed []transition, held i
 			s.link(i, now+x.timeout())
 			continue
 		}
+		x.decided.Store(true)
 		changed = append(changed, s.become(x, x.expired()))
 		s.link(i, now+x.timeout())
 	}

@@ -153,3 +153,28 @@ func TestLevel_AfterARestore(t *testing.T) {
 		t.Errorf("k is %q", got)
 	}
 }
+
+// Nodes of all releases must agree on the owners of checks, and earlier ones count every live node.
+func TestWorking_ExcludesNodesFromLevel7(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "n1", "n2", "n3")
+	c.levels = map[string]uint32{"n1": levelWorking, "n2": levelWorking, "n3": levelWorking - 1}
+	for _, name := range c.names() {
+		c.start(name, true)
+	}
+	c.ready(c.names()...)
+	expect := func(want ...string) {
+		t.Helper()
+		wait.For(t, 15*time.Second, fmt.Sprint(want, " work"), func() bool {
+			return len(c.nodes["n1"].Alive()) == 3 && slices.Equal(c.nodes["n1"].Working(), want)
+		})
+	}
+	expect("n1", "n2", "n3")
+	c.nodes["n2"].SetWorking(true)
+	c.becomes("n3", levelWorking)
+	expect("n1", "n2")
+	c.nodes["n3"].SetWorking(true)
+	expect("n1", "n2", "n3")
+	c.becomes("n2", levelWorking) // without SetWorking(false), as after a crash
+	expect("n1", "n3")
+}

@@ -325,6 +325,21 @@ func (r *Region) Alive() []string {
 	return withoutJoining(alive, p.folder.Roster())
 }
 
+// levelWorking is the feature level from which all nodes say whether they take work.
+const levelWorking = 7
+
+// SetWorking adds this node to the result of Working on the other nodes, or removes it.
+func (r *Region) SetWorking(working bool) { r.wire.SetWorking(working) }
+
+// Working is like Alive, but omits the other nodes that are starting or stopping. Below levelWorking it omits none, so
+// that nodes of all releases divide their work alike.
+func (r *Region) Working() []string {
+	if p := r.parts.Load(); p == nil || p.allApply(levelWorking) != nil {
+		return r.Alive()
+	}
+	return r.wire.OnlyWorking(r.Alive())
+}
+
 func withoutJoining(names []string, list *roster.Roster) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		m := list.Named(name)

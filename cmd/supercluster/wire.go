@@ -158,10 +158,11 @@ func (p *process) parts() []lifecycle.Part {
 		{Name: "secret rotation", Run: p.secret.Rotation.Run},
 		leaseReaperPart(p),
 		{Name: "issuer keys", Run: p.issuers.Run},
-		{Name: "health", Run: p.health.Run},
 		{Name: "discovery", Run: p.discovery.Run},
 		{Name: "dns", Run: p.dns.Run},
 		{Name: "xds", Run: p.xds.Run, Ready: p.xds.Published()},
+		// TTLs run from here, so the slow parts come first: no heartbeat can arrive until the API is open.
+		{Name: "health", Run: p.health.Run, Ready: p.health.Ready()},
 		{Name: "rollouts", Run: p.rollouts.Run},
 		{Name: "drains", Run: p.drains.Run},
 		acmePart(p),
@@ -268,7 +269,7 @@ func (p *process) makeParts() error {
 		return err
 	}
 	p.health = health.New(health.Config{
-		Views: p.live, Propose: p.region.Propose, Node: c.Node, Alive: p.region.Alive, Call: p.region.Call,
+		Views: p.live, Propose: p.region.Propose, Node: c.Node, Alive: p.region.Working, Announce: p.region.SetWorking, Call: p.region.Call,
 		AllowLinkLocal: c.Health.AllowLinkLocal, Own: p.ownAddresses(), Log: t.Log().With("part", "health"), Meter: t.Meter("health"),
 	})
 	if err := p.makeXDS(); err != nil {

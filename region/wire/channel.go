@@ -110,6 +110,9 @@ type link struct {
 	member context.Context
 	leave  context.CancelFunc
 	heard  atomic.Pointer[time.Time]
+	// working is what the peer last said in a liveness message.
+	working atomic.Bool
+	pingNow chan struct{}
 	// refusal is why the last attempt to connect failed; the same kind of error is logged once.
 	refusal atomic.Pointer[fault.Error]
 
@@ -122,7 +125,10 @@ type link struct {
 
 func newLink(w *Wire, peer string, at Peer) *link {
 	member, leave := context.WithCancel(context.Background())
-	return &link{w: w, peer: peer, at: at, member: member, leave: leave, up: make(chan struct{}), waiting: map[uint64]chan response{}}
+	return &link{
+		w: w, peer: peer, at: at, member: member, leave: leave,
+		up: make(chan struct{}), pingNow: make(chan struct{}, 1), waiting: map[uint64]chan response{},
+	}
 }
 
 func (l *link) hear() {
@@ -187,7 +193,7 @@ func (l *link) ping(ctx context.Context, s *sender, stop <-chan struct{}) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for {
-		r := request{method: MethodLiveness} // id 0: nobody waits for it
+		r := request{method: MethodLiveness, payload: l.w.livenessPayload()} // id 0: nobody waits for it
 		if s.send(r.encode()) != nil {
 			return
 		}
@@ -197,6 +203,7 @@ func (l *link) ping(ctx context.Context, s *sender, stop <-chan struct{}) {
 		case <-stop:
 			return
 		case <-tick.C:
+		case <-l.pingNow:
 		}
 	}
 }
@@ -217,6 +224,10 @@ func (l *link) receive(conn net.Conn) error {
 			return err
 		}
 		l.hear()
+		if r.id == 0 {
+			l.readLiveness(r.payload)
+			continue
+		}
 		r.payload = append([]byte(nil), r.payload...)
 		l.mu.Lock()
 		waiter := l.waiting[r.id]
@@ -336,7 +347,12 @@ func (w *Wire) serveNode(ctx context.Context, conn net.Conn, l *link) error {
 		}
 		l.hear()
 		if r.method == MethodLiveness {
-			if err := s.send((&response{id: r.id}).encode()); err != nil {
+			answer := response{id: r.id}
+			if r.id == 0 {
+				l.readLiveness(r.payload)
+				answer.payload = w.livenessPayload()
+			}
+			if err := s.send(answer.encode()); err != nil {
 				return err
 			}
 			continue

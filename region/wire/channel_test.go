@@ -265,3 +265,34 @@ func TestHandle_OneHandlerForAMethod(t *testing.T) {
 	}()
 	w.Handle(8, echo)
 }
+
+// The state arrives in requests and in responses, so one connection is enough.
+func TestWorking_OverOneConnection(t *testing.T) {
+	m := newMesh(t, "n1", "n2")
+	for _, name := range []string{"n1", "n2"} {
+		cfg := m.config(name)
+		cfg.Faults = noDialFrom("n2")
+		m.run(cfg)
+	}
+	for own, other := range map[string]string{"n1": "n2", "n2": "n1"} {
+		w := m.wires[own]
+		for _, working := range []bool{false, true, false} {
+			m.wires[other].SetWorking(working)
+			wait.For(t, patience, own+" knows whether "+other+" works", func() bool {
+				got := w.OnlyWorking(w.Alive())
+				return len(w.Alive()) == 2 && slices.Contains(got, own) && slices.Contains(got, other) == working
+			})
+		}
+	}
+}
+
+type noDialFrom string
+
+func (noDialFrom) Frame(string, string, Kind) Fault { return Fault{} }
+
+func (n noDialFrom) Dial(from, _ string, _ Kind) error {
+	if from == string(n) {
+		return fault.New(fault.Unavailable, "no route")
+	}
+	return nil
+}

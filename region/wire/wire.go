@@ -74,6 +74,7 @@ type Wire struct {
 	region   atomic.Pointer[regionState]
 	probes   atomic.Pointer[func(ctx context.Context, node string) ProbeAnswer]
 	receiver atomic.Pointer[receiver]
+	working  atomic.Bool
 	refusals refusals
 	inbound  inbound
 	joined   chan struct{} // closed by join
