@@ -23,10 +23,12 @@ import (
 )
 
 const (
-	// HealthTTL is the TTL of the health check that is kept alive during restarts.
+	// HealthTTL is the TTL of the health checks that are kept alive during restarts.
 	HealthTTL     = 10 * time.Second
 	probeInterval = 100 * time.Millisecond
 	probeService  = "probe"
+	// checkedInstances is large enough that every server owns a TTL check, whichever one restarts.
+	checkedInstances = 24
 )
 
 // proberConfig is the input of Probe.
@@ -62,7 +64,7 @@ func (f *fleet) startProber(ctx context.Context, out *Probes) (stop func() error
 	return stop, nil
 }
 
-// Probe writes an instance and keeps a TTL check alive until its input ends. It prints empty Probes as JSON when it has
+// Probe writes an instance and keeps TTL checks alive until its input ends. It prints empty Probes as JSON when it has
 // begun, and the result at the end.
 func Probe(ctx context.Context, in io.Reader, out io.Writer) error {
 	var cfg proberConfig
@@ -75,7 +77,7 @@ func Probe(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 	defer c.close()
 	var result Probes
-	if err := errors.Join(c.addCheck(ctx), json.NewEncoder(out).Encode(result)); err != nil {
+	if err := errors.Join(c.addChecks(ctx), json.NewEncoder(out).Encode(result)); err != nil {
 		return err
 	}
 	done := make(chan struct{})
@@ -88,7 +90,7 @@ func Probe(ctx context.Context, in io.Reader, out io.Writer) error {
 	group.Go(func() error {
 		return repeat(done, &result.Heartbeats, func(int) error { return c.heartbeat(ctx) })
 	})
-	// The check can expire only while a heartbeat is delayed, so the reads must not wait for the heartbeats.
+	// A check can expire only while a heartbeat is delayed, so the reads must not wait for the heartbeats.
 	group.Go(func() error {
 		return repeat(done, new(measure.Sample), func(int) error {
 			if !c.passing(ctx) {
@@ -145,37 +147,44 @@ func repeat(done <-chan struct{}, result *measure.Sample, step func(n int) error
 	}
 }
 
-// addCheck registers the instance with the TTL check, and waits until it passes.
-func (c *client) addCheck(ctx context.Context) error {
+func checkedID(n int) string { return fmt.Sprint("checked-", n) }
+
+// addChecks registers the instances with TTL checks, and waits until they pass.
+func (c *client) addChecks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err := c.register(ctx, &pb.Instance{Service: probeService, Id: "checked", Address: "127.0.0.1", Port: 1, Checks: []*pb.Check{
-		{Id: "alive", Type: pb.CheckType_CHECK_TYPE_TTL, Ttl: durationpb.New(HealthTTL)},
-	}})
+	var err error
+	for n := 0; n < checkedInstances && err == nil; n++ {
+		err = c.register(ctx, &pb.Instance{Service: probeService, Id: checkedID(n), Address: "127.0.0.1", Port: uint32(100 + n), Checks: []*pb.Check{
+			{Id: "alive", Type: pb.CheckType_CHECK_TYPE_TTL, Ttl: durationpb.New(HealthTTL)},
+		}})
+	}
 	for err == nil {
 		if err = c.heartbeat(ctx); err == nil && c.passing(ctx) {
 			return nil
 		}
 		err = errors.Join(err, sleep(ctx, probeInterval))
 	}
-	return fmt.Errorf("waiting for the TTL check to pass: %w", err)
+	return fmt.Errorf("waiting for the TTL checks to pass: %w", err)
 }
 
 func (c *client) heartbeat(ctx context.Context) error {
+	request := &pb.HeartbeatRequest{}
+	for n := range checkedInstances {
+		request.Targets = append(request.Targets, &pb.HeartbeatTarget{Service: probeService, Instance: checkedID(n), Check: "alive"})
+	}
 	return c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
-		_, err := pb.NewRegistryServiceClient(conn).Heartbeat(ctx, &pb.HeartbeatRequest{
-			Targets: []*pb.HeartbeatTarget{{Service: probeService, Instance: "checked", Check: "alive"}},
-		})
+		_, err := pb.NewRegistryServiceClient(conn).Heartbeat(ctx, request)
 		return err
 	})
 }
 
-// passing reports whether the instance with the TTL check is listed as passing.
+// passing reports whether all instances with a TTL check are listed as passing.
 func (c *client) passing(ctx context.Context) bool {
 	var answer *pb.ListInstancesResponse
 	err := c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		answer, err = pb.NewRegistryServiceClient(conn).ListInstances(ctx, &pb.ListInstancesRequest{Service: probeService, Health: pb.Health_HEALTH_PASSING})
 		return err
 	})
-	return err == nil && slices.ContainsFunc(answer.GetInstances(), func(i *pb.Instance) bool { return i.GetId() == "checked" })
+	return err == nil && len(slices.DeleteFunc(answer.GetInstances(), func(i *pb.Instance) bool { return i.GetId() == "written" })) == checkedInstances
 }
