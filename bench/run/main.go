@@ -165,6 +165,10 @@ func runAll(ctx context.Context, opt options, names []string) error {
 	if len(chosen) == 0 {
 		return errors.New("name a benchmark: " + benchmarkNames())
 	}
+	comparing := []string{"release", "fleet", "etcd", "builtin"}
+	if opt.baseline != "" && !slices.ContainsFunc(names, func(name string) bool { return slices.Contains(comparing, name) }) {
+		return errors.New("-baseline applies only to " + strings.Join(comparing, ", "))
+	}
 	var failed error
 	for _, b := range chosen {
 		if err := b.judged(ctx, opt); err != nil {
