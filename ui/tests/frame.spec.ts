@@ -88,3 +88,12 @@ test("a page of another origin can link to the UI, but not read, write or frame 
     site.close().closeAllConnections();
   }
 });
+
+test("a page whose code cannot be fetched offers to try again", async ({ page, dev }) => {
+  await page.route("**/assets/Keys-*.js", (request) => request.abort());
+  await page.goto(dev.url("keys"));
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("This page could not be loaded");
+  await page.unrouteAll();
+  await page.getByRole("button", { name: "Try again" }).click();
+  await expect(page.getByRole("heading", { level: 1 })).toContainText("Keys");
+});

@@ -61,9 +61,10 @@
   const matching = $derived(list?.counts[health ?? "total"] ?? 0);
 
   // The age of another region's records grows without a change.
-  const federated = $derived(
-    !!(mirror.rows ?? list?.rows)?.some(({ homes }) => homes.some((home) => home !== localLabel())),
-  );
+  const federated = $derived.by(() => {
+    const local = localLabel();
+    return !!(mirror.rows ?? list?.rows)?.some(({ homes }) => homes.some((home) => home !== local));
+  });
   const ages = query(() => (federated ? read({ page_size: 1 }) : undefined), { poll: 2000 });
   const copies = $derived(ages.data?.copies ?? first.data?.copies ?? []);
 
