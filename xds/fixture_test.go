@@ -231,7 +231,7 @@ type running struct {
 }
 
 // carriesRequests matches the tests that send requests through a real proxy.
-var carriesRequests = regexp.MustCompile(`^Test(Envoy_|Builtin/|Engines_)`)
+var carriesRequests = regexp.MustCompile(`^Test(Envoy_|Builtin/|Engines_|Sidecar_AdoptionFailsNoRequest)`)
 
 func testConfig(t testing.TB, r *registryOf) Config {
 	cfg := Config{Views: r, Region: "dc1", Node: "n1", Authorize: everyone, Limits: Limits{Linger: 1}}
