@@ -192,7 +192,9 @@ func (s *sessions) heartbeat(now time.Duration, k registry.InstanceKey, t *pb.He
 		}
 		known = true
 		x.seen.Store(int64(now))
-		x.decided.Store(true)
+		if !x.decided.Load() {
+			x.decided.Store(true)
+		}
 		if x.health != uint8(reported) {
 			change = true
 		} else if reported != pb.Health_HEALTH_PASSING {
