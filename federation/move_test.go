@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -204,6 +205,92 @@ func TestMoveHome_RegionThatWasAwayFollows(t *testing.T) {
 			c.keptThroughout(&before)
 		})
 	}
+}
+
+// A region learns of a move, and is cut off before it has followed. The target then gives the records back.
+func TestMoveHome_RegionReturnsWithAnOutdatedMove(t *testing.T) {
+	importsConfig := func(op *record.Op) bool { return op.Import != nil && op.Import.Channel == uint32(record.ClassConfig) }
+	for _, obstacle := range []string{"slow placement", "failed placement", "no records yet"} {
+		t.Run(obstacle, func(t *testing.T) {
+			withMembers(t, func(w *world, a, b, c *site) {
+				before, _, _ := state.Get(c.store.pin(), config("app"), 0)
+				slow, resume := context.WithCancel(context.Background())
+				defer resume()
+				hinder := func(held, rejected func(*record.Op) bool) {
+					c.refusing(func(op *record.Op) error {
+						if held != nil && held(op) {
+							<-slow.Done()
+						}
+						if rejected != nil && rejected(op) {
+							return errors.New("delayed")
+						}
+						return nil
+					})
+				}
+				switch obstacle {
+				case "slow placement":
+					hinder(isPlacement, nil)
+				case "failed placement":
+					hinder(nil, isPlacement)
+				case "no records yet":
+					hinder(nil, importsConfig)
+				}
+				w.ends(a.tryMove(adoption.MoveOrder{To: b.id}, 2*time.Second), "still waiting")
+				w.isolate(c, true)
+				time.Sleep(time.Minute) // virtual: the connections end
+				b.moves("", a, "")
+				if obstacle != "slow placement" {
+					hinder(importsPlacements, isPlacement)
+				}
+
+				w.isolate(c, false)
+				w.until(time.Minute, "the region is back", func() bool { return c.direct(a) || c.direct(b) })
+				time.Sleep(2 * time.Second) // virtual: the removals arrive
+				hinder(importsPlacements, nil)
+				time.Sleep(2 * time.Second) // virtual: the region may follow the first move
+				if obstacle == "no records yet" && c.fed().Homes().Home(1, 1, "app").Region != a.id {
+					w.t.Error("the region followed the first move without waiting for current placements")
+				}
+				resume()
+				a.put(config("app"), "new")
+				w.until(30*time.Second, "the region has caught up", func() bool { return c.has(a, config("app"), "new") && c.behind(b) == "" })
+				c.awaitHome("app", a)
+				c.keptThroughout(&before)
+			})
+		})
+	}
+}
+
+// Each home's removals wait until the region has the records from the other home's channel.
+func TestMoveHome_RegionMissesMovesInBothDirections(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.put(config("eu/x"), "old")
+		a.moves("eu/", b, "")
+		w.converge(time.Minute)
+		app, _, _ := state.Get(c.store.pin(), config("app"), 0)
+		eu, _, _ := state.Get(c.store.pin(), config("eu/x"), 0)
+		w.isolate(c, true)
+		time.Sleep(time.Minute) // virtual: the connections end
+		a.moves("eu/", a, "")
+		a.moves("", b, "")
+		w.isolate(c, false)
+		w.until(30*time.Second, "the region has caught up", func() bool { return c.behind(a)+c.behind(b) == "" })
+		c.awaitHome("app", b)
+		c.awaitHome("eu/x", a)
+		c.keptThroughout(&app)
+		c.keptThroughout(&eu)
+	})
+}
+
+func TestMoveHome_RemovalsDoNotWaitForARegularProbe(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		for range 5 {
+			a.moves("", b, "")
+			w.until(300*time.Millisecond, "the third region has the removals", func() bool { return c.behind(a) == "" })
+			w.converge(time.Minute)
+			a, b = b, a
+		}
+	})
 }
 
 func TestMoveHome_BadInputChangesNothing(t *testing.T) {

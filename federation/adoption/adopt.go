@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/feed"
 	"supercluster/federation/internal/move"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
@@ -34,6 +35,8 @@ type Config struct {
 	Peers *peering.Registry
 	// Age returns how old this region's copy of another one is.
 	Age func(region [16]byte) (time.Duration, bool)
+	// ChannelAge is Age for one channel. By default, all channels are current.
+	ChannelAge func(feed.ChannelID) time.Duration
 	// Operator reports whether an operator of another region is one here, too.
 	Operator func(region [16]byte, principal string) bool
 	// TenantOperator is Operator for one tenant of this region. If it is set, it takes precedence.
@@ -64,6 +67,8 @@ type Adopter struct {
 	// nextPrune is the earliest time at which Duty looks at the dropped copies again.
 	nextPrune time.Time
 	handovers handovers
+	// following is the alias of the peer that Duty is about to make a home, or 0.
+	following atomic.Uint32
 	// retiring is the last move that a retirement has begun.
 	retiring atomic.Pointer[MoveOrder]
 }
@@ -75,6 +80,9 @@ type placementID struct {
 
 // New returns the Adopter of this region.
 func New(cfg Config) *Adopter {
+	if cfg.ChannelAge == nil {
+		cfg.ChannelAge = func(feed.ChannelID) time.Duration { return 0 }
+	}
 	if cfg.Silence == nil {
 		cfg.Silence = func([16]byte) (time.Duration, bool) { return 0, true }
 	}

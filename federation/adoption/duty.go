@@ -18,6 +18,8 @@ type round struct {
 	waits bool
 	// tracked is set if a placement of the namespace has moved.
 	tracked bool
+	// follows is the alias of the peer that ops make a home, or 0.
+	follows uint32
 }
 
 // Duty announces adoptions that have ended here, follows those of other regions, and sets aside what this region has left under them.
@@ -36,11 +38,7 @@ func (a *Adopter) Duty(ctx context.Context) error {
 	busy := false
 	a.hurry = false
 	for _, in := range spaces {
-		d := round{Adopter: a}
-		failed := a.read(in, d.plan)
-		for i := 0; failed == nil && i < len(d.ops); i++ {
-			failed = a.propose(ctx, d.ops[i])
-		}
+		d, failed := a.advance(ctx, in)
 		err, busy = errors.Join(err, failed), busy || d.waits || len(d.ops) > 0
 		a.hurry = a.hurry || d.tracked && (d.waits || len(d.ops) > 0)
 	}
@@ -49,6 +47,21 @@ func (a *Adopter) Duty(ctx context.Context) error {
 		clear(a.since)
 	}
 	return errors.Join(err, a.prune(ctx))
+}
+
+// advance plans and proposes the next step in a namespace. A plan to follow a peer is made again once
+// Handover holds back that peer's removals, because some may have been imported since the first snapshot.
+func (a *Adopter) advance(ctx context.Context, in Space) (d *round, err error) {
+	defer a.following.Store(0)
+	for again := true; again; {
+		d = &round{Adopter: a}
+		err = a.read(in, d.plan)
+		again = err == nil && a.following.Swap(d.follows) != d.follows
+	}
+	for i := 0; err == nil && i < len(d.ops); i++ {
+		err = a.propose(ctx, d.ops[i])
+	}
+	return d, err
 }
 
 // Hurries reports whether Duty should run again soon, because a move or a takeover is in progress. Only the
@@ -134,11 +147,14 @@ func (d *round) follow(r state.Reader, s *space, c *claim) error {
 	case !c.arrived:
 		d.waits = true
 	default:
+		if wait, err := d.awaitsNewerClaim(s, c); err != nil || wait {
+			return err
+		}
 		if err := d.split(s, c.by, c.prefix); err != nil || len(d.ops) > 0 {
 			return err
 		}
 		op, err := s.place(&claim{home: c.home, from: s.Home(c.prefix).Home, prefix: c.prefix, stored: c.stored}, w)
-		d.ops = append(d.ops, op)
+		d.ops, d.follows = append(d.ops, op), c.home
 		return err
 	}
 	return nil

@@ -5,13 +5,35 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/federation/feed"
+	"supercluster/federation/internal/move"
 	"supercluster/federation/local"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
 
-// followWithin is how long the imports from a former home may wait for one adoption.
-const followWithin = time.Minute
+const (
+	// followWithin is how long the imports from a former home may wait for one adoption.
+	followWithin = time.Minute
+	// confirmWithin bounds the wait for the current placements of a claimant, which may be lost.
+	confirmWithin = 5 * time.Second
+)
+
+// awaitsNewerClaim reports whether this region is still catching up with the placements of a claimant,
+// which may have given the names away since. A former home does not wait, because it may be accepting writes.
+func (d *round) awaitsNewerClaim(s *space, c *claim) (bool, error) {
+	if s.Home(c.prefix).Home == state.AliasSelf {
+		return false, nil
+	}
+	claimant, stale := s.id(c.by), false
+	err := s.eachChannel(c.by, func(channel *record.Channel, f *record.FeedState) error {
+		if channel.Class == record.ClassControl && f.Records > 0 {
+			stale = stale || d.cfg.ChannelAge(feed.ChannelID{Region: claimant, Channel: channel.ID}) > silence
+		}
+		return nil
+	})
+	return stale && d.waited(move.Attempt{Region: claimant, Number: uint64(c.stored.GetTime())}) < confirmWithin, err
+}
 
 // handovers has the adoption that the imports from each former home have waited for last.
 type handovers struct {
@@ -39,6 +61,9 @@ func (a *Adopter) Handover(region [16]byte) (h local.Handover, err error) {
 	peer := a.cfg.Peers.Find(region)
 	if peer == nil {
 		return h, nil
+	}
+	if a.following.Load() == peer.Alias {
+		return local.Handover{Home: true, Pending: true}, nil
 	}
 	var pending []int64
 	err = a.cfg.Here.Read(func(r state.Reader) error {

@@ -14,6 +14,8 @@ import (
 // A home that follows an adoption takes the records out of its channels. Its placements and the
 // adopter's records travel in other channels, so they can arrive later. Applying the removal first
 // would leave this region without routes and configuration until it follows the adoption too.
+// A peer that is not a home here needs the same order. Otherwise this region could follow an outdated
+// claim of that peer, whose records are already gone.
 
 const (
 	// confirmProbes bounds the wait for a home's placements, which a relay of a lost home never confirms.
@@ -34,15 +36,23 @@ func (p *puller) awaitHandover(ctx context.Context, op *record.Op, received time
 		return nil
 	}
 	controls, placed, err := p.placementChannels()
-	if err != nil || !placed {
+	if err != nil || placed == nil {
 		return err
+	}
+	if !p.confirmedSince(controls, received) {
+		for _, name := range controls {
+			p.all.routes.urge(name)
+		}
 	}
 	for {
 		confirmed := p.confirmedSince(controls, received) // before the placements are read
 		switch h, err := p.all.cfg.Handover(p.name.Region); {
-		case err != nil || !h.Home:
+		case err != nil:
 			return err
-		case !confirmed || h.Pending:
+		case !confirmed:
+		case !h.Home || placed.Records == 0:
+			return nil
+		case h.Pending:
 		case h.Regained && op.Import != nil:
 			return errRegained
 		default:
@@ -67,21 +77,21 @@ func (p *puller) confirmedSince(channels []feed.ChannelID, at time.Time) bool {
 }
 
 // placementChannels returns the channels in which the puller's region sends its placements, and
-// whether the puller's own channel may have brought placed records.
-func (p *puller) placementChannels() (controls []feed.ChannelID, placed bool, err error) {
+// the state of the puller's own channel if that can carry placed records.
+func (p *puller) placementChannels() (controls []feed.ChannelID, placed *record.FeedState, err error) {
 	home := p.all.peers.Find(p.name.Region)
 	if home == nil {
-		return nil, false, nil
+		return nil, nil, nil
 	}
 	err = p.all.here.Read(func(r state.Reader) error {
 		return state.EachFeedState(r, home.Alias, func(channel uint32, s *record.FeedState) error {
 			doc, err := record.DecodeChannelDocument(s.Document)
 			switch class := doc.Channel.Class; {
-			case err != nil || s.Records == 0: // not imported yet, or withdrawn
-			case class == record.ClassControl:
+			case err != nil: // not imported yet
+			case class == record.ClassControl && s.Records > 0: // a withdrawn channel is empty
 				controls = append(controls, feed.ChannelID{Region: p.name.Region, Channel: channel})
-			case channel == p.name.Channel:
-				placed = class == record.ClassConfig || class == record.ClassServices
+			case channel == p.name.Channel && (class == record.ClassConfig || class == record.ClassServices):
+				placed = new(*s)
 			}
 			return nil
 		})

@@ -145,14 +145,21 @@ func (p *puller) pull(ctx context.Context) error {
 			if p.silent(time.Now()) {
 				p.claim.falls(true)
 			}
-			m := &feed.Message{Type: feed.TypeProbe, Region: p.name.Region, Channel: p.name.Channel, Stamp: p.all.ages.Stamp()}
-			if err := p.ask(ctx, m); err != nil {
+			if err := p.probe(ctx); err != nil {
+				return err
+			}
+		case <-p.claim.urged:
+			if err := p.probe(ctx); err != nil {
 				return err
 			}
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+func (p *puller) probe(ctx context.Context) error {
+	return p.ask(ctx, &feed.Message{Type: feed.TypeProbe, Region: p.name.Region, Channel: p.name.Channel, Stamp: p.all.ages.Stamp()})
 }
 
 // ask sends a message that the peer must answer.

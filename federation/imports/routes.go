@@ -58,6 +58,8 @@ func (r *routes) of(name feed.ChannelID) *route {
 type claim struct {
 	r    *routes
 	name feed.ChannelID
+	// urged asks the puller for a probe before the next regular one.
+	urged chan struct{}
 
 	mu     sync.Mutex
 	cancel context.CancelFunc
@@ -79,7 +81,7 @@ func (r *routes) claim(name feed.ChannelID, via [16]byte, offered record.FeedPos
 	if at.claim != nil {
 		at.claim.revoke()
 	}
-	c := &claim{r: r, name: name}
+	c := &claim{r: r, name: name, urged: make(chan struct{}, 1)}
 	at.via, at.claim, at.quiet, at.moved, at.brought = via, c, false, now, false
 	return c, true
 }
@@ -122,6 +124,18 @@ func (c *claim) falls(quiet bool) {
 	if at.quiet = quiet; quiet {
 		close(c.r.wanted)
 		c.r.wanted = make(chan struct{})
+	}
+}
+
+// urge has a channel probed now, if a peer sends it.
+func (r *routes) urge(name feed.ChannelID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if c := r.of(name).claim; c != nil {
+		select {
+		case c.urged <- struct{}{}:
+		default:
+		}
 	}
 }
 

@@ -2,7 +2,7 @@ package local
 
 // Handover describes the adoptions that have changed the channels of a peer.
 type Handover struct {
-	// Home is set if the peer is the home of any names here.
+	// Home is set if the peer is the home of any names here, or is just becoming it.
 	Home bool
 	// Pending is set while this region is expected to follow an adoption of such names.
 	Pending bool
