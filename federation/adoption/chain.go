@@ -66,8 +66,10 @@ func hasStep(adoption *pb.StoredAdoption, time int64) bool {
 // through other adoptions.
 func (s *space) succeeds(c *claim) bool {
 	home, current := s.Home(c.prefix).Home, s.current(c.prefix)
-	switch {
+	switch theirs := s.governing(home, c.prefix); {
 	case home == c.home || hasStep(current, c.stored.GetTime()):
+		return false
+	case theirs.home == home && hasStep(theirs.stored, c.stored.GetTime()): // the home has regained the names since
 		return false
 	case ordered(c.stored) || ordered(current):
 		return s.replaces(c) || s.followedBy(home, c) != nil
