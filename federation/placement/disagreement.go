@@ -74,6 +74,12 @@ func disagreementsIn(r state.Reader, regions []record.Region, s *record.Federate
 		if !ok || own.Home == 0 || regions[own.Home-1].ID == home {
 			continue
 		}
+		// A peer confirms that it has left this home before a retirement, but its last placements may never arrive.
+		if _, retired, err := state.Get(r, peering.RetirementKey(d.peer.ID), 0); err != nil {
+			return nil, err
+		} else if retired && home == regions[state.AliasSelf-1].ID {
+			continue
+		}
 		d.prefix, d.ours, d.theirs = placement.GetPrefix(), regions[own.Home-1].ID, home
 		d.adoptedHere = own.From != 0 && regions[own.From-1].ID == home && !bytes.Equal(adoption.GetFrom(), d.ours[:])
 		d.adoptedThere = len(adoption.GetFrom()) > 0 && !d.adoptedHere
