@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/internal/fault"
 	"supercluster/internal/retry"
 )
 
@@ -87,7 +88,34 @@ func (g *Group) Run(ctx context.Context, parts ...Part) error {
 	if errors.Is(cause, errAsked) {
 		cause = nil
 	}
-	return errors.Join(cause, stopAll(log, started, cause))
+	stopped := stopAll(log, started, cause)
+	root := rootCause(started, cause)
+	if root != nil {
+		log.Warn("a component ended after another one had failed", "error", cause)
+	}
+	return errors.Join(root, cause, stopped)
+}
+
+// rootCause returns the failure of an earlier part if the first part to end only found something unavailable,
+// and otherwise nil. A failing part stops serving before it ends, so its users can end first.
+func rootCause(parts []*running, cause error) error {
+	if !fault.Is(cause, fault.Unavailable) {
+		return nil
+	}
+	for _, r := range parts {
+		select {
+		case <-r.done:
+		default:
+			continue // it is stuck
+		}
+		if errors.Is(cause, r.err) {
+			break
+		}
+		if e, ok := fault.As(r.err); ok && e.Kind != fault.Unavailable && e.Kind != fault.Canceled && e.Kind != fault.Deadline {
+			return endError(r)
+		}
+	}
+	return nil
 }
 
 // wasReady reports whether the part came so far that others could use it.

@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
 )
 
@@ -112,6 +113,30 @@ func TestRun_APartThatFailsStopsTheRest(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// A failing part takes time to end, so a part that uses it can end first.
+func TestRun_ReportsTheFailureThatMadeAPartUnavailable(t *testing.T) {
+	closed, full := fault.New(fault.Unavailable, "closed"), fault.New(fault.Exhausted, "full")
+	for _, tt := range []struct {
+		store, user, later error
+		want               string
+	}{
+		{store: full, user: closed, want: "store: full"},
+		{store: full, user: fault.New(fault.Invalid, "bad"), want: "user: bad"},
+		{store: errors.New("flush failed"), user: closed, want: "user: closed"},
+		{store: fault.New(fault.Deadline, "slow"), user: closed, want: "user: closed"},
+		{user: closed, later: full, want: "user: closed"},
+	} {
+		stops := func(name string, err error) Part {
+			return Part{Name: name, Run: func(ctx context.Context) error { <-ctx.Done(); return err }}
+		}
+		user := Part{Name: "user", Run: func(context.Context) error { return tt.user }}
+		err := (&Group{}).Run(t.Context(), stops("store", tt.store), user, stops("later", tt.later))
+		if !errors.Is(err, tt.user) || !strings.HasPrefix(err.Error(), tt.want) {
+			t.Errorf("error = %q, want %q first", err, tt.want)
+		}
 	}
 }
 
