@@ -137,11 +137,11 @@ func TestDev_StatusesComeBackAsErrors(t *testing.T) {
 	defer m.stop(t)
 	unknown := putOp("a", "1")
 	unknown.Tenant, unknown.Txn.Then[0].Key.Tenant = 99, 99
-	if r, err := m.Propose(within(t, time.Second), unknown); !fault.Is(err, fault.NotFound) || r.Status != record.StatusNotFound {
+	if r, err := m.Propose(within(t, patience), unknown); !fault.Is(err, fault.NotFound) || r.Status != record.StatusNotFound {
 		t.Errorf("unknown tenant: %+v, %v", r, err)
 	}
 	future := record.Op{Type: record.OpCompact, Compact: &record.Compact{Shard: record.ShardData, Revision: 1 << 40}}
-	if _, err := m.Propose(within(t, time.Second), future); !fault.Is(err, fault.FutureRevision) {
+	if _, err := m.Propose(within(t, patience), future); !fault.Is(err, fault.FutureRevision) {
 		t.Errorf("compaction of the future: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"supercluster/chaos/damage"
 	"supercluster/chaos/tally"
 	"supercluster/internal/testutil/procs"
+	"supercluster/internal/testutil/wait"
 )
 
 const (
@@ -88,6 +90,7 @@ type victim struct {
 	*region
 	node   int
 	random *rand.Rand
+	rounds int // of writes, each with its own names
 }
 
 func (v *victim) others() []int {
@@ -96,7 +99,7 @@ func (v *victim) others() []int {
 
 // flip stops the victim, changes a byte, starts it, and sees what becomes of it while the others are written to.
 func (v *victim) flip(ctx context.Context, n int) (c damage.Change, outcome string, err error) {
-	v.writeFor(ctx, n, 200*time.Millisecond)
+	v.writeFor(ctx, 200*time.Millisecond)
 	if err := v.stop(n); err != nil {
 		return c, "", err
 	}
@@ -115,9 +118,7 @@ func (v *victim) flip(ctx context.Context, n int) (c damage.Change, outcome stri
 	if err := v.Restart(v.node); err != nil {
 		return c, "", err
 	}
-	before := v.ledger.len()
-	v.writeFor(ctx, n, 200*time.Millisecond, v.others()...)
-	v.missed(v.ledger.len() > before, "byte %d (%s): the region does not go on", n+1, c.Evidence())
+	v.missed(v.writeFor(ctx, 200*time.Millisecond, v.others()...), "byte %d (%s): the region does not go on", n+1, c.Evidence())
 	outcome, err = v.outcome(ctx, c)
 	if err == nil && outcome == stoppedFirst {
 		outcome, err = promised(folder, good)
@@ -166,8 +167,9 @@ func (r *runner) missed(ok bool, format string, args ...any) {
 	}
 }
 
-// writeFor writes for a while, to some nodes or all.
-func (v *victim) writeFor(ctx context.Context, n int, d time.Duration, nodes ...int) {
+// writeFor writes for a while, to some nodes or all, and reports whether a write was acknowledged. It
+// continues until one is, because the nodes may first have to elect a leader.
+func (v *victim) writeFor(ctx context.Context, d time.Duration, nodes ...int) bool {
 	conns := v.conns
 	if len(nodes) > 0 {
 		conns = nil
@@ -175,9 +177,14 @@ func (v *victim) writeFor(ctx context.Context, n int, d time.Duration, nodes ...
 			conns = append(conns, v.conns[i])
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, d)
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	v.ledger.write(ctx, 1000*v.node+2*n+len(nodes), conns)
+	before, end := v.ledger.len(), time.Now().Add(d)
+	v.rounds++
+	writing.Go(func() { v.ledger.write(ctx, v.rounds, conns) })
+	return wait.Until(settleFor, askEvery, func() bool { return time.Now().After(end) && v.ledger.len() > before })
 }
 
 // stop kills the victim, or lets it end in order every other time.

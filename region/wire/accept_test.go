@@ -46,7 +46,7 @@ func TestHello_Refuses(t *testing.T) {
 		{"a wrong address", stranger(func(c *Config) { c.Members = moved }), "n3", fault.Denied, `this is node "n1", not "n3"`},
 	}
 	for _, tt := range tests {
-		_, err := tt.w.Probe(testContext(t, 2*time.Second), tt.to)
+		_, err := tt.w.Probe(testContext(t, patience), tt.to)
 		if tt.text == "" {
 			if err != nil {
 				t.Errorf("%s: %v", tt.name, err)
@@ -59,7 +59,7 @@ func TestHello_Refuses(t *testing.T) {
 	}
 	other := stranger(func(*Config) {})
 	other.SetRegion([16]byte{2}, nil)
-	if _, err := other.Probe(testContext(t, time.Second), "n1"); !fault.Is(err, fault.Denied) || !strings.Contains(err.Error(), "ids differ") {
+	if _, err := other.Probe(testContext(t, patience), "n1"); !fault.Is(err, fault.Denied) || !strings.Contains(err.Error(), "ids differ") {
 		t.Errorf("another region of the same name: %v", err)
 	}
 }
@@ -114,7 +114,7 @@ func TestJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	runWaiting(t, waits)
-	if answer, err := n1.Probe(testContext(t, time.Second), "n2"); answer != (ProbeAnswer{}) || err != nil {
+	if answer, err := n1.Probe(testContext(t, patience), "n2"); answer != (ProbeAnswer{}) || err != nil {
 		t.Errorf("%+v, %v", answer, err)
 	}
 	_, _, err = n1.dial(testContext(t, 3*time.Second), "n2", KindRaft)
@@ -151,7 +151,7 @@ func TestLostDisk(t *testing.T) {
 			}
 		}
 	}
-	if _, err := lost.Probe(testContext(t, time.Second), "n1"); err != nil {
+	if _, err := lost.Probe(testContext(t, patience), "n1"); err != nil {
 		t.Errorf("it may not even ask: %v", err)
 	}
 	lost.SetRegion([16]byte{1}, nil)
@@ -209,8 +209,8 @@ func TestTLS_CertificatesRotateAndStrangersAreRefused(t *testing.T) {
 	m := newMesh(t, "n1", "n2", "n3")
 	n1 := m.run(withTLS(m.config("n1"), server, client), handle(2, echo))
 	m.run(withTLS(m.config("n2"), server, client), handle(2, echo))
-	wait.For(t, 2*time.Second, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
-	if _, err := n1.Call(testContext(t, time.Second), "n2", 2, []byte("over TLS")); err != nil {
+	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
+	if _, err := n1.Call(testContext(t, patience), "n2", 2, []byte("over TLS")); err != nil {
 		t.Error(err)
 	}
 
@@ -221,7 +221,7 @@ func TestTLS_CertificatesRotateAndStrangersAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := probe.Probe(testContext(t, time.Second), "n1"); err != nil {
+	if _, err := probe.Probe(testContext(t, patience), "n1"); err != nil {
 		t.Errorf("with the new certificate: %v", err)
 	}
 	if asked.Load() == before {

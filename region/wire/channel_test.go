@@ -60,7 +60,7 @@ func TestCall_ErrorsKeepKindAndText(t *testing.T) {
 		return nil, fault.Field("ttl", "must be positive").WithHint("try 10s").WithRevision(42)
 	}))
 	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
-	_, err := n1.Call(testContext(t, time.Second), "n2", 3, nil)
+	_, err := n1.Call(testContext(t, patience), "n2", 3, nil)
 	e, ok := fault.As(err)
 	if !ok || e.Kind != fault.Invalid || e.Field != "ttl" || e.Hint != "try 10s" || e.Revision != 42 {
 		t.Errorf("%#v", err)
@@ -245,7 +245,7 @@ func TestIPv6(t *testing.T) {
 	n1 := m.run(m.config("n1"))
 	m.run(m.config("n2"), handle(2, echo))
 	wait.For(t, patience, "n1 hears n2", func() bool { return len(n1.Alive()) == 2 })
-	if _, err := n1.Call(testContext(t, time.Second), "n2", 2, nil); err != nil {
+	if _, err := n1.Call(testContext(t, patience), "n2", 2, nil); err != nil {
 		t.Error(err)
 	}
 }

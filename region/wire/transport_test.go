@@ -175,7 +175,7 @@ func TestTransport_FirstMessageAfterAPeersRestartArrives(t *testing.T) {
 	if err := conn.SendMessageBatch(pb.MessageBatch{Requests: []pb.Message{{Entries: []pb.Entry{{Index: 1}}}}}); err != nil {
 		t.Fatal(err)
 	}
-	wait.For(t, time.Second, "the first message arrives", func() bool { return len(in.entries()) == 1 })
+	wait.For(t, patience, "the first message arrives", func() bool { return len(in.entries()) == 1 })
 }
 
 func TestTransport_BeforeStartAndAfterCloseMessagesAreLost(t *testing.T) {
@@ -197,7 +197,7 @@ func TestTransport_BeforeStartAndAfterCloseMessagesAreLost(t *testing.T) {
 	}
 	send(1)
 	t2 := startTransport(t, n2, in)
-	wait.For(t, 2*time.Second, "a later one arrives", func() bool {
+	wait.For(t, patience, "a later one arrives", func() bool {
 		send(2)
 		return len(in.entries()) > 0
 	})

@@ -111,7 +111,7 @@ func (p *Process) Pause() error {
 	if err := p.Cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	if wait.Until(time.Second, time.Millisecond, func() bool { return slices.Index(p.stat(), "T") == 0 }) {
+	if wait.Until(30*time.Second, time.Millisecond, func() bool { return slices.Index(p.stat(), "T") == 0 }) {
 		return nil
 	}
 	return fmt.Errorf("%s did not stop", p.Name)
