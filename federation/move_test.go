@@ -269,27 +269,6 @@ func TestMoveHome_RegionReturnsWithAnOutdatedMove(t *testing.T) {
 	}
 }
 
-// Each home's removals wait until the region has the records from the other home's channel.
-func TestMoveHome_RegionMissesMovesInBothDirections(t *testing.T) {
-	withMembers(t, func(w *world, a, b, c *site) {
-		a.put(config("eu/x"), "old")
-		a.moves("eu/", b, "")
-		w.converge(time.Minute)
-		app, _, _ := state.Get(c.store.pin(), config("app"), 0)
-		eu, _, _ := state.Get(c.store.pin(), config("eu/x"), 0)
-		w.isolate(c, true)
-		time.Sleep(time.Minute) // virtual: the connections end
-		a.moves("eu/", a, "")
-		a.moves("", b, "")
-		w.isolate(c, false)
-		w.until(30*time.Second, "the region has caught up", func() bool { return c.behind(a)+c.behind(b) == "" })
-		c.awaitHome("app", b)
-		c.awaitHome("eu/x", a)
-		c.keptThroughout(&app)
-		c.keptThroughout(&eu)
-	})
-}
-
 func TestMoveHome_RemovalsDoNotWaitForARegularProbe(t *testing.T) {
 	withMembers(t, func(w *world, a, b, c *site) {
 		for range 5 {

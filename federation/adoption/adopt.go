@@ -67,6 +67,10 @@ type Adopter struct {
 	// nextPrune is the earliest time at which Duty looks at the dropped copies again.
 	nextPrune time.Time
 	handovers handovers
+	// deferred has the times since which Duty has seen deferred copies of a channel, and deferredSeen
+	// the time at which it last looked.
+	deferred     map[feed.ChannelID]time.Time
+	deferredSeen time.Time
 	// following is the alias of the peer that Duty is about to make a home, or 0.
 	following atomic.Uint32
 	// retiring is the last move that a retirement has begun.
@@ -159,6 +163,8 @@ func (a *Adopter) move(ctx context.Context, o Order) (done *pb.AdoptResponse, er
 				done, err = a.outcome(r, s, c)
 			} else if settled, failed := s.settled(r); !settled || failed != nil {
 				return failed // records that a join or a link has yet to show would be left out
+			} else if stale, failed := s.defers(s.Home(o.Prefix).Home); stale && home == state.AliasSelf || failed != nil {
+				return failed
 			} else {
 				op, err = a.begin(r, s, home, &o, time.Since(began))
 			}

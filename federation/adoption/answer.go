@@ -145,6 +145,9 @@ func (s *space) quiet(p record.Placement) (bool, error) {
 	if err != nil || !quiet || p.State.Has(record.PlacementHeld) || own.from != 0 && !own.arrived || own.stored.GetMove().GetFollowedAt() != 0 {
 		return false, err
 	}
+	if stale, err := s.defers(p.Home); err != nil || stale {
+		return false, err
+	}
 	err = state.EachRetained(s.rows, func(k record.Key, mark *record.Retention) error {
 		quiet = quiet && (mark.DeletedBy != p.Home || p.From == 0 || (Space{k.Tenant, k.Namespace}) != s.Space || s.Home(k.Name).Prefix != p.Prefix)
 		return nil

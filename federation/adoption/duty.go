@@ -24,6 +24,7 @@ type round struct {
 
 // Duty announces adoptions that have ended here, follows those of other regions, and sets aside what this region has left under them.
 func (a *Adopter) Duty(ctx context.Context) error {
+	hiding := a.hideDeferred(ctx)
 	var spaces []Space
 	var at record.Positions
 	err := a.cfg.Here.Read(func(r state.Reader) (err error) {
@@ -46,7 +47,7 @@ func (a *Adopter) Duty(ctx context.Context) error {
 		a.idle = at.System
 		clear(a.since)
 	}
-	return errors.Join(err, a.prune(ctx))
+	return errors.Join(hiding, err, a.prune(ctx))
 }
 
 // advance plans and proposes the next step in a namespace. A plan to follow a peer is made again once

@@ -90,5 +90,25 @@ func (a *Adopter) Handover(region [16]byte) (h local.Handover, err error) {
 		})
 	})
 	h.Pending = len(pending) > 0 && a.handovers.expects(region, slices.Max(pending))
+	if err == nil && h.Pending {
+		h.Awaited, err = a.awaitsRecords(peer.Alias)
+	}
 	return h, err
+}
+
+// awaitsRecords reports whether a peer has adopted names whose records this region has yet to import.
+func (a *Adopter) awaitsRecords(peer uint32) (awaited bool, err error) {
+	err = a.cfg.Here.Read(func(r state.Reader) error {
+		if level, err := state.AppliedLevel(r); err != nil || level < record.LevelMoves {
+			return err
+		}
+		return state.EachFederated(r, func(tenant, namespace uint32, _ *record.FederatedNamespace) error {
+			s, err := readSpace(r, Space{tenant, namespace})
+			awaited = awaited || err == nil && slices.ContainsFunc(s.claims, func(c claim) bool {
+				return c.by == peer && c.home == peer && !c.arrived && s.Home(c.prefix).Home != peer
+			})
+			return err
+		})
+	})
+	return awaited, err
 }

@@ -248,6 +248,9 @@ func (t *takeover) checkCopy(s *space, prefix string) error {
 		return cmp.Or(err, busy("region %s is applying a change of its placements or links", t.self()))
 	}
 	lost := s.aliasOf(t.Region[:])
+	if stale, err := s.defers(lost); err != nil || stale {
+		return cmp.Or(err, busy("region %s is following a move from the lost region", t.self()))
+	}
 	if theirs := s.governing(lost, prefix); theirs.arrived && theirs.home == lost && s.succeeds(theirs) {
 		return busy("region %s is following a move to the lost region", t.self())
 	}

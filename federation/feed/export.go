@@ -280,7 +280,7 @@ func (e *Exporter) batch(r state.Reader, st *channelState, now, age int64) (*Mes
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	b, rows := &Batch{}, beforeRemovals(rows, st.alias == state.AliasSelf)
+	b := &Batch{}
 	if st.alias == state.AliasSelf {
 		if b.Head, err = e.ownHead(r, st, &rows[len(rows)-1], now); err != nil {
 			return nil, err
@@ -294,17 +294,6 @@ func (e *Exporter) batch(r state.Reader, st *channelState, now, age int64) (*Mes
 	last := &rows[len(rows)-1]
 	e.sent.Sequence, e.sent.Chain = last.Sequence, last.Chain
 	return e.close(b, st, age)
-}
-
-// beforeRemovals cuts rows where records begin to leave the channel, if a head can close them there. A receiver
-// delays such removals until it has followed their new home, for which it may need the earlier rows.
-func beforeRemovals(rows []state.FeedLogEntry, own bool) []state.FeedLogEntry {
-	for i := 1; i < len(rows); i++ {
-		if last := &rows[i-1]; (own || len(last.Head) > 0) && record.Unexports(rows[i].Record) && !record.Unexports(last.Record) {
-			return rows[:i]
-		}
-	}
-	return rows
 }
 
 // ownHead makes the head at a row of the log. At the newest row it also says up to which revision the region is.

@@ -93,7 +93,9 @@ func (p *puller) applied(op *record.Op, m *feed.Message) {
 		}
 		if m.Batch.Stamp != 0 {
 			p.answered(m.Batch.Stamp)
-			p.all.ages.Note(p.name, m.Batch.Stamp, time.Duration(m.Batch.AgeNanos))
+			if p.showsPosition() {
+				p.all.ages.Note(p.name, m.Batch.Stamp, time.Duration(m.Batch.AgeNanos))
+			}
 		}
 		p.u.watch(p.name)
 	case op.Replace != nil:

@@ -16,6 +16,8 @@ import (
 // would leave this region without routes and configuration until it follows the adoption too.
 // A peer that is not a home here needs the same order. Otherwise this region could follow an outdated
 // claim of that peer, whose records are already gone.
+// Homes that have exchanged placements would block each other. Their removals are applied without
+// waiting for the adoption, but the copies stay visible until the region has followed it.
 
 const (
 	// confirmProbes bounds the wait for a home's placements, which a relay of a lost home never confirms.
@@ -30,8 +32,12 @@ var errRegained = fault.New(fault.Conflict, "the home has adopted its records ba
 // home has given them to an adopter, and until this region has followed if so.
 func (p *puller) awaitHandover(ctx context.Context, op *record.Op, received time.Time) error {
 	if !mayUnexport(op) {
+		if op.Replace != nil {
+			op.Replace.Defer = p.defersChunks
+		}
 		return nil
 	}
+	p.defersChunks = false
 	if peers, _ := p.all.peers.List(); len(peers) < 2 || p.all.cfg.Handover == nil {
 		return nil
 	}
@@ -52,6 +58,9 @@ func (p *puller) awaitHandover(ctx context.Context, op *record.Op, received time
 		case !confirmed:
 		case !h.Home || placed.Records == 0:
 			return nil
+		case h.Pending && h.Awaited:
+			p.deferRemovals(op)
+			return nil
 		case h.Pending:
 		case h.Regained && op.Import != nil:
 			return errRegained
@@ -64,6 +73,31 @@ func (p *puller) awaitHandover(ctx context.Context, op *record.Op, received time
 			return ctx.Err()
 		}
 	}
+}
+
+func (p *puller) deferRemovals(op *record.Op) {
+	p.exact = false
+	if op.Import != nil {
+		op.Import.Defer = true
+	} else {
+		op.Replace.Defer, p.defersChunks = true, true
+	}
+}
+
+// showsPosition reports whether the channel has no deferred copies, which are older than its position.
+func (p *puller) showsPosition() bool {
+	if !p.exact {
+		_ = p.all.here.Read(func(r state.Reader) error { // after an error, the next batch reads again
+			alias, _, _, err := state.FindRegion(r, p.name.Region)
+			if err != nil {
+				return err
+			}
+			s, _, err := state.FeedStateOf(r, alias, p.name.Channel)
+			p.exact = err == nil && !s.Deferred
+			return err
+		})
+	}
+	return p.exact
 }
 
 func (p *puller) confirmedSince(channels []feed.ChannelID, at time.Time) bool {

@@ -1,9 +1,6 @@
 package imports
 
-import (
-	"supercluster/federation/feed"
-	"supercluster/region/record"
-)
+import "supercluster/federation/feed"
 
 // mergeable returns how many messages at the front can be merged: batches with records that together have at most limit bytes; at least 1.
 func mergeable(messages []*feed.Message, limit int) int {
@@ -13,8 +10,7 @@ func mergeable(messages []*feed.Message, limit int) int {
 		if b == nil || len(b.Records) == 0 || len(b.Document) > 0 {
 			break
 		}
-		// Removals can have to wait (awaitHandover), which must not hold back earlier records.
-		if size += messages[n].Size(); n > 0 && (size > limit || record.Unexports(b.Records[0])) {
+		if size += messages[n].Size(); n > 0 && size > limit {
 			break
 		}
 	}

@@ -25,6 +25,9 @@ type puller struct {
 	// but its snapshot ends with the newest head.
 	whole  bool
 	chunks uint64 // number of applied chunks of snapshots
+	// defersChunks is set if the current snapshot defers its removals. exact is set once the channel is
+	// known to have no deferred copies.
+	defersChunks, exact bool
 	// The current pull: its stamp, and whether the peer has started to answer it.
 	asked  int64
 	opened bool

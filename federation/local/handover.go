@@ -8,4 +8,7 @@ type Handover struct {
 	Pending bool
 	// Regained is set if the peer has adopted such names back, and its records have yet to arrive.
 	Regained bool
+	// Awaited is set if this region needs more of the peer's records to follow an adoption by that peer.
+	// It requires record.LevelMoves.
+	Awaited bool
 }

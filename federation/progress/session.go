@@ -58,6 +58,8 @@ type sessionChannel struct {
 	state record.FeedState // only of an imported channel
 }
 
+func (ch sessionChannel) unsettled() bool { return ch.state.Backfilling || ch.state.Deferred }
+
 func (c *sessionCheck) own() bool { return c.write.Region == c.t.here.Identity.RegionID }
 
 func (c *sessionCheck) visible() (bool, error) {
@@ -259,14 +261,14 @@ func (c *sessionCheck) arrived() (bool, error) {
 }
 
 // changing reports whether the records that are shown can differ from the position of a channel:
-// during a remap, or while the snapshot of another incarnation replaces them.
+// during a remap, with deferred copies, or while the snapshot of another incarnation replaces them.
 func (c *sessionCheck) changing(ch *sessionChannel) (bool, error) {
 	resync, found, err := state.ReadResync(c.rows, c.alias, ch.ID)
 	if err != nil || !found {
-		return ch.state.Backfilling, err
+		return ch.unsettled(), err
 	}
 	target, err := record.DecodeFeedHead(resync.Target)
-	return ch.state.Backfilling || target.Position.Incarnation != ch.state.Position.Incarnation, err
+	return ch.unsettled() || target.Position.Incarnation != ch.state.Position.Incarnation, err
 }
 
 func (w Write) after(incarnation, revision uint64) bool {
@@ -337,11 +339,11 @@ func (c *sessionCheck) writtenAfter(step *pb.AdoptionStep, homeAgain bool) bool 
 
 // homesSettled reports whether the records of the subject's homes have replaced the former home's.
 func (c *sessionCheck) homesSettled() (settled bool, err error) {
-	settled = !slices.ContainsFunc(c.channels, func(ch sessionChannel) bool { return ch.state.Backfilling })
+	settled = !slices.ContainsFunc(c.channels, sessionChannel.unsettled)
 	for _, p := range c.subject.placements(c.space) {
 		if err == nil && p.Home != state.AliasSelf {
 			err = state.EachFeedState(c.rows, p.Home, func(_ uint32, s *record.FeedState) error {
-				settled = settled && !s.Backfilling
+				settled = settled && !s.Backfilling && !s.Deferred
 				return nil
 			})
 		}

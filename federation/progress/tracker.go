@@ -237,7 +237,7 @@ func (t *Tracker) readRegion(r state.Reader, p *peering.Peer) (regionProgress, e
 			return nil // this region may no longer have the channel
 		}
 		out.channels = append(out.channels, channelProgress{
-			class: doc.Channel.Class, name: doc.Channel.Name, position: s.Position, filling: s.Backfilling,
+			class: doc.Channel.Class, name: doc.Channel.Name, position: s.Position, filling: s.Backfilling || s.Deferred,
 			revision: max(s.Revision, t.Ages.revision(feed.ChannelID{Region: p.ID, Channel: channel}, s.Position)),
 		})
 		return nil

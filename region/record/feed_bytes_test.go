@@ -40,7 +40,7 @@ func enlarge(op *record.Op, text string) {
 	case op.SetChannel != nil:
 		op.SetChannel.Channel.Name = text
 	case op.Backfill != nil:
-		op.Backfill.From = []byte(text)
+		op.Backfill.From, op.Backfill.Hide = []byte(text), append(op.Backfill.Hide, []byte(text))
 	case op.Import != nil:
 		op.Import.Records = append(op.Import.Records, []byte(text))
 	case op.Replace != nil:

@@ -149,10 +149,11 @@ func genFeedOp(t *rapid.T, op *record.Op) {
 			RegionID: region, Channel: channel, Step: u64("step"), From: genBytes().Draw(t, "from"),
 			Limit: rapid.Uint32().Draw(t, "limit"),
 		}
+		op.Backfill.Hide = append(op.Backfill.Hide, rapid.SliceOfN(genBytes(), 0, 3).Draw(t, "hide")...)
 	case record.OpImport:
 		op.Import = &record.Import{
 			RegionID: region, Channel: channel, From: genPosition().Draw(t, "from"), Head: genBytes().Draw(t, "head"),
-			Document: genBytes().Draw(t, "document"),
+			Document: genBytes().Draw(t, "document"), Defer: rapid.Bool().Draw(t, "defer"),
 		}
 		if records := rapid.SliceOfN(genBytes(), 0, 4).Draw(t, "records"); len(records) > 0 {
 			op.Import.Records = records
@@ -160,7 +161,7 @@ func genFeedOp(t *rapid.T, op *record.Op) {
 	case record.OpReplace:
 		op.Replace = &record.Replace{
 			RegionID: region, Channel: channel, Target: genBytes().Draw(t, "target"), From: genBytes().Draw(t, "from"),
-			To: genBytes().Draw(t, "to"), Document: genBytes().Draw(t, "document"),
+			To: genBytes().Draw(t, "to"), Document: genBytes().Draw(t, "document"), Defer: rapid.Bool().Draw(t, "defer"),
 		}
 		for range rapid.IntRange(0, 4).Draw(t, "items") {
 			op.Replace.Items = append(op.Replace.Items, record.FeedItem{Key: genBytes().Draw(t, "key"), Entry: genBytes().Draw(t, "entry")})
@@ -184,7 +185,7 @@ func genFeedState() *rapid.Generator[record.FeedState] {
 		return record.FeedState{
 			Position: genPosition().Draw(t, "position"), Digest: genHash().Draw(t, "digest"), Revision: u64("revision"),
 			Records: u64("records"), FloorSequence: u64("floor"), FloorChain: genHash().Draw(t, "floor chain"),
-			LogBytes: u64("log bytes"), Step: u64("step"), Backfilling: rapid.Bool().Draw(t, "walking"),
+			LogBytes: u64("log bytes"), Step: u64("step"), Backfilling: rapid.Bool().Draw(t, "walking"), Deferred: rapid.Bool().Draw(t, "deferred"),
 			Next: genBytes().Draw(t, "next"), Quarantined: u64("quarantined"), Head: genBytes().Draw(t, "head"),
 			Document: genBytes().Draw(t, "document"),
 		}

@@ -45,6 +45,8 @@ type Backfill struct {
 	Step     uint64
 	From     []byte
 	Limit    uint32
+	// Hide lists results of AppendDeferredCopy. If it is set, the operation only hides those copies.
+	Hide [][]byte
 }
 
 // Import imports records from another region's channel, or only a newer head at the same position. It is applied as a
@@ -56,6 +58,8 @@ type Import struct {
 	Records  [][]byte // encoded FeedRecords
 	Head     []byte   // signed head after the records
 	Document []byte   // the channel's signed document, if it changed
+	// Defer keeps each placed record that leaves the channel visible, as a DeferredCopy.
+	Defer bool
 }
 
 // FeedItem is a live record in a snapshot of a channel.
@@ -73,6 +77,7 @@ type Replace struct {
 	From, To []byte
 	Items    []FeedItem
 	Document []byte
+	Defer    bool // as in Import
 }
 
 // SetFence pauses exports, since the region runs on old data (healing) or another copy of it is running (clone).
@@ -122,10 +127,7 @@ func appendFeedOp(dst []byte, op *Op) ([]byte, bool) {
 		dst = appendSelector(append(dst, op.Take.RegionID[:]...), op.Take.Selector)
 		return appendLastWriter(dst, &op.Take.Writer), true
 	case op.Type == OpBackfill && op.Backfill != nil:
-		b := op.Backfill
-		dst = appendChannelName(dst, b.RegionID, b.Channel)
-		dst = appendBytes(binary.AppendUvarint(dst, b.Step), b.From)
-		return binary.AppendUvarint(dst, uint64(b.Limit)), true
+		return appendBackfill(dst, op.Backfill), true
 	case op.Type == OpImport && op.Import != nil:
 		return appendImport(dst, op.Import), true
 	case op.Type == OpReplace && op.Replace != nil:
@@ -176,13 +178,23 @@ func appendPeer(dst []byte, b *Peer) []byte {
 	return dst
 }
 
+func appendBackfill(dst []byte, b *Backfill) []byte {
+	dst = appendChannelName(dst, b.RegionID, b.Channel)
+	dst = appendBytes(binary.AppendUvarint(dst, b.Step), b.From)
+	dst = binary.AppendUvarint(dst, uint64(b.Limit))
+	for _, c := range b.Hide {
+		dst = appendBytes(dst, c)
+	}
+	return dst
+}
+
 func appendImport(dst []byte, b *Import) []byte {
 	dst = appendPosition(appendChannelName(dst, b.RegionID, b.Channel), &b.From)
 	dst = binary.AppendUvarint(dst, uint64(len(b.Records)))
 	for _, r := range b.Records {
 		dst = appendBytes(dst, r)
 	}
-	return appendBytes(appendBytes(dst, b.Head), b.Document)
+	return appendDefer(appendBytes(appendBytes(dst, b.Head), b.Document), b.Defer)
 }
 
 func appendReplace(dst []byte, b *Replace) []byte {
@@ -192,7 +204,7 @@ func appendReplace(dst []byte, b *Replace) []byte {
 	for i := range b.Items {
 		dst = appendBytes(appendBytes(dst, b.Items[i].Key), b.Items[i].Entry)
 	}
-	return appendBytes(dst, b.Document)
+	return appendDefer(appendBytes(dst, b.Document), b.Defer)
 }
 
 // feedOp decodes the body of an operation of federation; false if it is none.
@@ -216,6 +228,9 @@ func (c *cursor) feedOp(op *Op) (ok bool, err error) {
 		op.Take = &Take{RegionID: c.id(), Selector: c.selector(), Writer: c.lastWriter()}
 	case OpBackfill:
 		op.Backfill = &Backfill{RegionID: c.id(), Channel: c.uint32(), Step: c.uint64(), From: c.bytes(), Limit: c.uint32()}
+		for len(c.b) > 0 && !c.bad {
+			op.Backfill.Hide = append(op.Backfill.Hide, c.bytes())
+		}
 	case OpImport:
 		op.Import = c.importOp()
 	case OpReplace:
@@ -244,7 +259,7 @@ func (c *cursor) importOp() *Import {
 	for i := range b.Records {
 		b.Records[i] = c.bytes()
 	}
-	b.Head, b.Document = c.bytes(), c.bytes()
+	b.Head, b.Document, b.Defer = c.bytes(), c.bytes(), c.deferFlag()
 	return b
 }
 
@@ -256,68 +271,8 @@ func (c *cursor) replaceOp() *Replace {
 	for i := range b.Items {
 		b.Items[i] = FeedItem{Key: c.bytes(), Entry: c.bytes()}
 	}
-	b.Document = c.bytes()
+	b.Document, b.Defer = c.bytes(), c.deferFlag()
 	return b
-}
-
-// LevelIncarnation is the feature level from which shown records of other regions have an incarnation, and from which
-// channels are withdrawn.
-const LevelIncarnation = 3
-
-// LevelDocuments is the feature level from which a healing region restores channel documents from peers: SetChannel
-// with a generation.
-const LevelDocuments = 4
-
-// LevelRaise is the feature level from which an operation raises the feature level of a region.
-const LevelRaise = 5
-
-// Level returns the lowest feature level that a replica needs to apply the operation.
-func (op *Op) Level() uint32 {
-	switch t := op.Type; {
-	case op.Txn != nil:
-		return op.Txn.level(t)
-	case op.Raise != nil:
-		return max(op.Raise.Level, LevelRaise)
-	case t == OpRecall || op.Place != nil && op.Place.State != 0:
-		return LevelMoves
-	case t >= OpSetQuota:
-		return LevelHardened
-	case op.Place != nil && op.Place.From != [16]byte{}:
-		return LevelAdoption
-	case op.SetChannel != nil && op.SetChannel.Channel.Generation > 0:
-		return LevelDocuments
-	case t == OpImport || t == OpReplace || t == OpBackfill || t == OpWithdraw || op.Peer != nil && op.Peer.Compare || !op.lastWriter().isZero():
-		return LevelIncarnation
-	case t >= OpPeer:
-		return 2
-	default:
-		return 1
-	}
-}
-
-// lastWriter returns the writer at the end of an operation.
-func (op *Op) lastWriter() *Writer {
-	switch {
-	case op.Link != nil:
-		return &op.Link.Writer
-	case op.SetChannel != nil:
-		return &op.SetChannel.Writer
-	case op.Take != nil:
-		return &op.Take.Writer
-	case op.Mint != nil:
-		return &op.Mint.Writer
-	default:
-		return &Writer{}
-	}
-}
-
-// LevelNeeded returns the lowest feature level that a replica needs to apply the operations.
-func LevelNeeded(ops []Op) uint32 {
-	level := uint32(1)
-	for i := range ops {
-		level = max(level, ops[i].Level())
-	}
-	return level
 }
 
 // Carries reports whether the operation contains data of another region. Its entry may be larger.
@@ -353,6 +308,9 @@ func (op *Op) FeedBytes() int {
 		size = overhead + len(c.Name) + selectorBytes(c.Selector) + 16*len(c.Audience) + op.SetChannel.Writer.bytes()
 	case op.Backfill != nil:
 		size = overhead + len(op.Backfill.From)
+		for _, c := range op.Backfill.Hide {
+			size += binary.MaxVarintLen32 + len(c)
+		}
 	case op.Link != nil || op.Mint != nil:
 		size = overhead + op.lastWriter().bytes()
 	case op.Withdraw != nil:

@@ -102,6 +102,8 @@ type FeedState struct {
 	Next        []byte
 	// Quarantined counts the imported records that are stored but not shown, since they violate a rule.
 	Quarantined uint64
+	// Deferred is set while an imported channel has any DeferredCopy.
+	Deferred bool
 	// Head is the last signed head of an imported channel.
 	Head []byte
 	// Document is the signed document of an imported channel.
@@ -135,7 +137,7 @@ func AppendFeedState(dst []byte, s *FeedState) []byte {
 	dst = append(dst, s.FloorChain[:]...)
 	dst = binary.AppendUvarint(dst, s.LogBytes)
 	dst = binary.AppendUvarint(dst, s.Step)
-	dst = append(dst, flag(s.Backfilling, 1))
+	dst = append(dst, flag(s.Backfilling, 1)|flag(s.Deferred, 2))
 	dst = appendBytes(dst, s.Next)
 	dst = binary.AppendUvarint(dst, s.Quarantined)
 	dst = appendBytes(dst, s.Head)
@@ -150,7 +152,9 @@ func DecodeFeedState(b []byte) (s FeedState, err error) {
 	}
 	s.Position, s.Digest, s.Revision, s.Records = c.position(), c.hash(), c.uint64(), c.uint64()
 	s.FloorSequence, s.FloorChain, s.LogBytes = c.uint64(), c.hash(), c.uint64()
-	s.Step, s.Backfilling, s.Next = c.uint64(), c.uint8() != 0, c.bytes()
+	s.Step = c.uint64()
+	flags := c.uint8()
+	s.Backfilling, s.Deferred, s.Next = flags&1 != 0, flags&2 != 0, c.bytes()
 	s.Quarantined, s.Head, s.Document = c.uint64(), c.bytes(), c.bytes()
 	return s, c.endOf("channel state", len(b))
 }

@@ -45,10 +45,12 @@ func TestMoves_Formats(t *testing.T) {
 	change.SetRequest("a", true)
 	zero := strings.Repeat("00", 16)
 	for want, got := range map[string][]byte{
-		"01010161":                     change.Extension,
-		"0101610501":                   appendRecall(nil, &Recall{Requests: []AppliedRequest{{"a", 5, true}}}),
-		zero + "0309":                  appendPlace(nil, &Place{State: PlacementTracked | PlacementHeld, Revision: 9})[len(appendPlace(nil, &Place{})):],
-		"03" + zero + "00010002030105": AppendFederated(nil, &FederatedNamespace{Placements: []Placement{{"", 2, 3, 1, PlacementTracked | PlacementHandedOver}}}),
+		"0161" + "0162":                  appendBackfill(nil, &Backfill{Hide: [][]byte{{'a'}, {'b'}}})[len(appendBackfill(nil, &Backfill{})):],
+		"1505" + "00000002" + "00000003": AppendDeferredPrefix(nil, 2, 3),
+		"01010161":                       change.Extension,
+		"0101610501":                     appendRecall(nil, &Recall{Requests: []AppliedRequest{{"a", 5, true}}}),
+		zero + "0309":                    appendPlace(nil, &Place{State: PlacementTracked | PlacementHeld, Revision: 9})[len(appendPlace(nil, &Place{})):],
+		"03" + zero + "00010002030105":   AppendFederated(nil, &FederatedNamespace{Placements: []Placement{{"", 2, 3, 1, PlacementTracked | PlacementHandedOver}}}),
 	} {
 		if hex.EncodeToString(got) != want {
 			t.Errorf("got %x, want %s", got, want)

@@ -8,6 +8,7 @@ const (
 	retainedLink     = 2
 	retainedDocument = 3
 	retainedAdoption = 4
+	retainedDeferred = 5
 )
 
 // Retention marks an imported record that stays in force although it is no longer imported. The

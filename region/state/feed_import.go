@@ -30,6 +30,7 @@ type inbound struct {
 
 	protection         Protection
 	replacedGeneration uint64 // of the channel, before the snapshot that is being imported
+	defers             bool   // see deferral
 }
 
 type rowBefore struct {
@@ -100,7 +101,7 @@ func (m *machine) importRecords(b *record.Import, r *record.Result) error {
 		refuseGrowth(r)
 		return nil
 	}
-	in.incarnation = next.Position.Incarnation
+	in.incarnation, in.defers = next.Position.Incarnation, b.Defer
 	if err := m.prefetchImport(in, recs); err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func (m *machine) replace(b *record.Replace, r *record.Result) error {
 		refuseGrowth(r)
 		return nil
 	}
-	in.incarnation = target.Position.Incarnation
+	in.incarnation, in.defers = target.Position.Incarnation, b.Defer
 	if doc, err := record.DecodeChannelDocument(in.state.Document); err == nil {
 		in.replacedGeneration = doc.Channel.Generation
 	}
@@ -202,6 +202,9 @@ func (m *machine) remapImport(alias uint32, b *record.Backfill, r *record.Result
 	}
 	s := &in.state
 	in.incarnation = s.Position.Incarnation
+	if in.known && len(b.Hide) > 0 {
+		return deferral{m}.hide(in, b.Hide)
+	}
 	if !in.known || !s.Backfilling || s.Step != b.Step || !bytes.Equal(s.Next, b.From) {
 		refuse(r, record.StatusStale, "the walk does not stand there")
 		return nil

@@ -219,7 +219,11 @@ func (m *machine) planShown(in *inbound, s *shownChange) error {
 		}
 		switch {
 		case entry == nil:
-			if kept, err := (retention{m}).keep(in, s, &rec); kept || err != nil {
+			deferred, err := deferral{m}.keep(in, s)
+			if err != nil {
+				return err
+			}
+			if kept, err := (retention{m}).keep(in, s, &rec); kept || deferred || err != nil {
 				return err
 			}
 			m.addDelete(s.key, before)

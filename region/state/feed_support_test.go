@@ -338,13 +338,16 @@ func checkFeed(t testing.TB, w *replica) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown := map[record.Key][]record.FeedEntry{}
+	shown, deferred := map[record.Key][]record.FeedEntry{}, map[record.Key]bool{}
 	for i := range regions {
 		alias := uint32(i) + 1
 		if err := state.EachFeedState(w.kv, alias, func(channel uint32, s *record.FeedState) error {
 			checkLog(t, w, alias, channel, s)
 			checkContent(t, w, alias, channel, s, shown)
-			return nil
+			return state.EachDeferred(w.kv, alias, channel, func(c *record.DeferredCopy) error {
+				deferred[record.Key{Shard: record.ShardData, Tenant: c.Tenant, Namespace: c.Namespace, Kind: c.Key.Kind, Name: c.Key.Name}] = s.Deferred
+				return nil
+			})
 		}); err != nil {
 			t.Fatal(err)
 		}
@@ -361,7 +364,7 @@ func checkFeed(t testing.TB, w *replica) {
 			}
 			return
 		}
-		if err != nil || found && rec.Origin != (record.Origin{}) && !slices.ContainsFunc(shown[k], func(e record.FeedEntry) bool { return shows(&rec, &e) }) {
+		if err != nil || found && rec.Origin != (record.Origin{}) && !deferred[k] && !slices.ContainsFunc(shown[k], func(e record.FeedEntry) bool { return shows(&rec, &e) }) {
 			t.Fatalf("%s is not what a channel carries: %+v (%v)", formatRecord(rec), shown[k], err)
 		}
 	})
