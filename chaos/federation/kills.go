@@ -127,8 +127,9 @@ func (k *killing) rounds(ctx context.Context) error {
 			err = k.back(ctx, region)
 		}
 		if err != nil {
-			return err
+			return fmt.Errorf("%w\n%s", err, r.Servers[i].Tail())
 		}
+		fmt.Printf("              %s has caught up after %v\n", r.Nodes[i], time.Since(killed).Round(time.Millisecond))
 	}
 	return nil
 }

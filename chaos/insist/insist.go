@@ -7,6 +7,7 @@ package insist
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -76,9 +77,16 @@ func (s *Servers) Leader(ctx context.Context) (found int, err error) {
 // when one of the processes ends.
 func (s *Servers) CaughtUp(ctx context.Context, processes ...*procs.Process) error {
 	target := uint64(0)
-	return procs.WaitUntil(ctx, "all servers of a region", func(ctx context.Context) bool {
+	var seen []string
+	err := procs.WaitUntil(ctx, "all servers of a region", func(ctx context.Context) bool {
 		leaders, low, newest := map[string]bool{}, ^uint64(0), uint64(0)
-		for _, status := range s.statuses(ctx) {
+		statuses := s.statuses(ctx)
+		if ctx.Err() != nil {
+			return false
+		}
+		seen = seen[:0]
+		for _, status := range statuses {
+			seen = append(seen, fmt.Sprintf("(node %q, leader %q, index %d)", status.GetNode(), status.GetLeader(), status.GetAppliedIndex()))
 			leaders[status.GetLeader()] = true
 			low, newest = min(low, status.GetAppliedIndex()), max(newest, status.GetAppliedIndex())
 		}
@@ -91,6 +99,10 @@ func (s *Servers) CaughtUp(ctx context.Context, processes ...*procs.Process) err
 		}
 		return low >= target
 	}, processes...)
+	if err != nil {
+		return fmt.Errorf("%w; waited for index %d, and last saw %v", err, target, seen)
+	}
+	return nil
 }
 
 // Put writes an entry, once, whatever the number of attempts.
