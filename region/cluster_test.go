@@ -138,7 +138,7 @@ func TestCluster_CleanStopHandsOver(t *testing.T) {
 		t.Errorf("when the leader had stopped, the leader was %q: leadership was not handed over", now)
 	}
 	before := w.count()
-	wait.For(t, patience, "writes go on", func() bool { return w.count() > before+50 })
+	wait.For(t, 2*time.Second, "writes go on", func() bool { return w.count() > before+50 })
 	t.Logf("writes paused for %v", w.longest())
 	w.end(t, c)
 }
@@ -150,7 +150,7 @@ func TestCluster_LeaderIsCutOffAndComesBack(t *testing.T) {
 	old, follower := c.nodes[leader], c.nodes[c.follower()]
 	follower.put(t, "k", "before")
 	c.faults.isolate(leader, c.names())
-	wait.For(t, patience, "the others elect", func() bool {
+	wait.For(t, 3*time.Second, "the others elect", func() bool {
 		l := follower.Status().Leader
 		return l != leader && l != ""
 	})
