@@ -15,14 +15,14 @@ import (
 
 // exchange moves two placements between two homes while a third region is away.
 type exchange struct {
-	a, b, away *site
-	homes      map[string]*site // by prefix
-	kept       []record.Record
+	a, b  *site
+	homes map[string]*site // by prefix
+	kept  []record.Record
 }
 
 // newExchange gives each home one placement, and isolates the third region.
 func newExchange(a, b, c *site) *exchange {
-	x := &exchange{a: a, b: b, away: c, homes: map[string]*site{"": a, "eu/": a}}
+	x := &exchange{a: a, b: b, homes: map[string]*site{"": a, "eu/": a}}
 	for _, name := range []string{"eu/x", "eu/gone", "gone", "z"} {
 		a.put(config(name), "old")
 	}
