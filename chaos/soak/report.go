@@ -52,9 +52,10 @@ type faultRecord struct {
 }
 
 type point struct {
-	Second          float64          `json:"second"`
-	RecoverySeconds float64          `json:"recovery_seconds"`
-	Usage           map[string]usage `json:"usage"`
+	Second              float64          `json:"second"`
+	RecoverySeconds     float64          `json:"recovery_seconds"`
+	VerificationSeconds float64          `json:"verification_seconds"`
+	Usage               map[string]usage `json:"usage"`
 }
 
 func (c counts) plus(other counts) counts {

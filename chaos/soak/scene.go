@@ -179,6 +179,7 @@ func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) 
 	if err := eventually(ctx, r.mover.agreed); err != nil {
 		return err
 	}
+	verification := time.Since(healed) - recovery
 	if r.defect == defectLeak {
 		r.leak(ctx)
 	}
@@ -192,7 +193,9 @@ func (r *run) quietPoint(ctx context.Context, round, rounds int, end time.Time) 
 	if err != nil {
 		return err
 	}
-	r.report.Points = append(r.report.Points, point{Second: time.Since(r.began).Seconds(), RecoverySeconds: recovery.Seconds(), Usage: usages})
+	r.report.Points = append(r.report.Points, point{
+		Second: time.Since(r.began).Seconds(), RecoverySeconds: recovery.Seconds(), VerificationSeconds: verification.Seconds(), Usage: usages,
+	})
 	r.report.summarize(r.probes, r.ledgers)
 	u := usages["dc1-n1"]
 	r.say("round %d of %d: recovered in %.1f s; %.2f%% of %d requests succeeded; dc1-n1 has %d goroutines, %d descriptors and a heap of %d MiB",

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -167,15 +168,26 @@ func consulStore(u *user) store {
 	}
 }
 
-// readEach reads keys one at a time.
-func readEach(keys []string, get func(key string) (string, error)) (found map[string]string, err error) {
-	found = map[string]string{}
+// parallelReads is how many secrets a ledger reads at once. Each read waits until its audit entry is synced. One read at a time
+// would prolong the round, in which the ledgers then write more keys, so that each round would take longer than the last.
+const parallelReads = 16
+
+// readEach reads keys with one request for each.
+func readEach(keys []string, get func(key string) (string, error)) (map[string]string, error) {
+	found := map[string]string{}
+	var mu sync.Mutex
+	var reads errgroup.Group
+	reads.SetLimit(parallelReads)
 	for _, key := range keys {
-		if found[key], err = get(key); err != nil {
-			return nil, err
-		}
+		reads.Go(func() error {
+			value, err := get(key)
+			mu.Lock()
+			defer mu.Unlock()
+			found[key] = value
+			return err
+		})
 	}
-	return found, nil
+	return found, reads.Wait()
 }
 
 // secretStore writes secrets that have a copy in the next region.
