@@ -178,6 +178,8 @@ chaos-operator: build ## run 10 sequences of operator actions against real three
 chaos-moves: build ## move a home 200 times under 16 conditional writers, with packet loss and killed leaders
 	go run -pgo="$(PGO)" ./chaos federation --binary bin/supercluster --kills 0 --keys 0 --relays 0 --moves 200
 
+# Like the releases. With cgo, the test cannot tell Pebble's cache from a leak.
+soak: export CGO_ENABLED := 0
 soak: build tools ## use every feature in three regions under random faults, and check for lost writes and leaks (30 minutes): DURATION=2m FROM=seed make soak
 	go run -pgo="$(PGO)" ./chaos soak --binary bin/supercluster --duration $(DURATION) --seed $(FROM)
 

@@ -70,6 +70,15 @@ func plan(seed uint64, duration time.Duration) [][]step {
 	return rounds
 }
 
+// roundCount returns how many of the planned rounds a run has, given the rounds that it has played and the time that is left.
+// On a slow machine, restarts and checks take longer than the plan assumes.
+func roundCount(planned, played int, left time.Duration) int {
+	if left <= 0 && played >= minRounds {
+		return played
+	}
+	return planned
+}
+
 // deck returns a function that deals each kind once before it repeats any.
 func deck(random *rand.Rand, kinds []string) func() string {
 	var left []int

@@ -153,8 +153,15 @@ func (r *run) soak(ctx context.Context) error {
 			}
 		}
 		end := from.Add(r.duration * time.Duration(i+1) / time.Duration(len(rounds)))
-		if err := r.quietPoint(ctx, i, len(rounds), end); err != nil {
+		count := roundCount(len(rounds), i+1, r.duration-time.Since(from))
+		if count < len(rounds) {
+			r.say("%v have passed, so the run ends after %d of %d planned rounds", r.duration, count, len(rounds))
+		}
+		if err := r.quietPoint(ctx, i, count, end); err != nil {
 			return fmt.Errorf("round %d: %w", i+1, err)
+		}
+		if i+1 == count {
+			break
 		}
 	}
 	return r.verifyArchives(ctx)

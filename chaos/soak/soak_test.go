@@ -32,6 +32,17 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestRoundCount(t *testing.T) {
+	for _, c := range []struct {
+		played, want int
+		left         time.Duration
+	}{{15, 24, time.Second}, {15, 15, -time.Second}, {minRounds - 1, 24, -time.Hour}, {minRounds, minRounds, -time.Hour}} {
+		if got := roundCount(24, c.played, c.left); got != c.want {
+			t.Errorf("after %d rounds with %v left: %d rounds, want %d", c.played, c.left, got, c.want)
+		}
+	}
+}
+
 func pointsOf(n int, at func(round int64) usage) (points []point) {
 	for round := range int64(n) {
 		points = append(points, point{Usage: map[string]usage{"n1": at(round)}})
