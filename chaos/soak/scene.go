@@ -132,11 +132,13 @@ func (r *run) soak(ctx context.Context) error {
 	); err != nil {
 		return fmt.Errorf("set up the features: %w", err)
 	}
+	loading, stopLoad := context.WithCancel(ctx)
+	defer stopLoad()
 	for _, p := range r.probes {
 		if !p.slow {
 			p.every, p.timeout = p.every*time.Duration(r.slowdown), p.timeout*time.Duration(r.slowdown)
 		}
-		load.Go(func() { p.run(ctx) })
+		load.Go(func() { p.run(loading) })
 	}
 	r.say("waiting for %d clients to succeed", len(r.probes))
 	if err := r.recovered(ctx, true); err != nil {
@@ -164,6 +166,9 @@ func (r *run) soak(ctx context.Context) error {
 			break
 		}
 	}
+	// Replaying the backups takes many times as long while the clients compete for the CPU.
+	stopLoad()
+	load.Wait()
 	return r.verifyArchives(ctx)
 }
 

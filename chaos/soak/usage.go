@@ -105,6 +105,10 @@ func (w *world) readProfiled(ctx context.Context, p *procs.Process, admin string
 	}
 	err = eventually(ctx, func(ctx context.Context) error {
 		if collect {
+			// Idle objects in a sync.Pool survive the first collection.
+			if _, err := w.profile(ctx, admin, "heap?gc=1"); err != nil {
+				return err
+			}
 			text, err := w.profile(ctx, admin, "heap?gc=1&debug=1")
 			if err != nil {
 				return err
