@@ -35,12 +35,8 @@ func (u usage) otherGoroutines() int64 {
 
 // boundedBytes returns the part of the heap that fills up to a bound.
 func (u usage) boundedBytes() int64 {
-	return min(u.Database, allocated(maxDatabaseBytes)) + min(u.Tail, allocated(maxTailBytes))
+	return min(u.Database, maxDatabaseBytes) + min(u.Tail, maxTailBytes)
 }
-
-// allocated returns how much of the heap objects of a total size can take. A server counts the sizes that it requests, but the
-// runtime rounds each up by as much as an eighth, and profiles show the result.
-func allocated(requested int64) int64 { return requested + requested/8 }
 
 var resources = []resource{
 	{"goroutines", usage.otherGoroutines, 40, 10},
