@@ -131,7 +131,7 @@ func withRejection(err, rejected error) error {
 	return &both
 }
 
-func (a *attempts) final(err error) error { return finalError(withRefusal(err, a.refusal), a.unknown) }
+func (a *attempts) final(err error) error { return withRefusal(finalError(err, a.unknown), a.refusal) }
 
 // shouldRetry reports whether a call is sent again after a number of failed attempts.
 func (c *Client) shouldRetry(err error, failures int) bool {

@@ -182,15 +182,19 @@ func (c *Client) attempt(ctx context.Context, at int, u *unary) error {
 	}
 }
 
-// withRefusal adds the reason why another region did not serve a call to the error of the own region.
+// withRefusal adds the reason why another region did not serve a call to the error of the own region, or to that of
+// an attempt that timed out. A refused call is retried until its deadline, which can interrupt the last attempt.
 func withRefusal(err, refusal error) error {
 	e, ok := fault.As(err)
 	r, refused := fault.As(refusal)
-	if !ok || !refused || e.Kind != fault.Unavailable || e.Message == r.Message {
+	if !ok || !refused || e.Message == r.Message || e.Kind != fault.Unavailable && e.Kind != fault.Deadline && e.Kind != fault.OutcomeUnknown {
 		return err
 	}
 	both := *e
-	both.Message, both.Hint = e.Message+"; "+r.Message, ""
+	both.Message += "; " + r.Message
+	if e.Kind == fault.Unavailable {
+		both.Hint = ""
+	}
 	return &both
 }
 

@@ -99,3 +99,14 @@ func TestInvoke_TimeoutKeepsTheReasonForRetrying(t *testing.T) {
 		})
 	}
 }
+
+func TestInvoke_TimeoutKeepsTheRefusalOfAnotherRegion(t *testing.T) {
+	for _, kind := range []fault.Kind{fault.Deadline, fault.OutcomeUnknown} {
+		var failed attempts
+		_ = failed.record(failover.Refuse("dc1", "the namespace is not shared"))
+		err := failed.final(failed.record(fault.New(kind, "timed out").WithHint("read the record")))
+		if e, _ := fault.As(err); e.Kind != kind || e.Message != "timed out; the namespace is not shared" || e.Hint != "read the record" {
+			t.Errorf("got %v: %v (%s)", e.Kind, err, e.Hint)
+		}
+	}
+}

@@ -50,6 +50,15 @@ def test_lost_response_stays_unknown(connect, new_fake):
     assert copy.request_id == lost.requests[0][2]["options"]["request_id"]
 
 
+def test_unknown_outcome_keeps_the_refusal_of_another_region(connect, new_fake):
+    lost, refusing = new_fake(), new_fake()
+    refusal = {"kind": "unavailable", "field": "servers", "message": "not shared"}
+    lost.respond = lambda exchange: exchange.drop()
+    refusing.respond = lambda exchange: (lost.reject("denied", 403), exchange.reply(refusal, 503))
+    with pytest.raises(OutcomeUnknownError, match="; not shared"):
+        connect([lost.url, refusing.url]).put("a", 1)
+
+
 def test_no_server_is_an_error_after_the_timeout(connect, dead):
     client = connect(dead, timeout=0.05)
     for call in (lambda: client.put("a", 1), lambda: client.watch("a", default=1), client.flags):

@@ -263,7 +263,8 @@ impl Transport {
                 if refusal.is_empty() && !federated && self.regions.several() {
                     refusal = "this call cannot fail over to another region".into();
                 }
-                if error.kind == ErrorKind::Unavailable && !error.message.contains(&refusal) {
+                let unanswered = matches!(error.kind, ErrorKind::Unavailable | ErrorKind::OutcomeUnknown);
+                if unanswered && !error.message.contains(&refusal) {
                     error.message = format!("{}; {refusal}", error.message);
                 }
                 return Err(error.clone());

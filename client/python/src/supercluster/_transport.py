@@ -253,7 +253,7 @@ class Transport:
             error = unknown
         if not (refusal or federated) and self.regions.several():
             refusal = "this call cannot fail over to another region"
-        if error.kind == "unavailable" and refusal not in error.message:
+        if error.kind in ("unavailable", "outcome-unknown") and refusal not in error.message:
             error.message += f"; {refusal}"
         error.request_id = request_id
         raise error

@@ -71,6 +71,15 @@ fn a_failed_write_says_whether_it_may_have_been_applied() {
 }
 
 #[test]
+fn an_unknown_outcome_keeps_the_refusal_of_another_region() {
+    let refusing = serve(|e| e.respond(503, json!({"kind": "unavailable", "field": "servers", "message": "private"})));
+    let denying = serve(|e| e.respond(403, json!({"kind": "denied", "message": "no"})));
+    let client = Client::builder([refusing, serve(drop), denying]).timeout(PATIENCE).build().unwrap();
+    let error = client.put("a", &1).unwrap_err();
+    assert!(error.kind() == ErrorKind::OutcomeUnknown && error.to_string().contains("; private"), "{error}");
+}
+
+#[test]
 fn closing_interrupts_a_call() {
     let (sender, requests) = channel();
     let client = Client::builder([serve(move |e| drop(sender.send(e)))]).timeout(PATIENCE * 2).build().unwrap();
