@@ -29,7 +29,7 @@ type tailEntry struct {
 // Tail returns the tail of the store.
 func (s *Store) Tail() *Tail { return &s.tail }
 
-// Limit sets how many bytes are kept.
+// Limit sets how many bytes of memory the entries may take.
 func (t *Tail) Limit(bytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,7 +58,7 @@ func (t *Tail) add(a record.Applied, before uint64, ops []record.Op, results []r
 			before++
 		}
 	}
-	t.added += int64(len(a.Entry) + 2*len(a.Cuts) + tailOverhead)
+	t.added += int64(cap(a.Entry) + 2*cap(a.Cuts) + tailOverhead)
 	t.entries = append(t.entries, tailEntry{a, t.added})
 	t.trim()
 }
