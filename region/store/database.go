@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable/block"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.opentelemetry.io/otel/metric"
 
@@ -37,7 +38,9 @@ const (
 	bytesPerSync    = 512 << 10 // spreads writing to disk, since Sync, which blocks Update, would otherwise take long
 	maxOpenFiles    = 256
 	bloomBitsPerKey = 10
-	blockSize       = 8 << 10
+	// blockSize leaves room for what Pebble adds to a cached block. Go's allocator rounds more than 8 KiB up to 9.25 KiB,
+	// so without cgo the cache would take a tenth more memory than it counts.
+	blockSize = 8<<10 - block.MetadataSize - block.TrailerLen
 )
 
 // database is an open Pebble database. It is closed when its last view is released.

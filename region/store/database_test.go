@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -18,6 +19,30 @@ func TestPebbleOptions_MemTablesLeaveTheBlockCache(t *testing.T) {
 	o := r.pebbleOptions()
 	if left := o.CacheSize - 2*int64(o.MemTableSize); left < r.cfg.BlockCacheBytes || left < 16<<20 {
 		t.Errorf("a memory table that fills and one that is flushed leave %d of the block cache's %d bytes", left, r.cfg.BlockCacheBytes)
+	}
+}
+
+// Go's allocator rounds anything above 8 KiB up to 9.25 KiB, which the cache does not count.
+func TestPebbleOptions_CachedBlocksFitASizeClass(t *testing.T) {
+	db := start(t, testConfig(vfs.NewMem())).live
+	for i := range 40_000 {
+		if err := db.Set(fmt.Appendf(nil, "row%06d", i), make([]byte, 100), pebble.NoSync); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := db.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	rows, err := db.NewIter(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer rows.Close()
+	for rows.First(); rows.Valid(); {
+		rows.Next()
+	}
+	if cache := db.Metrics().BlockCache; cache.Count < 500 || cache.Size/cache.Count > 8<<10 {
+		t.Errorf("%d cached blocks have %d bytes", cache.Count, cache.Size)
 	}
 }
 
