@@ -10,12 +10,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
 	writeEvery = 2 * time.Second
-	// One write in keepOneIn has a key that is never written again, and one in deleteOneIn is a deletion.
-	keepOneIn, deleteOneIn = 20, 7
+	// One of the first keepWithin writes of a round has a key that is never written again. One write in deleteOneIn is a deletion.
+	keepWithin, deleteOneIn = 20, 7
+	parallelDeletions       = 8
 	// absent is the value of a key that does not exist.
 	absent = ""
 )
@@ -51,7 +54,7 @@ func (r *run) addLedger(feature string, u *user, s store) *ledger {
 func (l *ledger) write(ctx context.Context, n int) (err error) {
 	l.slot++
 	key, value := fmt.Sprint("k", l.slot), fmt.Sprint("v", n)
-	if n%keepOneIn == 1 {
+	if n%keepWithin == 1 && l.slot <= keepWithin {
 		key = fmt.Sprint("kept", n)
 	} else if n%deleteOneIn == 0 && l.remove != nil {
 		value = absent
@@ -110,7 +113,25 @@ func (l *ledger) verify(ctx context.Context) error {
 			}
 		}
 	}
+	return l.nextRound(ctx)
+}
+
+// nextRound makes the verified keys available again, and deletes those that a round of the planned length does not need.
+// Otherwise a long round would leave more data, which makes the next round longer, and looks like a leak in the servers.
+func (l *ledger) nextRound(ctx context.Context) error {
+	var deletions errgroup.Group
+	deletions.SetLimit(parallelDeletions)
+	for ; l.remove != nil && l.slot > int(roundLength/l.probe.every); l.slot-- {
+		key := fmt.Sprint("k", l.slot)
+		l.allowed[key] = []string{absent}
+		deletions.Go(func() error {
+			return eventually(ctx, func(ctx context.Context) error { return l.remove(ctx, key) })
+		})
+	}
 	l.slot = 0
+	if err := deletions.Wait(); err != nil {
+		return fmt.Errorf("delete the surplus of %s in %s: %w", l.probe.feature, l.probe.where, err)
+	}
 	return nil
 }
 

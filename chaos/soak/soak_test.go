@@ -1,9 +1,11 @@
 package soak
 
 import (
+	"context"
 	"errors"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -85,6 +87,33 @@ func TestGrowths(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: %q leaks, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestLedger_LongRoundsLeaveNoMoreData(t *testing.T) {
+	var mu sync.Mutex
+	data := map[string]string{}
+	l := &ledger{allowed: map[string][]string{}, probe: &probe{every: writeEvery}, store: store{
+		put: func(_ context.Context, key, value string) error { data[key] = value; return nil },
+		remove: func(_ context.Context, key string) error {
+			mu.Lock()
+			defer mu.Unlock()
+			delete(data, key)
+			return nil
+		},
+	}}
+	n := 0
+	for round, writes := range []int{40, 400, 200} {
+		for range writes {
+			n++
+			if err := l.write(t.Context(), n); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := errors.Join(l.compare(data), l.nextRound(t.Context()), l.compare(data))
+		if limit := int(roundLength/writeEvery) + round + 1; err != nil || len(data) > limit || data["kept1"] != "v1" {
+			t.Errorf("round %d leaves %d keys (limit %d), and kept1 is %q: %v", round, len(data), limit, data["kept1"], err)
 		}
 	}
 }
