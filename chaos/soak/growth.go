@@ -24,8 +24,6 @@ const (
 	maxDatabaseBytes = 64 << 20
 	// maxTailBytes is how much of the newest log entries region/schedule has a node keep.
 	maxTailBytes = 64 << 20
-	// maxVersionBytes is the size of the cache of newest versions in region/store.
-	maxVersionBytes = 32 << 20
 	// heapHeadroom is the factor by which the heap grows between two collections.
 	heapHeadroom = 2
 )
@@ -37,7 +35,7 @@ func (u usage) otherGoroutines() int64 {
 
 // boundedBytes returns the part of the heap that fills up to a bound.
 func (u usage) boundedBytes() int64 {
-	return min(u.Database, maxDatabaseBytes) + min(u.Tail, maxTailBytes) + min(u.Versions, maxVersionBytes)
+	return min(u.Database, maxDatabaseBytes) + min(u.Tail, maxTailBytes)
 }
 
 var resources = []resource{

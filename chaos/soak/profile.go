@@ -19,9 +19,6 @@ const (
 // tailAllocators allocate the log entries that a node keeps for incremental backups, and the list of them.
 var tailAllocators = regexp.MustCompile(`bytes\.Clone\+.*\n.*region/store\.\(\*Store\)\.apply\+|region/store\.\(\*Tail\)\.add\+`)
 
-// versionAllocators allocate the cached newest versions of records, and the maps of them.
-var versionAllocators = regexp.MustCompile(`region/store\.(newLatestRow|\(\*cacheShard\)\.put)\+`)
-
 // countGoroutines returns the number of goroutines and of connections to other regions, from the text of a goroutine profile.
 func countGoroutines(profile string) (goroutines, connections int64, err error) {
 	header, stacks, _ := strings.Cut(profile, "\n")
@@ -44,7 +41,7 @@ func countGoroutines(profile string) (goroutines, connections int64, err error) 
 // readHeap estimates the live heap and its parts from the text of a heap profile. Unlike the runtime's own figure, this excludes what was
 // allocated during the collection, which on a busy machine is tens of megabytes.
 func (u *usage) readHeap(profile string) error {
-	u.Heap, u.Database, u.Tail, u.Versions = 0, 0, 0, 0
+	u.Heap, u.Database, u.Tail = 0, 0, 0
 	header, stacks, _ := strings.Cut(profile, "\n")
 	_, period, _ := strings.Cut(header, " @ ")
 	var twiceTheRate float64
@@ -59,13 +56,10 @@ func (u *usage) readHeap(profile string) error {
 		// The text has the samples only, so each is divided by the probability of being sampled.
 		size := int64(bytes / -math.Expm1(-2*bytes/objects/twiceTheRate))
 		u.Heap += size
-		switch {
-		case strings.Contains(stack, databaseAllocator):
+		if strings.Contains(stack, databaseAllocator) {
 			u.Database += size
-		case tailAllocators.MatchString(stack):
+		} else if tailAllocators.MatchString(stack) {
 			u.Tail += size
-		case versionAllocators.MatchString(stack):
-			u.Versions += size
 		}
 	}
 	if u.Heap == 0 {

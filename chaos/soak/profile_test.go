@@ -71,11 +71,10 @@ func TestUsage_ReadHeap(t *testing.T) {
 	}
 }
 
-func TestUsage_ReadHeap_Parts(t *testing.T) {
+func TestUsage_ReadHeap_Tail(t *testing.T) {
 	const apply = "supercluster/region/store.(*Store).apply"
 	profile := "heap profile: 0: 0 [0: 0] @ heap/2\n"
 	for bytes, stack := range map[int][]string{
-		50:     {"supercluster/region/store.newLatestRow", apply},
 		100:    {"bytes.Clone", apply},
 		2000:   {"supercluster/region/store.(*Tail).add", apply},
 		30000:  {"bytes.Clone", "supercluster/region/state.(*Scratch).Apply", apply},
@@ -88,7 +87,7 @@ func TestUsage_ReadHeap_Parts(t *testing.T) {
 		profile += "\n"
 	}
 	var u usage
-	if err := u.readHeap(profile); err != nil || u != (usage{Heap: 432150, Tail: 2100, Versions: 50}) {
-		t.Errorf("got %+v (%v), want a heap of 432150 bytes, a tail of 2100 and versions of 50", u, err)
+	if err := u.readHeap(profile); err != nil || u != (usage{Heap: 432100, Tail: 2100}) {
+		t.Errorf("got %+v (%v), want a heap of 432100 bytes and a tail of 2100", u, err)
 	}
 }

@@ -75,8 +75,6 @@ func TestGrowths(t *testing.T) {
 		{"the database beyond its cache", "heap_bytes", func(i int64) usage { return usage{Heap: (100 + 4*i) << 20, Database: (50 + 4*i) << 20} }},
 		{"the tail fills", "", func(i int64) usage { return usage{Heap: (50 + 2*i) << 20, Tail: 2 * i << 20} }},
 		{"entries beyond the tail", "heap_bytes", func(i int64) usage { return usage{Heap: (100 + 4*i) << 20, Tail: (50 + 4*i) << 20} }},
-		{"the version cache fills", "", func(i int64) usage { return usage{Heap: (50 + i/15*30) << 20, Versions: i / 15 * 30 << 20} }},
-		{"versions beyond their cache", "heap_bytes", func(i int64) usage { return usage{Heap: (80 + 3*i) << 20, Versions: (20 + 3*i) << 20} }},
 		{"memory outside the heap", "resident_bytes", func(i int64) usage { return usage{Heap: 60 << 20, Resident: (50 + 10*i) << 20} }},
 	} {
 		got := ""

@@ -29,8 +29,6 @@ type usage struct {
 	// Database is the part of Heap that is memtables and cached blocks, and Tail the part that is log entries for incremental backups.
 	Database int64 `json:"database_bytes,omitempty"`
 	Tail     int64 `json:"tail_bytes,omitempty"`
-	// Versions is the part of Heap that is the cache of the newest versions of records.
-	Versions int64 `json:"version_cache_bytes,omitempty"`
 }
 
 // measure returns the usage of each process that is never restarted, and saves the profiles of those that serve them.
