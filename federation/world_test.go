@@ -383,13 +383,24 @@ func (me *server) socket(old string) (net.PacketConn, string, func()) {
 	}
 	addr := &net.UDPAddr{IP: net.IPv4(10, byte(at), byte(me.n>>8), byte(me.n)), Port: 8302}
 	l := &simnet.SimulatedLink{Latency: w.rtt / 2, UploadPacket: w}
-	var c net.PacketConn = simnet.NewBlockingSimConn(addr, l)
+	var c net.PacketConn = simnet.NewBlockingSimConn(addr, directUplink{l})
 	l.Start()
 	w.AddNode(addr, l)
 	if w.wrap != nil {
 		c = w.wrap(addr.String(), c)
 	}
 	return c, addr.String(), func() { _ = l.Close() }
+}
+
+// directUplink hands packets to the network without the link's send queue. Closing the link discards that queue, and the peers of a server that stops would
+// then sometimes miss the packet that closes their connection.
+type directUplink struct{ *simnet.SimulatedLink }
+
+func (l directUplink) SendPacket(p simnet.Packet) error {
+	if len(p.Data) > l.UplinkSettings.MTU {
+		return nil
+	}
+	return l.UploadPacket.SendPacket(p)
 }
 
 // do applies an operation that must succeed.
