@@ -172,3 +172,26 @@ func TestVerify_RightAfterAStart(t *testing.T) {
 		a.store.lead("n1")
 	})
 }
+
+// A peer that does not respond uses up the timeout. The other peers must be verified nevertheless.
+func TestVerify_SilentPeer(t *testing.T) {
+	for silent := range 2 {
+		bubble.Test(t, func(t *testing.T) {
+			w := newWorld(t, 30*time.Millisecond)
+			defer w.close()
+			_, _, c := w.three()
+			w.converge(15 * time.Second)
+			w.linked()
+			w.isolate(w.regions[silent], true)
+			v, err := c.fed().Admin().Verify(t.Context(), 2*time.Second)
+			if err != nil || v.GetEqual() || len(v.GetResults()) != firstChannels+1 {
+				t.Fatalf("got %v, %v; want one result for the silent peer and one for each channel of the other", v, err)
+			}
+			for _, r := range v.GetResults() {
+				if want := r.GetRegion() != w.regions[silent].name; r.GetEqual() != want {
+					t.Errorf("%v: equal should be %v", r, want)
+				}
+			}
+		})
+	}
+}

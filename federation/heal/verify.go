@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"sync"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -25,6 +26,8 @@ type Verifier struct {
 	links *imports.Uplinks
 	// verifying is a semaphore for one Verify at a time.
 	verifying chan struct{}
+	// comparing limits Verify to reading one channel at a time.
+	comparing sync.Mutex
 }
 
 // NewVerifier returns a Verifier.
@@ -58,15 +61,25 @@ func (f *Verifier) Verify(ctx context.Context, timeout time.Duration) (*pb.Verif
 			Region: f.peers.Name(self), Problem: "this region is still recovering its records from its peers; see `supercluster federation status`",
 		}}
 	}
-	known, _ := f.peers.List()
-	for _, p := range known {
-		results := f.verifyPeer(ctx, p)
+	for _, results := range f.verifyPeers(ctx) {
 		for _, r := range results {
 			out.Equal = out.Equal && r.GetEqual()
 		}
 		out.Results = append(out.Results, results...)
 	}
 	return out, nil
+}
+
+// verifyPeers returns the results of each peer. It waits for the peers concurrently, so one that is silent or ahead does not use up the time of the others.
+func (f *Verifier) verifyPeers(ctx context.Context) [][]*pb.VerifyResult {
+	known, _ := f.peers.List()
+	results := make([][]*pb.VerifyResult, len(known))
+	var group sync.WaitGroup
+	for i, p := range known {
+		group.Go(func() { results[i] = f.verifyPeer(ctx, p) })
+	}
+	group.Wait()
+	return results
 }
 
 func (f *Verifier) verifyPeer(ctx context.Context, p *peering.Peer) []*pb.VerifyResult {
@@ -125,10 +138,12 @@ func (f *Verifier) verifyChannel(ctx context.Context, p *peering.Peer, head *rec
 	for {
 		changed := f.here.Store.Changed()
 		done := false
+		f.comparing.Lock()
 		err := f.here.Read(func(r state.Reader) (err error) {
 			done, err = f.compareChannel(r, p, head, out)
 			return err
 		})
+		f.comparing.Unlock()
 		if err != nil {
 			out.Problem = err.Error()
 			return out
