@@ -6,6 +6,7 @@ import (
 	"os"
 	"reflect"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -160,6 +161,9 @@ func subtestName(test func(*testing.T)) string {
 func TestBuiltin(t *testing.T) {
 	var running errgroup.Group
 	running.SetLimit(6) // the tests mostly wait, and t.Parallel would run only one for each core
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		running.SetLimit(2) // with the race detector they are limited by the CPU, and more would make each other miss deadlines
+	}
 	for _, test := range onBothEngines {
 		running.Go(func() error { t.Run(subtestName(test), test); return nil })
 	}
