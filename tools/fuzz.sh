@@ -36,14 +36,29 @@ fuzz() {
     -test.fuzzcachedir="$corpus/$package" ${FUZZWORKERS:+"-test.parallel=$FUZZWORKERS"}) | tee "$work/log"
 }
 
-# Go's fuzzer can report the end of FUZZTIME as an error, if it notices the deadline before its workers do. Such a run is repeated once.
+saved_inputs() { ls "${1%/*}/testdata/fuzz/${1##*/}" 2>/dev/null || true; }
+
+# Go's fuzzer reports the end of FUZZTIME as an error if it notices the deadline before its workers do. Any other error replaces
+# that one, except a failure that was still being minimized: its input is saved without a message.
 ended_by_deadline() { grep -qx ' *context deadline exceeded' "$work/log" && ! grep -q 'Failing input' "$work/log"; }
+
+check() {
+  local before
+  before=$(saved_inputs "$1")
+  : >"$work/log"
+  fuzz "$1" && return
+  ended_by_deadline || return
+  if [ "$(saved_inputs "$1")" != "$before" ]; then
+    echo "A failing input was saved in ${1%/*}/testdata/fuzz."
+    return 1
+  fi
+  echo "PASS: the target ran for its whole time without a failing input"
+}
 
 passed=0 failed=()
 for target in $targets; do
   echo "=== $target"
-  : >"$work/log"
-  if fuzz "$target" || { ended_by_deadline && fuzz "$target"; }; then passed=$((passed + 1)); else failed+=("$target"); fi
+  if check "$target"; then passed=$((passed + 1)); else failed+=("$target"); fi
 done
 echo "$passed passed, ${#failed[@]} failed"
 if [ ${#failed[@]} -gt 0 ]; then
