@@ -30,8 +30,8 @@ import (
 
 	"supercluster/agent/data"
 	"supercluster/agent/render"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // Options connect an agent to its surroundings. All fields are required.

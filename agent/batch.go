@@ -13,9 +13,9 @@ import (
 
 	"supercluster/agent/data"
 	"supercluster/agent/render"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/certdir"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/certdir"
-	"supercluster/internal/fault"
 	"supercluster/registry/valid"
 )
 

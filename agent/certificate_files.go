@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/certdir"
-	"supercluster/internal/fault"
 )
 
 // A certificate and its key are in a directory of their own. The link currentPair leads to it, and the

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/certdir"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
 	"supercluster/registry/workload"
 )
 

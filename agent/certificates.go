@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // UseWorkloads sets where certificates come from. A configuration with certificates requires it.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Command is a shell command.

@@ -14,9 +14,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 )
 
 const (

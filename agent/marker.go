@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
 )
 
 // markerOf returns the path of the empty file that exists from just before a destination is replaced

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
-	"supercluster/internal/fileowner"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/fileowner"
 )
 
 // maxLinks is the number of symbolic links after which a chain counts as a loop.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"supercluster/internal/fileowner"
+	"supercluster/internal/base/fileowner"
 )
 
 func accept(string) error { return nil }

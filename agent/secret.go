@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"supercluster/agent/render"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // secretMode is the default mode of a file whose template uses secrets.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const password = `{{secret "db#password"}}`

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ListDir calls each with the entries of a directory that match a filter, oldest first, until it

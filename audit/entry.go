@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Entry describes a call. The message AuditEntry documents the fields.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
 )
 
 const (

@@ -23,7 +23,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // otlpSink sends entries as OTLP log records over gRPC. It does not use the OpenTelemetry SDK, whose

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
 )
 
 const (

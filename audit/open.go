@@ -12,8 +12,8 @@ import (
 	"slices"
 	"syscall"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 )
 
 // lockDir keeps other processes out of a directory until the returned file is closed. On a disk

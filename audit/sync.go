@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // syncGroup is the calls of RecordSync that share one sync of the file.

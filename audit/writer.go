@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
 )
 
 // writer chains the queued entries and appends them to the current file. One goroutine owns it.

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"supercluster/internal/apr1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/fairqueue"
-	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 

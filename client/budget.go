@@ -3,7 +3,7 @@ package client
 import (
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The limits of a server for one request.

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
 )
 
 // unreachableRounds is how many times each server is tried when none accepts a connection.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxQueued is the number of values that can wait for one callback.

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Instances are the endpoints of a service with their tags and metadata, which must not be modified.

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/batch"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/client"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The tests of cmd/supercluster/cli cover retries, TLS failures and watches through the commands.

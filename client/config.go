@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A WriteOption changes a write of a config entry, a key or a secret.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxNames is the number of names that a server accepts in one target.

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	apistatus "supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // noCredentials starts the message of a server for a caller without credentials. Other messages of

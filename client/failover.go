@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
 )
 
 // probeInterval is how often a client checks its own region while it uses another, and a server that

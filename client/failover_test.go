@@ -13,8 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	apistatus "supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
 )
 
 // delayedServer answers every call after a delay, with a verdict.

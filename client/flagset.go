@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client/flags"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The error codes of [FlagDetails], which are those of OpenFeature.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/failover"
-	"supercluster/internal/retry"
 )
 
 const (

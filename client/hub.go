@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // hub holds the targets of a client and the stream that keeps them current. Its goroutines start

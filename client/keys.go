@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // WithLease attaches the key of [Client.PutKey] to the lease with an ID.

@@ -1,6 +1,6 @@
 package client
 
-import "supercluster/internal/fault"
+import "supercluster/internal/base/fault"
 
 // Error is the type of the errors of this package. Use errors.As to read its Kind, Message, Field,
 // Hint, RetryAfter and Revision.

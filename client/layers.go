@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Layers lists the sources of a layered configuration, in ascending order of precedence. Each is

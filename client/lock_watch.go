@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 )
 
 // lockWatchLife is how long one stream is used. The stream has no heartbeats, so only a new one shows

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxLookups limits the cached lookups, because a service name can come from input.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // CheckMeshSupport fails if an instance has SidecarPort or Proxyless, and the server is of a release

@@ -5,7 +5,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The server of the fixture has no mesh, and would store the instance.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 )
 
 // maxPatience is the time that a server initially has to respond to a call about a lease.

@@ -5,7 +5,7 @@ import (
 	"maps"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A PrefixHandle holds the current values of the config entries under a prefix. It is safe for

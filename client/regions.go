@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
 )
 
 var regionName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)

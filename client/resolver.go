@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/resolver"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Resolver returns a gRPC resolver for targets such as supercluster:///web. The query parameters port,

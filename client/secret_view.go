@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // secretView reveals a secret whenever its target announces a change. It does so on a goroutine of

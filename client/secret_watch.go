@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // secretKind is the kind of a target that announces the versions of a secret, without their values.

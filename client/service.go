@@ -6,7 +6,7 @@ import (
 	"net"
 	"strconv"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Service is the result of the failover plan of a service. The caller must not modify Endpoints.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A StagedHandle is a [PrefixHandle] whose values reach the cache file only after the caller has

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
 )
 
 // leaderCheckInterval is how often an idle watch checks that its server has a leader, and

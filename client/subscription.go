@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Status describes the value of a handle and its connection.

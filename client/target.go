@@ -11,7 +11,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // selector is a target of a subscription without its position, in the form of the cache file.

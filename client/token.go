@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxToken is the size limit of a token. It leaves room for a JWT with many groups.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/redact"
 )
 

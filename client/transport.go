@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // transport sends HTTP requests to the endpoints of services.

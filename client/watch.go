@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A Handle holds the current value of a config entry. It is safe for concurrent use.

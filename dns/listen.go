@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // socketBuffer is the size in bytes of a socket's receive and send buffers. With the default size a burst of queries loses

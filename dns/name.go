@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxDomain limits a domain in wire format, in bytes. An SRV record with the longest question and the longest target then

@@ -17,7 +17,7 @@ import (
 	mdns "github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/need"
 	"supercluster/registry"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/sourcelimit"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/sourcelimit"
 )
 

@@ -12,8 +12,8 @@ import (
 	"supercluster/federation/internal/relay"
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // becomePeer is how long a connected region may be missing among the peers. A handshake can succeed just before its certificates lose their trust, after the

@@ -10,8 +10,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/link"
 	"supercluster/federation/peering"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

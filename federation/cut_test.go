@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"

@@ -26,7 +26,7 @@ import (
 	"supercluster/federation/placement"
 	"supercluster/federation/progress"
 	"supercluster/federation/reach"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"

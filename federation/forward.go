@@ -13,7 +13,7 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"

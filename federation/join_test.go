@@ -18,7 +18,7 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"

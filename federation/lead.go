@@ -8,7 +8,7 @@ import (
 
 	"supercluster/federation/channels"
 	"supercluster/federation/placement"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // lead runs term each time this node becomes the leader, until ctx ends.

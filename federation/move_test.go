@@ -16,7 +16,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/region/state"

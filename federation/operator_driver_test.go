@@ -16,7 +16,7 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/federation/local"
 	"supercluster/federation/progress"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/operator"
 	"supercluster/region/record"
 	"supercluster/region/state"

@@ -11,7 +11,7 @@ import (
 	"supercluster/federation/internal/relay"
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // relays forwards calls over the link to their home, or else through other regions.

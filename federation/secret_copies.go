@@ -9,7 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/state"
 )
 

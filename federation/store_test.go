@@ -11,7 +11,7 @@ import (
 
 	"supercluster/federation/progress"
 	"supercluster/federation/reach"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"

@@ -24,7 +24,7 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/link/shaper"
 	"supercluster/federation/local"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testca"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -9,8 +9,8 @@ import (
 	"syscall"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/dialguard"
-	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // reason describes for users why a probe failed.

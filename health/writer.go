@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/limits/rule"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/limits/rule"
 )

@@ -25,9 +25,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/capacity"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/registry/access"

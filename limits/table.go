@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/capacity"
-	"supercluster/internal/fault"
 	"supercluster/limits/rule"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/state"

@@ -1,5 +1,5 @@
 package region
 
-import "supercluster/internal/fault"
+import "supercluster/internal/base/fault"
 
 var errStarting = fault.New(fault.Unavailable, "this node is starting").WithHint("retry, or use another node")

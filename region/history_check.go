@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/node"
 	"supercluster/region/roster"
 	"supercluster/region/wire"

@@ -6,7 +6,7 @@ import (
 	"crypto/rand"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/state"

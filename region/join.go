@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/node"
 	"supercluster/region/record"
 	"supercluster/region/roster"

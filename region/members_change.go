@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/wire"

@@ -18,7 +18,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"supercluster/chaos/crashfs"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/region/roster"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/backup"
 	"supercluster/region/node"
 	"supercluster/region/record"

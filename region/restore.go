@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/backup"
 	"supercluster/region/node"
 	"supercluster/region/record"

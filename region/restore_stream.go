@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/node"
 )
 

@@ -18,8 +18,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/acmespec"
-	"supercluster/internal/fault"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"

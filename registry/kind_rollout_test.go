@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/teststore"
 	"supercluster/region/record"
 	"supercluster/registry"

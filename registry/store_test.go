@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/tree"
 	"supercluster/internal/vip"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"

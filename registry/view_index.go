@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 )
 
 // index finds instances of a namespace by what they have. Its keys are dimension, value, service, and the scope (4

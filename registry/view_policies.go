@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 )
 

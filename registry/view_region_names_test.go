@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

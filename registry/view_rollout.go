@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/registry/compat"
 	"supercluster/registry/policy"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 )

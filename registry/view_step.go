@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"maps"
 
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/registry/consulname"
 )

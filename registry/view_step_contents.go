@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/internal/vip"
 )
 

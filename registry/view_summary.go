@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 )
 

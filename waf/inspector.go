@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/fairqueue"
-	"supercluster/internal/fault"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"
 )

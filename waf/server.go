@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"
 )

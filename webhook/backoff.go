@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/leading"
-	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"

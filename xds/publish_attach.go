@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

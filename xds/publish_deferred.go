@@ -7,7 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/addressing"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/internal/outbound"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 )
 

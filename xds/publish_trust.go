@@ -3,7 +3,7 @@ package xds
 import (
 	"context"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/workload"
 	"supercluster/xds/resources"

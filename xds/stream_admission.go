@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/xds/resources"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/noderpc"
 	"supercluster/xds/balance"
 	"supercluster/xds/ir"

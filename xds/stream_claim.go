@@ -9,7 +9,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/valid"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

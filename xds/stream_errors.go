@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // toStatus converts an error to a gRPC status. Clients of these streams evaluate only the code, so this table is

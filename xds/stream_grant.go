@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"

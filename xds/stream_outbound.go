@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/xds/internal/outbound"
 	"supercluster/xds/ir"

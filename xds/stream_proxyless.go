@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/valid"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 	"supercluster/registry/workload"
 )
 

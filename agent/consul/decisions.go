@@ -7,7 +7,7 @@ import (
 
 	"supercluster/agent/consul/cache"
 	"supercluster/api/consul/agents"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // host is the agentapi.Host of the local state. A change returns once it is in the catalog, unless the

@@ -16,8 +16,8 @@ import (
 
 	"supercluster/agent/consul/resolver"
 	"supercluster/agent/consul/upstream"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"supercluster/agent/consul/cache"
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/endpoint"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const lookupTimeout = 10 * time.Second

@@ -12,7 +12,7 @@ import (
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/endpoint"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

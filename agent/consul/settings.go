@@ -20,8 +20,8 @@ import (
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/wire"
 	"supercluster/client"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 const (

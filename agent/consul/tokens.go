@@ -10,8 +10,8 @@ import (
 	"supercluster/agent/consul/files"
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/agents"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // tokensInFiles returns the tokens of Consul's files, without those that a flag or a later file overrides.

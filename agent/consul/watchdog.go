@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"supercluster/agent/consul/upstream"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // maxMissed is the number of rounds without an answer that make an outage.

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"supercluster/client"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // FromClient returns the source that reads from a region. It calls onStatus with the first status of

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"supercluster/client"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxListed is the number of field names in an error.

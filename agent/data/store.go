@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // Store shares the handles of a Source between readers.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // SidecarDrainTime is how long a sidecar in the mesh keeps the connections of a filter chain that was

@@ -4,8 +4,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 )
 
 const (

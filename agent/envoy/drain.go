@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // quietPeriod is how long Envoy must be unused before it stops. Envoy cannot close an idle HTTP

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"supercluster/agent/launch"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxVariable is the limit of Linux for NAME=VALUE. It applies on every system, so that a command

@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testsource"
 )
 

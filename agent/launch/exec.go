@@ -8,7 +8,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The exit codes of a shell.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Lease is the right of a command to run.

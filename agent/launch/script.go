@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // execError explains why a file that exists did not start. The kernel reports a missing interpreter

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // settle is the minimum time from a change to the restart. It lets the other changes of the same

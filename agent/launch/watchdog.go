@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // watchdogArgument makes this program a watchdog.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // funcs returns the functions that depend on the state of a render.

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testsource"
 )
 

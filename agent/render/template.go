@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MaxOutput is the size limit of a rendered file.

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // transforms are the functions that depend only on their arguments. The subject is the last argument,

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Request asks for an administrator token.

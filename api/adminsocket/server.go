@@ -12,7 +12,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Config configures a Server. Only Audit and TokenRequired are optional.

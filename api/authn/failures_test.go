@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"

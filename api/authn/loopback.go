@@ -3,7 +3,7 @@ package authn
 import (
 	"context"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

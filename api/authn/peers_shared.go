@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/federation"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A TLS connection without a client certificate is unauthenticated until one of its calls presents a

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"syscall"
 
-	"supercluster/internal/proxy/rawio"
+	"supercluster/internal/base/rawio"
 )
 
 // readBuffer is more than twice the largest TLS record, so a bytes.Buffer makes room for one without growing.

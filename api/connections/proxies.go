@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

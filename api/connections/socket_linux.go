@@ -7,7 +7,7 @@ import (
 	"sync"
 	"syscall"
 
-	"supercluster/internal/proxy/rawio"
+	"supercluster/internal/base/rawio"
 )
 
 // Sockets never block, so this file uses them without telling the scheduler. An ordinary system call in a mostly idle process

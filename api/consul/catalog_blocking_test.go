@@ -18,7 +18,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/api/server"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
 )
 

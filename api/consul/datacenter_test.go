@@ -15,7 +15,7 @@ import (
 	"supercluster/api/internal/crossdc"
 	"supercluster/api/server"
 	"supercluster/federation"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
 )
 

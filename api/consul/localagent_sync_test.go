@@ -11,7 +11,7 @@ import (
 
 	"supercluster/api/consul/agents"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry/consulname"
 )

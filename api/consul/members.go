@@ -6,7 +6,7 @@ import (
 	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // agentsOf returns a function that lists the local agents that a caller may see: the recorded nodes

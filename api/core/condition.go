@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Condition is what a write may ask of the record that it changes: to be at one of some revisions, or at any. A request can name one revision

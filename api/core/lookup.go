@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )

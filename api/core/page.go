@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // PageTokenHeader is the number of bytes in a page token before the name after which it continues.

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Class is the quota that a call is charged to.

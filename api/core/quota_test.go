@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestQuota_PerPrincipalAndClass(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

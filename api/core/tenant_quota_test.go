@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 	"supercluster/registry"

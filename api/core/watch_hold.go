@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // stopGrace is how long a watch that is ending waits for the result of a send in flight.

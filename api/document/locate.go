@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // The position of an error is taken from its message, because that is all that the home region of

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"supercluster/api/refusal"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // Message fills a message from the document.

@@ -12,8 +12,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/refusal"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxCallsPerCaller limits the running and waiting calls of one caller, each of which holds its text.

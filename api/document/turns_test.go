@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 )
 

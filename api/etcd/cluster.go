@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/roster"
 	"supercluster/registry/access"
 )

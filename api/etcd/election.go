@@ -10,7 +10,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

@@ -9,7 +9,7 @@ import (
 
 	"supercluster/api/keyspace"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // exact is the cause of a fault that clients must receive as one of etcd's own errors.

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"supercluster/api/keyspace"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MaxTxnOps is etcd's default limit on each list of a transaction. A nested transaction has what the

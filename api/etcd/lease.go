@@ -14,7 +14,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/lease"
 	"supercluster/region/record"
 	"supercluster/registry/access"

@@ -12,7 +12,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/region/roster"

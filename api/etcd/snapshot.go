@@ -18,7 +18,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/etcd/snapshotfile"
 	"supercluster/api/keyspace"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

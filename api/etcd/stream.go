@@ -12,7 +12,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	"supercluster/api/core"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The code Unavailable makes etcd's clients open the stream again and resume.

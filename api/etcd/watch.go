@@ -13,8 +13,8 @@ import (
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/registry/access"
 )
 

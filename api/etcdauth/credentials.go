@@ -16,8 +16,8 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/fairqueue"
-	"supercluster/internal/fault"
 	"supercluster/internal/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -7,7 +7,7 @@ import (
 
 	"supercluster/api/etcd"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The errors of the Auth service, which clients recognize by their text.

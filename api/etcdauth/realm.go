@@ -11,7 +11,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"

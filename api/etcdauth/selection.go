@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/valid"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/lease"
 	"supercluster/region/record"
 	"supercluster/region/state"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/access"

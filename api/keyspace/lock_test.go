@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/access"

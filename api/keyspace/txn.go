@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry/access"

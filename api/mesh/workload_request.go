@@ -10,7 +10,7 @@ import (
 	"encoding/pem"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The sizes of RSA keys that Envoy and gRPC accept in a handshake.

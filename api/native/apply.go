@@ -13,7 +13,7 @@ import (
 	"supercluster/api/internal/applyset"
 	"supercluster/api/status"
 	"supercluster/federation"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

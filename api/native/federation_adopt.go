@@ -10,7 +10,7 @@ import (
 	"supercluster/api/internal/move"
 	"supercluster/federation/adoption"
 	"supercluster/federation/placement"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -9,7 +9,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
 )
 

@@ -11,7 +11,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/proxylist"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry/access"

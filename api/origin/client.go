@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // CheckClient is Check for the Consul API, which no page of another origin may call.

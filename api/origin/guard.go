@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Config configures a Guard. Loopback names and the address of the listener are always accepted as

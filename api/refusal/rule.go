@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 )
 

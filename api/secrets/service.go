@@ -6,8 +6,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -18,7 +18,7 @@ import (
 	"supercluster/api/keyaudit"
 	"supercluster/api/mesh"
 	"supercluster/audit"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"

@@ -12,7 +12,7 @@ import (
 	"supercluster/api/keyspace"
 	"supercluster/api/status"
 	"supercluster/audit"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

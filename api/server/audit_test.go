@@ -25,7 +25,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/audit"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"

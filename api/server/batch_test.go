@@ -15,8 +15,8 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/batch"
-	"supercluster/internal/fault"
 )
 
 func batchedPut(request *pb.PutConfigRequest) *pb.BatchedWrite {

@@ -14,8 +14,8 @@ import (
 	"supercluster/api/internal/messagejson"
 	"supercluster/api/refusal"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // jsonText is how messages are read and written over HTTP.

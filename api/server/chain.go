@@ -19,7 +19,7 @@ import (
 	"supercluster/api/etcd"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

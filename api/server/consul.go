@@ -12,7 +12,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/api/internal/crossdc"
 	"supercluster/api/keyspace"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/rbac"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/streams"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // blockingQueries limits the blocking queries of each caller, and ends them when the node stops.

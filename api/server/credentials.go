@@ -14,7 +14,7 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/internal/logins"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

@@ -19,7 +19,7 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"

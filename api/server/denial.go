@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"supercluster/api/core"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // withAlternatives makes the denial by a rule with three alternatives name all of them. Otherwise it

@@ -18,7 +18,7 @@ import (
 	"supercluster/api/etcdauth"
 	"supercluster/api/portshare"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

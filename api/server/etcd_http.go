@@ -18,7 +18,7 @@ import (
 	"supercluster/api/etcd"
 	"supercluster/api/etcd/gateway"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // etcdHandler serves the JSON gateway and the probes of the etcd listener.

@@ -24,7 +24,7 @@ import (
 	grpcstatus "google.golang.org/grpc/status"
 
 	"supercluster/api/etcd"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"

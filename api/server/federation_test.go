@@ -18,7 +18,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/federation"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

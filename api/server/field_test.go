@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"supercluster/api/refusal"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // What a body or a query parameter has wrong is named with its path, and with what it takes.

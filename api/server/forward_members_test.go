@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"supercluster/federation"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

@@ -15,7 +15,7 @@ import (
 	"supercluster/api/internal/crossdc"
 	"supercluster/api/status"
 	"supercluster/federation"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

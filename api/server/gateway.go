@@ -14,7 +14,7 @@ import (
 	"supercluster/api/internal/messagejson"
 	"supercluster/api/refusal"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 )
 

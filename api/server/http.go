@@ -14,7 +14,7 @@ import (
 	"supercluster/api/ofrep"
 	"supercluster/api/origin"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 	"supercluster/ui"
 )

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

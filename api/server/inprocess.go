@@ -8,7 +8,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // inProcess is the client connection that grpc-gateway calls through: into the same chain and the same handlers,

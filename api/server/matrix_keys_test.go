@@ -24,7 +24,7 @@ import (
 
 	"supercluster/api/authn"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

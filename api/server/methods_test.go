@@ -27,7 +27,7 @@ import (
 	"supercluster/api/consul/query"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

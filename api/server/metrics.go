@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // callMetrics counts and times calls. The attributes of successful calls are made once: making them for

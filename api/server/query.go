@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"supercluster/api/refusal"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // strictQuery refuses query parameters that the request does not have; the gateway would ignore a misspelt one.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"supercluster/api/refusal"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // applyWriteQuery handles the query of a request with a body, which the gateway ignores. The tenant and

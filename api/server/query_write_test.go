@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The tenant and the namespace of a write may stand in its query, as those of a read do.

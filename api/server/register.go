@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // unaryMethod is a registered method as this process can call it without a connection.

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"supercluster/api/connections"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // drainTime is how long calls in flight may take when the server stops. Streams end at once: their clients have

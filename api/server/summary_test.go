@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 var someZones = []*pb.ZoneCapacity{{Zone: "a", Instances: 3, Serving: 2, Weight: 200}, {Zone: "b", Instances: 1, Serving: 1, Weight: 100}}

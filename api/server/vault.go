@@ -12,8 +12,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/sso"
 	"supercluster/api/vault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 	"supercluster/registry/access"
 )
 

@@ -16,7 +16,7 @@ import (
 	"supercluster/api/native"
 	"supercluster/api/rpc"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 )
 

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The goroutine that sends the events of a watch can outlive its handler. net/http panics if it then

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/oauth2"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testoidc"
 )

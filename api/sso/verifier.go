@@ -17,8 +17,8 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/oidc"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"

@@ -3,7 +3,7 @@ package status
 import (
 	"math"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Body is an error as HTTP answers show it.

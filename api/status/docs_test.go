@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/errors.md from the table")

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestTable_EveryKindHasARow(t *testing.T) {

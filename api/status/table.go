@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Row says how one kind of failure is shown.

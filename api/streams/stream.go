@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

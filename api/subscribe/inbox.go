@@ -3,7 +3,7 @@ package subscribe
 import (
 	"sync"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // A subscription with this many changes or bytes in its inbox is dropped from the feed.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 )
 

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // sender sends in the goroutine of the call. gRPC has no deadline for one send, so a timer aborts the

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/overrides"
 	"supercluster/registry"
 	"supercluster/registry/plan"

@@ -20,7 +20,7 @@ import (
 	"supercluster/api/etcdauth"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/api/internal/logins"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The defaults of the leeways of a JWT role.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"supercluster/api/internal/logins"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 type kubernetesConfig struct {

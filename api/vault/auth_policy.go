@@ -11,7 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/vaultpolicy"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"supercluster/api/internal/logins"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // tokenSettings describes the tokens that a role issues.

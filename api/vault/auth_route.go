@@ -11,7 +11,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/internal/logins"
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 )
 
 const (

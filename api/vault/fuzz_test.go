@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // A body is accepted if it is an object, null or empty. An error never quotes it, and numbers keep their exact values.

@@ -8,8 +8,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 	"supercluster/registry/access"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // readFields reads a secret of KV version 1. Its lease tells clients when to read it again.

@@ -1,6 +1,6 @@
 package vault
 
-import "supercluster/internal/fault"
+import "supercluster/internal/base/fault"
 
 // kvOnly reports whether h lacks a field that logins, policies and further mounts require.
 func (h *Handler) kvOnly() bool { return h.Calls == nil || h.Author == nil || h.Logins == nil }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 )
 
 const keyLeaseID = "lease_id"

@@ -3,8 +3,8 @@ package vault
 import (
 	"strings"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 	"supercluster/registry/access"
 )
 

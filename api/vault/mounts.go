@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"supercluster/api/core"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 )
 
 const (

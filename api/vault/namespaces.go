@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // readNamespace reports whether NAMESPACE or TENANT/NAMESPACE exists. `nomad setup vault` asks for the value of

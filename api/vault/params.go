@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // params is a JSON object of parameters. Like Vault, it accepts numbers and booleans as strings,

@@ -16,9 +16,9 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/status"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A proxy in front of the server could check one of two credentials, and the server use the other.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // object is a JSON object of a response.

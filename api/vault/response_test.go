@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestFailure(t *testing.T) {

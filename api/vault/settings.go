@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // setIf sets a setting if the request has its parameter.

@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"net/http"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 )
 
 const (

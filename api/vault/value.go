@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // valueOf converts the data of a write. A value other than a string is stored as its JSON text, so a

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/bench/internal/profile"
 	"supercluster/bench/measure"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // startTimes measures the time from the start of a process to its first response from a backend.

@@ -9,7 +9,7 @@ import (
 
 	"supercluster/bench/gate"
 	"supercluster/bench/measure"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/testutil/procs"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"supercluster/internal/chunks"
+	"supercluster/internal/base/chunks"
 )
 
 // Kind is what a file is for.

@@ -12,7 +12,7 @@ import (
 
 	"supercluster/chaos/load"
 	"supercluster/chaos/tally"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/procs"
 )
 

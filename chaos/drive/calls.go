@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/chaos/history"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func (c *client) write(ctx context.Context, s Server, kind string, steps ...history.Step) {

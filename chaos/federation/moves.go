@@ -16,8 +16,8 @@ import (
 	"supercluster/chaos/insist"
 	"supercluster/chaos/tally"
 	"supercluster/chaos/wan"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/wait"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/procs"
 )
 

@@ -11,7 +11,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/chaos/drive"
 	"supercluster/chaos/history"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

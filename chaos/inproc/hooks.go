@@ -9,7 +9,7 @@ import (
 
 	"supercluster/chaos/drive"
 	"supercluster/chaos/schedule"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region"
 	"supercluster/region/record"
 )

@@ -11,7 +11,7 @@ import (
 	"net"
 	"sync"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // Config says how sockets are opened, where servers may be in a network namespace.

@@ -17,7 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/insist"
 	"supercluster/chaos/tally"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
 )

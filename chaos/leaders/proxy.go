@@ -20,7 +20,7 @@ import (
 	"supercluster/internal/testutil/procs"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

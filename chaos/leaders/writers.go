@@ -15,7 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/chaos/history"
 	"supercluster/chaos/insist"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/procs"
 )
 

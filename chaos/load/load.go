@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

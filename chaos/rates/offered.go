@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // clients is few, since requests that are under way at a mark are an error of the measurement.

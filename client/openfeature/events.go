@@ -8,7 +8,7 @@ import (
 	of "github.com/open-feature/go-sdk/openfeature"
 
 	"supercluster/client"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 )
 
 // settleTime is the pause between Init and the first event about the connection. The SDK sets the

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"supercluster/internal/acme"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/leading"
-	"supercluster/internal/lifecycle"
 )
 
 // acmePart obtains and renews certificates while this node is the leader.

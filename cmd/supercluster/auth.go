@@ -13,8 +13,8 @@ import (
 	apiclient "supercluster/client"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/traffic"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/registry"
 )
 

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/telemetry"
 	"supercluster/internal/tlsfiles"
 )

@@ -7,7 +7,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/tlsfiles"
 )
 

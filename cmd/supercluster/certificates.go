@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/certstatus"
-	"supercluster/internal/fault"
 	"supercluster/internal/tlsfiles"
 	"supercluster/registry"
 )

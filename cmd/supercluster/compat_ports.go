@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"supercluster/api/server"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 )
 
 // The indexes of compatAPIs.

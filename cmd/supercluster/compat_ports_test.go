@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/internal/tlsfiles"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/dns"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // devKeys are the keys that dev has flags for; the rest has one sensible value on a desk.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // TestDevControl_Errors: what a control refuses has the same kind, and so the same exit code, in the command.

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/demo"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // demoGatewayOffset is the distance from the HTTP port of the first region to the demo's gateway.

@@ -3,8 +3,8 @@ package main
 import (
 	"supercluster/api/core"
 	"supercluster/audit"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/engines"
-	"supercluster/internal/lifecycle"
 )
 
 // leaseReaperPart drops the database logins whose leases have ended. It runs on nodes without a Vault

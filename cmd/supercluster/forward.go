@@ -6,8 +6,8 @@ import (
 	"supercluster/api/authn"
 	"supercluster/api/core"
 	"supercluster/federation"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/lifecycle"
 	"supercluster/registry/access"
 )
 

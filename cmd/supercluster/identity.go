@@ -13,9 +13,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 	"supercluster/internal/tlsfiles"
 	"supercluster/region"
 	"supercluster/secrets/ca"

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/syntax"
 	"supercluster/region"
 	"supercluster/region/roster"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"supercluster/api/server"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 )
 
 // listeners are the TCP ports of a process, opened before anything runs, so that one in use is found at once.

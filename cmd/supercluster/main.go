@@ -18,11 +18,11 @@ import (
 
 	supervision "supercluster/agent/launch"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/syntax"
+	"supercluster/internal/base/workdir"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/syntax"
-	"supercluster/internal/workdir"
 )
 
 func main() {

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/workload"
 	"supercluster/secrets/ca"
 )

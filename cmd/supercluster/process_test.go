@@ -14,8 +14,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/internal/testutil/procs"
 )
 

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/lifecycle"
 )
 
 // reloading is how a server takes changes of its configuration while it runs.

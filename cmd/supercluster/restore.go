@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli/operate"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/region"
 )
 

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/region/record"
 	rowstate "supercluster/region/state"
 	"supercluster/registry"

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli/operate"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/cmd/supercluster/cli/operate"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"

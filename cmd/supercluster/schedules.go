@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/schedule"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/registry"

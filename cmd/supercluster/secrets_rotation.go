@@ -5,8 +5,8 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/audit"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/engines"
-	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/secrets/rotation"
 )

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"sync"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -9,9 +9,9 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/dns"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/heapgoal"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/heapgoal"
 	"supercluster/internal/tlsfiles"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/limits/rule"
 	"supercluster/xds/resources"
 )

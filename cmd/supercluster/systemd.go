@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // notifyPart tells systemd that the start has begun, and gives the part that reports the rest.

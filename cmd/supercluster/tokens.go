@@ -5,7 +5,7 @@ import (
 
 	"supercluster/api/adminsocket"
 	"supercluster/api/sweep"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/rbac"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"supercluster/api/connections"
 	"supercluster/api/server"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
 	"supercluster/xds"
 	"supercluster/xds/figures"

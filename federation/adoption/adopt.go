@@ -15,8 +15,8 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/federation/placement"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -7,7 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 type countedHandovers struct {

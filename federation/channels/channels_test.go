@@ -13,7 +13,7 @@ import (
 	"supercluster/federation/imports"
 	"supercluster/federation/local"
 	"supercluster/federation/progress"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/teststore"
 	"supercluster/region/record"

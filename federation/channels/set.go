@@ -8,7 +8,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/federation/progress"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -11,8 +11,8 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/federation/progress"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/state"
 )
 

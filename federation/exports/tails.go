@@ -6,8 +6,8 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/state"
 )
 

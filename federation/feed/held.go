@@ -3,7 +3,7 @@ package feed
 import (
 	"encoding/binary"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MaxHeld bounds the channels in one question.

@@ -1,7 +1,7 @@
 package feed
 
 import (
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -3,7 +3,7 @@ package feed
 import (
 	"encoding/binary"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The messages on an export stream are numbered. That allows sending them over several connections at once, which is faster while there is a backlog and packets

@@ -7,7 +7,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/imports"
 	"supercluster/federation/link"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

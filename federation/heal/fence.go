@@ -9,7 +9,7 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -14,9 +14,9 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

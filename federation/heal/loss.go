@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -6,7 +6,7 @@ import (
 
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // exchangeAddresses keeps the addresses of both regions current while a connection lasts. It also

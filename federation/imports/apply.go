@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 )
 

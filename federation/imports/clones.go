@@ -5,7 +5,7 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -12,7 +12,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

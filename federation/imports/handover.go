@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"supercluster/federation/feed"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/region/state"
 )
 

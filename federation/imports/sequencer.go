@@ -6,7 +6,7 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // importStream receives all channels of one class from a peer, over one stream and further substreams.

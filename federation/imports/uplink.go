@@ -14,7 +14,7 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Uplink is the link to one peer. The channels of the peer are imported over it, and those of regions to which this one has no working link.

@@ -11,8 +11,8 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 )
 

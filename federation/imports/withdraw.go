@@ -6,7 +6,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

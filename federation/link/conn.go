@@ -11,7 +11,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Conn is one QUIC connection to a server of another region.

@@ -6,8 +6,8 @@ import (
 	"net"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // minDialTime is the minimum time for each address of a host that has several, as in net.Dialer. It is enough for a few

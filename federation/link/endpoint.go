@@ -11,7 +11,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Endpoint is one UDP port, which accepts connections from peers and dials them.

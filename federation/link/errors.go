@@ -9,7 +9,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // codeBase is added to the fault's kind to make the QUIC error code with which a connection is closed.

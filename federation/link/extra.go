@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // scaleExtras opens and closes extra connections, as many as the scaler wants, until ctx ends.

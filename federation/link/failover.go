@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // failoverEvery is how often a link checks whether to switch to another server of its peer.

@@ -8,7 +8,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // clientHandshake checks that the dialed server belongs to the region and exchanges hellos on a new stream.

@@ -14,7 +14,7 @@ import (
 	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testca"
 )

@@ -5,7 +5,7 @@ import (
 	"crypto/tls"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // joinProtocol is the ALPN protocol for the first contact of two regions. Neither trusts the other's CA yet, so TLS accepts

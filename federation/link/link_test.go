@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 )
 

@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 type direction uint8

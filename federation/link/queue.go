@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // chunkSize is the minimum capacity of a chunk in bytes. Small messages share a chunk.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/quic-go/quic-go"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 )
 
 // LinkConfig configures the link to a peer region. Region, Addresses and Handler are required; comments on durations end

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/testlog"

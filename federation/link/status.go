@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // State is the state of a link.

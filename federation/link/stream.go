@@ -10,7 +10,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"supercluster/federation/link/protocol"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // codeReset is the error code with which this end resets or refuses a stream.

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 )
 

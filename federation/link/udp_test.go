@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"supercluster/federation/link/shaper"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // realPair connects two endpoints over loopback. wrap may replace the socket of the dialing one.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // Pause waits for the duration d and returns true. It returns false if ctx is done first.

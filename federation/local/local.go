@@ -11,7 +11,7 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

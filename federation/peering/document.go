@@ -7,7 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // When two regions join, each sends its document signed with the feed key that the document names. The signature proves that the region owns

@@ -15,7 +15,7 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"

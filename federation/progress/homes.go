@@ -1,7 +1,7 @@
 package progress
 
 import (
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/federation/link"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Caller makes calls on a stream.

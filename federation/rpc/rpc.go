@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/federation/link"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Method is the number of a call. Numbers are sent to other regions and never reused.

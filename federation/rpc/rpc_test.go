@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/federation/link"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // An answer arrives as it was given, with all that a client needs to know of an error.

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/internal/acmespec"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/signedhook"
 	"supercluster/registry"
 )

@@ -12,8 +12,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/acmespec"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/valid"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // These are in seconds.

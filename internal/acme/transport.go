@@ -20,8 +20,8 @@ import (
 
 	"github.com/mholt/acmez/v3/acme"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/dialguard"
-	"supercluster/internal/fault"
 	"supercluster/internal/signedhook"
 )
 

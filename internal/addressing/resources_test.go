@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

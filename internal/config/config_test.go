@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")

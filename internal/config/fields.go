@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // Field is one key of the configuration.

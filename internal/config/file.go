@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // readFile takes the keys of a YAML or JSON file. All that is wrong with it is reported, one problem for each line.

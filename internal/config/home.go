@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Path reads a path as a shell would have: no shell sees what stands in a file, in the environment or behind the = of a flag. ~ is the home

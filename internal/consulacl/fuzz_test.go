@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // An error names a line of the text. An accepted rule has a level, and means the same in HCL and in JSON.

@@ -17,9 +17,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/hcltree"
-	"supercluster/internal/syntax"
 )
 
 // MaxRules limits the text of a policy, in bytes.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/valid"
 )
 

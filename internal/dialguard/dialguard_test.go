@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // This test only evaluates addresses. It connects to none of them.

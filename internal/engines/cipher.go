@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ciphertextPrefix is followed by the version of the key, a colon, and in base64 the nonce, the

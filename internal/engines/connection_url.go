@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

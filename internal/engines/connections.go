@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry/secretspec"
 	"supercluster/registry/valid"

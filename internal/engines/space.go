@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/rotation"

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Places bounds the work that is done at a time. Each tenant has a queue of its own, of which only as many as there are places

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 )
 

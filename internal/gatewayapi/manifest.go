@@ -6,8 +6,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/migrate/conversion"
 )
 

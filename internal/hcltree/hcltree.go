@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/token"
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // maxDepth limits the recursion of the parser.

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/oauth2"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/policy"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/registry/policy"
 )
 

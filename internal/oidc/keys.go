@@ -9,9 +9,9 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/pemtext"
-	"supercluster/internal/syntax"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 )
 

@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"strings"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // Service locates a key set that a proxy fetches from one of its clusters.

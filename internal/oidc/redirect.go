@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ParseLoopbackRedirect parses the redirect URL of a command-line client (RFC 8252, section 7.3).

@@ -10,7 +10,7 @@ import (
 	josejson "github.com/go-jose/go-jose/v4/json"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // algorithms are the public-key algorithms. With HS256, anyone who can read the key could sign.

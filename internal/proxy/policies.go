@@ -1,7 +1,7 @@
 package proxy
 
 import (
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/filter/access"
 	"supercluster/internal/proxy/filter/content"

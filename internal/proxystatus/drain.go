@@ -10,7 +10,7 @@ import (
 	"path"
 	"path/filepath"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // secretHeader authorizes a drain. A loopback address is not enough, since a TCP route can lead to the status port.

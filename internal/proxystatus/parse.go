@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const maxProbes = 256

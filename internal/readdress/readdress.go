@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"supercluster/internal/addressing"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/leading"
-	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

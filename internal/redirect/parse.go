@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MaxExclusions limits each list, so that all rules fit into one netlink transaction.

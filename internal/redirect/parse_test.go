@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func checkParser[T any](t *testing.T, parse func(string, ...string) ([]T, error), valid, want string, invalid ...string) {

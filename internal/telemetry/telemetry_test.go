@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/telemetry/otlp"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/live"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"supercluster/internal/fileowner"
+	"supercluster/internal/base/fileowner"
 )
 
 // Exposed warns of a private key that others than its server can read. A group may read a key that is root's or another user's:

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

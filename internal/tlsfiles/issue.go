@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Types of PEM blocks.

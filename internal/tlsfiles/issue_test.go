@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/fileowner"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/fileowner"
 )
 
 // issuing makes a CA in a folder, and gives its files.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // CheckPeer says why no other node of the region can talk to one with these files: both ends of a connection between

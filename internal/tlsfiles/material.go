@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/pemtext"
 )
 

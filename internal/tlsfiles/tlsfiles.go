@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/workload"
 )
 

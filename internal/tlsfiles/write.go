@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
-	"supercluster/internal/fileowner"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/fileowner"
 )
 
 // Write writes a certificate and its key, which only its owner can read, and makes the folder when there is none. Files

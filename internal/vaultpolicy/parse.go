@@ -21,7 +21,7 @@ import (
 	jsonscanner "github.com/hashicorp/hcl/json/scanner"
 	jsontoken "github.com/hashicorp/hcl/json/token"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/hcltree"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 )
 
 // Table indexes the services by their preferred addresses, and holds the pins. The zero value is empty.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Names in the calls of proxies.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"supercluster/api/consul/wire"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/consulacl"
-	"supercluster/internal/fault"
 	"supercluster/registry"
 )
 

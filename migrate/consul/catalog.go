@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/consulname"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // submit runs a transaction that writes to the target. In a dry run, the server only validates it.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The parts of Consul's data.

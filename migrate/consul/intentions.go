@@ -14,7 +14,7 @@ import (
 	"supercluster/api/consul/intention"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const wildcard = "*"

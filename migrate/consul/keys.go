@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

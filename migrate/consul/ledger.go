@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strconv"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // LedgerPrefix starts the keys in which imports record what they have copied.

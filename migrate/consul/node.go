@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // importedSerf marks a serfHealth check that no agent maintains. It is stored, so it must not change.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"net/http"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"supercluster/api/consul/intention"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // checkPrune returns an error if pruning would delete items of a kind of which Consul has lost all that were

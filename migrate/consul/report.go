@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The kinds of items.

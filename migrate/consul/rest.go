@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // managementPolicy is the ID of Consul's policy global-management.

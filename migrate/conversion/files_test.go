@@ -12,7 +12,7 @@ import (
 
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func readBack(t *testing.T, r *Result, scope document.Scope) (all []proto.Message) {

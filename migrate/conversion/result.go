@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/api/refusal"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 )
 

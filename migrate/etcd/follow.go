@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 )
 
 const (

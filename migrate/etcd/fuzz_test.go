@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A damaged database is either rejected when it is opened, or can be read to its end. The input is a

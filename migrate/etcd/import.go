@@ -8,7 +8,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The limits of Options.Margin.

@@ -11,7 +11,7 @@ import (
 	"os"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

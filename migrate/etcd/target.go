@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 )
 

@@ -3,7 +3,7 @@ package gatewayapi
 import (
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/fuzzing"
 )
 

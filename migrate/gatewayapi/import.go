@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/gatewayapi"
 	"supercluster/migrate/conversion"
 )

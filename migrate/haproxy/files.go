@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 )
 

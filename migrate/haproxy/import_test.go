@@ -14,7 +14,7 @@ import (
 
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 )
 

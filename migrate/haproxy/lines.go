@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/internal/lazy"
 )

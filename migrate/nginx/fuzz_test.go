@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"supercluster/api/document"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/fuzzing"
 	"supercluster/migrate/conversion"
 )

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/internal/lazy"
 )

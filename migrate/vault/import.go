@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Options select what an import copies, and how.

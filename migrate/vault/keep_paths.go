@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // builtInMount is the mount that SuperCluster's Vault API always has. It serves all secrets.

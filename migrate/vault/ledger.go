@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ledgerPrefix starts the keys in which imports record the policies, login methods and roles that they have copied.

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Listener is SuperCluster's Vault API, which is the only one that has policies and login methods.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // mount is a secrets engine. Its path ends with a slash.

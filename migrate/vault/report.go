@@ -3,7 +3,7 @@ package vault
 import (
 	"fmt"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The results of an item.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/secretspec"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode"
 
-	"supercluster/internal/fault"
-	yamlsyntax "supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	yamlsyntax "supercluster/internal/base/syntax"
 	"supercluster/migrate/conversion"
 )
 

@@ -19,7 +19,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

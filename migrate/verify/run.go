@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // maxListed bounds the requests that a report lists for each result, and the differences of each.

@@ -13,7 +13,7 @@ import (
 
 	"filippo.io/age"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

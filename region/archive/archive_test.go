@@ -18,7 +18,7 @@ import (
 
 	"filippo.io/age"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/tests3"
 )
 

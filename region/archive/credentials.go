@@ -10,7 +10,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Access says where the endpoint and the credentials of buckets come from: a file if one is named, else the environment. The two are never mixed, so a

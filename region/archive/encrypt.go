@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const ageMagic = "age-encryption.org/"

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 )
 
 // folder is storage in a directory. It never creates the directory: a missing one usually is a share that is not mounted, and backups would end up on

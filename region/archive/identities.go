@@ -10,7 +10,7 @@ import (
 
 	"filippo.io/age"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const identityPrefix = "AGE-SECRET-KEY-"

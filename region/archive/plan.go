@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/backup"
 )
 

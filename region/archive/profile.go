@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 const maxCredentials = 1 << 20

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // urlLike matches SCHEME:/..., HOST:/... as for scp, and misspellings of s3://.

@@ -11,7 +11,7 @@ import (
 	"io"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A backup is

@@ -10,7 +10,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Reader reads a backup: Header first, then the snapshot stream until io.EOF, which comes only after the end of the file

@@ -10,7 +10,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Writer writes a backup. What is written to it is the snapshot stream.

@@ -13,8 +13,8 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	"github.com/lni/vfs"
 
-	"supercluster/internal/chunks"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/chunks"
+	"supercluster/internal/base/fault"
 )
 
 // openAhead makes the file of a log on a file system.

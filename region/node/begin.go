@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/region/roster"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // durable knows what the log has synced, and keeps messages from telling other replicas what a power loss could take back. Dragonboat

@@ -8,7 +8,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func (d *durable) save(term, commit uint64, entries ...pb.Entry) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // startFault explains why Dragonboat did not start.

@@ -17,8 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 	"supercluster/region/roster"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/roster"
 )
 

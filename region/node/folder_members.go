@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 	"supercluster/region/roster"
 )
 

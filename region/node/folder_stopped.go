@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // OpenStopped locks the data directory of a node that is not running, so that its state can be

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 )
 

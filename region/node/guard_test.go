@@ -8,7 +8,7 @@ import (
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A state may lack the end of the log, and never has more than the log: the log is written first.

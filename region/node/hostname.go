@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
 )
 
 // hostFlag is the file in which Dragonboat stores the host and the settings that a log was made with. It writes a missing one.

@@ -6,7 +6,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // incoming checks Raft messages for proof that a log has lost entries that it had synced, as when

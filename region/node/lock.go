@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // lockFolder keeps a second process out of a data folder. The lock ends with the process, however it ends.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"supercluster/internal/chunks"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/chunks"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -16,7 +16,7 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	"github.com/lni/vfs"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const logEntries = 60

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/logger"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Dragonboat has one logger factory for the whole process, which can be set once. Its loggers write to raftLogger, that of the node

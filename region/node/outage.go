@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // OutageAfter is how long a region may be without a leader before that is an outage. Until then writes and linearizable reads

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // readRetry is how long a ReadIndex may take before another one is sent: its message may be lost.

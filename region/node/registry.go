@@ -7,7 +7,7 @@ import (
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/raftio"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // hostID is a node's id in Dragonboat: a UUID derived from roster.Member.Host. So all nodes know all ids from the list of members, and an

@@ -14,7 +14,7 @@ import (
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/tools"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // RestoreConfig is what one member of a restored region begins with.

@@ -12,8 +12,8 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // prepare runs a log of one member in a folder up to restoreIndex, and exports a snapshot; false: it came to another index or term.

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 )
 
 // restoreLeaves lists what an unfinished restore may leave, in the order of removal: restoreName marks it and is last.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // shard is the id of the region's only Raft group. Both revision shards of the store are in it.

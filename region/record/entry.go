@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Entry is an entry of the log: a group of operations that one proposer sent together. They are applied in order and

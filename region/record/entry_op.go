@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func errNoBody(t OpType) error {

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Projection is how much of its records a channel carries.

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Space is the first byte of every row key. The numbers are stored and never reused.

@@ -1,6 +1,6 @@
 package record
 
-import "supercluster/internal/fault"
+import "supercluster/internal/base/fault"
 
 // refusals maps each status other than OK to the kind of its fault, and to a text for results without a detail.
 var refusals = [...]struct {

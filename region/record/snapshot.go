@@ -9,7 +9,7 @@ import (
 	"hash"
 	"io"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The snapshot stream: a header (magic, format, feature level), blocks (length, CRC32C, rows), an empty block, the

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Offer is the place that a token is for.

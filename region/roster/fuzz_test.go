@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A token with a correct checksum is either rejected as invalid, or survives another encoding.

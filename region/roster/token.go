@@ -8,7 +8,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // TokenSeconds is how long a join token holds.

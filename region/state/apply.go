@@ -3,7 +3,7 @@ package state
 import (
 	"fmt"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

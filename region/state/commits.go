@@ -3,7 +3,7 @@ package state
 import (
 	"bytes"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

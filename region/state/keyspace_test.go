@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

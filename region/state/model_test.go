@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

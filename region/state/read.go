@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

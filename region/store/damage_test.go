@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // tables makes a store whose rows are in tables, in three flushes, and closes it.

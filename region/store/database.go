@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.opentelemetry.io/otel/metric"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // formatVersion is Pebble's format version. It is raised by hand and not by upgrading the library, so that a node can

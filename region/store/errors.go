@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 var errClosed = fault.New(fault.Unavailable, "the state is not open").WithHint("retry, or use another node")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The state folder contains

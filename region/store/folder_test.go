@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func testFolder(fs vfs.FS) *folder {

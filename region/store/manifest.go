@@ -7,8 +7,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"supercluster/internal/chunks"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/chunks"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // metrics are the store's instruments. Counters on hot paths are plain atomics that are read when metrics are

@@ -3,7 +3,7 @@ package store
 import (
 	"context"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

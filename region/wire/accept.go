@@ -9,7 +9,7 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // serve does the handshake of an accepted connection, then serves it by its kind.

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/region/noderpc"
 )
 

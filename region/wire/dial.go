@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // dial connects to a member and does the handshake. The connection is tracked until it is closed.

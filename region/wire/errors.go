@@ -7,7 +7,7 @@ import (
 	"net"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // listenFault explains why a port could not be opened.

@@ -5,7 +5,7 @@ import (
 	"hash/crc32"
 	"io"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A frame is a header of 12 bytes and a payload:

@@ -7,7 +7,7 @@ import (
 	"io"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestFrame_RoundTrip(t *testing.T) {

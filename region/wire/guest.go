@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Limits of a guest's connection, which counts as unidentified for as long as it is open.

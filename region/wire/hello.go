@@ -3,7 +3,7 @@ package wire
 import (
 	"encoding/binary"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // protocol is the version of frames and first frames. A peer of another version is refused.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Earlier versions reject a hello or welcome with more fields. So a welcome only has a flag that

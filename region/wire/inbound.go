@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"sync"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/sourcelimit"
 )
 

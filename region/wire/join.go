@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // regionState is what this node knows of its region.

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MaxPayload bounds the request and the answer of a call. API calls are forwarded to the leader, so it is as large as they may be.

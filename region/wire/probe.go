@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ProbeAnswer is what a member answers about another one that is about to begin on an empty data folder. The zero answer: the member is

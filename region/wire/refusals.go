@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // verifyNode refuses a connection whose certificate is not that of the member that its first frame names. Clients of the region and

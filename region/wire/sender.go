@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // sender writes frames to one connection, with the faults that tests inject.

@@ -8,7 +8,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Transport is the transport for Dragonboat. Its targets are names of members. It works while Run does.

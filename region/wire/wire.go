@@ -16,8 +16,8 @@ import (
 	pb "github.com/lni/dragonboat/v4/raftpb"
 	"go.opentelemetry.io/otel/metric"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // Time limits. They bound how long a peer that is gone, or hostile, can hold resources.

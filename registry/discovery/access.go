@@ -17,8 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/dialguard"
-	"supercluster/internal/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/discoveryspec"

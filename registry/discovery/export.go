@@ -14,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/registry"
 	"supercluster/registry/discoveryspec"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // maxProblems bounds the problems that are kept of one provider.

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 	"supercluster/registry/valid"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 	"supercluster/registry/valid"
 )
 

@@ -15,8 +15,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/registry/valid"
 )
 

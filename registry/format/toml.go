@@ -10,7 +10,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // parseTOML reads a TOML document.

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 	"supercluster/registry/valid"
 )
 

@@ -9,9 +9,9 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestNormalizeIntention_ExplainsMistakes(t *testing.T) {

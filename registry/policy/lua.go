@@ -5,7 +5,7 @@ import (
 
 	"github.com/yuin/gopher-lua/parse"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/valid"
 )
 

@@ -2,7 +2,7 @@ package policy
 
 import (
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MeshGatewayService is the service whose instances announce the mesh gateways of a region to its peers.

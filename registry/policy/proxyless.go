@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // checkProxyless rejects the health checks that can never pass against a proxyless gRPC server. It

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/valid"
 )
 

@@ -1,7 +1,7 @@
 package rbac
 
 import (
-	"supercluster/internal/tree"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 )
 

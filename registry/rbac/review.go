@@ -7,8 +7,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

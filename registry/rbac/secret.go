@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/redact"
 )
 

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/tree"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Limits of a value.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

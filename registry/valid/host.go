@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/net/idna"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Port checks that n is between 1 and 65535.

@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Length limits in bytes, and limits on the number of tags and metadata pairs.

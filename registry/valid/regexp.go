@@ -4,7 +4,7 @@ import (
 	"regexp/syntax"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // maxExpression is the maximum size of a regular expression, in compiled instructions. Proxies

@@ -4,7 +4,7 @@ import (
 	"path"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

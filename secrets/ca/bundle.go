@@ -5,7 +5,7 @@ import (
 	"encoding/pem"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/pemtext"
 )
 

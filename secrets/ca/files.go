@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
-	"supercluster/internal/fileowner"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/fileowner"
 )
 
 // The names of the files of an identity.

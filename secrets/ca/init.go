@@ -12,7 +12,7 @@ import (
 	"os"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"io"
 	"log/slog"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/pemtext"
 )
 

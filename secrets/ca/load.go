@@ -7,7 +7,7 @@ import (
 	"crypto/x509"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Load reads the four files of an identity and checks that they are whole, secret where they must be, belong together

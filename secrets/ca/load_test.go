@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // badFile is a way in which the files of an identity are wrong.

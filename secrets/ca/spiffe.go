@@ -8,7 +8,7 @@ import (
 
 	"github.com/spiffe/go-spiffe/v2/spiffeid"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // DefaultTrustDomain is the trust domain of a region that names none.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Trust holds the roots of this region and its peers, and says which server a certificate proves. The zero Trust

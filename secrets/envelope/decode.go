@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // decodeKey returns the bytes of a key file, or else its flaw in words that reveal nothing of the

@@ -1,6 +1,6 @@
 package envelope
 
-import "supercluster/internal/fault"
+import "supercluster/internal/base/fault"
 
 // Resolver returns the key with an ID, or the key for new secrets if the ID is empty. If it does not
 // have that key, it returns the node's key file, nil without one, or a fault.Error that explains why.

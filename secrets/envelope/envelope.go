@@ -21,7 +21,7 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const keySize, nonceSize = 32, 12 // bytes

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/vault/api"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // explain converts an error of the Vault client.

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/go-kms-wrapping/wrappers/transit/v2"
 	"github.com/hashicorp/vault/api"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Config names a key of a transit engine.

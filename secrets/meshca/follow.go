@@ -9,7 +9,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Root is a certificate that the workloads of this region trust.

@@ -11,9 +11,9 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/leading"
-	"supercluster/internal/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/secrets/envelope"

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/following"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"

@@ -4,8 +4,8 @@ import (
 	"net"
 	"syscall"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/dialguard"
-	"supercluster/internal/fault"
 )
 
 // dialer returns a dialer that applies the address filter of webhooks, after name resolution.

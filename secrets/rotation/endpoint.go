@@ -13,8 +13,8 @@ import (
 	"unicode/utf8"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/dialguard"
-	"supercluster/internal/fault"
 	"supercluster/internal/signedhook"
 	"supercluster/registry"
 	"supercluster/registry/secretspec"

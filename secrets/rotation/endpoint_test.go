@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testreceiver"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry/secretspec"

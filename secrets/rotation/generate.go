@@ -15,7 +15,7 @@ import (
 	"math/big"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/secretspec"
 )
 

@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // stepRotate labels the attempts to add a version.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testpg"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry/secretspec"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ErrNoTLS is the cause of the error of OpenSession if the server does not offer TLS.

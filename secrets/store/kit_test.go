@@ -11,7 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/testlog"
 	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"

@@ -5,7 +5,7 @@ import (
 	"hash/maphash"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 )
 

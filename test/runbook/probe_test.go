@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/procs"
 )
 

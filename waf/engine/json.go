@@ -9,7 +9,7 @@ import (
 
 	"github.com/corazawaf/coraza/v3/experimental/plugins/plugintypes"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // Each value repeats the names of its parents. All names together may have nameFactor times the

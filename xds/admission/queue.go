@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // lease is how long a turn counts. One that takes longer probably waits for something, such as a KMS.

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MetadataPaths is the key of node.metadata that lists the allowed directories.

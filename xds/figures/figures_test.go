@@ -24,7 +24,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/telemetry"
 	"supercluster/internal/testutil/wait"
 	"supercluster/xds/envoystats"

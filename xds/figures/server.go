@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/xds/envoystats"
 	"supercluster/xds/resources"
 )

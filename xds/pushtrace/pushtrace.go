@@ -23,7 +23,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 )
 

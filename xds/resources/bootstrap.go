@@ -11,7 +11,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/ir"

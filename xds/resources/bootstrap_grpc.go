@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"path"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/certdir"
-	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 )

@@ -10,7 +10,7 @@ import (
 	_ "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/upstream_codec/v3"
 	_ "github.com/envoyproxy/go-control-plane/envoy/extensions/http/injected_credentials/generic/v3"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Token is the bearer token that a client sends to the servers. Exactly one field is set.

@@ -8,7 +8,7 @@ import (
 	_ "github.com/envoyproxy/go-control-plane/envoy/extensions/bootstrap/internal_listener/v3" // protojson reads its @type
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/valid"
 	"supercluster/xds/ir"
 )

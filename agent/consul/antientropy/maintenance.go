@@ -10,7 +10,7 @@ import (
 
 	"supercluster/agent/consul/local"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // rejection is the servers' response to a write.

@@ -26,8 +26,8 @@ import (
 	"supercluster/api/consul/agents"
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 )
 
 const (

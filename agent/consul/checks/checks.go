@@ -21,8 +21,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/health"
 	"supercluster/health/check"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/go-sockaddr/template"
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func isTemplate(text string) bool { return strings.Contains(text, "{{") }

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // fold makes the spellings of a key equal, such as service_id and ServiceID.

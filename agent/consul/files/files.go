@@ -22,9 +22,9 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/hcltree"
-	"supercluster/internal/syntax"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/testutil/fuzzing"
 )
 

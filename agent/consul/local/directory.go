@@ -13,8 +13,8 @@ import (
 
 	"supercluster/agent/consul/checks"
 	"supercluster/api/consul/agentapi"
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 )
 
 const (

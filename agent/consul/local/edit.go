@@ -9,7 +9,7 @@ import (
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func noService(id string) error { return fault.New(fault.NotFound, "service %q does not exist", id) }

@@ -12,7 +12,7 @@ import (
 	"supercluster/agent/consul/checks"
 	"supercluster/api/consul/agentapi"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The limits of one node.

@@ -14,7 +14,7 @@ import (
 	"supercluster/agent/consul/upstream"
 	"supercluster/api/consul/agentapi"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 )
 

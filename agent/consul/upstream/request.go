@@ -17,7 +17,7 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/client"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

@@ -21,7 +21,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const connectTimeout = 2 * time.Second

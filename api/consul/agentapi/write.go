@@ -9,7 +9,7 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // unknown replaces an error of kind NotFound with Consul's text for an unknown service or check.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

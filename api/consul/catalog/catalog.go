@@ -22,7 +22,7 @@ import (
 
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

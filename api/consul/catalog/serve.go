@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"supercluster/api/consul/endpoint"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 )
 

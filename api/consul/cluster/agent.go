@@ -9,8 +9,8 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/consulacl"
-	"supercluster/internal/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"
 )

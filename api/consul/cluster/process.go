@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/api/consul/endpoint"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func host(context.Context, *endpoint.Request) (endpoint.Response, error) {

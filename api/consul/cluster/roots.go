@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/api/consul/endpoint"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 type rootList struct {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/redact"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"supercluster/api/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // fixture is a Handler whose endpoints record their request.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/api/compress"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Header values that many responses share. net/http does not change them.

@@ -10,7 +10,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

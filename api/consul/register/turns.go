@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 )

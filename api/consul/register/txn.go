@@ -11,7 +11,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/txn"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -11,7 +11,7 @@ import (
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/following"
 	"supercluster/region/record"
 	"supercluster/region/state"

@@ -10,7 +10,7 @@ import (
 	"supercluster/api/consul/kv"
 	"supercluster/api/consul/wire"
 	"supercluster/api/keyspace"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // Decode reads a request body into v. Field names can have any letter case and can be in snake case.

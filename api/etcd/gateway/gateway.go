@@ -23,7 +23,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 // maxExplanation bounds the text of a decoding error, which may quote a value.

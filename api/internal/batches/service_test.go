@@ -21,8 +21,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/batch"
-	"supercluster/internal/fault"
 	"supercluster/internal/testutil/wait"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/batch"
-	"supercluster/internal/fault"
 	"supercluster/internal/testutil/bubble"
 )
 

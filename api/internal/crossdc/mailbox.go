@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"supercluster/federation"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

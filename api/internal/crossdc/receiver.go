@@ -9,7 +9,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/status"
 	"supercluster/federation"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/redact"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -11,8 +11,8 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/drain"
-	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/dialguard"
-	"supercluster/internal/fault"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/oidc"
 	"supercluster/internal/sourcelimit"
 	"supercluster/registry"

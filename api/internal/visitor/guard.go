@@ -11,8 +11,8 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/federation/adoption"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/registry"
 	"supercluster/registry/access"

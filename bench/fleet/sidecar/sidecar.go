@@ -15,7 +15,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 )
 
 // Config describes one sidecar.

@@ -11,8 +11,8 @@ import (
 
 	"supercluster/client"
 	"supercluster/cmd/supercluster/doctor"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // App holds the streams, environment and global flags of one invocation.

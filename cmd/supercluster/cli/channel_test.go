@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // lateChannel is a region whose channel appears after the first list.

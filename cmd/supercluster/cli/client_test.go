@@ -26,7 +26,7 @@ import (
 	"supercluster/cmd/supercluster/cli/federation"
 	"supercluster/cmd/supercluster/cli/resource"
 	"supercluster/cmd/supercluster/cli/traffic"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/term"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Interactive reports whether a person can see a question and answer it.

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/yaml"
 
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 	"supercluster/internal/tlsfiles"
 )
 

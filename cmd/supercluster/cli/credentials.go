@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/client"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // credentials is the file of saved tokens. It is separate from the context file, which commands

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // days matches a duration that starts with a number of days. The bound on the digits prevents an

@@ -17,9 +17,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/failover"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
 )
 
 // regionsOf returns the region names in a list of servers, by address.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // flagError says in plain words what is wrong with a flag of any command: pflag says it in those of Go's own parsers.

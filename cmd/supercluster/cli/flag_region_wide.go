@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/api/document"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Every command inherits the flags of the root, but not every command uses them. These tables say

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 )
 
 // Decimal strips leading zeros from a number, which Go and YAML 1.1 would read as octal: port 0443

@@ -8,7 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // forwardHeader tells a server what to do with a call that another region would answer.

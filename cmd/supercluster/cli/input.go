@@ -5,8 +5,8 @@ import (
 	"os"
 	"strings"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 )
 
 // maxInput bounds what is read from a file or the standard input: a megabyte of value and room for syntax.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func manualCommand() *cobra.Command {

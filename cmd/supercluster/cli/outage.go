@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"supercluster/client"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 )
 
 // missingEvery is how often a long-running command asks for something that was deleted.

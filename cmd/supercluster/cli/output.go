@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"sigs.k8s.io/yaml"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The forms of output.

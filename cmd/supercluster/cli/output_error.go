@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // checkedWriter remembers the first failed write, so that no command succeeds with lost output.

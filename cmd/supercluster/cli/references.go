@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // OnlyScope returns the tenant and the namespace to which all roles are limited. If tenant is set,

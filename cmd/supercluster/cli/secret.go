@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"os"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 )
 
 // SecretFile is a new file that only its owner can read. Create it before the secret, so that an

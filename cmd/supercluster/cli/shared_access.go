@@ -5,7 +5,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // RequireSharedAccess fails if the server is of a release that would ignore the fields of shared

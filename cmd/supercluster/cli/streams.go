@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // CheckBinaryOutput fails if the standard output is a terminal. Other devices, such as /dev/null,

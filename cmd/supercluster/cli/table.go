@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Table is text in aligned columns.

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/client"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 	"supercluster/registry/rbac"
 )
 

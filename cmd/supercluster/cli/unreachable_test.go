@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // silentServer takes connections and says nothing, as a process that hangs.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // lines formats a message for a terminal. The format may end lines and whole contents, given as bytes, too; names and other strings may not.

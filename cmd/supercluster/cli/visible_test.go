@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // TestTextOfUsers: what people name things moves no terminal.

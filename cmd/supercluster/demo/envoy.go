@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/xds/resources"
 )
 

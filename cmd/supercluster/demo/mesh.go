@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/xds/resources"
 )
 

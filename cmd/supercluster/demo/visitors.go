@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

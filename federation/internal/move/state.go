@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // A takeover skips revisions, which the former home may still give to its changes. The distance

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ErrNoPath reports that no relay reaches the home. The call has had no effect.

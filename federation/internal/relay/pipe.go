@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // errTruncated differs from io.EOF, which TLS would take for the end of the message.

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

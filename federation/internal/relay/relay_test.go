@@ -17,7 +17,7 @@ import (
 
 	"supercluster/federation/link"
 	"supercluster/federation/rpc"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testca"
 )

@@ -5,7 +5,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // minCompressed is the size in bytes from which a message is compressed.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // HeaderSize is the size of a frame's header in bytes.

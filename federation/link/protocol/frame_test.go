@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 var testBounds = Bounds{Frame: 1 << 20, Message: 8 << 20}

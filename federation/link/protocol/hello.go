@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The protocol versions that this release supports. Two ends use the highest version that both support, so that regions can

@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Region ids.

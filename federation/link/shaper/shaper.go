@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // maxDelayed limits the delayed datagrams. Further ones are dropped, as by a router with a full queue.

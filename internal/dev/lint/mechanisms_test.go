@@ -18,8 +18,8 @@ var mechanisms = []struct {
 	call    *regexp.Regexp
 	allowed []string
 }{
-	{"internal/atomicfile", regexp.MustCompile(`^os\.Rename\(`), []string{
-		"internal/atomicfile/atomicfile.go",
+	{"internal/base/atomicfile", regexp.MustCompile(`^os\.Rename\(`), []string{
+		"internal/base/atomicfile/atomicfile.go",
 		"internal/tlsfiles/write.go", // renames two files before it syncs
 		"api/adminsocket/socket.go",  // moves a socket
 	}},

@@ -119,7 +119,7 @@ func TestTables_EveryKindIsMapped(t *testing.T) {
 	kinds, mapped := map[string]bool{}, map[string]bool{}
 	for _, f := range tr.files {
 		switch f.path {
-		case "internal/fault/fault.go":
+		case "internal/base/fault/fault.go":
 			for _, name := range constants(f.ast, "Kind") {
 				kinds[name] = true
 			}

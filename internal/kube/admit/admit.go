@@ -14,9 +14,9 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/kube/inject"
-	"supercluster/internal/retry"
 )
 
 // Injector is the mutating webhook.

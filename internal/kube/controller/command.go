@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/kube/gateways"
 	"supercluster/internal/kube/inject"
 	"supercluster/internal/tlsfiles"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // syncIssuer gives the region the cluster's current keys. The audience contains the cluster's UID, so it

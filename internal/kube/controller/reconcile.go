@@ -17,7 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/kube/catalog"
 	"supercluster/internal/kube/inject"
 	"supercluster/registry/valid"

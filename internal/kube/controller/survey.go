@@ -11,8 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/kube/inject"
-	"supercluster/internal/retry"
 )
 
 // fullSurveyEvery is how often a survey includes the registry's namespaces in which the controller has no binding.

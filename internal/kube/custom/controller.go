@@ -16,10 +16,10 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"supercluster/internal/base/retry"
 	"supercluster/internal/gatewayapi"
 	"supercluster/internal/kube/owned"
 	"supercluster/internal/kubekinds"
-	"supercluster/internal/retry"
 )
 
 const (

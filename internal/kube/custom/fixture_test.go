@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/kube/owned"
 	"supercluster/internal/kubekinds"
 	"supercluster/internal/testutil/wait"

@@ -18,7 +18,7 @@ import (
 
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/gatewayapi"
 	"supercluster/internal/kube/owned"
 	"supercluster/internal/kubekinds"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/kube/owned"
 	"supercluster/region/record"
 )

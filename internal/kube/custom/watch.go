@@ -12,8 +12,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"supercluster/internal/base/retry"
 	"supercluster/internal/kubekinds"
-	"supercluster/internal/retry"
 )
 
 var definitions = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}

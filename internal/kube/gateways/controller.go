@@ -11,10 +11,10 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
+	"supercluster/internal/base/retry"
 	"supercluster/internal/gatewayapi"
 	"supercluster/internal/kube/catalog"
 	"supercluster/internal/kube/inject"
-	"supercluster/internal/retry"
 )
 
 // Name is the controllerName of the GatewayClasses, and the controller of the IngressClasses, that are served.

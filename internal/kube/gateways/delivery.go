@@ -11,8 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/gatewayapi"
-	"supercluster/internal/retry"
 )
 
 // delivery is what the region last said about the proxies of a gateway.

@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // digestAnnotation shows whether an object has fields that the controller no longer sets.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

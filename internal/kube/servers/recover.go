@@ -7,8 +7,8 @@ import (
 	"os"
 	"slices"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 )
 
 // requestRecovery abandons the history of this volume. The supervisors of all pods then act on the record.

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 	"supercluster/region/roster"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
 	"supercluster/region/roster"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/config"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const timeout = 2 * time.Minute

@@ -10,7 +10,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

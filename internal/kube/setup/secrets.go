@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // The Secrets do not have the label app.kubernetes.io/instance, because Argo CD would prune them.

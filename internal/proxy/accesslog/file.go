@@ -5,7 +5,7 @@ import (
 	"os"
 	"syscall"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

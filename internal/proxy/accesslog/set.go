@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/proxy/upstream"
 )
 

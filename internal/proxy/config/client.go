@@ -24,13 +24,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/proxy/certs"
 	"supercluster/internal/proxy/router"
 	"supercluster/internal/proxy/stats"
 	"supercluster/internal/proxy/upstream"
-	"supercluster/internal/retry"
 	"supercluster/xds/resources"
 )
 

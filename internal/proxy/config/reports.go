@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 )
 
 // statsPerMessage keeps the messages of a large report below the server's size limit.

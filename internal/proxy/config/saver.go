@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )

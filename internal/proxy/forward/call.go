@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/base/retry"
 	"supercluster/internal/proxy/message"
 	"supercluster/internal/proxy/upstream"
-	"supercluster/internal/retry"
 )
 
 // Policy says how the requests of a route are sent. A request that no backend can have processed is always retriable.

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"net/http"
 
+	"supercluster/internal/base/rawio"
 	"supercluster/internal/proxy/http1"
 	"supercluster/internal/proxy/message"
-	"supercluster/internal/proxy/rawio"
 )
 
 // maxInterim bounds the interim responses to a request.

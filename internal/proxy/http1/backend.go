@@ -10,8 +10,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"supercluster/internal/base/rawio"
 	"supercluster/internal/proxy/message"
-	"supercluster/internal/proxy/rawio"
 )
 
 var (

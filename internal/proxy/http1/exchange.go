@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/base/rawio"
 	"supercluster/internal/proxy/message"
-	"supercluster/internal/proxy/rawio"
 )
 
 // exchange is one request of a client and its response.

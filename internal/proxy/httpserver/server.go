@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"supercluster/internal/base/rawio"
 	"supercluster/internal/proxy/http1"
 	"supercluster/internal/proxy/message"
-	"supercluster/internal/proxy/rawio"
 )
 
 // Server serves the connections of one socket.

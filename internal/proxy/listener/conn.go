@@ -7,9 +7,9 @@ import (
 	"net"
 	"time"
 
+	"supercluster/internal/base/rawio"
 	"supercluster/internal/proxy/httpserver"
 	"supercluster/internal/proxy/message"
-	"supercluster/internal/proxy/rawio"
 )
 
 var clientKeepalive = net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 10 * time.Second, Count: 6}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/proxy/accesslog"
 	"supercluster/internal/proxy/upstream"
-	"supercluster/internal/retry"
 )
 
 func (f *forward) choice(client netip.Addr) *upstream.Choice {

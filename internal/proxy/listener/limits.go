@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 )
 
 const (

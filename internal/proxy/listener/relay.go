@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/proxy/rawio"
+	"supercluster/internal/base/rawio"
 )
 
 const (

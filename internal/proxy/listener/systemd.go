@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 const firstPassed = 3 // see sd_listen_fds(3)

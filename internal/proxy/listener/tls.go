@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/rawio"
 	"supercluster/internal/proxy/certs"
-	"supercluster/internal/proxy/rawio"
 )
 
 var (

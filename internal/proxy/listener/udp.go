@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/proxy/upstream"
 )
 

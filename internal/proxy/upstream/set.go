@@ -20,7 +20,7 @@ import (
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/proxy/certs"
 	"supercluster/internal/proxy/stats"
 )

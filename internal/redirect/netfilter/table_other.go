@@ -3,7 +3,7 @@
 package netfilter
 
 import (
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/redirect"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 )
 
 // runner is one run of a plan. After the first failure, its methods do nothing.

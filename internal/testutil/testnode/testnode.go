@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"
 	"supercluster/region/record"

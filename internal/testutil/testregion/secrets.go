@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // PutSecret sets the current version of a secret, and announces it. A zero time means no expiry. The

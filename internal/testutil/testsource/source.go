@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"supercluster/agent/data"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Source holds entries, services, flags and secrets.

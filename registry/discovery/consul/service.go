@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/discovery"
 )
 

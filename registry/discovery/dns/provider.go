@@ -16,7 +16,7 @@ import (
 	"github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discoveryspec"
 	"supercluster/registry/valid"

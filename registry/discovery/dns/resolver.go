@@ -12,7 +12,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/discoveryspec"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discovery/httpsource"
 	"supercluster/registry/valid"

@@ -21,7 +21,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

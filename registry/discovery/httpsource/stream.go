@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"io"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // MaxElements limits the elements of all arrays in one value. The size alone does not bound the memory, since an empty

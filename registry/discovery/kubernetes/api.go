@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 	"supercluster/registry/discovery"
 	"supercluster/registry/discovery/httpsource"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/discovery"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/valid"
 )
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 	"supercluster/registry/valid"

@@ -26,9 +26,9 @@ import (
 
 	"supercluster/agent/consul/files"
 	"supercluster/agent/consul/upstream"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 var errNoMethod = endpoint.Errorf(http.StatusForbidden, "ACL not found: auth method not found")

@@ -9,8 +9,8 @@ import (
 	"supercluster/api/consul/endpoint"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/consulacl"
-	"supercluster/internal/fault"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -13,8 +13,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/audit"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // verifyTimeout replaces the default of --timeout, because every node reads its whole log.

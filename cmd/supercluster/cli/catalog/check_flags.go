@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // probeFlags are the flags that apply to some types of checks only.

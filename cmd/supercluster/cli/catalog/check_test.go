@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func TestParseChecks(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
 

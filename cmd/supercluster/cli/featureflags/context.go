@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client/flags"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // contextFlag is --context of `flag eval`. It hides the global flag of that name, and passes on the

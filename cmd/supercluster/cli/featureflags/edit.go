@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client/flags"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // edit is the change that the arguments of `flag set` describe.

@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client/flags"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const evalHelp = `Ask the server which variant a context receives, and why. Without NAME, evaluate every flag of the namespace.

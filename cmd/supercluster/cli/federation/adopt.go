@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const adoptHelp = `

@@ -11,9 +11,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/drain"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/secrets/ca"
 )

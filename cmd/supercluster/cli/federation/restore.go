@@ -8,7 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // subjectOf returns the record that a superseded change is about.

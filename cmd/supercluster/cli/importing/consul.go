@@ -17,8 +17,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/internal/tlsfiles"
 	"supercluster/migrate/consul"
 	"supercluster/registry"

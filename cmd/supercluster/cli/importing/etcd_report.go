@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/etcd"
 )
 

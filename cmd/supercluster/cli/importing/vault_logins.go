@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/tlsfiles"
 	"supercluster/migrate/vault"
 )

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/document"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/migrate/conversion"
 	"supercluster/migrate/gatewayapi"
 	"supercluster/migrate/haproxy"

@@ -9,8 +9,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 )
 
 func keepAliveCommand(a *cli.App) *cobra.Command {

@@ -15,7 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // exitLost is the exit code if the lock was lost. Wrappers such as timeout(1) use it for their own failures.

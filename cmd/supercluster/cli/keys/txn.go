@@ -10,7 +10,7 @@ import (
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func txnCommand(a *cli.App) *cobra.Command {

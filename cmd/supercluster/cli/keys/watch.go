@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // silence is how long a stream may be without a message. An idle one reports its progress every 5 to 10 seconds.

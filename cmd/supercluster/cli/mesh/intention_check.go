@@ -9,7 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const checkHelp = `Check whether the sidecars of DESTINATION would accept a call from SOURCE. The command names the intention or the

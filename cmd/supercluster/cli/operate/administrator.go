@@ -11,8 +11,8 @@ import (
 
 	"supercluster/api/adminsocket"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 const adminSocketHelp = `Run the command on the machine of any running node, as the server's user or as root. It connects to the socket

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/backup"
 	"supercluster/region/state"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/backup"

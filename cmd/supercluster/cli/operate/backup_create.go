@@ -15,9 +15,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/fileowner"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/fileowner"
 	"supercluster/region"
 	"supercluster/region/archive"
 )

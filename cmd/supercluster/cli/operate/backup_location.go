@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 )

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
 	"supercluster/region/archive"
 	"supercluster/region/backup"
 )

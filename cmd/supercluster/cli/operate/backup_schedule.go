@@ -13,7 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 func backupStatusCommand(a *cli.App) *cobra.Command {

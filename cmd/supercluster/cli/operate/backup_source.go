@@ -9,8 +9,8 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/region"
 	"supercluster/region/archive"
 )

@@ -8,7 +8,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // examination is the flags that doctor and support-bundle share, and what they found.

@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/roster"
 )
 

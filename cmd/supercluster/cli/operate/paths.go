@@ -1,7 +1,7 @@
 package operate
 
 import (
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/archive"
 )
 

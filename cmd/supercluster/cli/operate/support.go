@@ -18,8 +18,8 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // SupportBundleCommand returns the `support-bundle` command.

@@ -11,7 +11,7 @@ import (
 	"supercluster/api/document"
 	"supercluster/api/gen/applyschema"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

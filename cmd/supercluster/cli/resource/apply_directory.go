@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Files replaces each directory in a list with the YAML and JSON files in it, sorted by name.

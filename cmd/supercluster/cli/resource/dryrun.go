@@ -9,7 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/ir"

@@ -10,9 +10,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/syntax"
 	"supercluster/registry/secretspec"
 )
 

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 )
 
 var (

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // ifVersionFlag adds --if-version. The result returns nil if the flag was not specified.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"supercluster/internal/syntax"
+	"supercluster/internal/base/syntax"
 	"supercluster/internal/testutil/fuzzing"
 	"supercluster/registry/secretspec"
 )

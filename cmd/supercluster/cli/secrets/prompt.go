@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry/secretspec"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // flagError reports a flag that cannot be parsed. Unlike other commands it does not quote the

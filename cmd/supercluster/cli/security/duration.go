@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // lifetime is a flag value for a duration that may start with days, such as 30d or 1d12h.

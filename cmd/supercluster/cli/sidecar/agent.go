@@ -15,8 +15,8 @@ import (
 	"supercluster/agent/data"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // renderer holds the flags of agent.

@@ -18,9 +18,9 @@ import (
 	"supercluster/agent/consul/upstream"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 	"supercluster/internal/telemetry"
 	"supercluster/internal/tlsfiles"
 )

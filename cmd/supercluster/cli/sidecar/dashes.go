@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // longShorthand matches the error for a word such as -dry.

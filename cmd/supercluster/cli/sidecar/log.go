@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // plainErrors is a log handler that omits the gRPC status from the error of a server, because the status

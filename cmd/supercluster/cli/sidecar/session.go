@@ -17,8 +17,8 @@ import (
 	"supercluster/agent/data"
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/internal/telemetry"
 )
 

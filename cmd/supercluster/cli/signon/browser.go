@@ -19,7 +19,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/oidc"
 )
 

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // deviceFlow obtains an ID token with the device authorization grant (RFC 8628).

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Each user of an accepted file becomes a distinct consumer that can be sent to a server.

@@ -8,7 +8,7 @@ import (
 
 	"supercluster/auth"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // LoginFlags are the flags of `auth` and `proxy run` for logins and token issuers.

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 	"supercluster/registry/policy"
 	"supercluster/xds/ir"
 )

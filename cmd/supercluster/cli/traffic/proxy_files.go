@@ -8,7 +8,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/internal/standalone"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/proxy/config"
 	"supercluster/registry"
 	"supercluster/registry/rbac"

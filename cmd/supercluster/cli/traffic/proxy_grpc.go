@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 // checkCertDir validates --cert-dir, and makes it absolute: the gRPC process may start in another directory.

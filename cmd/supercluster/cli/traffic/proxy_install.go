@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/atomicfile"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/fault"
 )
 
 const programName = "supercluster"

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"supercluster/auth"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/proxy/filter/access"
 	"supercluster/registry"
 	"supercluster/waf/rules"

@@ -12,7 +12,7 @@ import (
 	"syscall"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )

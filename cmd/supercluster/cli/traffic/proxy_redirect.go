@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/redirect"
 	"supercluster/internal/redirect/netfilter"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/redirect"
 )
 

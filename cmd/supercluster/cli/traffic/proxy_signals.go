@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 )
 
 // sameSignal is how long a second signal counts as the first: timeout(1) signals a process and its group.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/proxystatus"
 	"supercluster/xds/resources"
 )

@@ -12,7 +12,7 @@ import (
 
 	"supercluster/api/origin"
 	"supercluster/api/status"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/ui"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 )
 
 // upstream is an http.RoundTripper that sends each request to a working server of a region.

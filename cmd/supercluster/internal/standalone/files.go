@@ -9,7 +9,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/resource"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 const (

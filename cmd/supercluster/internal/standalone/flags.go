@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // checkFlags rejects a policy that depends on a flag which the proxy lacks.

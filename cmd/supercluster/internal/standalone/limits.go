@@ -5,7 +5,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/limits"
 	"supercluster/registry/access"
 )

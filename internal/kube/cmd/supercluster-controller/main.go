@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/internal/kube/controller"
 	"supercluster/internal/kube/servers"
 	"supercluster/internal/kube/setup"

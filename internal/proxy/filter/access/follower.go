@@ -14,9 +14,9 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 	"supercluster/internal/proxy/filter"
-	"supercluster/internal/retry"
 )
 
 const (

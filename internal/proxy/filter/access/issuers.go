@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 	"supercluster/registry"
 	"supercluster/registry/policy"
 )

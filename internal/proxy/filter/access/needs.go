@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/proxy/filter"
 )
 

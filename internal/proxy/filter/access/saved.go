@@ -13,8 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/atomicfile"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/atomicfile"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/proxy/filter"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/lifecycle"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
 )

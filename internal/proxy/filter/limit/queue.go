@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"supercluster/internal/lifecycle"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/retry"
 	"supercluster/limits/rule"
 )
 

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/capacity"
-	"supercluster/internal/fault"
-	"supercluster/internal/lifecycle"
 	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
 	"supercluster/limits/rule"

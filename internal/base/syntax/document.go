@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // Documents reads a file of JSON, one text or several in a row, or of YAML. Aliases and merge keys are replaced by what they stand for, a key

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"supercluster/internal/fault"
-	"supercluster/internal/retry"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/retry"
 )
 
 // defaultStopWithin is how long a part may take to stop when it names no limit.

@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"supercluster/internal/fault"
+	"supercluster/internal/base/fault"
 )
 
 // read gives what a file holds in flow style, a document a line, or the error.
