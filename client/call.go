@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 )
 
 // unreachableRounds is how many times each server is tried when none accepts a connection.

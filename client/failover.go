@@ -16,7 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 )
 
 // probeInterval is how often a client checks its own region while it uses another, and a server that

@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	apistatus "supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 )
 
 // delayedServer answers every call after a delay, with a verdict.

@@ -11,7 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 )
 
 const (

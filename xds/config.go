@@ -8,7 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
 
-	"supercluster/internal/outdated"
+	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -12,7 +12,7 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/outdated"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"

@@ -11,7 +11,7 @@ import (
 	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"supercluster/internal/outdated"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/xds/internal/consumerfeed"
 	"supercluster/xds/resources"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"supercluster/internal/outdated"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

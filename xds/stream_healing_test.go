@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/outdated"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/overrides"
+	"supercluster/internal/global/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

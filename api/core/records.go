@@ -4,7 +4,7 @@ import (
 	"context"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/overrides"
+	"supercluster/internal/global/overrides"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

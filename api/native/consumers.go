@@ -14,7 +14,7 @@ import (
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/outdated"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

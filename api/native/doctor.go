@@ -12,7 +12,7 @@ import (
 	"supercluster/api/internal/regionloss"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/readiness"
+	"supercluster/internal/global/readiness"
 	"supercluster/registry/access"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/api/internal/visitor"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

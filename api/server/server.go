@@ -38,8 +38,8 @@ import (
 	"supercluster/federation"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
-	drains "supercluster/internal/drain"
-	"supercluster/internal/timeline"
+	drains "supercluster/internal/global/drain"
+	"supercluster/internal/global/timeline"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
 	sealing "supercluster/secrets/envelope" // a codec has the name here

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
-	"supercluster/internal/overrides"
+	"supercluster/internal/global/overrides"
 	"supercluster/region/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/overrides"
+	"supercluster/internal/global/overrides"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )

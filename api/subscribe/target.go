@@ -10,7 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/flagspec"

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"supercluster/internal/timeline"
+	"supercluster/internal/global/timeline"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/drain"
+	"supercluster/internal/global/drain"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

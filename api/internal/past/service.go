@@ -15,7 +15,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/timeline"
+	"supercluster/internal/global/timeline"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -10,7 +10,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
-	"supercluster/internal/readiness"
+	"supercluster/internal/global/readiness"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

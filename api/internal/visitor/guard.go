@@ -12,7 +12,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 	"supercluster/region"
 	"supercluster/registry"
 	"supercluster/registry/access"

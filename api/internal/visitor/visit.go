@@ -11,7 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

@@ -7,7 +7,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 	"supercluster/region"
 	"supercluster/registry/access"
 )

@@ -17,7 +17,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
 	"supercluster/internal/config"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 	"supercluster/internal/tlsfiles"
 )
 

@@ -19,7 +19,7 @@ import (
 	"supercluster/client"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/failover"
+	"supercluster/internal/global/failover"
 )
 
 // regionsOf returns the region names in a list of servers, by address.

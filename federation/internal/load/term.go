@@ -13,7 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
-	"supercluster/internal/spill"
+	"supercluster/internal/global/spill"
 	"supercluster/region/noderpc"
 	"supercluster/region/state"
 	"supercluster/registry"

@@ -13,7 +13,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/drain"
+	"supercluster/internal/global/drain"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/spill"
+	"supercluster/internal/global/spill"
 	"supercluster/registry"
 )
 
