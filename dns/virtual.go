@@ -3,7 +3,7 @@ package dns
 import (
 	"net/netip"
 
-	"supercluster/internal/addressing"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/vip"
+	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"supercluster/internal/addressing"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
 	"supercluster/xds/envoyconf"
 	"supercluster/xds/internal/outbound"

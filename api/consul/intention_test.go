@@ -12,7 +12,7 @@ import (
 
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/addressing"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/registry/workload"

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/addressing"
 	"supercluster/internal/certstatus"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/compat"

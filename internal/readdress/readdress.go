@@ -9,9 +9,9 @@ import (
 	"log/slog"
 	"time"
 
-	"supercluster/internal/addressing"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/leading"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/addressing"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/internal/testutil/testnode"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region"

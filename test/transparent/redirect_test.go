@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/redirect"
+	"supercluster/internal/mesh/redirect"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/netns"
 )

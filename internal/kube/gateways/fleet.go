@@ -19,7 +19,7 @@ import (
 	"supercluster/internal/gatewayapi"
 	"supercluster/internal/kube/catalog"
 	"supercluster/internal/kube/inject"
-	"supercluster/internal/redirect"
+	"supercluster/internal/mesh/redirect"
 )
 
 // ControllerLabel names the controller on the objects that it creates for a gateway. They are not part of the mesh.

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redirect"
+	"supercluster/internal/mesh/redirect"
 	"supercluster/registry/valid"
 )
 

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/addressing"
-	"supercluster/internal/vip"
+	"supercluster/internal/mesh/addressing"
+	"supercluster/internal/mesh/vip"
 	"supercluster/xds/httpfilters"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

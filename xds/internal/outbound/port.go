@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/addressing"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"supercluster/internal/addressing"
+	"supercluster/internal/mesh/addressing"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/naming"

@@ -11,7 +11,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/proxystatus"
+	"supercluster/internal/mesh/proxystatus"
 	"supercluster/xds/resources"
 )
 

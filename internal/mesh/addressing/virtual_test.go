@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/vip"
+	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

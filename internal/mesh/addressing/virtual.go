@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"supercluster/internal/vip"
+	"supercluster/internal/mesh/vip"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

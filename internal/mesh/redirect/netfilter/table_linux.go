@@ -10,7 +10,7 @@ import (
 	"github.com/mdlayher/netlink"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redirect"
+	"supercluster/internal/mesh/redirect"
 )
 
 // socketBuffer holds the largest transaction, and the kernel's responses to it.

@@ -4,7 +4,7 @@ package netfilter
 
 import (
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redirect"
+	"supercluster/internal/mesh/redirect"
 )
 
 // Script requires Linux.
