@@ -15,7 +15,7 @@ import (
 	"supercluster/agent/render"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/certdir"
+	"supercluster/internal/certs/certdir"
 )
 
 const (

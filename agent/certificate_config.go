@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certdir"
+	"supercluster/internal/certs/certdir"
 	"supercluster/registry/valid"
 )
 

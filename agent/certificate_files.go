@@ -15,7 +15,7 @@ import (
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certdir"
+	"supercluster/internal/certs/certdir"
 )
 
 // A certificate and its key are in a directory of their own. The link currentPair leads to it, and the

@@ -19,7 +19,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/certdir"
+	"supercluster/internal/certs/certdir"
 	"supercluster/registry/workload"
 )
 

@@ -17,9 +17,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/tree"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/secrets/envelope"
 )

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/tree"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/tree"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/valid"

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/certstatus"
+	"supercluster/internal/certs/certstatus"
 	"supercluster/internal/mesh/addressing"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 
-	"supercluster/internal/acme"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/certs/acme"
 	"supercluster/internal/leading"
 )
 

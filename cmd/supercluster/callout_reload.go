@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 )
 
 // catchHangups keeps SIGHUP from ending the process. It is called before any slow part of the start.

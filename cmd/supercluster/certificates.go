@@ -13,8 +13,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certstatus"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/certstatus"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/registry"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/tlsfiles"
 )
 
 func TestCompatPorts_DevAddress(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"supercluster/federation"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/tlsfiles"
 	"supercluster/registry/access"
 )
 

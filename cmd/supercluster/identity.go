@@ -15,8 +15,8 @@ import (
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/tlsfiles"
 	"supercluster/region"
 	"supercluster/secrets/ca"
 )

@@ -17,10 +17,10 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
-	"supercluster/internal/tlsfiles"
 	"supercluster/migrate/etcd"
 )
 

@@ -22,10 +22,10 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testlog"
 	"supercluster/internal/testutil/wait"
-	"supercluster/internal/tlsfiles"
 )
 
 func TestMain(m *testing.M) {

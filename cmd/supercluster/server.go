@@ -11,8 +11,8 @@ import (
 	"supercluster/dns"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/heapgoal"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/tlsfiles"
 )
 
 func serverCommand() *cobra.Command {

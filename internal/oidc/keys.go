@@ -11,7 +11,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/pemtext"
+	"supercluster/internal/certs/pemtext"
 )
 
 const (

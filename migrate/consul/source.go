@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 )
 
 // Settings describe the connection to Consul.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/pemtext"
+	"supercluster/internal/certs/pemtext"
 )
 
 // Indexed returns the path of an element of a repeated field, such as "hosts[2]".

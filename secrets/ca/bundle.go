@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/pemtext"
+	"supercluster/internal/certs/pemtext"
 )
 
 // maxRoots is how many roots a region has at most: the one in use, and others while it is changed.

@@ -12,7 +12,7 @@ import (
 	"log/slog"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/pemtext"
+	"supercluster/internal/certs/pemtext"
 )
 
 // Types of PEM blocks.

@@ -17,7 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/pemtext"
+	"supercluster/internal/certs/pemtext"
 	"supercluster/registry/workload"
 )
 

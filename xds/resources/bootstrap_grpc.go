@@ -6,7 +6,7 @@ import (
 	"path"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/certdir"
+	"supercluster/internal/certs/certdir"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 )

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/xds/envoyconf"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
 	"supercluster/internal/global/failover"
-	"supercluster/internal/tlsfiles"
 )
 
 // contexts is the context file.

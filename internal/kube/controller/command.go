@@ -8,9 +8,9 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/kube/gateways"
 	"supercluster/internal/kube/inject"
-	"supercluster/internal/tlsfiles"
 	"supercluster/registry/valid"
 )
 

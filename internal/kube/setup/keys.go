@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/secrets/ca"
 	"supercluster/secrets/envelope"
 )

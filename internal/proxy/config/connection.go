@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/xds/resources"
 )
 

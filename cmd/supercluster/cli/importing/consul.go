@@ -18,8 +18,8 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/tlsfiles"
 	"supercluster/migrate/consul"
 	"supercluster/registry"
 )

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/migrate/vault"
 )
 

@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/doctor"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 )
 
 // surveyRegion asks a server about its region, and then every living member about itself. Those calls run concurrently, each with a

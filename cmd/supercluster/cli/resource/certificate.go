@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/certstatus"
+	"supercluster/internal/certs/certstatus"
 	"supercluster/region/record"
 )
 

@@ -20,9 +20,9 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
 	"supercluster/internal/telemetry"
-	"supercluster/internal/tlsfiles"
 )
 
 // consulFlags are the flags with which the agent replaces a Consul agent.

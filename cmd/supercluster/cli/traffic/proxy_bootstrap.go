@@ -15,7 +15,7 @@ import (
 	"supercluster/client"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"

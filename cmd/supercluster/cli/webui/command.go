@@ -22,7 +22,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/cli/signon"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/tlsfiles"
+	"supercluster/internal/certs/tlsfiles"
 	"supercluster/ui"
 )
 

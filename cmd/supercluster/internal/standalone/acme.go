@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acme"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/certs/acme"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -12,10 +12,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"
 )

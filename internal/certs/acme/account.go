@@ -14,8 +14,8 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/registry"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/pemtext"
+	"supercluster/internal/certs/pemtext"
 )
 
 // material is what a set of files gives when they fit together.

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/valid"

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/internal/testutil/testacme"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"

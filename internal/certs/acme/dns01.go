@@ -13,9 +13,9 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 	"google.golang.org/protobuf/proto"
 
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/internal/signedhook"
 	"supercluster/registry"
 )

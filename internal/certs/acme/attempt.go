@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/acmespec"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/certs/acmespec"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
