@@ -6,7 +6,7 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -14,9 +14,9 @@ import (
 // MountSecrets enables a KV mount of the Vault API for a folder, unless that mount exists.
 func (s *Service) MountSecrets(ctx context.Context, req *pb.MountSecretsRequest) (*pb.MountSecretsResponse, error) {
 	c, in := core.CallFrom(ctx), registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	m := engines.Mount{Path: engines.AsFolder(req.GetName()), Type: engines.KV, Version: int(req.GetVersion()), Folder: engines.AsFolder(req.GetFolder())}
+	m := vaultengines.Mount{Path: vaultengines.AsFolder(req.GetName()), Type: vaultengines.KV, Version: int(req.GetVersion()), Folder: vaultengines.AsFolder(req.GetFolder())}
 	enable := core.On(access.VerbUse, access.KindVaultPath, in.Tenant, in.Namespace, access.VaultName("update", "sys/mounts/"+strings.TrimSuffix(m.Path, "/")))
-	if err := c.DecideAll(append([]access.Request{enable}, engines.ToAdopt(in, m.Folder)...)); err != nil {
+	if err := c.DecideAll(append([]access.Request{enable}, vaultengines.ToAdopt(in, m.Folder)...)); err != nil {
 		return nil, err
 	}
 	space, err := s.Engines.Latest(ctx, in)
@@ -26,7 +26,7 @@ func (s *Service) MountSecrets(ctx context.Context, req *pb.MountSecretsRequest)
 	if old, _ := space.Find(m.Path); old != nil && old.Path == m.Path && old.Version == m.Version && old.Folder == m.Folder && old.Type == m.Type && !old.Disabling {
 		return &pb.MountSecretsResponse{Header: &pb.WriteHeader{Revision: s.Core.Reads.Begin().At().Data}}, nil
 	}
-	space.Author = engines.Author{Write: s.Core.Writes.Of(ctx, c.Caller, req.GetOptions()), Propose: s.Core.Writes.Propose}
+	space.Author = vaultengines.Author{Write: s.Core.Writes.Of(ctx, c.Caller, req.GetOptions()), Propose: s.Core.Writes.Propose}
 	if err := space.Enable(ctx, m, true); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -24,7 +24,7 @@ type Parts struct {
 	Ring  *keyring.Ring
 
 	Rotation *rotation.Runner
-	Engines  *engines.Engines
+	Engines  *vaultengines.Engines
 	// Replicas is nil if the region has no identity.
 	Replicas *replica.Runner
 }

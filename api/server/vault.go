@@ -13,7 +13,7 @@ import (
 	"supercluster/api/sso"
 	"supercluster/api/vault"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/access"
 )
 
@@ -80,8 +80,8 @@ func (s *Server) newVault(sealed func(context.Context) bool) http.Handler {
 	h.api = &vault.Handler{
 		Gate: h, Calls: h, Secrets: pb.NewSecretServiceClient(conn), Resources: pb.NewResourceServiceClient(conn), RBAC: pb.NewRBACServiceClient(conn),
 		Engines: s.cfg.SecretParts.Engines, Logins: s.logins,
-		Author: func(ctx context.Context) engines.Author {
-			return engines.Author{Write: s.core.Writes.Of(ctx, core.CallFrom(ctx).Caller, nil), Propose: s.core.Writes.Propose}
+		Author: func(ctx context.Context) vaultengines.Author {
+			return vaultengines.Author{Write: s.core.Writes.Of(ctx, core.CallFrom(ctx).Caller, nil), Propose: s.core.Writes.Propose}
 		},
 		Revoke: func(ctx context.Context) error {
 			_, err := pb.NewLoginServiceClient(conn).Logout(sso.WithNamedTokens(ctx), &pb.LogoutRequest{})

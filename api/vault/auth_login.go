@@ -14,7 +14,7 @@ import (
 	"supercluster/api/internal/logins"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/vaultpolicy"
+	"supercluster/internal/compat/vaultpolicy"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )

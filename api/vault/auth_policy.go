@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/vaultpolicy"
+	"supercluster/internal/compat/vaultpolicy"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"

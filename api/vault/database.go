@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 )
 
 const (
@@ -127,10 +127,10 @@ func (h *Handler) writeConnection(req *request) (response, error) {
 	if hashing != "" && hashing != keyPassword && hashing != "scram-sha-256" {
 		return response{}, fault.Field("password_authentication", "must be password or scram-sha-256")
 	}
-	if most < 0 || most > engines.MaxOpen {
-		most = engines.MaxOpen
+	if most < 0 || most > vaultengines.MaxOpen {
+		most = vaultengines.MaxOpen
 	}
-	c = cmp.Or(c, &engines.Connection{})
+	c = cmp.Or(c, &vaultengines.Connection{})
 	previous := c.Address
 	user, password, err := c.SetURL(cmp.Or(scalar(body["connection_url"]), c.URL))
 	if err != nil {
@@ -201,7 +201,7 @@ func (h *Handler) writeDatabaseRole(req *request) (response, error) {
 	if err := cmp.Or(err, badUsual, badMost); err != nil {
 		return response{}, err
 	}
-	return response{}, req.space.PutRole(req.ctx, req.mount, req.name, func(r *engines.Role) {
+	return response{}, req.space.PutRole(req.ctx, req.mount, req.name, func(r *vaultengines.Role) {
 		setIf(body, keyConnection, &r.Connection, scalar(body[keyConnection]))
 		setIf(body, "creation_statements", &r.Create, body.texts("creation_statements"))
 		setIf(body, "renew_statements", &r.Renew, body.texts("renew_statements"))
@@ -215,7 +215,7 @@ func hasStaticRole(req *request) (bool, error) {
 	return req.space.StaticRole(req.mount, req.name) != nil, nil
 }
 
-func describeStaticRole(r *engines.StaticRole) object {
+func describeStaticRole(r *vaultengines.StaticRole) object {
 	return object{keyUser: r.User, "rotation_period": seconds(r.Period), "last_vault_rotation": r.Rotated.Format(time.RFC3339Nano)}
 }
 
@@ -236,7 +236,7 @@ func (h *Handler) writeStaticRole(req *request) (response, error) {
 	if err := cmp.Or(err, badPeriod); err != nil {
 		return response{}, err
 	}
-	r := cmp.Or(req.space.StaticRole(req.mount, req.name), &engines.StaticRole{})
+	r := cmp.Or(req.space.StaticRole(req.mount, req.name), &vaultengines.StaticRole{})
 	r.Connection, r.User, r.Period = cmp.Or(scalar(body[keyConnection]), r.Connection), cmp.Or(scalar(body[keyUser]), r.User), cmp.Or(period, r.Period)
 	return response{}, req.space.PutStaticRole(req.ctx, req.mount, req.name, *r)
 }

@@ -9,7 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/access"
 )
 
@@ -40,9 +40,9 @@ type Handler struct {
 	Resources pb.ResourceServiceClient
 	RBAC      pb.RBACServiceClient
 	// Engines is nil if the server does not store secrets.
-	Engines *engines.Engines
+	Engines *vaultengines.Engines
 	// Author describes the caller of the call that a context of Calls.Serve belongs to.
-	Author func(ctx context.Context) engines.Author
+	Author func(ctx context.Context) vaultengines.Author
 	// Revoke revokes the token of the request that a context belongs to.
 	Revoke func(ctx context.Context) error
 	// HasNamespace reports whether a namespace exists.
@@ -56,7 +56,7 @@ type Handler struct {
 }
 
 const (
-	mount = engines.BuiltIn
+	mount = vaultengines.BuiltIn
 	// methodList is the HTTP method that lists a folder.
 	methodList = "LIST"
 )

@@ -6,7 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/access"
 )
 
@@ -77,7 +77,7 @@ func (h *Handler) serveKV(req *request, rest string) (response, error) {
 
 // foreign returns the other mount that has a secret or a folder, if that puts it out of reach. A policy for
 // secret/* must not reach the other mounts, although their folders are within that of secret/.
-func (req *request) foreign(name string) *engines.Mount {
+func (req *request) foreign(name string) *vaultengines.Mount {
 	if !req.delegated {
 		return nil
 	}

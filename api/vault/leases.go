@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 )
 
 const keyLeaseID = "lease_id"
@@ -54,7 +54,7 @@ func (h *Handler) lookupLease(req *request) (response, error) {
 }
 
 func (h *Handler) listLeases(req *request) (response, error) {
-	ids, err := req.space.LeaseIDs(req.ctx, engines.AsFolder(req.name))
+	ids, err := req.space.LeaseIDs(req.ctx, vaultengines.AsFolder(req.name))
 	for i := range ids {
 		ids[i] = firstSegment(ids[i])
 	}
@@ -78,12 +78,12 @@ func (h *Handler) renewLease(req *request) (response, error) {
 }
 
 // urgencyOf reads the parameter sync, which is true by default.
-func urgencyOf(body params) (engines.Urgency, error) {
+func urgencyOf(body params) (vaultengines.Urgency, error) {
 	wait, err := body.boolean("sync")
 	if wait || isNull(body["sync"]) {
-		return engines.Wait, err
+		return vaultengines.Wait, err
 	}
-	return engines.Queue, err
+	return vaultengines.Queue, err
 }
 
 func (h *Handler) revokeLease(req *request) (response, error) {
@@ -110,5 +110,5 @@ func (h *Handler) revokeByForce(req *request) (response, error) {
 	if req.name == "" {
 		return response{}, errNoPrefix
 	}
-	return response{}, req.space.RevokePrefix(req.ctx, req.name, engines.Force)
+	return response{}, req.space.RevokePrefix(req.ctx, req.name, vaultengines.Force)
 }

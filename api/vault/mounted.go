@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/registry/access"
 )
 
@@ -25,9 +25,9 @@ func (h *Handler) serveMounted(req *request) (_ response, err error) {
 	switch req.mount, rest = req.space.Find(req.path); {
 	case req.mount == nil || req.mount.Disabling:
 		return h.refuse(req, noMount(req.path))
-	case req.mount.Type == engines.KV:
+	case req.mount.Type == vaultengines.KV:
 		return h.serveKV(req, rest)
-	case req.mount.Type == engines.Transit:
+	case req.mount.Type == vaultengines.Transit:
 		return h.serveEngine(req, transitPaths, rest)
 	default:
 		return h.serveEngine(req, databasePaths, rest)
@@ -84,7 +84,7 @@ func (h *Handler) serveEngine(req *request, paths []enginePath, rest string) (re
 			return unsupportedOperation, nil
 		}
 		if req.name = name; named {
-			if err := engines.CheckName(name); err != nil {
+			if err := vaultengines.CheckName(name); err != nil {
 				return h.refuse(req, err)
 			}
 		}

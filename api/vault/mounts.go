@@ -9,7 +9,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 )
 
 const (
@@ -29,12 +29,12 @@ var unsupportedTuning = []string{
 
 var tuningKeys = append([]string{keyDefaultTTL, keyMaxTTL, keyDescription, keyOptions, "listing_visibility"}, unsupportedTuning...)
 
-func optionsOf(m *engines.Mount) object {
+func optionsOf(m *vaultengines.Mount) object {
 	options := object{}
-	if m.Type == engines.KV && !m.VersionImplied {
+	if m.Type == vaultengines.KV && !m.VersionImplied {
 		options["version"] = strconv.Itoa(m.Version)
 	}
-	if m.Type != engines.Transit && m.Folder != m.Path && m.Path != mount {
+	if m.Type != vaultengines.Transit && m.Folder != m.Path && m.Path != mount {
 		options["folder"] = cmp.Or(m.Folder, "/")
 	}
 	if len(options) == 0 {
@@ -43,9 +43,9 @@ func optionsOf(m *engines.Mount) object {
 	return options
 }
 
-func describeMount(m *engines.Mount) object {
+func describeMount(m *vaultengines.Mount) object {
 	accessor := m.Type + "_" + m.ID
-	if m.Type == engines.KV && m.Path != mount {
+	if m.Type == vaultengines.KV && m.Path != mount {
 		accessor = "kv_secret_" + m.ID // the importer recognizes this prefix
 	}
 	return object{
@@ -57,7 +57,7 @@ func describeMount(m *engines.Mount) object {
 
 // enginesFor returns nil for a caller without a permission on any secret or path of the namespace. It then gets
 // only the built-in mount, and so learns nothing of the others.
-func (h *Handler) enginesFor(req *request) *engines.Engines {
+func (h *Handler) enginesFor(req *request) *vaultengines.Engines {
 	if h.kvOnly() || !req.usesSecrets() && !req.caller.Allows(req.need(capRead, "").ForAnyName()) {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (h *Handler) enginesFor(req *request) *engines.Engines {
 }
 
 // openMounts returns the mounts of the namespace, for a request about a path.
-func (h *Handler) openMounts(req *request, path string) (*engines.Space, error) {
+func (h *Handler) openMounts(req *request, path string) (*vaultengines.Space, error) {
 	all := h.enginesFor(req)
 	if _, builtIn := onMount(path); builtIn { // it always exists, so these requests need not wait for the leader
 		return all.Local(req.ctx, req.in())
@@ -74,7 +74,7 @@ func (h *Handler) openMounts(req *request, path string) (*engines.Space, error) 
 }
 
 // seesMount reports whether a list of mounts, or a request about one, shows a mount.
-func (req *request) seesMount(m *engines.Mount) bool {
+func (req *request) seesMount(m *vaultengines.Mount) bool {
 	return m.Path == mount || req.usesSecrets() || req.can(capRead, req.policyPath())
 }
 
@@ -121,7 +121,7 @@ func (h *Handler) readMountOfPath(req *request) (response, error) {
 }
 
 // mountAt returns the mount whose path is exactly that, or nil.
-func mountAt(space *engines.Space, path string) *engines.Mount {
+func mountAt(space *vaultengines.Space, path string) *vaultengines.Mount {
 	if m, rest := space.Find(path); rest == "" {
 		return m
 	}
@@ -190,18 +190,18 @@ func (h *Handler) tuneMount(req *request) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	return response{}, req.space.Tune(req.ctx, m, func(m *engines.Mount) error {
+	return response{}, req.space.Tune(req.ctx, m, func(m *vaultengines.Mount) error {
 		was := m.Version
 		if err := tune(m, body); err != nil || was != 2 || m.Version != 1 {
 			return err
 		}
 		// The secrets get paths that rules about data/ and metadata/ do not deny. Vault does not allow this.
-		return core.CallFrom(req.ctx).DecideAll(engines.ToAdopt(req.in(), m.Folder))
+		return core.CallFrom(req.ctx).DecideAll(vaultengines.ToAdopt(req.in(), m.Folder))
 	})
 }
 
 // tune applies the settings of a request. Clients send an empty lifetime to leave it unchanged.
-func tune(m *engines.Mount, settings params) (err error) {
+func tune(m *vaultengines.Mount, settings params) (err error) {
 	if err := settings.rejectAny(unsupportedTuning...); err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func tune(m *engines.Mount, settings params) (err error) {
 		case key == "version" && text != "":
 			m.Version, _ = strconv.Atoi(text)
 			m.Version, m.VersionImplied = cmp.Or(m.Version, -1), false // rejected when it is stored
-		case key == "folder" && engines.AsFolder(text) != m.Folder:
+		case key == "folder" && vaultengines.AsFolder(text) != m.Folder:
 			return fault.Field("options.folder", "cannot be changed")
 		case key != "version" && key != "folder":
 			return fault.Field(keyOptions, "can only have version and folder")
@@ -246,19 +246,19 @@ func (h *Handler) enableMount(req *request) (response, error) {
 		return response{}, err
 	}
 	warnUnknown(req, config, tuningKeys...)
-	m := engines.Mount{Path: engines.AsFolder(req.name), Type: scalar(body["type"]), Local: local, Folder: engines.AsFolder(scalar(options["folder"]))}
+	m := vaultengines.Mount{Path: vaultengines.AsFolder(req.name), Type: scalar(body["type"]), Local: local, Folder: vaultengines.AsFolder(scalar(options["folder"]))}
 	switch m.Type {
-	case engines.KV, "generic", "kv-v1":
-		m.Type, m.Version, m.VersionImplied = engines.KV, 1, true
+	case vaultengines.KV, "generic", "kv-v1":
+		m.Type, m.Version, m.VersionImplied = vaultengines.KV, 1, true
 	case "kv-v2":
-		m.Type, m.Version = engines.KV, 2
+		m.Type, m.Version = vaultengines.KV, 2
 	}
 	if err := cmp.Or(tune(&m, config), tune(&m, params{keyDescription: body[keyDescription], keyOptions: body[keyOptions]})); err != nil {
 		return response{}, err
 	}
 	adopt := scalar(options["folder"]) != ""
 	if adopt {
-		if err := core.CallFrom(req.ctx).DecideAll(engines.ToAdopt(req.in(), m.Folder)); err != nil {
+		if err := core.CallFrom(req.ctx).DecideAll(vaultengines.ToAdopt(req.in(), m.Folder)); err != nil {
 			return response{}, err
 		}
 	}
@@ -266,7 +266,7 @@ func (h *Handler) enableMount(req *request) (response, error) {
 }
 
 func (h *Handler) disableMount(req *request) (response, error) {
-	others, known := map[string]engines.Others{"": engines.RejectOthers, "keep": engines.KeepOthers, "destroy": engines.DestroyOthers}[req.query.Get(keyOthers)]
+	others, known := map[string]vaultengines.Others{"": vaultengines.RejectOthers, "keep": vaultengines.KeepOthers, "destroy": vaultengines.DestroyOthers}[req.query.Get(keyOthers)]
 	if !known {
 		return response{}, fault.Field(keyOthers, "must be keep or destroy")
 	}
@@ -274,8 +274,8 @@ func (h *Handler) disableMount(req *request) (response, error) {
 	if m == nil {
 		return response{}, nil
 	}
-	if others != engines.RejectOthers {
-		if err := core.CallFrom(req.ctx).DecideAll(engines.ToAdopt(req.in(), m.Folder)); err != nil {
+	if others != vaultengines.RejectOthers {
+		if err := core.CallFrom(req.ctx).DecideAll(vaultengines.ToAdopt(req.in(), m.Folder)); err != nil {
 			return response{}, err
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -65,8 +65,8 @@ type request struct {
 	// path follows /v1/. capability is the one that the request needs on it.
 	path, capability string
 	// space and mount are set for a request to a mount.
-	space *engines.Space
-	mount *engines.Mount
+	space *vaultengines.Space
+	mount *vaultengines.Mount
 	// delegated is set if a permission on the path, not on secrets, allows a request to a KV mount.
 	delegated bool
 	// name is the secret, the folder or another object in the path.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 )
 
 const (
@@ -35,7 +35,7 @@ var (
 )
 
 // step is the work on one item of a request.
-type step func(c *engines.Cipher, item params, b engines.Binding) (object, error)
+type step func(c *vaultengines.Cipher, item params, b vaultengines.Binding) (object, error)
 
 // encryptOrCreate creates a missing key, for which the caller needs the capability create.
 func (h *Handler) encryptOrCreate(req *request) (response, error) {
@@ -63,7 +63,7 @@ func encrypt(create bool) operation {
 				return response{}, err
 			}
 		}
-		return req.eachItem(body, items, func(c *engines.Cipher, item params, b engines.Binding) (object, error) {
+		return req.eachItem(body, items, func(c *vaultengines.Cipher, item params, b vaultengines.Binding) (object, error) {
 			plaintext, err := item.binary(keyPlaintext)
 			if err != nil || isNull(item[keyPlaintext]) {
 				return nil, cmp.Or[error](err, fault.New(fault.Invalid, "missing plaintext to encrypt"))
@@ -73,7 +73,7 @@ func encrypt(create bool) operation {
 	}
 }
 
-func (req *request) seal(c *engines.Cipher, plaintext []byte, item params, b engines.Binding) (object, error) {
+func (req *request) seal(c *vaultengines.Cipher, plaintext []byte, item params, b vaultengines.Binding) (object, error) {
 	version, err := item.count(keyVersion)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (req *request) seal(c *engines.Cipher, plaintext []byte, item params, b eng
 }
 
 func (h *Handler) decrypt(req *request) (response, error) {
-	return req.eachPlaintext(func(_ *engines.Cipher, plaintext []byte, _ params, _ engines.Binding) (object, error) {
+	return req.eachPlaintext(func(_ *vaultengines.Cipher, plaintext []byte, _ params, _ vaultengines.Binding) (object, error) {
 		return object{keyPlaintext: base64.StdEncoding.EncodeToString(plaintext)}, nil
 	})
 }
@@ -91,13 +91,13 @@ func (h *Handler) decrypt(req *request) (response, error) {
 func (h *Handler) rewrap(req *request) (response, error) { return req.eachPlaintext(req.seal) }
 
 // eachPlaintext decrypts the items of a request, and passes each to use.
-func (req *request) eachPlaintext(use func(*engines.Cipher, []byte, params, engines.Binding) (object, error)) (response, error) {
+func (req *request) eachPlaintext(use func(*vaultengines.Cipher, []byte, params, vaultengines.Binding) (object, error)) (response, error) {
 	body, err := req.body(MaxBody, decryptKeys...)
 	items, badItems := itemsOf(body)
 	if err := cmp.Or(err, badItems); err != nil {
 		return response{}, err
 	}
-	return req.eachItem(body, items, func(c *engines.Cipher, item params, b engines.Binding) (object, error) {
+	return req.eachItem(body, items, func(c *vaultengines.Cipher, item params, b vaultengines.Binding) (object, error) {
 		plaintext, err := c.Decrypt(req.ctx, scalar(item[keyCiphertext]), b)
 		if err != nil {
 			return nil, err
@@ -117,7 +117,7 @@ func dataKey(reveal bool) operation {
 		if bits = cmp.Or(bits, 256); bits != 128 && bits != 256 && bits != 512 {
 			return response{}, fault.Field("bits", "must be 128, 256 or 512")
 		}
-		return req.eachItem(nil, []params{body}, func(c *engines.Cipher, item params, b engines.Binding) (object, error) {
+		return req.eachItem(nil, []params{body}, func(c *vaultengines.Cipher, item params, b vaultengines.Binding) (object, error) {
 			key := make([]byte, bits/8)
 			_, _ = rand.Read(key) // crypto/rand does not fail
 			result, err := req.seal(c, key, item, b)
@@ -184,11 +184,11 @@ func (req *request) eachItem(body params, items []params, do step) (response, er
 	return resp, nil
 }
 
-func takeStep(c *engines.Cipher, item params, do step) (object, error) {
+func takeStep(c *vaultengines.Cipher, item params, do step) (object, error) {
 	context, badContext := item.binary(keyContext)
 	associated, badAssociated := item.binary(keyAssociated)
 	if err := cmp.Or(badContext, badAssociated, item.rejectAny("nonce", "padding_scheme")); err != nil {
 		return nil, err
 	}
-	return do(c, item, engines.Binding{Context: context, AssociatedData: associated})
+	return do(c, item, vaultengines.Binding{Context: context, AssociatedData: associated})
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 )
 
 var transitPaths = []enginePath{
@@ -27,7 +27,7 @@ var unsupportedKeySettings = []string{
 	"parameter_set", "hybrid_key_type_ec", "hybrid_key_type_pqc",
 }
 
-func describeKey(req *request, k *engines.Key, err error) (response, error) {
+func describeKey(req *request, k *vaultengines.Key, err error) (response, error) {
 	if k == nil || err != nil {
 		return notFound, err
 	}
@@ -62,7 +62,7 @@ func (h *Handler) createKey(req *request) (response, error) {
 	if err := cmp.Or(err, badDerived, body.rejectAny(unsupportedKeySettings...)); err != nil {
 		return response{}, err
 	}
-	keyType := cmp.Or(scalar(body["type"]), engines.DefaultKeyType)
+	keyType := cmp.Or(scalar(body["type"]), vaultengines.DefaultKeyType)
 	k, err := req.space.CreateKey(req.ctx, req.mount, req.name, keyType, derived)
 	if err == nil && (k.Type != keyType || k.Derived != derived) {
 		req.warn("key %s already existed, and its settings are unchanged", req.name)
@@ -88,7 +88,7 @@ func (h *Handler) configureKey(req *request) (response, error) {
 	if err := cmp.Or(err, badDecrypt, badEncrypt, badDeletable, body.rejectAny(unsupportedKeySettings...)); err != nil {
 		return response{}, err
 	}
-	k, err := req.space.ConfigureKey(req.ctx, req.mount, req.name, func(k *engines.Key) {
+	k, err := req.space.ConfigureKey(req.ctx, req.mount, req.name, func(k *vaultengines.Key) {
 		setIf(body, keyDecrypt, &k.MinDecryption, max(decrypt, 1))
 		setIf(body, keyEncrypt, &k.MinEncryption, encrypt)
 		setIf(body, keyDeletable, &k.Deletable, deletable)

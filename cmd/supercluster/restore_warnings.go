@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/internal/config"
-	"supercluster/internal/engines"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/roster"
@@ -54,9 +54,9 @@ func (r *inspectedRows) add(key, value []byte) error {
 	k, _, err := record.DecodeVersionKey(key)
 	r.hasKeys = r.hasKeys || k.Kind == record.KindKV
 	r.hasTraffic = r.hasTraffic || slices.Contains(trafficKinds, k.Kind)
-	r.hasLogins = r.hasLogins || engines.IsLease(k)
-	r.hasTransit = r.hasTransit || engines.IsKey(k)
-	r.hasStaticRoles = r.hasStaticRoles || engines.IsStaticRole(k)
+	r.hasLogins = r.hasLogins || vaultengines.IsLease(k)
+	r.hasTransit = r.hasTransit || vaultengines.IsKey(k)
+	r.hasStaticRoles = r.hasStaticRoles || vaultengines.IsStaticRole(k)
 	if err != nil || k == r.last || !slices.Contains(inspectedKinds, k.Kind) {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/audit"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/engines"
+	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
 	"supercluster/secrets/rotation"
 )
@@ -20,7 +20,7 @@ func (p *process) makeRotation() (err error) {
 		Version: p.version, Paused: c.Webhooks.Paused, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.health.IsServer,
 		Log: t.Log().With("part", "rotation"), Meter: t.Meter("rotation"),
 	})
-	p.secret.Engines = engines.New(p.secret.Store, p.secret.Rotation)
+	p.secret.Engines = vaultengines.New(p.secret.Store, p.secret.Rotation)
 	p.region.Handle(rotation.Method, p.secret.Rotation.Handle)
 	return err
 }

@@ -12,7 +12,7 @@ import (
 
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 )
 

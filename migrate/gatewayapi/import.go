@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 	"supercluster/migrate/conversion"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/vaultpolicy"
+	"supercluster/internal/compat/vaultpolicy"
 )
 
 // settings has the parameters of a policy, a login method or a role.

@@ -24,7 +24,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/hcltree"
+	"supercluster/internal/compat/hcltree"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/core"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

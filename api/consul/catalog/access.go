@@ -6,7 +6,7 @@ import (
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

@@ -8,7 +8,7 @@ import (
 
 	"supercluster/api/consul/convert"
 	"supercluster/api/consul/wire"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 )

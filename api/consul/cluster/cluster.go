@@ -16,7 +16,7 @@ import (
 	"supercluster/api/consul/wire"
 	"supercluster/api/core"
 	"supercluster/api/rpc"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/secrets/meshca"

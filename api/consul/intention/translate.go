@@ -13,7 +13,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
 	"supercluster/registry/policy"

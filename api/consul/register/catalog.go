@@ -16,7 +16,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"

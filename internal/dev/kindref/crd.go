@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"supercluster/internal/kubekinds"
+	"supercluster/internal/compat/kubekinds"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

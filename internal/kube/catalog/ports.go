@@ -9,8 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/compat/kubeport"
 	"supercluster/internal/kube/inject"
-	"supercluster/internal/kubeport"
 )
 
 // maxPorts is the limit of a service definition.

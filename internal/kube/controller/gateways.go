@@ -11,7 +11,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 	"supercluster/internal/kube/catalog"
 	"supercluster/internal/kube/gateways"
 )

@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 	"supercluster/internal/kube/gateways"
 	"supercluster/internal/testutil/wait"
 )

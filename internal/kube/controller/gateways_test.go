@@ -13,7 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 	"supercluster/internal/kube/gateways"
 	"supercluster/internal/testutil/wait"
 )

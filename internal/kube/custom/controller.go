@@ -17,9 +17,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"supercluster/internal/base/retry"
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
+	"supercluster/internal/compat/kubekinds"
 	"supercluster/internal/kube/owned"
-	"supercluster/internal/kubekinds"
 )
 
 const (

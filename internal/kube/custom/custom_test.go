@@ -19,8 +19,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/gatewayapi"
-	"supercluster/internal/kubekinds"
+	"supercluster/internal/compat/gatewayapi"
+	"supercluster/internal/compat/kubekinds"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/wait"

@@ -26,8 +26,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/compat/kubekinds"
 	"supercluster/internal/kube/owned"
-	"supercluster/internal/kubekinds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -7,7 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 	"supercluster/internal/kube/owned"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/compat/kubekinds"
 	"supercluster/internal/kube/owned"
-	"supercluster/internal/kubekinds"
 	"supercluster/registry/valid"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"supercluster/internal/base/retry"
-	"supercluster/internal/kubekinds"
+	"supercluster/internal/compat/kubekinds"
 )
 
 var definitions = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 	"supercluster/internal/kube/catalog"
 	"supercluster/internal/kube/inject"
 	"supercluster/internal/mesh/redirect"

@@ -10,7 +10,7 @@ import (
 	kube "sigs.k8s.io/controller-runtime/pkg/client"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 )
 
 // lookups has the objects that the last translation asked for. Only their changes cause another one.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"supercluster/internal/gatewayapi"
+	"supercluster/internal/compat/gatewayapi"
 	"supercluster/internal/kube/owned"
 )
 

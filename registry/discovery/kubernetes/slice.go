@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/kubeport"
+	"supercluster/internal/compat/kubeport"
 	"supercluster/registry/discovery"
 )
 

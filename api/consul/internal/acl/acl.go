@@ -25,7 +25,7 @@ import (
 	"supercluster/api/internal/logins"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/secrets/envelope"

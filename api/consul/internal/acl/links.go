@@ -8,7 +8,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 )
 
 // maxLinks limits the policies, roles and identities of a token or a role, which bounds the work to compile it.

@@ -9,7 +9,7 @@ import (
 	"supercluster/api/consul/endpoint"
 	"supercluster/api/consul/wire"
 	"supercluster/api/internal/logins"
-	"supercluster/internal/consulacl"
+	"supercluster/internal/compat/consulacl"
 )
 
 // The IDs of the built-in policies.

@@ -19,7 +19,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/syntax"
-	"supercluster/internal/hcltree"
+	"supercluster/internal/compat/hcltree"
 )
 
 // MaxRules limits the text of a policy, in bytes.

@@ -1,4 +1,4 @@
-// Package engines stores the mounts of the Vault API, and implements its transit and database engines.
+// Package vaultengines stores the mounts of the Vault API, and implements its transit and database engines.
 //
 // The state of a namespace is in records of the kind vault-engine, whose values are JSON:
 //
@@ -21,4 +21,4 @@
 //	I5 a secret that was not written through a mount is destroyed only on explicit request
 //
 // The package does not authorize. Engines is safe for concurrent use; a Space belongs to one goroutine.
-package engines
+package vaultengines

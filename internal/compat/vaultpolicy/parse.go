@@ -22,7 +22,7 @@ import (
 	jsontoken "github.com/hashicorp/hcl/json/token"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/hcltree"
+	"supercluster/internal/compat/hcltree"
 )
 
 // Limits of one policy.
