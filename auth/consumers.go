@@ -12,8 +12,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/apr1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/security/apr1"
 	"supercluster/registry"
 )
 

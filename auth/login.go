@@ -16,7 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 	"supercluster/registry"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"supercluster/internal/apr1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/fairqueue"
+	"supercluster/internal/security/apr1"
+	"supercluster/internal/security/fairqueue"
 	"supercluster/registry"
 )
 

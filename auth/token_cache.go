@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 )
 
 // tokenCacheBytes bounds the estimated memory of the verified tokens.

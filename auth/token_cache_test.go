@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 )
 
 func TestTokenCache_IsBounded(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 	"supercluster/registry"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"supercluster/internal/dialguard"
+	"supercluster/internal/security/dialguard"
 )
 
 // IssuerTransport returns a transport for Config.Issuers. Tenants specify the addresses of issuers, so it rejects

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redact"
+	"supercluster/internal/security/redact"
 )
 
 // TokenFile returns a TokenSource that reads a file for each call and each connection, so that the

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )

@@ -1,6 +1,6 @@
 package dns
 
-import "supercluster/internal/sourcelimit"
+import "supercluster/internal/security/sourcelimit"
 
 // limitSlots is the number of slots for sources. The table takes 512 KiB, however many sources there are.
 const limitSlots = 1 << 16

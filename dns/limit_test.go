@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 	"supercluster/internal/testutil/bubble"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 )
 
 // Limits of TCP connections, in total and for one source.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 )
 
 // slip is the share of queries over the rate limit that get a truncated response: every second one. A client whose address

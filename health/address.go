@@ -10,7 +10,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/dialguard"
+	"supercluster/internal/security/dialguard"
 	"supercluster/registry"
 )
 

@@ -27,7 +27,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/capacity"
+	"supercluster/internal/security/fairtable"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -62,9 +62,9 @@ type Service struct {
 	started time.Time
 	outbox  outbox
 	metrics metrics
-	keys    capacity.Shares // counters in all tables
-	rules   capacity.Shares // tables
-	streams capacity.Shares // connections that are counted here
+	keys    fairtable.Shares // counters in all tables
+	rules   fairtable.Shares // tables
+	streams fairtable.Shares // connections that are counted here
 	// stopping is closed when Run ends.
 	stopping chan struct{}
 
@@ -79,7 +79,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	s := &Service{
 		cfg: cfg, epoch: rand.Uint64() | 1, started: time.Now(), tables: map[string]*table{}, stopping: make(chan struct{}),
-		keys: capacity.Shares{PerTenant: maxKeys}, rules: capacity.Shares{PerTenant: maxRules}, streams: capacity.Shares{PerTenant: maxStreams},
+		keys: fairtable.Shares{PerTenant: maxKeys}, rules: fairtable.Shares{PerTenant: maxRules}, streams: fairtable.Shares{PerTenant: maxStreams},
 		outbox: outbox{nodes: cfg.Nodes, queues: map[string][]pending{}},
 	}
 	return s, s.measure(cfg.Meter)

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/capacity"
+	"supercluster/internal/security/fairtable"
 	"supercluster/limits/rule"
 )
 
-// Bounds of a node's memory. A key takes some 170 bytes. maxRules and maxKeys are for one tenant; see capacity.Shares.
+// Bounds of a node's memory. A key takes some 170 bytes. maxRules and maxKeys are for one tenant; see fairtable.Shares.
 const (
 	maxRules    = 100_000
 	maxRuleKeys = 100_000
@@ -114,7 +114,7 @@ func (s *Service) counterOf(t *table, k key) *counter {
 // evict forgets a key with a nearly full bucket.
 func (s *Service) evict(t *table) {
 	now := s.now()
-	delete(t.counters, capacity.Fullest(t.counters, func(c *counter) float64 { return c.bucket.Level(&t.rule, now) }))
+	delete(t.counters, fairtable.Fullest(t.counters, func(c *counter) float64 { return c.bucket.Level(&t.rule, now) }))
 	s.keys.Add(t.rule.Tenant, -1)
 	s.metrics.evicted.Add(1)
 }

@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/apr1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/tree"
+	"supercluster/internal/security/apr1"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/valid"

@@ -16,7 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/fairqueue"
+	"supercluster/internal/security/fairqueue"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"
 )

@@ -10,7 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/leading"
-	"supercluster/internal/signedhook"
+	"supercluster/internal/security/signedhook"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"

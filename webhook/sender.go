@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"supercluster/internal/dialguard"
-	"supercluster/internal/signedhook"
+	"supercluster/internal/security/dialguard"
+	"supercluster/internal/security/signedhook"
 	"supercluster/registry"
 )
 

@@ -14,7 +14,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/signedhook"
+	"supercluster/internal/security/signedhook"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

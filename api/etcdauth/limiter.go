@@ -3,7 +3,7 @@ package etcdauth
 import (
 	"net/netip"
 
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 )
 
 // Limits on the failed logins of one user from one address.

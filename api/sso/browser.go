@@ -10,7 +10,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 	"supercluster/registry/valid"
 )
 

@@ -10,7 +10,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"

@@ -13,7 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 	"supercluster/registry/policy"
 	"supercluster/registry/valid"
 )

@@ -19,7 +19,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 	"supercluster/registry/valid"

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redact"
+	"supercluster/internal/security/redact"
 )
 
 // Domain is the domain of every ErrorInfo that this API sends.

@@ -8,7 +8,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 )
 
 // admission decides which clients may begin a handshake, the most expensive operation that an unauthenticated client can

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/apr1"
+	"supercluster/internal/security/apr1"
 	"supercluster/migrate/conversion"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 )
 
 // Limits of the connections that others opened. Those that this node dials are bounded by Dragonboat and the links.

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/apr1"
+	"supercluster/internal/security/apr1"
 	"supercluster/registry/policy"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/dialguard"
+	"supercluster/internal/security/dialguard"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/discoveryspec"

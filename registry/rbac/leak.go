@@ -3,7 +3,7 @@ package rbac
 import (
 	"strings"
 
-	"supercluster/internal/redact"
+	"supercluster/internal/security/redact"
 )
 
 // ContainsToken reports whether a text contains an API token, or at least half of the secret of one.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redact"
+	"supercluster/internal/security/redact"
 )
 
 // A token is TokenPrefix, the accessor, an underscore, the secret and a checksum. The prefix and the

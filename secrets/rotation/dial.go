@@ -5,7 +5,7 @@ import (
 	"syscall"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/dialguard"
+	"supercluster/internal/security/dialguard"
 )
 
 // dialer returns a dialer that applies the address filter of webhooks, after name resolution.

@@ -14,8 +14,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/dialguard"
-	"supercluster/internal/signedhook"
+	"supercluster/internal/security/dialguard"
+	"supercluster/internal/security/signedhook"
 	"supercluster/registry/secretspec"
 )
 

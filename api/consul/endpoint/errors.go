@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redact"
+	"supercluster/internal/security/redact"
 )
 
 // Unwrap returns the error with a kind, for logs, metrics and the audit log. Consul responds to many

@@ -10,7 +10,7 @@ import (
 	"supercluster/api/status"
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/redact"
+	"supercluster/internal/security/redact"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/dialguard"
+	"supercluster/internal/security/dialguard"
 )
 
 const (

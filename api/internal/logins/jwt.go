@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/certs/acmespec"
-	"supercluster/internal/signedhook"
+	"supercluster/internal/security/signedhook"
 	"supercluster/registry"
 )
 

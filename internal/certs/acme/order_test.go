@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/signedhook"
+	"supercluster/internal/security/signedhook"
 	"supercluster/internal/testutil/testacme"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"

@@ -21,8 +21,8 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/dialguard"
-	"supercluster/internal/signedhook"
+	"supercluster/internal/security/dialguard"
+	"supercluster/internal/security/signedhook"
 )
 
 const (

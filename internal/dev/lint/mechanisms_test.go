@@ -26,7 +26,7 @@ var mechanisms = []struct {
 	{"retry.Backoff", regexp.MustCompile(`(?i)^min\((max\(|cmp\.Or\()?(2 \* \S*(pause|wait|delay|backoff|retry|limit),|\S*(pause|wait|delay|backoff|retry) (\* 2,|<<))`), []string{
 		"registry/discovery/write.go", // doubles the size of a batch
 	}},
-	{"sourcelimit.Source", regexp.MustCompile(`\.Prefix\((64|min\(.*, 64\))\)$`), []string{"internal/sourcelimit/sourcelimit.go"}},
+	{"sourcelimit.Source", regexp.MustCompile(`\.Prefix\((64|min\(.*, 64\))\)$`), []string{"internal/security/sourcelimit/sourcelimit.go"}},
 	{"overlap.Search", regexp.MustCompile(`^conversion\.Advance\(`), []string{"migrate/internal/overlap/overlap.go"}},
 }
 

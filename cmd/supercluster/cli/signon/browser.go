@@ -20,7 +20,7 @@ import (
 
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 )
 
 // hasBrowser reports whether a browser that this process starts is likely to reach the user.

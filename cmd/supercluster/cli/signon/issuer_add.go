@@ -10,7 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 )
 
 // issuerFlags holds the flags of `issuer add`. Most of them set a field of the issuer directly.

@@ -9,7 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 )
 
 // provider is an OpenID Connect provider, as the CLI uses it for one login.

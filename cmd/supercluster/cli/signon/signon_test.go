@@ -15,7 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/oidc"
+	"supercluster/internal/security/oidc"
 	"supercluster/internal/testutil/testoidc"
 )
 

@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"time"
 
-	"supercluster/internal/oidc"
 	"supercluster/internal/proxy/forward"
 	"supercluster/internal/proxy/message"
 	"supercluster/internal/proxy/upstream"
+	"supercluster/internal/security/oidc"
 )
 
 var errNoService = errors.New("the service does not exist")

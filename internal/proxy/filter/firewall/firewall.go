@@ -17,7 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 	"supercluster/waf"
 	"supercluster/waf/engine"
 	"supercluster/waf/rules"

@@ -7,7 +7,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/proxy/message"
-	"supercluster/internal/sourcelimit"
+	"supercluster/internal/security/sourcelimit"
 	"supercluster/limits/rule"
 )
 

@@ -21,9 +21,9 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/capacity"
 	"supercluster/internal/proxy/filter"
 	"supercluster/internal/proxy/message"
+	"supercluster/internal/security/fairtable"
 	"supercluster/limits/rule"
 )
 
@@ -37,8 +37,8 @@ type Set struct {
 	seed    maphash.Seed
 	started time.Time
 	metrics metrics
-	keys    capacity.Shares // counters in all tables
-	added   chan struct{}   // wakes Run for a new table
+	keys    fairtable.Shares // counters in all tables
+	added   chan struct{}    // wakes Run for a new table
 
 	mu     sync.Mutex
 	tables map[tableID]*table

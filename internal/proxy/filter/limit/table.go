@@ -6,7 +6,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/capacity"
+	"supercluster/internal/security/fairtable"
 	"supercluster/limits/rule"
 )
 
@@ -73,7 +73,7 @@ func (t *table) counter(id uint64, now time.Duration) *counter {
 
 // evict forgets a key with a nearly full bucket.
 func (t *table) evict(now time.Duration) {
-	t.forget(capacity.Fullest(t.counters, func(c *counter) float64 { return c.bucket.Level(&t.rule, now) }))
+	t.forget(fairtable.Fullest(t.counters, func(c *counter) float64 { return c.bucket.Level(&t.rule, now) }))
 	t.set.metrics.evicted.WithLabelValues(t.rule.Tenant).Inc()
 }
 

@@ -1,5 +1,5 @@
-// Package capacity keeps one tenant from filling a table that all share. It is safe for concurrent use.
-package capacity
+// Package fairtable keeps one tenant from filling a table that all share. It is safe for concurrent use.
+package fairtable
 
 import (
 	"math"
