@@ -9,8 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/leading"
 	"supercluster/internal/security/signedhook"
+	"supercluster/internal/tasks/leading"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/leading"
+	"supercluster/internal/tasks/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/secrets/envelope"

@@ -5,7 +5,7 @@ import (
 
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/certs/acme"
-	"supercluster/internal/leading"
+	"supercluster/internal/tasks/leading"
 )
 
 // acmePart obtains and renews certificates while this node is the leader.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/leading"
 	"supercluster/internal/mesh/addressing"
+	"supercluster/internal/tasks/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

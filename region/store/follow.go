@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/following"
+	"supercluster/internal/tasks/following"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

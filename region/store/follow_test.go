@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/following"
+	"supercluster/internal/tasks/following"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/region/record"
 )

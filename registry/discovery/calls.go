@@ -6,7 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/leading"
+	"supercluster/internal/tasks/leading"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 )

@@ -17,7 +17,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/following"
+	"supercluster/internal/tasks/following"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/rbac"

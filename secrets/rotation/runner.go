@@ -11,7 +11,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/leading"
+	"supercluster/internal/tasks/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"

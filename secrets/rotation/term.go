@@ -10,7 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/following"
+	"supercluster/internal/tasks/following"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

@@ -12,7 +12,7 @@ import (
 	"supercluster/api/consul/wire"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/following"
+	"supercluster/internal/tasks/following"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )

@@ -13,7 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/leading"
+	"supercluster/internal/tasks/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"

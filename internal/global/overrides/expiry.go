@@ -9,7 +9,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/leading"
+	"supercluster/internal/tasks/leading"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
