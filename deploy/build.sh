@@ -82,7 +82,7 @@ image() {
 	local directories=() roots=${CA_BUNDLE:-$(python3 -m certifi)}
 	for platform in $linux; do
 		compile "$platform"
-		build "$platform" internal/kube supercluster-controller off
+		build "$platform" kubernetes supercluster-controller off
 		directories+=("$work/$platform")
 	done
 	"$work/pack" image "$version" "$commit" "$roots" "${directories[@]}" >"$dist/supercluster.oci.tar"

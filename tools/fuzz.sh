@@ -27,7 +27,7 @@ built=
 fuzz() {
   local package=${1%/*} name=${1##*/}
   if [ "$built" != "$package" ]; then
-    # The package may belong to another module, such as internal/kube.
+    # The package may belong to another module, such as kubernetes.
     go -C "$package" test -c -vet=off -ldflags=-w -gcflags="${FUZZCOVER:-.}=-d=libfuzzer" -o "$work/fuzz.test" || return
     built=$package
   fi

@@ -24,5 +24,5 @@ golangci=$prefix/bin/golangci-lint
 	GOBIN=$prefix/bin go install -ldflags=-w "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$golangci_version"
 "$golangci" run ./...
 (cd bench && "$golangci" run ./...)
-(cd internal/kube && "$golangci" run ./...)
+(cd kubernetes && "$golangci" run ./...)
 (cd conformance/gateway-api && "$golangci" run ./...)

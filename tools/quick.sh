@@ -25,8 +25,8 @@ base_commit() {
 
 base=$(git rev-parse --verify "${BASE:-$(base_commit)}^{commit}")
 changed=$({ git diff --name-only "$base" --; git ls-files --others --exclude-standard; } | sort -u)
-# A change of test data is one of its package; a package may be gone, and those of bench/ and internal/kube are modules of their own.
-mapfile -t packages < <(sed -e 's,/testdata/.*,/x,' <<<"$changed" | grep / | grep -v -e '^bench/' -e '^internal/kube/' -e '^api/gen/' | xargs -r -n1 dirname | sort -u |
+# A change of test data is one of its package; a package may be gone, and those of bench/ and kubernetes are modules of their own.
+mapfile -t packages < <(sed -e 's,/testdata/.*,/x,' <<<"$changed" | grep / | grep -v -e '^bench/' -e '^kubernetes/' -e '^api/gen/' | xargs -r -n1 dirname | sort -u |
   while read -r dir; do compgen -G "$dir/*.go" >/dev/null && echo "./$dir"; done)
 mapfile -t files < <(grep '\.go$' <<<"$changed" | grep -v '^api/gen/' | while read -r file; do [ -f "$file" ] && echo "$file"; done)
 
@@ -39,7 +39,7 @@ fi
 [ ${#packages[@]} -eq 0 ] || "${tool[@]}" staticcheck "${packages[@]}"
 go test -count=1 ./internal/dev/lint
 [ ${#packages[@]} -eq 0 ] || go test -json -short -timeout 100s "${packages[@]}" | go run ./internal/dev/testlines
-if grep -q '^internal/kube/' <<<"$changed"; then (cd internal/kube && go vet ./... && go test -short -timeout 100s ./...); fi
+if grep -q '^kubernetes/' <<<"$changed"; then (cd kubernetes && go vet ./... && go test -short -timeout 100s ./...); fi
 
 echo "left out, and run by make lint and make test-all: the race detector, tests that skip with -short, packages that only import what changed$(
   grep -q '^bench/' <<<"$changed" && echo ', the changes in bench/')"

@@ -61,7 +61,7 @@ fast_tier() {
 	# `go test` starts packages in the order given, so the slowest go first.
 	run "$keep" "${fewer_collections[@]}" -skip "$slow|$long" ./cmd/supercluster ./xds ./federation ./region ./...
 	(cd bench && go test "${flags[@]}" ./unary ./gate ./fleet/...)
-	go -C internal/kube test -json "${flags[@]}" "${fewer_collections[@]}" ./... | .tools/testlines
+	go -C kubernetes test -json "${flags[@]}" "${fewer_collections[@]}" ./... | .tools/testlines
 	echo "The slow tests in tools/slow-tests.txt, the race detector and the upgrade tests run in \`make test-all\`."
 }
 
@@ -178,7 +178,7 @@ race-suites)
 	race_tier ./test/... ./chaos/...
 	race -run '^TestKillLeader$' ./chaos/leaders
 	;;
-race-controller) with_cgo go -C internal/kube test -race "${flags[@]}" ./... ;;
+race-controller) with_cgo go -C kubernetes test -race "${flags[@]}" ./... ;;
 race-servers) race_tier ./api/server ./xds ;;
 race-federation) race -timeout 40m -skip '^TestOperatorActions$' ./federation ;;
 race-operator) race_tier -run '^TestOperatorActions$' ./federation ;;

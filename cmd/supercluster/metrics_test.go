@@ -89,7 +89,7 @@ func TestMetrics(t *testing.T) {
 		known[metricName.FindString((<-ofProxy).String())] = true
 	}
 	for _, pkg := range []string{"controller", "gateways"} { // another module, so it cannot be imported
-		source, err := os.ReadFile("../../internal/kube/" + pkg + "/metrics.go")
+		source, err := os.ReadFile("../../kubernetes/" + pkg + "/metrics.go")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,7 +6,7 @@ import (
 	"supercluster/region/record"
 )
 
-// ownerMark matches the end of a change message with which a controller claims a record. See internal/kube/owned.
+// ownerMark matches the end of a change message with which a controller claims a record. See kubernetes/internal/owned.
 var ownerMark = regexp.MustCompile(`\[owner [^\]]+\]$`)
 
 // markOf returns the owner's mark in the change message of an item, or nothing.

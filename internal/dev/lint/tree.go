@@ -17,7 +17,7 @@ import (
 const module = "supercluster/"
 
 // controllerModule is the nested module that is part of the product, and follows the same rules.
-const controllerModule = "internal/kube"
+const controllerModule = "kubernetes"
 
 // sourceFile is one parsed Go file of the module.
 type sourceFile struct {

@@ -1,0 +1,79 @@
+package catalog
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	kube "sigs.k8s.io/controller-runtime/pkg/client"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/kubernetes/internal/inject"
+	"supercluster/registry/valid"
+)
+
+// CheckID is the external check that holds the readiness of a pod.
+const CheckID = "readiness"
+
+// maxLabels and maxLabelKey keep the metadata within the limits of an instance.
+const maxLabels, maxLabelKey = 60, 128
+
+// Instance is an instance and the pod that it describes, or the Service of whose endpoints it is one.
+type Instance struct {
+	*pb.Instance
+	From  kube.Object
+	Ready bool
+}
+
+func (b *builder) addInstance(service string, pod *corev1.Pod, all ports, ready bool) {
+	if pod.Status.PodIP == "" {
+		return
+	}
+	in := &pb.Instance{
+		Tenant: b.Tenant, Namespace: b.Name, Service: service, Id: pod.Name, Address: pod.Status.PodIP, Zone: b.Zones[pod.Spec.NodeName],
+		Port: all[0].on(pod), Ports: map[string]uint32{}, Metadata: b.metadata(pod), Draining: pod.DeletionTimestamp != nil,
+		Checks: []*pb.Check{{Id: CheckID, Type: pb.CheckType_CHECK_TYPE_EXTERNAL}},
+	}
+	if in.Port == 0 {
+		b.Plan.Warn(pod, InvalidPort, "The pod is not registered, because it has no port named %s, which is the default port of %s", &all[0].target, service)
+		return
+	}
+	for _, p := range all {
+		if number := p.on(pod); p.name != "" && number != 0 {
+			in.Ports[p.name] = number
+		}
+	}
+	if inject.RunsAs(pod) != "" {
+		in.SidecarPort = inject.SidecarPort
+	}
+	b.Plan.Instances = append(b.Plan.Instances, Instance{in, pod, ready})
+}
+
+func isReady(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+func (b *builder) metadata(pod *corev1.Pod) map[string]string {
+	out := map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(pod.Labels)) {
+		if len(key) <= maxLabelKey && len(out) < maxLabels {
+			out[key] = pod.Labels[key]
+		}
+	}
+	out[OwnerKey], out["kubernetes-namespace"], out["kubernetes-node"] = b.Owner, b.Name, pod.Spec.NodeName
+	return out
+}
+
+// Label returns a Kubernetes name unchanged if it is a DNS label, and otherwise its start and a hash.
+func Label(name string) string {
+	if valid.IsLabel(name) {
+		return name
+	}
+	sum := sha256.Sum256([]byte(name))
+	return fmt.Sprintf("%.46s-%x", strings.ReplaceAll(name, ".", "-"), sum[:8])
+}

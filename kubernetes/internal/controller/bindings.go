@@ -1,0 +1,121 @@
+package controller
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/kubernetes/internal/catalog"
+)
+
+// consumersRole lets built-in proxies check API keys and passwords. Unlike the role authenticator, it does not let
+// them register as auth servers.
+const consumersRole = "k8s-consumers"
+
+// bindingPrefix starts the names of a namespace's bindings. A hash keeps a-b/c apart from a/b-c.
+func (s *settings) bindingPrefix(namespace string) string {
+	sum := sha256.Sum256([]byte(s.cluster + "/" + namespace))
+	return fmt.Sprintf("k8s-%x-", sum[:8])
+}
+
+func (s *settings) bindingName(namespace, account string) string {
+	return catalog.Label(s.bindingPrefix(namespace) + account)
+}
+
+func (s *settings) bindingDescription() string {
+	return "Managed by the Kubernetes controller " + s.owner()
+}
+
+func (s *settings) ownsBinding(b *pb.Binding) bool {
+	return strings.HasPrefix(b.GetName(), "k8s-") && b.GetDescription() == s.bindingDescription()
+}
+
+func (p *pass) subjects(account string) []*pb.Subject {
+	return []*pb.Subject{{Type: &pb.Subject_Kubernetes{Kubernetes: &pb.KubernetesSubject{Cluster: p.cluster, Account: p.in.Name + "/" + account}}}}
+}
+
+// wantedBindings lets each of the accounts assume the service of its name, and those of gateways run a proxy.
+// The proxies receive the backends in other namespaces because their routes lead there.
+func (p *pass) wantedBindings(accounts []string) map[string]*pb.Binding {
+	wanted := map[string]*pb.Binding{}
+	add := func(name, account string) *pb.Binding {
+		name = p.bindingName(p.in.Name, name)
+		wanted[name] = &pb.Binding{
+			Tenant: p.Tenant, Name: name, Description: p.bindingDescription(), Namespaces: []string{p.in.Name}, Subjects: p.subjects(account),
+		}
+		return wanted[name]
+	}
+	for _, account := range accounts {
+		add(account, account).Services = []string{account}
+	}
+	for _, account := range p.demand.Accounts {
+		add(account+".proxy", account).Roles = []string{"proxy"}
+	}
+	for _, account := range p.demand.Verifiers { // a separate binding, so that a rejection leaves the proxies running
+		add(account+".consumers", account).Roles = []string{consumersRole}
+	}
+	return wanted
+}
+
+// ensureRole creates the role that a binding is about to need.
+func (p *pass) ensureRole(ctx context.Context) error {
+	return p.region.ensure(ctx, &pb.GetResourceRequest{Kind: "role", Tenant: p.Tenant, Name: consumersRole}, &pb.Resource{Value: &pb.Resource_Role{Role: &pb.Role{
+		Tenant: p.Tenant, Name: consumersRole, Description: "Lets the proxies of Kubernetes Gateways check API keys and passwords.",
+		Rules: []*pb.RoleRule{{Verbs: []string{"discover"}, Kinds: []string{"consumer"}}},
+	}}})
+}
+
+func (p *pass) putBindings(ctx context.Context, wanted map[string]*pb.Binding) error {
+	for name, want := range wanted {
+		old := p.have.bindings[name]
+		want.Meta = old.GetMeta()
+		if old != nil && (!p.ownsBinding(old) || proto.Equal(old, want)) {
+			continue
+		}
+		if slices.Contains(want.GetRoles(), consumersRole) {
+			if err := p.settle(p.in, "role "+consumersRole, p.ensureRole(ctx)); err != nil {
+				return err
+			}
+		}
+		request := &pb.PutResourceRequest{Resource: &pb.Resource{Value: &pb.Resource_Binding{Binding: want}}, CreateOnly: old == nil}
+		response, err := p.region.resources.PutResource(ctx, request) // bindings do not support expect_revision
+		p.have.add(response.GetResource())
+		if err := p.settle(p.in, "binding "+name, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pass) removeBindings(ctx context.Context, wanted map[string]*pb.Binding) error {
+	for name, old := range p.have.bindings {
+		if wanted[name] != nil || !p.ownsBinding(old) || p.demand.unknown && len(old.GetRoles()) > 0 {
+			continue
+		}
+		if err := p.region.delete(ctx, "binding", "", name, 0); err != nil {
+			return err
+		}
+		delete(p.have.bindings, name)
+	}
+	return nil
+}
+
+// mayAssume asks the region, because any role or binding can grant the permission.
+func (p *pass) mayAssume(ctx context.Context, g grant) (bool, error) {
+	if allowed, ok := p.have.grants[g]; ok {
+		return allowed, nil
+	}
+	response, err := p.region.rbac.CheckAccess(ctx, &pb.CheckAccessRequest{
+		Tenant: p.Tenant, Namespace: p.in.Name, Verb: "assume", Kind: "workload", Name: g.service, Subjects: p.subjects(g.account),
+	})
+	if err != nil {
+		return false, err
+	}
+	p.have.grants[g] = response.GetAllowed()
+	return response.GetAllowed(), nil
+}

@@ -1,0 +1,25 @@
+package controller
+
+import (
+	"k8s.io/client-go/dynamic"
+	ctrl "sigs.k8s.io/controller-runtime"
+
+	"supercluster/kubernetes/internal/custom"
+	"supercluster/kubernetes/internal/gateways"
+)
+
+// addCustomResources adds the controller of custom resources to a manager, if a flag asks for it. g can be nil.
+func (r *reconciler) addCustomResources(m ctrl.Manager, g *gateways.Controller) error {
+	if !r.customResources {
+		return nil
+	}
+	cluster, err := dynamic.NewForConfigAndClient(m.GetConfig(), m.GetHTTPClient())
+	if err != nil {
+		return err
+	}
+	c := custom.New(custom.Config{Cluster: cluster, Region: r.region, Owner: r.owner() + "/resources", Tenant: r.Tenant, Now: r.now})
+	if g != nil {
+		g.UsePolicies(c)
+	}
+	return m.Add(c)
+}
