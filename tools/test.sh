@@ -125,7 +125,7 @@ seeds_tier() {
 	SUPERCLUSTER_WAF_SEEDS=30 run -run TestPrefilter ./waf/engine
 	SUPERCLUSTER_MOVE_SEEDS=3000 run ./federation/internal/move
 	SUPERCLUSTER_ENGINE_SEEDS=40 run -run TestEngines_Differential ./xds
-	SUPERCLUSTER_PROXY_BODY_MB=5120 run ./internal/proxy/httpserver
+	SUPERCLUSTER_PROXY_BODY_MB=5120 run ./proxy/internal/httpserver
 	FEED_SEEDS=3000 run -run Property ./federation/feed
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds ./region
 }

@@ -29,9 +29,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/auth"
-	"supercluster/internal/proxy"
-	proxyaccess "supercluster/internal/proxy/filter/access"
 	"supercluster/internal/testutil/wait"
+	"supercluster/proxy"
 	"supercluster/registry"
 	"supercluster/xds/resources"
 )
@@ -115,7 +114,7 @@ func (r *registryOf) authenticator(t testing.TB, c auth.Config, consumers ...*pb
 		write := sync.OnceFunc(func() { r.consumers(t, consumers...) }) // their namespaces may not exist yet
 		configureBuiltin(t, func(p *proxy.Config) {
 			write()
-			p.Access, p.Log = proxyaccess.Config{Secrets: c.Secrets, Issuers: c.Issuers, Now: c.Now}, cmp.Or(c.Log, p.Log)
+			p.Access, p.Log = proxy.Access{Secrets: c.Secrets, Issuers: c.Issuers, Now: c.Now}, cmp.Or(c.Log, p.Log)
 		})
 		return a
 	}

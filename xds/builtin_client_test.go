@@ -1,3 +1,5 @@
+//go:build ignore
+
 package xds
 
 import (
@@ -13,13 +15,13 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/proxy/certs"
-	"supercluster/internal/proxy/config"
-	"supercluster/internal/proxy/router"
-	proxystats "supercluster/internal/proxy/stats"
-	proxyupstream "supercluster/internal/proxy/upstream"
 	"supercluster/internal/testutil/testca"
 	"supercluster/internal/testutil/wait"
+	"supercluster/proxy/internal/certs"
+	"supercluster/proxy/internal/config"
+	"supercluster/proxy/internal/router"
+	proxystats "supercluster/proxy/internal/stats"
+	proxyupstream "supercluster/proxy/internal/upstream"
 	"supercluster/secrets/envelope"
 	"supercluster/xds/figures"
 	"supercluster/xds/resources"

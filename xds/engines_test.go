@@ -14,8 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"supercluster/internal/proxy"
-	"supercluster/internal/proxy/config"
+	"supercluster/proxy"
 	"supercluster/xds/resources"
 )
 
@@ -211,7 +210,7 @@ func configureBuiltin(t testing.TB, edit func(*proxy.Config)) {
 func runBuiltin(t testing.TB, o resources.EnvoyBootstrapOptions) *envoy {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context())) // later cleanups still need the proxy
 	log, reopen := &syncBuffer{}, make(chan struct{}, 1)
-	c := proxy.Config{Source: config.Source{Bootstrap: o}, Admin: o.Admin, Reopen: reopen, Log: slog.New(slog.NewTextHandler(log, nil))}
+	c := proxy.Config{Source: proxy.Source{Bootstrap: o}, Admin: o.Admin, Reopen: reopen, Log: slog.New(slog.NewTextHandler(log, nil))}
 	for at, char := range t.Name() + "/" {
 		if edit, ok := builtinEdits.Load(t.Name()[:at]); ok && char == '/' {
 			edit.(func(*proxy.Config))(&c)

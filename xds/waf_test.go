@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/proxy"
 	"supercluster/internal/testutil/wait"
+	"supercluster/proxy"
 	"supercluster/waf"
 	"supercluster/waf/rules"
 	"supercluster/xds/resources"

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,16 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"supercluster/agent/consul"
 	"supercluster/auth"
-	"supercluster/internal/proxy/certs"
-	"supercluster/internal/proxy/filter"
-	"supercluster/internal/proxy/filter/access"
-	proxywaf "supercluster/internal/proxy/filter/firewall"
-	"supercluster/internal/proxy/filter/limit"
-	"supercluster/internal/proxy/stats"
 	"supercluster/internal/telemetry"
 )
 
@@ -83,13 +72,8 @@ func TestMetrics(t *testing.T) {
 	for _, i := range tel.Instruments() {
 		known[i.Name] = true
 	}
-	ofProxy := make(chan *prometheus.Desc, 100) // likewise
-	proxyMetrics(t).Describe(ofProxy)
-	for len(ofProxy) > 0 {
-		known[metricName.FindString((<-ofProxy).String())] = true
-	}
 	for _, pkg := range []string{"controller", "gateways"} { // another module, so it cannot be imported
-		source, err := os.ReadFile("../../kubernetes/" + pkg + "/metrics.go")
+		source, err := os.ReadFile("../../kubernetes/internal/" + pkg + "/metrics.go")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -104,7 +88,11 @@ func TestMetrics(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range metricName.FindAllString(string(text), -1) {
-			if found++; !known[name] {
+			if strings.HasPrefix(name, "supercluster_proxy_") {
+				continue // package proxy checks these
+			}
+			found++
+			if !known[name] {
 				t.Errorf("%s names the metric %s, and nothing registers it", path, name)
 			}
 		}
@@ -112,19 +100,6 @@ func TestMetrics(t *testing.T) {
 	if found < len(known)/2+10 {
 		t.Errorf("only %d names were found", found)
 	}
-}
-
-// proxyMetrics returns the metrics of all parts of the built-in proxy.
-func proxyMetrics(t *testing.T) *prometheus.Registry {
-	all := prometheus.NewRegistry()
-	all.MustRegister(new(stats.Registry), certs.NewStore())
-	env := filter.Env{Metrics: all, Log: slog.New(slog.DiscardHandler)}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := errors.Join(limit.New(env).Run(ended), proxywaf.New(env, proxywaf.Config{}).Run(ended), access.New(env, access.Config{}).Run(ended)); err != nil {
-		t.Fatal(err)
-	}
-	return all
 }
 
 const metricsPage = `# Metrics

@@ -7,8 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"supercluster/internal/proxy"
-	"supercluster/internal/proxy/config"
+	"supercluster/proxy"
 	"supercluster/xds/resources"
 )
 
@@ -21,7 +20,7 @@ func runBuiltin(ctx context.Context, cfg Config) error {
 	defer func() { _ = log.Close() }()
 	home := cfg.Regions[0]
 	err = proxy.Run(ctx, proxy.Config{
-		Source: config.Source{Version: cfg.Version, Bootstrap: resources.EnvoyBootstrapOptions{
+		Source: proxy.Source{Version: cfg.Version, Bootstrap: resources.EnvoyBootstrapOptions{
 			ID: proxyID, Gateway: gatewayName, Servers: []string{home.GRPC}, Region: home.Name,
 		}},
 		Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})),

@@ -18,11 +18,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/heapgoal"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/proxy"
-	"supercluster/internal/proxy/config"
-	"supercluster/internal/proxy/filter/access"
-	"supercluster/internal/proxy/filter/firewall"
-	"supercluster/internal/proxy/listener"
+	"supercluster/proxy"
 	"supercluster/xds/resources"
 )
 
@@ -39,8 +35,8 @@ type builtinRun struct {
 	log      *slog.Logger
 	notifier *lifecycle.Notifier
 	signals  *proxySignals
-	access   access.Config
-	firewall firewall.Config
+	access   proxy.Access
+	firewall proxy.Firewall
 	// required is the number of listeners without which the proxy does not start.
 	required int
 }
@@ -66,12 +62,12 @@ func (r *proxyRun) runBuiltin(cmd *cobra.Command) error {
 	if err := b.findServers(cmd.Context(), token != nil); err != nil {
 		return err
 	}
-	return b.serve(cmd.Context(), config.Source{Bootstrap: r.resolved, Token: token, DataDir: r.engine.dataDir})
+	return b.serve(cmd.Context(), proxy.Source{Bootstrap: r.resolved, Token: token, DataDir: r.engine.dataDir})
 }
 
 // findServers resolves the options of the proxy. It waits for a server unless --data-dir has those of an earlier run.
 func (b *builtinRun) findServers(ctx context.Context, hasToken bool) error {
-	saved, ok := config.Saved(b.engine.dataDir)
+	saved, ok := proxy.Saved(b.engine.dataDir)
 	if !ok {
 		_, err := b.awaitBootstrap(ctx)
 		return err
@@ -111,7 +107,7 @@ func (b *builtinRun) useSaved(c *cli.Client, saved resources.EnvoyBootstrapOptio
 }
 
 // serve runs the proxy until it has drained.
-func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
+func (b *builtinRun) serve(ctx context.Context, source proxy.Source) error {
 	const exitInterrupted = 130
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
@@ -131,7 +127,7 @@ func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
 		Source: source, Admin: b.envoy.Admin, DrainTimeout: b.config.DrainTimeout, MinDrain: b.config.MinDrain,
 		Log: b.log, Force: b.signals.force, Reopen: b.signals.reopen, Access: b.access, Firewall: b.firewall,
 		Listening: b.announce, Leave: b.status.server.Leaving(),
-		Ready: func(addresses []listener.Address, _ string) {
+		Ready: func(addresses []proxy.Address, _ string) {
 			slow.Stop()
 			if incomplete = b.checkListeners(addresses); incomplete != nil {
 				cancel()
@@ -149,7 +145,7 @@ func (b *builtinRun) serve(ctx context.Context, source config.Source) error {
 }
 
 // announce prints the ready line.
-func (b *builtinRun) announce(addresses []listener.Address, admin string) {
+func (b *builtinRun) announce(addresses []proxy.Address, admin string) {
 	listeners := make([]envoy.Listener, len(addresses))
 	for i, a := range addresses {
 		listeners[i] = envoy.Listener{Name: a.Name, Address: a.Address}
@@ -158,7 +154,7 @@ func (b *builtinRun) announce(addresses []listener.Address, admin string) {
 }
 
 // checkListeners fails if a required listener is not open, and warns if there is none.
-func (b *builtinRun) checkListeners(addresses []listener.Address) error {
+func (b *builtinRun) checkListeners(addresses []proxy.Address) error {
 	open := map[string]bool{}
 	for _, a := range addresses {
 		open[a.Name] = true

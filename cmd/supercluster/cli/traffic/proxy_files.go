@@ -9,7 +9,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/cmd/supercluster/internal/standalone"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/proxy/config"
+	"supercluster/proxy"
 	"supercluster/registry"
 	"supercluster/registry/rbac"
 	"supercluster/xds/envoyconf"
@@ -49,11 +49,11 @@ func (b *builtinRun) runFiles(cmd *cobra.Command) error {
 		return err
 	}
 	b.required = report.Listeners
-	return b.serveRegion(cmd.Context(), region, config.Source{Bootstrap: b.embeddedOptions(in), Dial: region.Dial})
+	return b.serveRegion(cmd.Context(), region, proxy.Source{Bootstrap: b.embeddedOptions(in), Dial: region.Dial})
 }
 
 // serveRegion runs the proxy and its region. The region stops last, so health checks continue during the drain.
-func (b *builtinRun) serveRegion(ctx context.Context, region *standalone.Region, source config.Source) (err error) {
+func (b *builtinRun) serveRegion(ctx context.Context, region *standalone.Region, source proxy.Source) (err error) {
 	regionCtx, stopRegion := context.WithCancel(context.WithoutCancel(ctx))
 	ctx, stopProxy := context.WithCancel(ctx)
 	ended := make(chan error, 1)

@@ -6,7 +6,7 @@ import (
 
 	"supercluster/auth"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/proxy/filter/access"
+	"supercluster/proxy"
 	"supercluster/registry"
 	"supercluster/waf/rules"
 )
@@ -26,7 +26,7 @@ func (b *builtinRun) readPolicyFiles() (err error) {
 // restrictIssuers applies --foreign-issuers to a proxy of a namespace.
 func (b *builtinRun) restrictIssuers(tenant, namespace string) {
 	if b.engine.foreignIssuers != "" { // `none` equals no URL
-		b.access.Foreign = &access.ForeignIssuers{Own: registry.NamespaceOf(tenant, namespace), URLs: strings.Split(b.engine.foreignIssuers, ",")}
+		b.access.Foreign = &proxy.ForeignIssuers{Own: registry.NamespaceOf(tenant, namespace), URLs: strings.Split(b.engine.foreignIssuers, ",")}
 	}
 }
 

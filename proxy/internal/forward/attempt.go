@@ -1,0 +1,213 @@
+package forward
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"supercluster/proxy/internal/http1"
+	"supercluster/proxy/internal/message"
+	"supercluster/proxy/internal/upstream"
+	"supercluster/xds/resources"
+)
+
+// attempt sends a request to one endpoint. If it is chosen, it is also the body of the response.
+type attempt struct {
+	message.Body
+	call     *call
+	earlier  *attempt
+	cursor   requestBody
+	span     *span
+	response message.Response
+	err      error
+	// sent is set once the backend may have processed the request.
+	sent bool
+	// queued is set if it or an earlier attempt has waited for room in the cluster.
+	queued bool
+	// retrying is set while it counts toward the cluster's limit of retries.
+	retrying bool
+	// complete is set once the whole response has been read, and broken if that has failed.
+	complete, broken bool
+	codec            *http1.Backend
+	// written is set once the whole request is on an HTTP/1 connection.
+	written atomic.Bool
+
+	// The lock of the call guards these.
+	endpoint *upstream.Endpoint
+	cause    error
+	conn     *upstream.Conn
+	stream   io.Closer
+	cancel   context.CancelFunc
+	timer    *time.Timer
+	// waiting is set until the headers of the response have arrived.
+	waiting bool
+}
+
+// send sets response or err.
+func (a *attempt) send() {
+	c := a.call
+	if a.err = a.pick(); a.err != nil {
+		return
+	}
+	if a.beginSpan(); c.cluster.HTTP2() {
+		a.err = a.sendHTTP2()
+	} else {
+		a.err = a.sendHTTP1()
+	}
+	c.mu.Lock()
+	if a.waiting = false; a.timer != nil {
+		a.timer.Stop()
+	}
+	if a.cause != nil {
+		a.err = a.cause
+	}
+	c.mu.Unlock()
+	switch {
+	case a.err == nil:
+		a.complete = a.response.Body == nil
+		a.endpoint.Responded(outcome(&a.response), a.response.Header.Get(resources.FailureHeader) != "")
+	case a.queued && errors.Is(a.err, message.ErrTimeout): // the endpoint had only a part of the time
+	case describe(a.err).ofBackend:
+		a.endpoint.Failed()
+	}
+}
+
+func (a *attempt) pick() error {
+	c := a.call
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.cause != nil {
+		return a.cause
+	}
+	if a.earlier != nil && a.earlier.endpoint != nil {
+		c.choice.Tried = append(c.choice.Tried, a.earlier.endpoint)
+	}
+	c.choice.Optional = a.earlier != nil && a.earlier.waiting // a hedge would only lengthen the queue
+	endpoint, waiter, err := c.cluster.Admit(&c.choice)
+	a.queued = waiter != nil || a.earlier != nil && a.earlier.queued
+	if waiter != nil {
+		c.mu.Unlock()
+		endpoint, err = waiter.Wait(a.context())
+		c.mu.Lock()
+	}
+	if endpoint == nil {
+		return cmp.Or(a.cause, err, errNoEndpoint)
+	}
+	a.endpoint, a.waiting = endpoint, true
+	if a.cause == nil {
+		a.startTimer()
+	}
+	return a.cause
+}
+
+// startTimer requires the lock of the call.
+func (a *attempt) startTimer() {
+	if c := a.call; c.uploaded && a.waiting && c.policy.Try > 0 {
+		a.timer = time.AfterFunc(c.policy.Try, a.expire)
+	}
+}
+
+func (a *attempt) expire() {
+	if a.call.late == nil {
+		a.stop(errTryTimeout)
+		return
+	}
+	a.endpoint.Failed()
+	a.call.late <- struct{}{}
+}
+
+// stop interrupts the attempt. Any goroutine may call it.
+func (a *attempt) stop(cause error) {
+	a.call.mu.Lock()
+	if a.cause != nil || !a.waiting && errors.Is(cause, errTryTimeout) {
+		a.call.mu.Unlock()
+		return
+	}
+	a.cause = cause
+	conn, stream, cancel := a.conn, a.stream, a.cancel
+	a.stream = nil // closing it twice would return its flow control twice
+	a.call.mu.Unlock()
+	if cancel != nil {
+		cancel()
+	}
+	if stream != nil { // the transport does not watch the context while it sends a body
+		_ = stream.Close()
+	}
+	if conn != nil {
+		_ = conn.Close()
+	}
+}
+
+// context returns a context that ends with the attempt. It replaces the previous one.
+func (a *attempt) context() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	a.call.mu.Lock()
+	defer a.call.mu.Unlock()
+	if a.cancel = cancel; a.cause != nil {
+		cancel()
+	}
+	return ctx
+}
+
+func (a *attempt) retriable() bool {
+	p := a.call.policy
+	if a.err == nil {
+		return p.OnResponse != nil && a.response.Status != http.StatusSwitchingProtocols && p.OnResponse(&a.response)
+	}
+	return describe(a.err).ofBackend && !errors.Is(a.err, message.ErrTimeout) && (!a.sent || p.OnReset)
+}
+
+func (a *attempt) endRetry() {
+	if a.retrying {
+		a.retrying = false
+		a.call.cluster.EndRetry()
+	}
+}
+
+// Next implements message.Body.
+func (a *attempt) Next() ([]byte, error) {
+	piece, err := a.Body.Next()
+	a.call.request.Touch()
+	if err != nil {
+		a.complete = errors.Is(err, io.EOF)
+		a.broken = !a.complete
+	}
+	return piece, err
+}
+
+// close releases what the attempt holds, once send has returned.
+func (a *attempt) close() {
+	c := a.call
+	c.mu.Lock()
+	stopped := a.cause != nil
+	a.cause = cmp.Or(a.cause, errSuperseded) // so that stop cannot close a connection in the pool
+	c.mu.Unlock()
+	if a.endRetry(); a.cursor != nil {
+		_ = a.cursor.Close()
+	}
+	if a.cancel != nil && !a.complete {
+		a.cancel()
+	}
+	switch {
+	case a.stream != nil:
+		_ = a.stream.Close()
+	case a.conn == nil:
+	case a.codec.Finish() && a.written.Load() && !stopped:
+		a.conn.Release()
+	default:
+		_ = a.conn.Close()
+	}
+	if a.endpoint == nil {
+		return
+	}
+	if a.broken && !stopped && a.response.Status != http.StatusSwitchingProtocols {
+		c.request.Failure = describe(io.ErrUnexpectedEOF).flag
+		a.endpoint.Failed()
+	}
+	a.endSpan()
+	a.endpoint.Leave(false, a.err != nil || a.broken || a.response.Status >= http.StatusInternalServerError)
+}

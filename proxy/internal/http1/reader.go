@@ -1,0 +1,208 @@
+// Package http1 speaks HTTP/1 with the clients and backends of the built-in proxy.
+//
+// fasthttp parses request lines, status lines and headers, and net/http decodes chunks. This package owns the
+// connections, because fasthttp's server and client neither stream in both directions nor notice a client that
+// leaves. It rejects what other parsers could read differently, and writes its own framing, so a backend sees
+// the same boundaries between requests as the proxy.
+//
+// One goroutine at a time may read from a connection, and one may write to it.
+package http1
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"unsafe"
+
+	"golang.org/x/net/http/httpguts"
+
+	"supercluster/proxy/internal/message"
+)
+
+const (
+	// bufferBytes holds the largest block of headers, or a usual one with 64 KiB of the body.
+	bufferBytes = 72 << 10
+	// idleBytes is the buffer with which a connection waits for a request, or for a message in a tunnel.
+	idleBytes = 1 << 10
+	// maxBlockBytes adds the separators, which do not count toward the limit.
+	maxBlockBytes = message.MaxHeaderBytes + 4*message.MaxHeaders + 32
+	// maxConnectionBytes bounds the Connection header, with which every other name is compared.
+	maxConnectionBytes = 1 << 10
+)
+
+var (
+	// ErrMalformed means that the peer has violated the protocol.
+	ErrMalformed = errors.New("malformed HTTP/1 message")
+	errTooLarge  = errors.Join(ErrMalformed, errors.New("the headers are too large"))
+)
+
+var buffers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, bufferBytes) }}
+
+// reader reads a connection. It holds a large buffer only while it needs one.
+type reader struct {
+	conn   net.Conn
+	buffer *bufio.Reader
+	// pending was read from the connection, and follows the bytes in buffer.
+	pending []byte
+	small   []byte
+	// failure is the last error of the connection.
+	failure error
+}
+
+// Read fills the buffer.
+func (r *reader) Read(p []byte) (n int, err error) {
+	if len(r.pending) > 0 {
+		n = copy(p, r.pending)
+		r.pending = r.pending[n:]
+		return n, nil
+	}
+	n, r.failure = r.conn.Read(p)
+	return n, r.failure
+}
+
+func (r *reader) buffered() *bufio.Reader {
+	if r.buffer == nil {
+		r.buffer = buffers.Get().(*bufio.Reader)
+		r.buffer.Reset(r)
+	}
+	return r.buffer
+}
+
+// available returns the number of bytes that can be read without waiting.
+func (r *reader) available() int {
+	if r.buffer == nil {
+		return len(r.pending)
+	}
+	return len(r.pending) + r.buffer.Buffered()
+}
+
+// release returns the buffer to the pool, unless it has unread bytes.
+func (r *reader) release() {
+	if r.buffer != nil && r.buffer.Buffered() == 0 {
+		buffers.Put(r.buffer)
+		r.buffer = nil
+	}
+}
+
+// await waits for bytes without holding a large buffer.
+func (r *reader) await() error {
+	if r.available() > 0 {
+		return nil
+	}
+	r.release()
+	if r.small == nil {
+		r.small = make([]byte, idleBytes)
+	}
+	n, err := r.conn.Read(r.small)
+	if r.pending = r.small[:n]; n > 0 {
+		return nil
+	}
+	return err
+}
+
+// block returns the bytes up to the next empty line without consuming them, and the number of lines before it.
+// It rejects bare line feeds and folded lines. waiting, if set, is called before it first waits.
+func (r *reader) block(waiting func()) (block []byte, lines int, err error) {
+	b := r.buffered()
+	for start, scanned := 0, 0; ; {
+		if waiting != nil && r.available() == scanned {
+			waiting()
+			waiting = nil
+		}
+		if _, err := b.Peek(scanned + 1); err != nil {
+			return nil, 0, err
+		}
+		data, _ := b.Peek(min(b.Buffered(), maxBlockBytes))
+		for scanned < len(data) {
+			if c := data[start]; c != '\r' && !httpguts.IsTokenRune(rune(c)) {
+				return nil, 0, ErrMalformed
+			}
+			end := bytes.IndexByte(data[scanned:], '\n')
+			if end < 0 {
+				break
+			}
+			switch end += scanned; {
+			case data[end-1] != '\r':
+				return nil, 0, ErrMalformed
+			case end == start+1:
+				return data[:end+1], lines, nil
+			case lines > message.MaxHeaders:
+				return nil, 0, errTooLarge
+			}
+			start, scanned, lines = end+1, end+1, lines+1
+		}
+		if scanned = len(data); scanned == maxBlockBytes {
+			return nil, 0, errTooLarge
+		}
+	}
+}
+
+// parser is a header of fasthttp.
+type parser interface{ Read(*bufio.Reader) error }
+
+// head consumes a block with a parser. It returns copies of the first line and of all fields, since fasthttp
+// keeps neither the order nor every repetition of the headers that it interprets.
+func (r *reader) head(p parser, block []byte, lines int) (first string, h message.Header, err error) {
+	own, left := bytes.Clone(block), r.buffer.Buffered()-len(block)
+	end := bytes.IndexByte(own, '\n')
+	if h, err = fields(own[end+1:], lines-1); err != nil {
+		return "", nil, err
+	}
+	if p.Read(r.buffer) != nil || r.buffer.Buffered() != left {
+		return "", nil, ErrMalformed
+	}
+	return frozen(own[:end-1]), h, nil
+}
+
+// fields splits lines into names and values, which refer to own.
+func fields(own []byte, lines int) (message.Header, error) {
+	h, connection := make(message.Header, lines, lines+message.SpareFields), 0
+	for n := range h {
+		end := bytes.IndexByte(own, '\n')
+		colon := bytes.IndexByte(own[:end], ':')
+		if colon <= 0 {
+			return nil, ErrMalformed
+		}
+		for i, c := range own[:colon] {
+			if own[i] = lowerToken[c]; own[i] == 0 {
+				return nil, ErrMalformed
+			}
+		}
+		h[n] = message.Field{Name: frozen(own[:colon]), Value: strings.Trim(frozen(own[colon+1:end-1]), " \t")}
+		if own = own[end+1:]; h[n].Name == "connection" {
+			connection += len(h[n].Value)
+		}
+	}
+	if connection > maxConnectionBytes {
+		return nil, ErrMalformed
+	}
+	return h, nil
+}
+
+// lowerToken has each character of a name in lower case, and 0 for the others.
+var lowerToken = func() (table [256]byte) {
+	for c := range rune(len(table)) {
+		if httpguts.IsTokenRune(c) {
+			table[c] = strings.ToLower(string(c))[0]
+		}
+	}
+	return table
+}()
+
+// frozen returns bytes that will never change as a string.
+func frozen(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+// isChunked reports whether a message is sent in chunks. It rejects other codings, and a length next to one.
+func isChunked(h message.Header, http11 bool) (bool, error) {
+	coding, coded := h.Lookup("transfer-encoding")
+	if !coded {
+		return false, nil
+	}
+	if _, sized := h.Lookup("content-length"); sized || !http11 || len(coding) != len("chunked") || !strings.EqualFold(coding, "chunked") {
+		return false, ErrMalformed
+	}
+	return true, nil
+}

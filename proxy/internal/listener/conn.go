@@ -1,0 +1,162 @@
+package listener
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"time"
+
+	"supercluster/internal/base/rawio"
+	"supercluster/proxy/internal/httpserver"
+	"supercluster/proxy/internal/message"
+)
+
+var clientKeepalive = net.KeepAliveConfig{Enable: true, Idle: time.Minute, Interval: 10 * time.Second, Count: 6}
+
+// conn is a connection or a UDP session of a client.
+type conn struct {
+	port       *port
+	settings   *settings // when it was accepted
+	server     *httpserver.Server
+	info       message.Conn
+	serverName string
+	verifiedBy *serverTLS
+	start      time.Time
+
+	transport io.Closer
+	ctx       context.Context // ends when it is closed
+	cancel    func()
+	unwatch   func() bool
+}
+
+// track registers a connection. The caller must call end.
+func (p *port) track(transport io.Closer) *conn {
+	c := &conn{port: p, transport: transport, start: time.Now()}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.unwatch = context.AfterFunc(p.alive, c.close)
+	p.tasks.Add(1)
+	p.mu.Lock()
+	c.settings, c.server, p.conns[c] = p.current.Load().hold(), p.server, nil
+	p.mu.Unlock()
+	c.verifiedBy = c.settings.tls
+	c.settings.counts.AddConnections(1)
+	return c
+}
+
+// establish reports whether the connection is admitted after its handshakes, during which the settings may
+// have changed. From now on, each change reviews it.
+func (c *conn) establish() bool {
+	c.port.mu.Lock()
+	l := c.port.current.Load()
+	c.port.conns[c] = l
+	c.port.mu.Unlock()
+	next, ok := c.port.set.latest.Load(l.name)
+	return l.admits(c) && (!ok || next == l || next.(*settings).admits(c))
+}
+
+// close interrupts the connection from any goroutine.
+func (c *conn) close() {
+	c.cancel()
+	_ = c.transport.Close()
+}
+
+func (c *conn) end() {
+	p := c.port
+	defer p.tasks.Done()
+	defer survive(p.set.config.Log, c.close)
+	c.unwatch()
+	c.close()
+	p.mu.Lock()
+	delete(p.conns, c)
+	p.mu.Unlock()
+	p.signalRoom()
+	c.settings.counts.AddConnections(-1)
+	c.settings.release()
+	c.info.Closed()
+}
+
+func (p *port) accept(raw net.Conn) {
+	p.awaitRoom() // the limit may have been lowered during Accept
+	defer p.awaitRoom()
+	if !p.set.reserve(&p.set.connections, p.current.Load()) {
+		_ = raw.Close()
+		return
+	}
+	c := p.track(raw)
+	c.info.OnClose(p.set.connections.give)
+	go func() {
+		stream, consumed := c.prepare(raw)
+		switch {
+		case stream == nil:
+			c.settings.counts.Rejected()
+			c.end()
+		case c.info.TLS != nil || consumed != nil:
+			go c.serve(stream, consumed) // leaves the large stack of the handshake behind
+		default:
+			c.serve(stream, nil)
+		}
+	}()
+}
+
+// prepare performs the handshakes. It returns nil if the client is not admitted.
+func (c *conn) prepare(raw net.Conn) (net.Conn, []byte) {
+	defer survive(c.port.set.config.Log, c.close)
+	l := c.settings
+	c.info.Peer, c.info.Local = addressOf(raw.RemoteAddr()), addressOf(raw.LocalAddr())
+	c.info.Remote = c.info.Peer
+	if tcp, ok := raw.(*net.TCPConn); ok {
+		_ = tcp.SetKeepAliveConfig(clientKeepalive)
+	}
+	_ = raw.SetDeadline(c.start.Add(c.port.set.handshake))
+	if !l.peers.contains(c.info.Peer.Addr()) || l.proxied && readProxyHeader(raw, &c.info) != nil || !l.clients.contains(c.info.Remote.Addr()) {
+		return nil, nil
+	}
+	stream := raw
+	var consumed []byte
+	var err error
+	if l.protocol == protocolPassthrough || l.mixed {
+		c.serverName, consumed, err = readHello(raw)
+	}
+	if err == nil && l.tls != nil && !c.passesThrough() {
+		stream, err = c.terminateTLS(raw, consumed)
+		consumed = nil
+	}
+	if err != nil || raw.SetDeadline(time.Time{}) != nil || !c.establish() {
+		return nil, nil
+	}
+	return stream, consumed
+}
+
+// passesThrough reports whether the service terminates the TLS of a connection to a `tls` listener.
+func (c *conn) passesThrough() bool {
+	if !c.settings.mixed {
+		return false
+	}
+	f := c.settings.destination(c.serverName, c.info.Remote.Addr())
+	return f != nil && f.passthrough
+}
+
+// terminateTLS performs the handshake. consumed is what was already read of it.
+func (c *conn) terminateTLS(raw net.Conn, consumed []byte) (net.Conn, error) {
+	transport := rawio.Direct(raw)
+	if len(consumed) > 0 {
+		transport = &replayed{rawio.Replayed{Conn: transport, Pending: consumed}}
+	}
+	secure := tls.Server(transport, c.settings.tls.stream)
+	err := secure.HandshakeContext(context.WithValue(context.Background(), connKey{}, c))
+	state := secure.ConnectionState()
+	c.settings.tls.dropInvalid(&state)
+	c.info.TLS, c.serverName = &state, state.ServerName
+	return secure, err
+}
+
+func (c *conn) serve(stream net.Conn, consumed []byte) {
+	defer c.end()
+	defer survive(c.port.set.config.Log, c.close)
+	if c.server != nil {
+		c.server.ServeConn(stream, &c.info)
+	} else {
+		c.forward(stream, consumed)
+	}
+}

@@ -1,0 +1,152 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/base/retry"
+	"supercluster/proxy/internal/accesslog"
+	"supercluster/proxy/internal/upstream"
+)
+
+func (f *forward) choice(client netip.Addr) *upstream.Choice {
+	const reselect = 3
+	choice := &upstream.Choice{Reselect: reselect, Session: true}
+	if f.hashSource && client.IsValid() {
+		choice.Hash, choice.Hashed = xxhash.Sum64String(client.String()), true
+	}
+	return choice
+}
+
+// forward connects a client to a backend, which first receives the bytes that were already consumed.
+func (c *conn) forward(client net.Conn, consumed []byte) {
+	f := c.port.current.Load().destinationOf(c)
+	if f == nil {
+		return
+	}
+	entry := &accesslog.Connection{Conn: &c.info, ServerName: c.serverName, Start: c.start}
+	defer func() { c.settings.logs.Connection(*entry) }()
+	early := &earlyData{client: client, bytes: consumed}
+	endpoint, backend := c.connect(f, entry, early)
+	if backend == nil {
+		return
+	}
+	defer endpoint.Leave(true, false)
+	defer backend.Close()
+	defer context.AfterFunc(c.ctx, func() { _ = backend.Close() })()
+	backend.Evicted(c.close)
+	idle := watchIdle(f.idle, c.close)
+	defer idle.stop()
+	if len(early.bytes) > 0 {
+		n, err := backend.Write(early.bytes)
+		if entry.Received = int64(n); err != nil {
+			return
+		}
+	}
+	var responses sync.WaitGroup
+	responses.Go(func() { entry.Sent = c.relay(client, backend.Conn, idle) })
+	entry.Received += c.relay(backend.Conn, client, idle)
+	responses.Wait()
+}
+
+// connect returns a connection to an endpoint, on which the caller must call Leave, or nil.
+func (c *conn) connect(f *forward, entry *accesslog.Connection, early *earlyData) (*upstream.Endpoint, *upstream.Conn) {
+	name, choice := f.shares.random(), f.choice(c.info.Remote.Addr())
+	pause := retry.Backoff{First: f.backoff, Max: 10 * f.backoff}
+	for {
+		cluster := c.port.set.config.Clusters.Get(name)
+		if cluster == nil {
+			entry.Failure = "NC"
+			return nil, nil
+		}
+		entry.Service = cluster.StatName()
+		endpoint, err := c.admit(cluster, choice, early)
+		if endpoint == nil {
+			entry.Failure = admissionFlag(err)
+			return nil, nil
+		}
+		entry.Attempts++
+		entry.Endpoint = endpoint.Address()
+		backend, err := endpoint.Dial(c.ctx, &c.info)
+		if err == nil {
+			endpoint.Responded(http.StatusOK, false)
+			return endpoint, backend
+		}
+		endpoint.Leave(true, true)
+		if errors.Is(err, upstream.ErrOverflow) || upstream.Exhausted(err) {
+			entry.Failure = "UO"
+			return nil, nil
+		}
+		if c.ctx.Err() == nil {
+			endpoint.Failed()
+		}
+		if entry.Attempts >= f.attempts || !lifecycle.Sleep(c.ctx, retry.Jitter(pause.Next())) {
+			entry.Failure = "UF,URX"
+			return nil, nil
+		}
+		cluster.Stats().Retried()
+		choice.Tried = append(choice.Tried, endpoint)
+	}
+}
+
+// admissionFlag returns the response flag for a connection that got no endpoint.
+func admissionFlag(err error) string {
+	switch {
+	case err == nil:
+		return "UH"
+	case errors.Is(err, upstream.ErrOverflow):
+		return "UO"
+	}
+	return "DC"
+}
+
+// idleWatch notices a time without data, and does not touch its timer for each message. Nil never expires.
+type idleWatch struct {
+	start time.Time
+	last  atomic.Int64 // since start
+	mu    sync.Mutex
+	timer *time.Timer // nil once stopped
+}
+
+func watchIdle(limit time.Duration, expired func()) *idleWatch {
+	if limit <= 0 {
+		return nil
+	}
+	w := &idleWatch{start: time.Now()}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timer = time.AfterFunc(limit, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if left := time.Duration(w.last.Load()) + limit - time.Since(w.start); left <= 0 {
+			expired()
+		} else if w.timer != nil {
+			w.timer.Reset(left)
+		}
+	})
+	return w
+}
+
+func (w *idleWatch) touch() {
+	if w != nil {
+		w.last.Store(int64(time.Since(w.start)))
+	}
+}
+
+func (w *idleWatch) stop() {
+	if w != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.timer.Stop()
+		w.timer = nil
+	}
+}

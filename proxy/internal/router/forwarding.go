@@ -1,0 +1,159 @@
+package router
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+	"unique"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/proxy/internal/filter"
+	"supercluster/proxy/internal/forward"
+	"supercluster/proxy/internal/message"
+	"supercluster/proxy/internal/upstream"
+	"supercluster/proxy/internal/variables"
+)
+
+// forwarding is the action that sends requests to a cluster.
+type forwarding struct {
+	clusters *upstream.Set
+	// Either cluster or split is set.
+	cluster unique.Handle[string]
+	split   []share
+	// filtered, if set, applies the policies and then sends to cluster.
+	filtered filter.Next
+	// stickySplit makes the hash select the share too.
+	stickySplit bool
+	hashes      []*routev3.RouteAction_HashPolicy
+	rewrite     *rewrite
+	host        variables.Template
+	mirrors     []*routev3.RouteAction_RequestMirrorPolicy
+	idle        time.Duration
+	policy      forward.Policy
+}
+
+// share is a cluster of a split. upTo is the sum of its weight and those before it.
+type share struct {
+	cluster string
+	upTo    uint64
+	filters []filter.Filter
+}
+
+func (c *compiler) forwarding(f *forwarding, m *routev3.RouteAction, edits *pb.BuiltinRoute, matched string, filters []filter.Filter) {
+	*f = forwarding{
+		clusters: c.clusters, cluster: unique.Make(m.GetCluster()), stickySplit: m.GetWeightedClusters().GetUseHashPolicy().GetValue(), hashes: m.GetHashPolicy(),
+		rewrite: c.rewrite(matched, m.GetPrefixRewrite(), m.GetRegexRewrite(), edits.GetQuery()), host: c.template(edits.GetHostTemplate()),
+		idle: message.DefaultIdleTimeout, policy: c.policy(m), mirrors: m.GetRequestMirrorPolicies(),
+	}
+	var total uint64
+	for _, to := range m.GetWeightedClusters().GetClusters() {
+		if weight := to.GetWeight().GetValue(); weight > 0 {
+			total += uint64(weight)
+			f.split = append(f.split, share{to.GetName(), total, slices.Concat(c.filters(to.GetTypedPerFilterConfig()), filters)})
+		}
+	}
+	if len(filters) > 0 {
+		f.filtered = filter.Chain(filters, f.toCluster)
+	}
+	if host := m.GetHostRewriteLiteral(); host != "" {
+		f.host = variables.Template{{Text: host}}
+	}
+	if m.GetIdleTimeout() != nil {
+		f.idle = m.GetIdleTimeout().AsDuration()
+	}
+}
+
+func (f *forwarding) serve(q *message.Request) *message.Response {
+	if f.idle != message.DefaultIdleTimeout {
+		q.SetIdleTimeout(f.idle)
+	}
+	switch {
+	case len(f.split) > 0:
+		return f.toSplit(q)
+	case f.filtered != nil:
+		return f.filtered(q)
+	}
+	return f.toCluster(q)
+}
+
+func (f *forwarding) toCluster(q *message.Request) *message.Response {
+	return f.send(q, f.cluster.Value(), forward.Destination{}, "")
+}
+
+// toSplit selects the backend first, because each has its own policies.
+func (f *forwarding) toSplit(q *message.Request) *message.Response {
+	hash, hashed, cookie := f.hash(q)
+	to := forward.Destination{Hash: hash, Hashed: hashed}
+	chosen := f.choose(to)
+	if len(chosen.filters) == 0 {
+		return f.send(q, chosen.cluster, to, cookie)
+	}
+	return filter.Chain(chosen.filters, func(q *message.Request) *message.Response { return f.send(q, chosen.cluster, to, cookie) })(q)
+}
+
+// send forwards a request. If a cookie has been created for it, to has its hash.
+func (f *forwarding) send(q *message.Request, cluster string, to forward.Destination, cookie string) *message.Response {
+	if to.Cluster = f.clusters.Get(cluster); to.Cluster == nil {
+		return q.Fail("NC", http.StatusServiceUnavailable, "")
+	}
+	if !f.edit(q) {
+		return badRequest(q)
+	}
+	if cookie == "" {
+		to.Hash, to.Hashed, cookie = f.hash(q) // as in Envoy, the changed request selects the endpoint
+	}
+	for _, m := range f.mirrors {
+		mirror := forward.Mirror{Cluster: f.clusters.Get(m.GetCluster()), Authority: q.Authority}
+		if mirror.Cluster == nil || !happens(m.GetRuntimeFraction().GetDefaultValue()) {
+			continue
+		}
+		if name, port := message.SplitPort(q.Authority); !m.GetDisableShadowHostSuffixAppend() {
+			mirror.Authority = name + "-shadow" + port
+		}
+		to.Mirrors = append(to.Mirrors, mirror)
+	}
+	res := forward.Send(q, to, &f.policy)
+	if cookie != "" {
+		res.Header.Add("set-cookie", cookie)
+	}
+	return res
+}
+
+func (f *forwarding) choose(to forward.Destination) *share {
+	point := to.Hash
+	if !to.Hashed || !f.stickySplit {
+		point = rand.Uint64()
+	}
+	point %= f.split[len(f.split)-1].upTo
+	n := 0
+	for f.split[n].upTo <= point {
+		n++
+	}
+	return &f.split[n]
+}
+
+// edit sets the host and the target that the backend receives, and reports whether they are valid.
+func (f *forwarding) edit(q *message.Request) bool {
+	if host := f.host.Expand(q); host != "" {
+		q.Header.Add("x-envoy-original-host", q.Authority)
+		if q.Authority = host; !validAuthority(host) {
+			return false
+		}
+	}
+	if f.rewrite == nil {
+		q.Target = q.OriginalTarget
+		return true
+	}
+	q.Header.Add("x-envoy-original-path", q.Target)
+	q.Target = f.rewrite.target(q)
+	return validTarget(q.Target, true)
+}
+
+func happens(p *typev3.FractionalPercent) bool {
+	wholes := [...]uint32{typev3.FractionalPercent_HUNDRED: 100, typev3.FractionalPercent_TEN_THOUSAND: 10_000, typev3.FractionalPercent_MILLION: 1_000_000}
+	return p == nil || rand.Uint32N(wholes[p.GetDenominator()]) < p.GetNumerator()
+}

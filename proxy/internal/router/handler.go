@@ -1,0 +1,164 @@
+package router
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/proxy/internal/filter"
+	"supercluster/proxy/internal/message"
+	"supercluster/proxy/internal/stats"
+	"supercluster/xds/cidr"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/ir"
+)
+
+// handler serves the requests of one version of a listener.
+type handler struct {
+	table    *Table
+	settings *pb.GatewayListener
+	// trusted are the peers that may state the client in clientHeader.
+	trusted      networks
+	clientHeader string
+	separate     separateHosts
+	// fixed, if set, handles all requests instead of the routes.
+	fixed    action
+	trace    filter.Filter
+	altSvc   string
+	counts   *stats.Listener
+	finished func(*message.Request, *message.Response)
+}
+
+// Handler returns the handler of a listener. finished, if set, is called at the end of each request.
+func (t *Table) Handler(l *pb.BuiltinListener, counts *stats.Listener, finished func(*message.Request, *message.Response)) (message.Handler, error) {
+	if err := implemented.Check(l); err != nil {
+		return nil, err
+	}
+	s := l.GetSettings()
+	h := &handler{table: t, settings: s, clientHeader: ir.ClientHeaderOf(s), separate: newSeparateHosts(s.GetSeparateHosts()), counts: counts, finished: finished}
+	if h.clientHeader != "" {
+		h.trusted = cidr.Networks(s.GetTrustedNetworks())
+	}
+	if s.GetHttp3() {
+		h.altSvc = fmt.Sprintf(`h3=":%d"; ma=86400`, s.GetPort())
+	}
+	switch {
+	case l.GetUnavailable() != "":
+		h.fixed = answer{http.StatusServiceUnavailable, l.GetUnavailable()}
+	case s.GetRedirectHttps():
+		h.fixed = &redirect{status: http.StatusMovedPermanently, scheme: "https", port: portText(l.GetHttpsPort()), dropPort: true}
+		h.fixed = withChallenges(l.GetChallenges(), h.fixed)
+	}
+	if l.GetTracing() != nil {
+		if t.policies.Tracing == nil {
+			return nil, errNoPolicies
+		}
+		h.trace = t.policies.Tracing(l.GetTracing())
+	}
+	if l.GetPolicies() != nil && h.fixed != nil {
+		var scope filter.Scope
+		defer scope.Release() // the policies of responses have no state to keep
+		filters, err := t.build(l.GetPolicies(), &scope)
+		if err != nil {
+			return nil, err
+		}
+		h.fixed = behind(filters, h.fixed)
+	}
+	return h, nil
+}
+
+// Serve implements message.Handler.
+func (h *handler) Serve(r *message.Request) (res *message.Response) {
+	if a := h.route(r); h.trace == nil {
+		res = a.serve(r)
+	} else {
+		res = h.trace(r, a.serve)
+	}
+	if sign(res); h.altSvc != "" && r.Protocol != "HTTP/3" {
+		res.Header.Set("alt-svc", h.altSvc)
+	}
+	return res
+}
+
+func sign(res *message.Response) *message.Response {
+	if res.Signed {
+		return res
+	}
+	if res.Signed = true; res.Header.Get("date") == "" {
+		res.Header.Add("date", date())
+	}
+	res.OriginalServer = res.Header.Get("server")
+	res.Header.Set("server", envoyconf.ServerName)
+	return res
+}
+
+// route normalizes a request, and returns what is to be done with it.
+func (h *handler) route(r *message.Request) action {
+	r.OriginalAuthority, r.OriginalTarget, r.Listener = r.Authority, r.Target, h.settings.GetName()
+	h.describeClient(r)
+	switch {
+	case r.Method == http.MethodConnect || r.Target == "*":
+		return actionFunc(noRoute)
+	case !h.normalize(r):
+		return actionFunc(badRequest)
+	case r.Upgrade != "" && r.Upgrade != "websocket":
+		return answer{status: http.StatusForbidden}
+	case h.separate.misdirected(r):
+		return answer{status: http.StatusMisdirectedRequest}
+	}
+	if r.Path, _, _ = strings.Cut(r.Target, "?"); h.fixed != nil {
+		return h.fixed
+	}
+	if h.table.unsupported.Load() {
+		return unavailable
+	}
+	if host := h.table.hostFor(r.Authority); host != nil {
+		if e := host.find(r); e != nil {
+			r.Route = &e.info
+			return e.action
+		}
+	}
+	return actionFunc(noRoute)
+}
+
+func noRoute(r *message.Request) *message.Response { return r.Fail("NR", http.StatusNotFound, "") }
+
+func badRequest(r *message.Request) *message.Response {
+	res := r.Fail("DPE", http.StatusBadRequest, "")
+	res.Disconnect = true
+	return res
+}
+
+// Finish implements message.Handler.
+func (h *handler) Finish(r *message.Request, res *message.Response) {
+	r.Finished(res)
+	if took := time.Since(r.Start); res.Status != message.StatusGone {
+		h.counts.Observe(res.Status, took)
+		if r.Route != nil && r.Route.Counts != nil {
+			r.Route.Counts.Observe(res.Status, took)
+		}
+	}
+	if h.finished != nil {
+		h.finished(r, res)
+	}
+}
+
+type formattedDate struct {
+	second int64
+	text   string
+}
+
+var lastDate atomic.Pointer[formattedDate]
+
+// date returns the value of the Date header.
+func date() string {
+	now, last := time.Now(), lastDate.Load()
+	if last == nil || last.second != now.Unix() {
+		last = &formattedDate{now.Unix(), now.UTC().Format(http.TimeFormat)}
+		lastDate.Store(last)
+	}
+	return last.text
+}

@@ -1,0 +1,145 @@
+// Package upstream executes xDS clusters for the built-in proxy: it chooses endpoints, tracks their health, and owns
+// the connections to them.
+//
+// It follows Envoy's semantics for the settings that xds/resources generates, and rejects all others. An endpoint in
+// the mesh is never called in plaintext. No configuration change interrupts a request. A cluster without traffic,
+// checks or host names has no goroutine and no timer.
+//
+// Everything is safe for concurrent use, except that a Conn has one user at a time. Locks are taken in the order
+// Set, queue, Cluster, pool.
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+
+	"supercluster/internal/base/fault"
+	"supercluster/proxy/internal/certs"
+	"supercluster/proxy/internal/stats"
+)
+
+// Set holds the clusters of a proxy.
+type Set struct {
+	// Admin is the address of the proxy's admin interface, if it has one. It must be set before the first cluster.
+	Admin netip.AddrPort
+
+	secrets *certs.Store
+	stats   *stats.Registry
+	log     *slog.Logger
+	tasks   *tasks
+	lookup  func(context.Context, dnsConfig, string) ([]netip.Addr, error)
+
+	clusters sync.Map // name to *Cluster
+
+	mu          sync.Mutex             // orders changes
+	assignments map[string]*assignment // from EDS; one may arrive before its cluster
+}
+
+// NewSet returns a set without clusters.
+func NewSet(secrets *certs.Store, counts *stats.Registry, log *slog.Logger) *Set {
+	return &Set{secrets: secrets, stats: counts, log: log, tasks: newTasks(), lookup: lookupHost, assignments: map[string]*assignment{}}
+}
+
+// Run blocks until ctx ends. It then removes all clusters, and closes idle connections and those of HTTP/2. So ctx
+// must outlast the draining of listeners and the last flush of access logs.
+func (s *Set) Run(ctx context.Context) error {
+	<-ctx.Done()
+	s.tasks.stop()
+	for name := range s.clusters.Range {
+		s.Remove(name.(string))
+	}
+	return nil
+}
+
+// Get returns a cluster, or nil if it is missing.
+func (s *Set) Get(name string) *Cluster {
+	found, _ := s.clusters.Load(name)
+	c, _ := found.(*Cluster)
+	return c
+}
+
+// Put adds or changes a cluster. After an error the previous configuration stays in use. A cluster that has to wait
+// for an assignment or for DNS keeps its previous endpoints until then.
+func (s *Set) Put(m *clusterv3.Cluster) error {
+	name := m.GetName()
+	cfg, err := parseCluster(m, s.secrets)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "cannot use cluster %q", name)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wanted := s.assignments[name]
+	if cfg.inline != nil {
+		wanted = cfg.inline
+		delete(s.assignments, name)
+	}
+	c := s.Get(name)
+	if statName := cmp.Or(m.GetAltStatName(), name); c == nil || c.statName != statName {
+		if c != nil {
+			defer c.remove()
+		}
+		c = newCluster(s, name, statName)
+	}
+	c.update(cfg, wanted)
+	s.clusters.Store(name, c)
+	return nil
+}
+
+// PutEndpoints replaces the endpoints of a cluster. After an error the previous ones stay in use.
+func (s *Set) PutEndpoints(m *endpointv3.ClusterLoadAssignment) error {
+	name := m.GetClusterName()
+	a, err := parseAssignment(m, false)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, err, "cannot use the endpoints of cluster %q", name)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.assignments[name] = a
+	if c := s.Get(name); c != nil && c.config.Load().inline == nil {
+		c.update(c.config.Load(), a)
+	}
+	return nil
+}
+
+// Remove removes a cluster and its endpoints. Requests that already use it can finish.
+func (s *Set) Remove(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.assignments, name)
+	if c := s.Get(name); c != nil {
+		s.clusters.Delete(name)
+		c.remove()
+	}
+}
+
+// Warm reports whether a cluster has its endpoints or first DNS answers, its first check results and its secrets.
+// Endpoints that are added to a warm cluster do not change the result.
+func (s *Set) Warm(name string) bool {
+	c := s.Get(name)
+	if c == nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.warm && c.discovered() {
+		c.warm = !slices.ContainsFunc(c.endpoints, func(e *Endpoint) bool { return e.probe != nil && e.probe.first })
+	}
+	return c.warm && s.secrets.Has(c.config.Load().secrets...)
+}
+
+// Needs returns what a proxy must subscribe to for a cluster: the assignment with the cluster's name, and secrets.
+func Needs(m *clusterv3.Cluster) (eds bool, secrets []string) {
+	secrets = secretsOfSocket(m.GetTransportSocket())
+	for _, match := range m.GetTransportSocketMatches() {
+		secrets = append(secrets, secretsOfSocket(match.GetTransportSocket())...)
+	}
+	slices.Sort(secrets)
+	return m.GetType() == clusterv3.Cluster_EDS, slices.Compact(secrets)
+}

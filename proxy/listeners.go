@@ -1,0 +1,70 @@
+package proxy
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/proxy/internal/listener"
+)
+
+// listeners decides which failures of listeners end the proxy.
+type listeners struct {
+	*listener.Set
+	single bool // the proxy has no gateway, so it is useless without its port
+	fatal  chan error
+
+	mu     sync.Mutex
+	closed map[string]error // the listeners that are configured but not open
+}
+
+func newListeners(single bool, c listener.Config) *listeners {
+	return &listeners{Set: listener.NewSet(c), single: single, fatal: make(chan error, 1), closed: map[string]error{}}
+}
+
+// Put implements config.Listeners.
+func (l *listeners) Put(name string, m *pb.BuiltinListener) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.closed, name)
+	err := l.Set.Put(name, m)
+	if err == nil || slices.ContainsFunc(l.Addresses(), func(a listener.Address) bool { return a.Name == name }) {
+		return err
+	}
+	l.closed[name] = err
+	if bind, ok := errors.AsType[listener.BindError](err); ok && l.single && len(l.fatal) == 0 {
+		l.fatal <- bind.Unwrap()
+	}
+	return err
+}
+
+// Remove implements config.Listeners.
+func (l *listeners) Remove(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.closed, name)
+	l.Set.Remove(name)
+}
+
+// check returns an error if the proxy must not start with its first configuration.
+func (l *listeners) check(withoutCertificate []string) error {
+	const hint = "the running proxy keeps serving; correct the configuration, or stop that proxy first"
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case len(l.fatal) > 0:
+		return <-l.fatal
+	case !l.Sockets().TakingOver():
+	case len(withoutCertificate) > 0:
+		return fault.New(fault.Conflict, "cannot take over: listener %s has no usable certificate", withoutCertificate[0]).WithHint(hint)
+	case len(l.closed) > 0:
+		name := slices.Sorted(maps.Keys(l.closed))[0]
+		return fault.Wrap(fault.Conflict, l.closed[name], "cannot take over without listener %s", name).WithHint(hint)
+	case len(l.Addresses()) == 0:
+		return fault.New(fault.Conflict, "cannot take over without any listener").WithHint(hint)
+	}
+	return nil
+}

@@ -1,0 +1,245 @@
+// Package proxy is the built-in load balancer. It assembles the packages below it, and serves the admin
+// interface.
+//
+// A proxy that replaces another one lets it go only after all of its own listeners are open. Run leaves no
+// goroutine behind, and several proxies can run concurrently in one process.
+package proxy
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/errgroup"
+
+	"supercluster/internal/base/lifecycle"
+	"supercluster/proxy/internal/accesslog"
+	"supercluster/proxy/internal/certs"
+	"supercluster/proxy/internal/config"
+	"supercluster/proxy/internal/filter"
+	"supercluster/proxy/internal/filter/access"
+	"supercluster/proxy/internal/filter/firewall"
+	"supercluster/proxy/internal/listener"
+	"supercluster/proxy/internal/router"
+	"supercluster/proxy/internal/stats"
+	"supercluster/proxy/internal/upstream"
+	"supercluster/xds/envoyconf"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+type (
+	// Source identifies a proxy and the servers that configure it.
+	Source = config.Source
+	// Access holds the secrets and issuer settings that access policies use.
+	Access = access.Config
+	// ForeignIssuers restricts the token issuers that other namespaces can name.
+	ForeignIssuers = access.ForeignIssuers
+	// Firewall holds the rule sets that WAF policies use.
+	Firewall = firewall.Config
+	// Address is the name and address of an open listener.
+	Address = listener.Address
+)
+
+// Saved returns the options of the last run that saved its configuration in dataDir, without the token.
+func Saved(dataDir string) (resources.EnvoyBootstrapOptions, bool) { return config.Saved(dataDir) }
+
+// Config configures a proxy.
+type Config struct {
+	Source
+	Access   Access
+	Firewall Firewall
+	// Admin is the host and port of the admin interface. If it is empty, there is none.
+	Admin string
+	// DrainTimeout bounds the wait for connections at the end. For MinDrain of that time, the proxy reports
+	// that it is not ready but still accepts connections.
+	DrainTimeout, MinDrain time.Duration
+	Log                    *slog.Logger
+	// Ready, if set, is called once the first configuration is served.
+	Ready func(listeners []Address, admin string)
+	// Listening, if set, is called once after Ready, when the proxy has a listener.
+	Listening func(addresses []Address, admin string)
+	// Leave is closed to announce a shutdown: HTTP clients are asked to close their connections, but ports stay open.
+	Leave <-chan struct{}
+	// Force ends a drain at once.
+	Force <-chan struct{}
+	// Reopen makes the proxy reopen its log files.
+	Reopen <-chan struct{}
+}
+
+type engine struct {
+	Config
+	certs     *certs.Store
+	stats     *stats.Registry
+	clusters  *upstream.Set
+	logs      *accesslog.Set
+	listeners *listeners
+	client    *config.Client
+	access    *access.Set
+	metrics   *prometheus.Registry
+	// parts run in the background.
+	parts []lifecycle.Part
+	ready atomic.Bool
+}
+
+// Run serves until ctx ends or a new process has taken over. It then drains and returns nil.
+func Run(ctx context.Context, c Config) error {
+	e, err := newEngine(c)
+	if err != nil {
+		return err
+	}
+	defer e.listeners.Sockets().Close()
+	admin, err := e.startAdmin()
+	if err != nil {
+		return err
+	}
+	defer admin.stop()
+
+	// The parts outlive ctx, since draining connections still need endpoints and logs.
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	parts, running := errgroup.WithContext(background)
+	configuring, stopConfiguring := context.WithCancel(running)
+	defer stopConfiguring()
+	parts.Go(func() error { return (&lifecycle.Group{Log: e.Log}).Run(running, e.parts...) })
+	parts.Go(func() error {
+		if err := e.client.Run(configuring); configuring.Err() == nil {
+			return err
+		}
+		return nil
+	})
+	parts.Go(func() error {
+		if lifecycle.Await(running, e.listeners.Sockets().Replaced()) {
+			e.Log.Info("a new process has taken over")
+			stopConfiguring() // the ID and the data directory now belong to that process
+			admin.stop()
+		}
+		return nil
+	})
+	err = e.serve(ctx, running, admin.address())
+	e.drain(running, ctx.Err() != nil && e.ready.Swap(false))
+	stop()
+	return cmp.Or(err, parts.Wait())
+}
+
+func newEngine(c Config) (*engine, error) {
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
+	level, err := resources.ParseStatsLevel("--stats", c.Bootstrap.Stats, ir.RoleEdge)
+	if err != nil {
+		return nil, err
+	}
+	paths, err := envoyconf.ParseAllowedPaths("--allow-path", c.Bootstrap.AllowPaths)
+	if err != nil {
+		return nil, err
+	}
+	c.Bootstrap.RuleSets, c.Bootstrap.HasSecrets = slices.Sorted(maps.Keys(c.Firewall.RuleSets)), c.Access.Secrets != nil
+	e := &engine{Config: c, metrics: prometheus.NewRegistry(), certs: certs.NewStore(), stats: stats.New(level)}
+	e.certs.Log = c.Log
+	e.clusters = upstream.NewSet(e.certs, e.stats, c.Log)
+	e.logs = accesslog.NewSet(e.clusters, c.Log)
+	e.parts = []lifecycle.Part{{Name: "certificates", Run: e.certs.Run}, {Name: "clusters", Run: e.clusters.Run}, {Name: "access logs", Run: e.logs.Run}}
+	routes := router.New(e.clusters, e.stats)
+	e.listeners = newListeners(c.Bootstrap.Gateway == "", listener.Config{
+		ID: c.Bootstrap.ID, Certs: e.certs, Clusters: e.clusters, Routes: routes, Stats: e.stats, Logs: e.logs,
+		AllowPaths: c.Bootstrap.AllowPaths, Log: c.Log,
+	})
+	e.client, err = config.New(c.Source, config.Targets{Certs: e.certs, Clusters: e.clusters, Routes: routes, Listeners: e.listeners, Stats: e.stats}, c.Log)
+	if err != nil {
+		return nil, err
+	}
+	routes.Use(e.policies(filter.Env{
+		ID: c.Bootstrap.ID, DataDir: c.DataDir, Clusters: e.clusters, Paths: paths, Log: c.Log, Metrics: e.metrics, Servers: e.client.Servers(),
+	}))
+	return e, nil
+}
+
+// reportListening calls Config.Listening. If there is no listener yet, it returns a channel that says when to try again.
+func (e *engine) reportListening(ctx context.Context, admin string) <-chan time.Time {
+	const interval = 100 * time.Millisecond
+	if e.Listening == nil || ctx.Err() != nil {
+		return nil
+	}
+	addresses := e.listeners.Addresses()
+	if len(addresses) == 0 {
+		return time.After(interval)
+	}
+	e.Listening(addresses, admin)
+	return nil
+}
+
+// serve returns when it is time to drain.
+func (e *engine) serve(ctx, running context.Context, admin string) error {
+	configured, reopen := e.client.Ready(), e.Reopen
+	var recheck <-chan time.Time
+	var leave <-chan struct{}
+	for {
+		select {
+		case <-configured:
+			configured, leave = nil, e.Leave
+			if err := e.listeners.check(e.client.WithoutCertificate()); err != nil {
+				return err
+			}
+			e.access.Settled(ctx)
+			if ctx.Err() != nil || running.Err() != nil { // a process that stops must not dismiss its predecessor
+				return nil
+			}
+			e.ready.Store(true)
+			e.listeners.Sockets().Ready()
+			if e.Ready != nil {
+				e.Ready(e.listeners.Addresses(), admin)
+			}
+			recheck = e.reportListening(ctx, admin)
+		case <-leave:
+			leave = nil
+			e.ready.Store(false)
+			e.listeners.DisableKeepAlive()
+		case <-recheck:
+			recheck = e.reportListening(ctx, admin)
+		case _, open := <-reopen:
+			if e.logs.Reopen(); !open {
+				reopen = nil
+			}
+		case err := <-e.listeners.fatal:
+			e.ready.Store(false)
+			return err
+		case <-running.Done():
+			e.ready.Store(false)
+			return nil
+		case <-e.listeners.Sockets().Replaced():
+			return nil
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// drain ends the listeners. With announce, they first stay open for MinDrain.
+func (e *engine) drain(ctx context.Context, announce bool) {
+	ctx, cancel := context.WithTimeout(ctx, e.DrainTimeout)
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if announce {
+			select {
+			case <-time.After(e.MinDrain):
+			case <-e.listeners.Sockets().Replaced():
+			case <-ctx.Done():
+			}
+		}
+		if cut := e.listeners.Shutdown(ctx); cut > 0 {
+			e.Log.Warn("closed the connections that remained at the end of the drain", "connections", cut)
+		}
+	}()
+	select {
+	case <-e.Force:
+		cancel()
+		<-done
+	case <-done:
+	}
+}
