@@ -9,8 +9,8 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/regioninfo"
 	"supercluster/internal/testutil/bubble"
-	"supercluster/region/wire"
 )
 
 // takeOverWithin is the longest time from the death of a node until others probe its checks.
@@ -19,7 +19,7 @@ const takeOverWithin = 3 * time.Second
 // TestNodes_TakeOverInTime adds up the delays from the death of a node until others own its checks. They probe them
 // at once.
 func TestNodes_TakeOverInTime(t *testing.T) {
-	if maxInFlight := wire.DeadAfter + nodesPeriod + tick; maxInFlight > takeOverWithin {
+	if maxInFlight := regioninfo.DeadAfter + nodesPeriod + tick; maxInFlight > takeOverWithin {
 		t.Errorf("checks of a dead node are taken over after %v, want at most %v", maxInFlight, takeOverWithin)
 	}
 }
@@ -63,7 +63,7 @@ func TestNodes_TakeOver(t *testing.T) {
 		}
 		r.counts()
 
-		// n2 dies, and with it a backend that n2 probed. The others notice after wire.DeadAfter.
+		// n2 dies, and with it a backend that n2 probed. The others notice after regioninfo.DeadAfter.
 		stops["n2"]()
 		r.kill("n2")
 		died := time.Since(w.start)
@@ -71,9 +71,9 @@ func TestNodes_TakeOver(t *testing.T) {
 		for ; owner[dead] != "n2"; dead++ {
 		}
 		w.set(critical, addr(dead))
-		time.Sleep(wire.DeadAfter)
+		time.Sleep(regioninfo.DeadAfter)
 		r.removeNode("n2")
-		time.Sleep(takeOverWithin - wire.DeadAfter)
+		time.Sleep(takeOverWithin - regioninfo.DeadAfter)
 		synctest.Wait()
 		for i := range n {
 			after := w.since(addr(i), died+1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -63,14 +64,7 @@ func writeBackup(w io.Writer, head *backup.Header, rows state.Reader) (backup.Tr
 }
 
 // Hashes are those of the state at an entry.
-type Hashes struct {
-	// Applied and Revision are the entry and the revision of the data that they are of.
-	Applied, Revision uint64
-	// State is equal on all nodes at the same entry.
-	State [32]byte
-	// Content is equal for a backup and for the region that was restored from it, until somebody writes.
-	Content [32]byte
-}
+type Hashes = regioninfo.Hashes
 
 // StateHash reads all of the state.
 func (r *Region) StateHash(ctx context.Context) (h Hashes, err error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/wire"
@@ -37,13 +38,7 @@ type changed struct {
 }
 
 // Invitation lets a node join.
-type Invitation struct {
-	// Token is a secret; empty when the node has joined already and runs.
-	Token   string    `json:"token"`
-	Expires time.Time `json:"expires"`
-	// Replaces is the replica whose place the node takes.
-	Replaces uint64 `json:"replaces"`
-}
+type Invitation = regioninfo.Invitation
 
 // Invite makes the token with which a node joins, in place of the dead voter replaces if that is not empty.
 func (m *Members) Invite(ctx context.Context, actor, node, replaces string, standby bool) (Invitation, error) {

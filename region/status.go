@@ -8,61 +8,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/node"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 )
 
 // Status is what this node knows of its region.
-type Status struct {
-	Region   string
-	RegionID [16]byte
-	Node     string
-	Replica  uint64
-	// Leader is the name of the leader, empty when none is known.
-	Leader string
-	Term   uint64
-	// Leaderless is for how long this node has known no leader; 0 while it knows one.
-	Leaderless time.Duration
-	// Applied is the index of the last log entry that this node's store contains.
-	Applied   uint64
-	Positions record.Positions
-	Compacted record.Positions
-	Purged    record.Positions
-	Alarms    []record.Alarm
-	// Keys and Bytes are of live records, HistoryBytes of older versions and tombstones.
-	Keys         uint64
-	Bytes        uint64
-	HistoryBytes uint64
-	// FeatureLevel is that of the region, VersionLevel the highest one that the version of this node can do.
-	FeatureLevel uint32
-	VersionLevel uint32
-	// Behind are the nodes that keep the region below VersionLevel, by name: of an earlier version, or not started yet.
-	Behind []string
-	// ManualFinish: this node keeps the feature level from rising by itself.
-	ManualFinish bool
-	// Clock is the replicated state clock.
-	Clock time.Duration
-	// Age is how long ago this node last knew that it was not behind.
-	Age time.Duration
-}
+type Status = regioninfo.Status
 
 // NodeStatus is what this node knows of one node of the region.
-type NodeStatus struct {
-	Name    string
-	Replica uint64
-	Role    roster.Role
-	Raft    string
-	GRPC    string
-	HTTP    string
-	// Alive: heard within 2 s, or self. LastHeard is how long ago, 0 for self and when never.
-	Alive     bool
-	LastHeard time.Duration
-	Leader    bool
-	Self      bool
-	// FeatureLevel is what its version can do, as it last said; 0: it has not started in this region.
-	FeatureLevel uint32
-}
+type NodeStatus = regioninfo.NodeStatus
 
 // Status says what this node knows of its region. Before it runs, that is its names.
 func (r *Region) Status() Status {

@@ -7,12 +7,12 @@ import (
 	"strconv"
 
 	"supercluster/api/consul/wire"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/roster"
 )
 
 // Servers describes the members of a region as Consul's servers.
-func Servers(regionName string, members []region.NodeStatus) []wire.Server {
+func Servers(regionName string, members []regioninfo.NodeStatus) []wire.Server {
 	servers := make([]wire.Server, len(members))
 	for i, m := range members {
 		host, portText, _ := net.SplitHostPort(m.Raft) // empty until the region has started

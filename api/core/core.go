@@ -10,7 +10,7 @@ import (
 
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -27,7 +27,7 @@ type Region interface {
 	Follow(ctx context.Context, from record.Positions, idle time.Duration,
 		fn func(commits []record.Commit, at record.Positions) error) error
 	Freshness() record.Freshness
-	Status() region.Status
+	Status() regioninfo.Status
 }
 
 // Views is the registry's view, as package registry/live gives it.

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/record"
 )
 
@@ -21,10 +21,10 @@ const statusAge = 250 * time.Millisecond
 type statusCache struct {
 	mu     sync.Mutex
 	read   time.Time
-	status region.Status
+	status regioninfo.Status
 }
 
-func (api *API) recentStatus() region.Status {
+func (api *API) recentStatus() regioninfo.Status {
 	c := &api.status
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 )
 
 // MaxRequestBytes is etcd's default limit on the size of a request.
@@ -22,7 +22,7 @@ type Region interface {
 	keyspace.Region
 	Leadership() (self, leader, term uint64)
 	HistoryID() string
-	Nodes() []region.NodeStatus
+	Nodes() []regioninfo.NodeStatus
 	TransferLeadership(ctx context.Context, candidates []string) (tried bool, err error)
 }
 

@@ -13,7 +13,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/registry/access"
@@ -88,12 +88,12 @@ func (api *API) isLearner(id uint64) bool {
 	return ok && n.Role != roster.Voter
 }
 
-func (api *API) member(id uint64) (region.NodeStatus, bool) {
+func (api *API) member(id uint64) (regioninfo.NodeStatus, bool) {
 	nodes := api.cfg.Region.Nodes()
-	if i := slices.IndexFunc(nodes, func(n region.NodeStatus) bool { return n.Replica == id }); i >= 0 {
+	if i := slices.IndexFunc(nodes, func(n regioninfo.NodeStatus) bool { return n.Replica == id }); i >= 0 {
 		return nodes[i], true
 	}
-	return region.NodeStatus{}, false
+	return regioninfo.NodeStatus{}, false
 }
 
 // HashKV hashes the live keys as of a revision. The result does not depend on the history, so nodes agree

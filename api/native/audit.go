@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/audit"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -43,7 +43,7 @@ func (r auditNodes) Names() (names []string) {
 
 // Call does not wait for a node that has been silent, which would delay every page.
 func (r auditNodes) Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {
-	if slices.ContainsFunc(r.Nodes(), func(n region.NodeStatus) bool { return n.Name == node && !n.Alive && !n.Self }) {
+	if slices.ContainsFunc(r.Nodes(), func(n regioninfo.NodeStatus) bool { return n.Name == node && !n.Alive && !n.Self }) {
 		return nil, fault.New(fault.Unavailable, "it does not respond")
 	}
 	return r.Region.Call(ctx, node, method, payload)

@@ -13,7 +13,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -140,7 +140,7 @@ func (k clusterService) Compact(ctx context.Context, req *pb.CompactRequest) (*p
 }
 
 // alarmText names an alarm and the node that raised it.
-func alarmText(a record.Alarm, nodes []region.NodeStatus) string {
+func alarmText(a record.Alarm, nodes []regioninfo.NodeStatus) string {
 	what := "unknown alarm"
 	if a.Kind == record.AlarmNoSpace {
 		what = "no space: writes that use more space are rejected, deletes and compaction still work"

@@ -8,7 +8,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 )
@@ -16,12 +16,12 @@ import (
 // Region is the replicated store. Package region implements it.
 type Region interface {
 	core.Region
-	Nodes() []region.NodeStatus
+	Nodes() []regioninfo.NodeStatus
 	Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error)
 	Alive() []string
 	Leaderless() time.Duration
 	Backup(ctx context.Context, w io.Writer, version string, at time.Time) (backup.Trailer, error)
-	StateHash(ctx context.Context) (region.Hashes, error)
+	StateHash(ctx context.Context) (regioninfo.Hashes, error)
 }
 
 // Views provides the registry's view. Package registry/live implements it.

@@ -8,13 +8,13 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/registry/access"
 )
 
 // Members changes the membership of the region. Package region implements it.
 type Members interface {
-	Invite(ctx context.Context, actor, node, replaces string, standby bool) (region.Invitation, error)
+	Invite(ctx context.Context, actor, node, replaces string, standby bool) (regioninfo.Invitation, error)
 	Promote(ctx context.Context, actor, node string) error
 	Remove(ctx context.Context, actor, node string) error
 	FinishUpgrade(ctx context.Context, without []string) (uint32, error)

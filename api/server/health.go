@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	grpcstatus "google.golang.org/grpc/status"
 
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 )
 
 // healthPoll is how often a watcher of health is looked after. Health of a node changes rarely.
@@ -31,11 +31,11 @@ func (s *Server) notReady() []string {
 }
 
 // leaderless lists what keeps the region from taking writes and linearizable reads. An election is no reason: only after
-// region.OutageAfter do load balancers have to know, since they would drop all nodes of the region at once. Anybody may ask,
+// regioninfo.OutageAfter do load balancers have to know, since they would drop all nodes of the region at once. Anybody may ask,
 // so it names no node.
 func (s *Server) leaderless() []string {
 	d := s.cfg.Region.Leaderless()
-	if d < region.OutageAfter {
+	if d < regioninfo.OutageAfter {
 		return nil
 	}
 	return []string{"the region has had no leader for " + d.Round(time.Second).String() + ": it cannot accept writes"}

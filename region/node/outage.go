@@ -7,12 +7,13 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/regioninfo"
 )
 
 // OutageAfter is how long a region may be without a leader before that is an outage. Until then writes and linearizable reads
 // wait for the next leader: an election takes less than a second, and a few on a busy machine. In an outage they are refused at
 // once, so that clients try another node: this one may be cut off from the majority.
-const OutageAfter = 5 * time.Second
+const OutageAfter = regioninfo.OutageAfter
 
 // known reports whether there is a leader.
 func (c *leaderCell) known() bool { return c.lost.Load() == nil }

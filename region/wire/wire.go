@@ -18,6 +18,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/regioninfo"
 )
 
 // Time limits. They bound how long a peer that is gone, or hostile, can hold resources.
@@ -32,7 +33,7 @@ const (
 )
 
 // DeadAfter is how long a member counts as alive after its last message. Taking over from a dead node begins after that.
-const DeadAfter = 2 * time.Second
+const DeadAfter = regioninfo.DeadAfter
 
 // Config names this node and the other members.
 type Config struct {

@@ -13,7 +13,7 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/failover"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -22,7 +22,7 @@ import (
 type Guard struct {
 	Region string
 	View   func() *registry.View
-	Nodes  func() []region.NodeStatus
+	Nodes  func() []regioninfo.NodeStatus
 	// Vacated returns the Raft addresses of removed members. It can be nil.
 	Vacated func() []string
 	// Peers is nil if the region cannot federate.
@@ -67,8 +67,8 @@ func (g *Guard) Begin(header string, revisions bool, p *access.Principal) (*Visi
 // member reports whether a node of this region has one of the addresses.
 func (g *Guard) member(list string) bool {
 	addresses := strings.Split(list, ",")
-	return slices.ContainsFunc(g.Nodes(), func(n region.NodeStatus) bool {
-		grpc := region.NodeStatus{HTTP: n.GRPC, Raft: n.Raft}.HTTPAddress() // replaces a wildcard host
+	return slices.ContainsFunc(g.Nodes(), func(n regioninfo.NodeStatus) bool {
+		grpc := regioninfo.NodeStatus{HTTP: n.GRPC, Raft: n.Raft}.HTTPAddress() // replaces a wildcard host
 		return slices.Contains(addresses, grpc) || slices.Contains(addresses, n.HTTPAddress())
 	})
 }
@@ -111,7 +111,7 @@ func (g *Guard) atPeer(first, this string, peers []string) bool {
 	// If a member shares that host, only the port tells them apart. That requires the member's ports to be
 	// known, and a client that uses advertised ports.
 	direct := g.member(this)
-	return !slices.ContainsFunc(g.Nodes(), func(n region.NodeStatus) bool { return hasHost(first, n.Raft) && (n.GRPC == "" || !direct) })
+	return !slices.ContainsFunc(g.Nodes(), func(n regioninfo.NodeStatus) bool { return hasHost(first, n.Raft) && (n.GRPC == "" || !direct) })
 }
 
 // hasHost reports whether one of the addresses in list has the host of address.

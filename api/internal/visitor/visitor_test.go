@@ -8,7 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/failover"
-	"supercluster/region"
+	"supercluster/internal/regioninfo"
 	"supercluster/registry/access"
 )
 
@@ -18,8 +18,8 @@ func visit(to string, revisions bool) *Visit {
 }
 
 func TestMember(t *testing.T) {
-	g := Guard{Nodes: func() []region.NodeStatus {
-		return []region.NodeStatus{{Raft: "10.0.0.1:8300", GRPC: "0.0.0.0:8502", HTTP: "n1.example:8500"}}
+	g := Guard{Nodes: func() []regioninfo.NodeStatus {
+		return []regioninfo.NodeStatus{{Raft: "10.0.0.1:8300", GRPC: "0.0.0.0:8502", HTTP: "n1.example:8500"}}
 	}}
 	for list, want := range map[string]bool{"alias:8502,10.0.0.1:8502": true, "n1.example:8500": true, "10.0.0.1:8602": false, "10.1.0.1:8502": false} {
 		if g.member(list) != want {
@@ -81,8 +81,8 @@ func TestRegionalRequestsAreRefused(t *testing.T) {
 }
 
 func TestAtPeer(t *testing.T) {
-	g := Guard{Nodes: func() []region.NodeStatus {
-		return []region.NodeStatus{{Raft: "a:1", GRPC: "a:2"}, {Raft: "both:1", GRPC: "both:2"}, {Raft: "new:1"}}
+	g := Guard{Nodes: func() []regioninfo.NodeStatus {
+		return []regioninfo.NodeStatus{{Raft: "a:1", GRPC: "a:2"}, {Raft: "both:1", GRPC: "both:2"}, {Raft: "new:1"}}
 	}}
 	for servers, want := range map[string]bool{
 		"balancer:2 a:2": false, "balancer:2 balancer:3": false, "nopeer:2 a:2": false, "alias:2,peer:2 balancer:2": true,
