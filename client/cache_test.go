@@ -13,7 +13,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -64,7 +64,7 @@ func TestCache_UsedIfTheServerIsSilent(t *testing.T) {
 
 func TestCache_EveryServerIsAskedFirst(t *testing.T) {
 	t.Parallel()
-	silent := testregion.New().Serve(t)
+	silent := fakeserver.New().Serve(t)
 	silent.Silent.Store(true)
 	f, _ := cachedFixture(t, cacheText("default", time.Now()), func(c *client.Config) {
 		c.Servers = append([]string{silent.Address}, c.Servers...)
@@ -92,7 +92,7 @@ func TestCache_KeepsTheLastDecodableValues(t *testing.T) {
 		f.Put(name, "1")
 	}
 	f.Put("layer", `{"max":1}`)
-	f.Commit("service", testregion.JSON("web", `{"protocol":"http"}`))
+	f.Commit("service", fakeserver.JSON("web", `{"protocol":"http"}`))
 	open := func(f *fixture) (statuses []func() client.Status, values func() string) {
 		h := watch[int](t, f, "n")
 		p := must(client.WatchPrefix[int](t.Context(), f.client, "p/"))(t)
@@ -106,7 +106,7 @@ func TestCache_KeepsTheLastDecodableValues(t *testing.T) {
 	f.Delete("config", "p/gone")
 	const want = "2 map[p/a:1] {1} http\n"
 	awaitValue(t, values, want)
-	f.Commit("config", testregion.JSON("n", `"x"`), testregion.JSON("p/a", `"x"`), testregion.JSON("layer", `{"max":-1}`))
+	f.Commit("config", fakeserver.JSON("n", `"x"`), fakeserver.JSON("p/a", `"x"`), fakeserver.JSON("layer", `{"max":-1}`))
 	for _, status := range statuses {
 		awaitError(t, status, client.ErrDecode)
 	}

@@ -25,14 +25,14 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
+	"supercluster/internal/testutil/fakeserver"
 	"supercluster/internal/testutil/testca"
-	"supercluster/internal/testutil/testregion"
 	"supercluster/internal/testutil/wait"
 )
 
 func putService(f *fixture, name string, endpoints ...client.Endpoint) {
 	text, _ := json.Marshal(client.Service{Endpoints: endpoints})
-	f.Commit("service", testregion.JSON(name, string(text)))
+	f.Commit("service", fakeserver.JSON(name, string(text)))
 }
 
 func endpoint(address string, priority int, share float64) client.Endpoint {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 )
 
 func TestWatchEntries(t *testing.T) {
@@ -16,7 +16,7 @@ func TestWatchEntries(t *testing.T) {
 	equal(t, p.All(), map[string]int{"a": 1})
 	changes := make(chan map[string]int, 2)
 	p.OnChange(func(all map[string]int) { changes <- all })
-	f.Commit("config", testregion.JSON("a", "2"), testregion.JSON("b", "2"))
+	f.Commit("config", fakeserver.JSON("a", "2"), fakeserver.JSON("b", "2"))
 	equal(t, <-changes, map[string]int{"a": 2, "b": 2})
 
 	var tooMany []string

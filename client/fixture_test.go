@@ -9,21 +9,21 @@ import (
 	"time"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 	"supercluster/internal/testutil/wait"
 )
 
 // fixture is a client of a fake region.
 type fixture struct {
-	*testregion.Region
-	server *testregion.Server
+	*fakeserver.Region
+	server *fakeserver.Server
 	client *client.Client
 	errors *recorder[error]
 }
 
 func setup(t testing.TB, configure ...func(*client.Config)) *fixture {
 	t.Helper()
-	f := &fixture{Region: testregion.New()}
+	f := &fixture{Region: fakeserver.New()}
 	f.server = f.Serve(t)
 	return f.another(t, configure...)
 }

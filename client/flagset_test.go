@@ -5,13 +5,13 @@ import (
 
 	"supercluster/client"
 	"supercluster/client/flags"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 )
 
 // The tests of client/openfeature run the shared vectors through a FlagSet.
 
 func putFlag(f *fixture, name, fields string) {
-	f.Commit("flag", testregion.JSON(name, `{"name":"`+name+`",`+fields+`}`))
+	f.Commit("flag", fakeserver.JSON(name, `{"name":"`+name+`",`+fields+`}`))
 }
 
 const offByDefault = `"variants":{"on":true,"off":false},"default_variant":"off"`

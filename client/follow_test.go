@@ -16,7 +16,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -203,14 +203,14 @@ func runHistory(t *testing.T, random *rand.Rand) {
 	for step := 1; step <= 300; step++ {
 		state, text := maps.Clone(states[step-1]), strconv.Itoa(step)
 		state["p/last"] = step
-		entries := []*pb.TargetEntry{testregion.JSON("p/last", text)}
+		entries := []*pb.TargetEntry{fakeserver.JSON("p/last", text)}
 		for _, i := range random.Perm(20)[:random.IntN(6)] {
 			if name := "p/" + strconv.Itoa(i); random.IntN(3) == 0 {
 				delete(state, name)
 				entries = append(entries, &pb.TargetEntry{Name: name, Deleted: true})
 			} else {
 				state[name] = step
-				entries = append(entries, testregion.JSON(name, text))
+				entries = append(entries, fakeserver.JSON(name, text))
 			}
 		}
 		states = append(states, state)

@@ -14,13 +14,13 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 )
 
 // scripted returns a client whose calls about leases and locks go to respond, with the method name.
 func scripted(t *testing.T, respond func(ctx context.Context, method string) (proto.Message, error)) *fixture {
 	t.Helper()
-	f := &fixture{Region: testregion.New()}
+	f := &fixture{Region: fakeserver.New()}
 	f.server = f.Serve(t, grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(stream)
 		response, err := respond(stream.Context(), method[strings.LastIndex(method, "/")+1:])

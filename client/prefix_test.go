@@ -7,7 +7,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 )
 
 func TestWatchPrefix_BadEntries(t *testing.T) {
@@ -20,7 +20,7 @@ func TestWatchPrefix_BadEntries(t *testing.T) {
 	wantKind(t, p.Status().Err, client.ErrDecode)
 	f.awaitReport(t, client.ErrDecode)
 
-	f.Commit("config", testregion.JSON("p/a", "1.5"), testregion.JSON("p/bad", "2"))
+	f.Commit("config", fakeserver.JSON("p/a", "1.5"), fakeserver.JSON("p/bad", "2"))
 	awaitValue(t, p.All, map[string]int{"p/a": 1, "p/bad": 2})
 	f.Delete("config", "p/a")
 	awaitError(t, p.Status, nil)
@@ -33,7 +33,7 @@ func TestWatchPrefix_BadEntries(t *testing.T) {
 func putMany(f *fixture, n int) {
 	entries := make([]*pb.TargetEntry, n)
 	for i := range entries {
-		entries[i] = testregion.JSON("p/"+strconv.Itoa(i), strconv.Itoa(i))
+		entries[i] = fakeserver.JSON("p/"+strconv.Itoa(i), strconv.Itoa(i))
 	}
 	f.Commit("config", entries...)
 }

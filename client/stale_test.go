@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -43,8 +43,8 @@ func TestStream_AgeGrowsDuringAReplay(t *testing.T) {
 }
 
 // partitioned returns a server without a leader, on which "n" has a value at revision 2.
-func partitioned(t *testing.T, value string, age time.Duration) *testregion.Server {
-	region := testregion.New()
+func partitioned(t *testing.T, value string, age time.Duration) *fakeserver.Server {
+	region := fakeserver.New()
 	region.Put("n", value)
 	s := region.Serve(t)
 	s.AgeMS.Store(uint64(age.Milliseconds()))
@@ -56,7 +56,7 @@ func TestLoad_PrefersAServerThatIsUpToDate(t *testing.T) {
 	f.Put("n", "3")
 	old, older := partitioned(t, "2", time.Minute), partitioned(t, "1", time.Hour)
 	// Streams deliver nothing, so the values are those of the first load.
-	for _, s := range []*testregion.Server{f.server, old, older} {
+	for _, s := range []*fakeserver.Server{f.server, old, older} {
 		s.Replay.Store(int64(time.Hour))
 	}
 	equal(t, watch[int](t, f.another(t, servers(old.Address, down, f.server.Address)), "n").Get(), 3)

@@ -10,13 +10,13 @@ import (
 	"supercluster/agent/data"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/client"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 )
 
 func TestFromClient_UndecodableRecords(t *testing.T) {
-	region := testregion.New()
-	region.Commit("flag", testregion.JSON("bad", `{"name":"bad"}`),
-		testregion.JSON("good", `{"name":"good","variants":{"on":true},"default_variant":"on"}`))
+	region := fakeserver.New()
+	region.Commit("flag", fakeserver.JSON("bad", `{"name":"bad"}`),
+		fakeserver.JSON("good", `{"name":"good","variants":{"on":true},"default_variant":"on"}`))
 	region.Commit("config", &pb.TargetEntry{Name: "p/nan", Format: "json", Error: "it contains NaN"})
 	server, cache := region.Serve(t), filepath.Join(t.TempDir(), "cache")
 	for _, from := range []string{"the server", "the cache file"} {

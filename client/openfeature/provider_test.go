@@ -14,7 +14,7 @@ import (
 
 	"supercluster/client"
 	"supercluster/client/openfeature"
-	"supercluster/internal/testutil/testregion"
+	"supercluster/internal/testutil/fakeserver"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -30,15 +30,15 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func connect(t *testing.T, server *testregion.Server) *client.Client {
+func connect(t *testing.T, server *fakeserver.Server) *client.Client {
 	c, err := client.New(client.Config{Servers: []string{server.Address}, Timeout: time.Minute})
 	check(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
 
-func putCheckout(region *testregion.Region, variant string) {
-	region.Commit("flag", testregion.JSON("checkout", `{"name":"checkout","variants":{"on":true,"off":false},"default_variant":"`+variant+`"}`))
+func putCheckout(region *fakeserver.Region, variant string) {
+	region.Commit("flag", fakeserver.JSON("checkout", `{"name":"checkout","variants":{"on":true,"off":false},"default_variant":"`+variant+`"}`))
 }
 
 type evaluation struct {
@@ -77,7 +77,7 @@ func TestVectors(t *testing.T) {
 	if len(vectors.Cases) == 0 || len(vectors.Invalid) == 0 {
 		t.Fatal("no vectors")
 	}
-	region := testregion.New()
+	region := fakeserver.New()
 	c := connect(t, region.Serve(t))
 	p := openfeature.NewProvider(c)
 	check(t, p.Init(of.EvaluationContext{})) // nothing reads its events, which must not stop the updates
@@ -85,7 +85,7 @@ func TestVectors(t *testing.T) {
 	set, err := c.Flags(t.Context())
 	check(t, err)
 	put := func(definition json.RawMessage) {
-		revision := region.Commit("flag", testregion.JSON("f", string(definition)))
+		revision := region.Commit("flag", fakeserver.JSON("f", string(definition)))
 		wait.For(t, time.Minute, "the flag", func() bool { return set.Status().Revision == revision })
 	}
 	for _, vector := range vectors.Cases {
@@ -118,10 +118,10 @@ func awaitState(t *testing.T, sdk *of.Client, state of.State) {
 }
 
 func TestProvider_WithTheSDK(t *testing.T) {
-	region := testregion.New()
+	region := fakeserver.New()
 	server := region.Serve(t)
 	putCheckout(region, "off")
-	region.Commit("flag", testregion.JSON("size", `{"name":"size","variants":{"s":1,"l":9},"default_variant":"s",
+	region.Commit("flag", fakeserver.JSON("size", `{"name":"size","variants":{"s":1,"l":9},"default_variant":"s",
 		"rules":[{"name":"ann","when":[{"attribute":"targetingKey","in":["ann"]}],"variant":"l"}]}`))
 	check(t, of.SetProviderAndWait(openfeature.NewProvider(connect(t, server))))
 	defer of.Shutdown()
@@ -153,7 +153,7 @@ func TestProvider_WithTheSDK(t *testing.T) {
 
 // Other providers stop applying updates after a failed Init, or cannot be initialized twice.
 func TestProvider_RecoversAndRestarts(t *testing.T) {
-	region := testregion.New()
+	region := fakeserver.New()
 	server := region.Serve(t)
 	server.Token.Store(new("secret"))
 	p := openfeature.NewProvider(connect(t, server))

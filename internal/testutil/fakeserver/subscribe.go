@@ -1,4 +1,4 @@
-package testregion
+package fakeserver
 
 import (
 	"slices"

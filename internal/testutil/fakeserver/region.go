@@ -1,7 +1,7 @@
-// Package testregion is an in-memory region for the tests of the Go client. It serves subscriptions,
+// Package fakeserver is a fake server for the tests of the Go client. It serves subscriptions,
 // secrets and registrations over gRPC, and can fail in the ways that a real region does. It is safe for
 // concurrent use.
-package testregion
+package fakeserver
 
 import (
 	"net"
