@@ -9,6 +9,10 @@ FROM  ?= 1
 DURATION ?= 30m
 export PATH := $(CURDIR)/.tools/bin:$(PATH)
 
+# The compiler settings of deploy/build.sh, so that benchmarks measure what ships. The chaos program shares the compiled packages.
+RELEASE_FLAGS = -trimpath -buildvcs=false -pgo="$(PGO)"
+CHAOS = CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./chaos
+
 .DEFAULT_GOAL := help
 .PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
@@ -19,12 +23,13 @@ run: lean-build ## build bin/supercluster without optimizations and start a deve
 	bin/supercluster dev
 
 demo: build tools ## run a self-checking tour with Envoy under load: failing instances, policies, a partition, a lost region, mutual TLS
-	go run -pgo="$(PGO)" ./chaos demo --binary bin/supercluster
+	$(CHAOS) demo --binary bin/supercluster
 
-build: ## build an optimized bin/supercluster
+build: ## build an optimized bin/supercluster, as in the packages
 	@[ -e bin/supercluster ] || echo "The first build downloads and compiles all dependencies, which takes a few minutes."
 	@mkdir -p bin
-	go build -pgo="$(PGO)" -ldflags "-s -w -X main.version=$$(git describe --tags --always --dirty 2>/dev/null || echo dev) -X main.commit=$$(git rev-parse HEAD 2>/dev/null)" -o bin/supercluster ./cmd/supercluster
+	CGO_ENABLED=0 go build $(RELEASE_FLAGS) -o bin/supercluster \
+		-ldflags "-s -w -X main.version=$$(tools/version.sh) -X main.commit=$$(git rev-parse HEAD 2>/dev/null)" ./cmd/supercluster
 
 quick: ## vet everything, then lint and run the short tests of changed packages: BASE=COMMIT make quick
 	@tools/quick.sh
@@ -150,48 +155,50 @@ pgo: build tools ## regenerate tools/server.pgo from profiles of the benchmarks,
 	tools/pgo.sh
 
 chaos: build tools released ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
-	go run -pgo="$(PGO)" ./chaos inproc --seeds 20
-	go run -pgo="$(PGO)" ./chaos leaders --binary bin/supercluster
-	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster
-	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster --released bin/supercluster-level5
-	go run -pgo="$(PGO)" ./chaos members --binary bin/supercluster --released bin/supercluster-level6
-	go run -pgo="$(PGO)" ./chaos catch-up --binary bin/supercluster --records 100000
-	go run -pgo="$(PGO)" ./chaos rates --binary bin/supercluster --rate 500 --window 8s
+	$(CHAOS) inproc --seeds 20
+	$(CHAOS) leaders --binary bin/supercluster
+	$(CHAOS) members --binary bin/supercluster
+	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level5
+	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level6
+	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level7
+	$(CHAOS) catch-up --binary bin/supercluster --records 100000
+	$(CHAOS) rates --binary bin/supercluster --rate 500 --window 8s
 
 chaos-full: build ## run 12 fault plans on real processes, on an idle machine: SEEDS=n FROM=m make chaos-full
-	go run -pgo="$(PGO)" ./chaos full --binary bin/supercluster --seeds $(SEEDS) --from $(FROM)
+	$(CHAOS) full --binary bin/supercluster --seeds $(SEEDS) --from $(FROM)
 
 chaos-bugs: ## check that the tests and the fault plans find each seeded bug
 	go run ./chaos bugs
 
 chaos-scenes: build tools ## run scenarios on real processes: power loss, corrupted files, lost regions, crashes, a long partition
-	go run -pgo="$(PGO)" ./chaos power --binary bin/supercluster --alone 10 --three 5 --flips 10 --seed $(FROM)
-	go run -pgo="$(PGO)" ./chaos regions --binary bin/supercluster
-	go run -pgo="$(PGO)" ./chaos federation --binary bin/supercluster
+	$(CHAOS) power --binary bin/supercluster --alone 10 --three 5 --flips 10 --seed $(FROM)
+	$(CHAOS) regions --binary bin/supercluster
+	$(CHAOS) federation --binary bin/supercluster
 
 chaos-power: build ## inject 100 power losses and 100 corrupted bytes under write load
-	go run -pgo="$(PGO)" ./chaos power --binary bin/supercluster --alone 60 --three 40 --flips 100 --seed $(FROM)
+	$(CHAOS) power --binary bin/supercluster --alone 60 --three 40 --flips 100 --seed $(FROM)
 
 chaos-operator: build ## run 10 sequences of operator actions against real three-node regions (30 minutes): FROM=seed make chaos-operator
-	go run -pgo="$(PGO)" ./chaos operator --binary bin/supercluster --seeds 10 --from $(FROM)
+	$(CHAOS) operator --binary bin/supercluster --seeds 10 --from $(FROM)
 
 chaos-moves: build ## move a home 200 times under 16 conditional writers, with packet loss and killed leaders
-	go run -pgo="$(PGO)" ./chaos federation --binary bin/supercluster --kills 0 --keys 0 --relays 0 --moves 200
+	$(CHAOS) federation --binary bin/supercluster --kills 0 --keys 0 --relays 0 --moves 200
 
-# Like the releases. With cgo, the test cannot tell Pebble's cache from a leak.
-soak: export CGO_ENABLED := 0
 soak: build tools ## use every feature in three regions under random faults, and check for lost writes and leaks (30 minutes): DURATION=2m FROM=seed make soak
-	go run -pgo="$(PGO)" ./chaos soak --binary bin/supercluster --duration $(DURATION) --seed $(FROM)
+	$(CHAOS) soak --binary bin/supercluster --duration $(DURATION) --seed $(FROM)
 
-.PHONY: packages image release test-deploy
+.PHONY: packages image chart release test-deploy
 packages: ## build deb and rpm packages in dist: PLATFORMS=linux/amd64 make packages
 	deploy/build.sh packages
 
 image: ## build an OCI image for amd64 and arm64 in dist
 	deploy/build.sh image
 
-release: ## build reproducible packages, an image, and archives with SBOMs for Linux and macOS in dist
-	deploy/build.sh archives packages image
+chart: ## package the Helm chart in dist
+	deploy/build.sh chart
+
+release: ## build reproducible packages, an image, the chart, and archives with SBOMs for Linux and macOS in dist
+	deploy/build.sh archives packages image chart
 
 test-deploy: ## test the packages, image, Compose file, chart, dashboards and their docs in containers (as root)
 	deploy/test/run.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the release artifacts: deploy/build.sh [archives] [packages] [image]
+# Builds the release artifacts: deploy/build.sh [archives] [packages] [image] [chart]
 #
 #   PLATFORMS   default: linux/amd64 linux/arm64, and for archives darwin/amd64 darwin/arm64
 #   DIST        output directory; default dist
@@ -13,7 +13,7 @@ cd "$(dirname "$0")/.."
 umask 022
 export LC_ALL=C TZ=UTC PATH="$PWD/.tools/deploy/bin:$PATH"
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}
-[[ "$* " =~ ^((archives|packages|image) )+$ ]] || { echo "usage: $0 [archives] [packages] [image]" >&2; exit 2; }
+[[ "$* " =~ ^((archives|packages|image|chart) )+$ ]] || { echo "usage: $0 [archives] [packages] [image] [chart]" >&2; exit 2; }
 if [[ $* = *packages* ]]; then
 	deploy/tools.sh
 elif [[ $* = *image* && -z ${CA_BUNDLE:-} ]]; then
@@ -21,11 +21,11 @@ elif [[ $* = *image* && -z ${CA_BUNDLE:-} ]]; then
 fi
 
 commit=$(git rev-parse HEAD)
-version=$(git describe --tags --always --dirty --abbrev=7)
-# Package versions must sort: a prerelease before its release, and later commits after their tag, by time.
-tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null || echo v0.0.0)
-number=$(tr - '~' <<<"${tag#v}")
-[ "$tag" = "$version" ] || number+="+git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${commit:0:7}"
+version=$(tools/version.sh)
+# Package versions must sort: a prerelease before its release, and later commits after their release, by time.
+release=${version%-dirty} && release=${release%+*}
+number=$(tr - '~' <<<"${release#v}")
+[ "$release" = "$version" ] || number+="+git$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).${commit:0:7}"
 
 dist=$(realpath -m "${DIST:-dist}")
 work=$(mktemp -d)
@@ -86,6 +86,15 @@ image() {
 		directories+=("$work/$platform")
 	done
 	"$work/pack" image "$version" "$commit" "$roots" "${directories[@]}" >"$dist/supercluster.oci.tar"
+}
+
+# The packaged chart differs from deploy/helm only in its versions, which include the commit.
+chart() {
+	rm -f "$dist"/supercluster-*.tgz
+	cp -r --no-preserve=mode deploy/helm "$work/supercluster"
+	sed -i -e "s/^version: .*/version: ${version#v}/" -e "s/^appVersion: .*/appVersion: \"$version\"/" "$work/supercluster/Chart.yaml"
+	tar -c -C "$work" --format=ustar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner supercluster |
+		gzip -9n >"$dist/supercluster-${version#v}.tgz"
 }
 
 for target; do "$target"; done

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a released version, from which tests upgrade: tools/released.sh [--optimized] FILE [COMMIT]. The default is the first release.
-# --optimized builds it as its own `make build` does, with its own profile, for the benchmarks.
+# --optimized builds it like its packages, without cgo and with its own profile, for the benchmarks.
 # A clone without its history has no such commit: then there is no file, and the tests say that they did not run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -23,4 +23,4 @@ mkdir -p "$dir"
 git archive "$commit" | tar -x -C "$dir"
 cd "$dir"
 # An existing file is linked again only if it is out of date.
-go build "${flags[@]}" -o "$out" ./cmd/supercluster
+CGO_ENABLED=0 go build -trimpath -buildvcs=false "${flags[@]}" -o "$out" ./cmd/supercluster

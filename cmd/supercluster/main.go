@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"runtime/pprof"
 	"slices"
 	"strings"
@@ -29,9 +28,6 @@ func main() {
 	supervision.ServeWatchdog()
 	if workdir.Left() {
 		fmt.Fprintln(os.Stderr, "warning: this user cannot access the working directory; relative paths are resolved from /")
-	}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		version, commit = identify(version, commit, info)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 1)

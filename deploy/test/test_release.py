@@ -21,6 +21,13 @@ class Release(unittest.TestCase):
     def test_version_names_the_commit(self):
         self.assertIn("commit " + sh("git rev-parse HEAD", ROOT), sh("supercluster version"))
 
+    def test_artifacts_have_the_version(self):
+        version = sh("tools/version.sh", ROOT).strip()
+        self.assertEqual(version, json.loads(sh("supercluster version -o json"))["version"])
+        self.assertEqual(version, yaml.safe_load(sh("helm show chart *.tgz", DIST))["appVersion"])
+        self.assertIn(f'"org.opencontainers.image.version":"{version}"', sh("grep -ao '.org.opencontainers.image.version[^,]*' *.oci.tar", DIST))
+        self.assertTrue(sh("dpkg-deb --field *.deb Version", DIST).startswith(re.search(r"[0-9.]+", version)[0]))
+
     def test_sbom_lists_what_is_linked(self):
         sbom = json.loads(next(DIST.glob("*.cdx.json")).read_text())
         self.assertIsNone(JsonStrictValidator(SchemaVersion.V1_6).validate_str(json.dumps(sbom)))

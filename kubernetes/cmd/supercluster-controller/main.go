@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,14 +14,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/internal/base/fault"
+	buildversion "supercluster/internal/base/version"
 	"supercluster/kubernetes/internal/controller"
 	"supercluster/kubernetes/internal/servers"
 	"supercluster/kubernetes/internal/setup"
 )
 
+// The linker sets these in `make image`.
+var version, commit string
+
 func main() {
+	version, commit = buildversion.Identify(version, commit)
 	root := &cobra.Command{
 		Use: "supercluster-controller", Short: "Run SuperCluster on Kubernetes", SilenceUsage: true, SilenceErrors: true,
+		Version:           version + ", commit " + cmp.Or(commit, "unknown"),
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return fault.New(fault.Invalid, "%v", err) })
