@@ -9,4 +9,6 @@
 //
 // importable.txt lists the packages that other modules can import, and modules-*.txt the modules
 // that the binary and the client link.
+//
+// Lines that are newer than release 0.4.0 are also checked for their length, and for statements in the header of an if.
 package lint
