@@ -36,13 +36,13 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 
 # `make run` and the tests share one set of compiled packages, and compile them as cheaply as possible: without a
 # profile, with fewer garbage collections, without debug information or inlining, and without cgo, like the releases.
-# LEAN=0 restores the last three, to reuse the packages that `make lint` or a plain `go test` has compiled.
+# LEAN=0 restores the last three, to reuse the packages that a plain `go test` has compiled.
 # -trimpath lets clones and worktrees share them too.
 # INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
 TIERS := $(addprefix tier-,long race race-suites race-servers race-federation race-operator race-commands race-controller seeds seeds-consul seeds-operator counts)
-TESTS := lean-build released demo test test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
+TESTS := vet analyze lean-build released demo test test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -70,7 +70,7 @@ test-ui: tools build ## test the web UI in Chromium; SHORT=1 skips the tests tha
 test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients
 	tools/clients.sh test
 
-test-clients-released: build ## run the tests and scenarios of the 0.3.0 client libraries against bin/supercluster
+test-clients-released: build ## run the tests and scenarios of the last release's client libraries against bin/supercluster; RELEASE=COMMIT selects another
 	tools/clients.sh released
 
 test-programs: build ## test the etcd and Consul APIs with kube-apiserver, Patroni, Traefik, Prometheus, consul-template, both CLIs and client libraries (requires micromamba and Maven); SHORT=1 runs the short form
@@ -114,19 +114,13 @@ test-consul: build ## run the tests of Consul's Go client against bin/superclust
 race: ## run the tests of one package tree with the race detector: make race PKGS=./region/...
 	go test -race -count=1 -timeout 600s $(PKGS)
 
-lint: vet analyze ## run go vet, gofumpt, the repository checks, staticcheck, golangci-lint on new code, and buf breaking
+lint: vet analyze ## run gofumpt, the repository checks, buf breaking, and one pass of go vet, staticcheck and the other analyzers
 
-vet: # the faster half of lint
-	go vet ./...
+vet: # the fast half of lint: formatting and the repository checks
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files '*.go' | grep -v '^api/gen/')); if [ -n "$$out" ]; then echo "not formatted (gofumpt):"; echo "$$out"; exit 1; fi
-	go test -count=1 ./internal/dev/lint
-	cd bench && go vet ./...
-	cd kubernetes && go vet ./...
+	go test -count=1 -vet=off -ldflags=-w -tags integration,full ./internal/dev/lint
 
-analyze: # the slower half, which .ci/run leaves to the time in which tests wait
-	$(TOOL) staticcheck ./...
-	cd bench && go tool -modfile=../tools/go.mod staticcheck ./...
-	cd kubernetes && go tool -modfile=../tools/go.mod staticcheck ./...
+analyze: # the slow half, which reads the types of the packages that the tests compile
 	tools/lint.sh
 
 ui: ## rebuild ui/dist, which the binary embeds (requires Node.js)
@@ -157,7 +151,7 @@ pgo: build tools ## regenerate tools/server.pgo from profiles of the benchmarks,
 chaos: build tools released ## run 20 fault plans in one process, then leader failures, upgrades, node replacement and a global rate limit (8 minutes)
 	$(CHAOS) inproc --seeds 20
 	$(CHAOS) leaders --binary bin/supercluster
-	$(CHAOS) members --binary bin/supercluster
+	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-released
 	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level5
 	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level6
 	$(CHAOS) members --binary bin/supercluster --released bin/supercluster-level7

@@ -1,28 +1,45 @@
 #!/usr/bin/env bash
-# The checks of `make lint` that compare the checkout with a release: `buf breaking` on the API of
-# the last one, and golangci-lint on the code since the earlier one that .golangci.yml names.
+# Runs go vet's checks, staticcheck and the other linters of tools/analyze, in one pass for each module.
+#
+#   tools/lint.sh              all code, and `buf breaking` against the last release
+#   tools/lint.sh PACKAGE...   only these directories, of any module: tools/lint.sh ./dns ./kubernetes/...
 set -euo pipefail
 cd "$(dirname "$0")/.."
-release=5ca196e
-linted_since=$(sed -n 's/^ *new-from-rev: //p' .golangci.yml)
-golangci_version=2.12.2
+release=e347c32
 
-for commit in "$release" "$linted_since"; do
-	if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null; then
-		echo "make lint compares with commit $commit, which this clone does not have: run git fetch --unshallow" >&2
+analyze=$PWD/.tools/analyze
+go build -C tools -buildvcs=false -ldflags='-s -w' -o "$analyze" ./analyze
+
+# check_analyzers fails if an analyzer misses its seeded fault, or reports something else.
+check_analyzers() (
+	cd tools/analyze/testdata/faults
+	diff <(grep -no '// want .*' ./*.go | sed -E 's,^\./(.*):// want,\1,' | sort) \
+		<("$analyze" . | sed -E 's/^([^:]*:[0-9]+):.*\((.*)\)$/\1 \2/' | sort) ||
+		{ echo "tools/analyze does not report the findings that its testdata expects" >&2 && exit 1; }
+)
+
+# module_of prints the directory of the module that contains a package.
+module_of() {
+	local dir=$1
+	until [ -e "$dir/go.mod" ]; do dir=$(dirname "$dir"); done
+	echo "$dir"
+}
+
+status=0
+if [ $# -eq 0 ]; then
+	if ! git rev-parse --quiet --verify "$release^{commit}" >/dev/null; then
+		echo "make lint compares with commit $release, which this clone does not have: run git fetch --unshallow" >&2
 		exit 1
 	fi
+	tools/generate.sh --breaking "$release" || status=1
+	check_analyzers || status=1
+	set -- ./... ./{bench,kubernetes,conformance/gateway-api,tools}/...
+fi
+
+packages=$(for package; do package=./${package#./} && echo "$(module_of "${package%/}") $PWD/${package#./}"; done)
+for module in $(cut -d ' ' -f 1 <<<"$packages" | sort -u); do
+	patterns=()
+	while read -r owner pattern; do [ "$owner" != "$module" ] || patterns+=("$pattern"); done <<<"$packages"
+	(cd "$module" && "$analyze" -tags integration,full "${patterns[@]}") || { echo "lint failed in the module $module" >&2 && status=1; }
 done
-
-tools/generate.sh --breaking "$release"
-
-# Compiling it takes a minute, so conda-forge's build is used where micromamba is installed.
-prefix=$PWD/.tools/golangci-lint-$golangci_version
-golangci=$prefix/bin/golangci-lint
-[ -x "$golangci" ] ||
-	micromamba create -y -q -p "$prefix" --override-channels -c conda-forge "golangci-lint=$golangci_version" >/dev/null 2>&1 ||
-	GOBIN=$prefix/bin go install -ldflags=-w "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v$golangci_version"
-"$golangci" run ./...
-(cd bench && "$golangci" run ./...)
-(cd kubernetes && "$golangci" run ./...)
-(cd conformance/gateway-api && "$golangci" run ./...)
+exit $status

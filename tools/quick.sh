@@ -36,7 +36,7 @@ if [ ${#files[@]} -gt 0 ]; then
   unformatted=$("${tool[@]}" gofumpt -l "${files[@]}")
   [ -z "$unformatted" ] || { echo "not formatted (gofumpt):"; echo "$unformatted"; exit 1; }
 fi
-[ ${#packages[@]} -eq 0 ] || "${tool[@]}" staticcheck "${packages[@]}"
+[ ${#packages[@]} -eq 0 ] || tools/lint.sh "${packages[@]}"
 go test -count=1 ./internal/dev/lint
 [ ${#packages[@]} -eq 0 ] || go test -json -short -timeout 100s "${packages[@]}" | go run ./internal/dev/testlines
 if grep -q '^kubernetes/' <<<"$changed"; then (cd kubernetes && go vet ./... && go test -short -timeout 100s ./...); fi

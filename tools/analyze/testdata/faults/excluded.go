@@ -1,0 +1,5 @@
+//go:build ignore
+
+package faults
+
+//go:debug panicnil=1 // want directive
