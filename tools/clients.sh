@@ -3,7 +3,7 @@
 #
 #   tools/clients.sh lint      linters and type checkers
 #   tools/clients.sh test      each library's tests and package, then the scenarios with every client
-#   tools/clients.sh released  the tests and scenarios of the previous release, with its four libraries and the current server
+#   tools/clients.sh released  the tests and scenarios of the last release, or of the commit in RELEASE, with its four libraries and the current server
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
@@ -11,7 +11,7 @@ export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 each() { for language in python node rust; do "client/$language/check.sh" "$1"; done; }
 scenarios() { SUPERCLUSTER_SDKS=all go test -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
 
-release=5ca196e
+release=${RELEASE:-e347c32}
 
 # enter_release changes to a new copy of the release.
 enter_release() {

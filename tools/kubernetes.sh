@@ -89,9 +89,15 @@ if [ "$form" = full ]; then
 	LD_LIBRARY_PATH=$PWD/.tools/bench/redis/usr/lib/x86_64-linux-gnu "$cluster" image programs:test "$work/traffic" \
 		.tools/bench/redis/usr/bin/redis-{server,cli} "$CLUSTER_TOOLS"/conda/bin/etcd{,ctl} >"$work/programs.tar"
 	tools/released.sh bin/supercluster-level6 5ca196e
-	install -D bin/supercluster-level6 "$work/released/usr/bin/supercluster"
-	"$cluster" pack supercluster:0.3.0 "$work/released" \
-		'{"User": "65532:65532", "Entrypoint": ["/usr/bin/supercluster"], "Env": ["PATH=/usr/bin", "HOME=/tmp"]}' >"$work/released.tar"
+	install -D bin/supercluster-level6 "$work/0.3.0/usr/bin/supercluster"
+	tools/released.sh bin/supercluster-level7 e347c32
+	install -D bin/supercluster-level7 "$work/0.4.0/usr/bin/supercluster"
+	go build -C .tools/released/e347c32/internal/kube -trimpath -buildvcs=false -ldflags=-w -o "$work/0.4.0/usr/bin/" ./cmd/supercluster-controller
+	for release in 0.3.0 0.4.0; do
+		install -d -m 1777 "$work/$release/tmp"
+		"$cluster" pack supercluster:$release "$work/$release" \
+			'{"User": "65532:65532", "Entrypoint": ["/usr/bin/supercluster"], "Env": ["PATH=/usr/bin", "HOME=/tmp"]}' >"$work/$release.tar"
+	done
 fi
 echo "built the images after $SECONDS s"
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a released version, from which tests upgrade: tools/released.sh [--optimized] FILE [COMMIT]. The default is the first release.
+# Builds a released version, from which tests upgrade: tools/released.sh [--optimized] FILE [COMMIT]. The default is the last release.
 # --optimized builds it like its packages, without cgo and with its own profile, for the benchmarks.
 # A clone without its history has no such commit: then there is no file, and the tests say that they did not run.
 set -euo pipefail
@@ -9,7 +9,7 @@ if [ "${1:-}" = --optimized ]; then
 	flags=(-pgo=tools/server.pgo "-ldflags=-s -w")
 	shift
 fi
-commit=${2:-770a1c6} # docs/internals/formats.md lists the releases with their feature levels
+commit=${2:-e347c32} # docs/internals/formats.md lists the releases with their feature levels
 out="$PWD/$1"
 if ! git rev-parse --quiet --verify "$commit^{commit}" >/dev/null 2>&1; then
 	rm -f "$out"

@@ -43,7 +43,7 @@ type lifetime struct {
 func MembersScene(f *flag.FlagSet) func(context.Context) error {
 	l := &lifetime{}
 	f.StringVar(&l.binary, "binary", "bin/supercluster", "the server to test")
-	f.StringVar(&l.released, "released", "bin/supercluster-released", "the version to upgrade from, as tools/released.sh builds it")
+	f.StringVar(&l.released, "released", "bin/supercluster-level7", "the version to upgrade from, as tools/released.sh builds it")
 	f.StringVar(&l.envoy, "envoy", "", "the Envoy to use; default: ENVOY_BIN, then .tools/bin/envoy, then PATH")
 	return func(ctx context.Context) error { return l.End(l.run(ctx), "chaos members:") }
 }
@@ -56,7 +56,7 @@ func (l *lifetime) run(ctx context.Context) (err error) {
 	}
 	first, acts := l.released, []func(context.Context) error{l.upgradeAndBack, l.replaceTwo, l.downAndUp}
 	if _, err := os.Stat(first); err != nil {
-		fmt.Println("SKIP the upgrade: there is no released version; run `tools/released.sh bin/supercluster-released`")
+		fmt.Println("SKIP the upgrade: there is no released version; run `tools/released.sh bin/supercluster-level7`")
 		first, acts = l.binary, acts[1:]
 	}
 	if l.group, err = procs.NewGroup(); err != nil {

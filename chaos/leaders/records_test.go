@@ -2,10 +2,10 @@ package leaders
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,189 +16,159 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/region/record"
-)
-
-// The documents of each release. VERSION changes with each write, so that the records have a history.
-const (
-	level4Documents = `{kind: tenant, name: acme}
----
-{kind: namespace, tenant: default, name: blog}
----
-{kind: service, name: web, metadata: {version: "VERSION"}}
----
-{kind: instance, service: web, id: w1, address: 127.0.0.1, port: PORT, zone: a, tags: [vVERSION], checks: [{type: ttl, ttl: 1h}]}
----
-{kind: route, name: shop, hosts: [shop.example], prefix: /vVERSION, service: web}
----
-{kind: config, name: app/limit, format: json, value: "VERSION"}
----
-{kind: config, tenant: acme, name: app/vVERSION, value: "é"}
-`
-	level5Documents = `---
-{kind: schema, name: app, prefix: app/, document: "{type: integer, maximum: 1VERSION}"}
----
-{kind: fault, name: web, target: {kind: service, name: web}, percent: VERSION, status: 503, until: "UNTIL"}
----
-{kind: resilience, name: web, target: {kind: service, name: web}, outliers: {failures: VERSION}}
----
-{kind: transform, name: shop, target: {kind: route, name: shop}, response: {headers: {set: {x-version: "VERSION"}}}}
----
-{kind: gateway, name: edge, listeners: [{name: http, address: 127.0.0.1, port: 808VERSION}]}
----
-{kind: telemetry, name: edge, target: {kind: gateway, name: edge}, access_log: {to: /var/log/vVERSION.log}}
----
-{kind: waf, name: shop, target: {kind: route, name: shop}}
----
-{kind: limit, name: shop, target: {kind: route, name: shop}, scope: local, rates: [{requests: VERSION, per: 1s}]}
----
-{kind: access, name: shop, target: {kind: route, name: shop}, allow: [{clients: [10.VERSION.0.0/16]}]}
----
-{kind: consumer, name: alice, plan: vVERSION, keys: [{name: k, hash: "sha256:5d1f0c7b9a3e48d2b6f1a0c4e7d9823b5a6c1e0f4d7b2a9c8e3f6051b4d7a2c9"}]}
----
-{kind: certificate, name: shop, chain: CHAIN, key: KEY}
----
-{kind: backup-schedule, name: main, to: SCHEDULED, every: 1h, changes_every: 1s}
-`
-	level6Documents = `---
-{kind: role, name: deployer, rules: [{verbs: [get, put], kinds: [config], names: [vVERSION]}]}
----
-{kind: binding, name: ci, namespaces: [default], roles: [deployer], subjects: [{token: vVERSION}]}
----
-{kind: discovery, name: old, consul: {address: "SOURCE"}, services: [vVERSION]}
----
-{kind: flag, name: checkout, variants: {a: 0, b: VERSION}, default_variant: b}
----
-{kind: intention, name: web-db, source: web, destination: db, action: allow, http: [{prefix: /vVERSION}]}
----
-{kind: mesh, name: web, target: {kind: service, name: web}, mtls: strict, default_action: deny}
----
-{kind: secret, name: db, labels: {version: vVERSION}}
----
-{kind: webhook, name: deploys, url: "SOURCE", kinds: [config], prefix: vVERSION/, secret: whsec_cmVwbGFjZSB0aGlzIGV4YW1wbGUgc2VjcmV0ISEhISE=}
-`
-	// level6Commands write the records that have no documents.
-	level6Commands = `secret put db password=vVERSION
-token create vVERSION
-issuer add vVERSION --url https://127.0.0.1:PORT/vVERSION --audience dc1
-tenant quota acme --max-entries 10VERSION
-lease grant 1h --id VERSION
-kv put leased/VERSION value --lease VERSION
-kv put plain vVERSION`
 )
 
 var (
 	level5Kinds = strings.Fields("schema fault resilience transform gateway telemetry waf limit access consumer certificate backup-schedule")
 	level6Kinds = strings.Fields("role binding discovery flag intention mesh secret webhook")
+	level7Kinds = strings.Fields("failover frontend")
 )
 
-// Every record that a release wrote is unchanged in its upgraded data directory, in its full backup and, from the release that has
-// them, in its incremental backups.
-func TestUpgrade_Records(t *testing.T) { fromEachRelease(t, testUpgradeRecords) }
+// TestUpgrade_StoredData opens the data directory and the backups that each release wrote in TestUpgrade_Records.
+// It needs no released binary. docs/internals/formats.md explains how to add a release.
+func TestUpgrade_StoredData(t *testing.T) {
+	for _, release := range releases {
+		t.Run(release.commit, func(t *testing.T) {
+			t.Parallel()
+			r := newRecordsRig(t, release.level)
+			current, err := filepath.Abs(need.Server(t))
+			r.must(err)
+			r.run("tar", "-xzf", archiveOf(release.commit), "--no-same-owner", "-C", r.group.Dir)
+			// An empty region provides a configuration with free ports.
+			r.must(os.Rename(r.path("data"), r.path("stored")))
+			r.start(current)
+			r.region.Servers[0].Stop()
+			r.must(errors.Join(os.RemoveAll(r.path("data")), os.Rename(r.path("stored"), r.path("data"))))
+			r.archived = true
+			r.openAll(current, r.load("at-backup.json"), r.load("at-end.json"))
+		})
+	}
+}
 
-func testUpgradeRecords(t *testing.T, released, current string, level uint32) {
+func archiveOf(commit string) string { return filepath.Join("testdata", commit+".tar.gz") }
+
+// storedRecord is a message of the API in an archive.
+type storedRecord struct {
+	Type  protoreflect.FullName
+	Value []byte
+}
+
+// recordsRig is a region of one node with the records of a release.
+type recordsRig struct {
+	t      *testing.T
+	ctx    context.Context
+	level  uint32 // of the release
+	group  *procs.Group
+	region *procs.Region
+	conn   *grpc.ClientConn
+	// archived is set if the records come from an archive, and so can be of any age.
+	archived bool
+}
+
+func newRecordsRig(t *testing.T, level uint32) *recordsRig {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	group, err := procs.NewGroup()
-	must(err)
-	defer group.Close()
-	path := func(name string) string { return filepath.Join(group.Dir, name) }
-	run := func(binary string, args ...string) {
-		t.Helper()
-		if out, err := exec.CommandContext(ctx, binary, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v: %s", args, err, out)
-		}
-	}
-	ports, err := procs.FreePorts(2)
-	must(err)
-	run(released, "region", "init", "--name", "dc1", "--out", path("identity"))
-	federation := fmt.Sprint("127.0.0.1:", ports[0])
-	place := procs.Place{Identity: path("identity"), Federation: func(int) (string, string, error) { return federation, federation, nil }}
-	documents := strings.ReplaceAll(level4Documents, "PORT", fmt.Sprint(ports[1]))
-	if level >= 5 {
-		run(released, "tls", "ca", "--out", path("tls"))
-		run(released, "tls", "issue", "shop.example", "--out", path("tls"))
-		chain, chainErr := os.ReadFile(path("tls/shop.example.pem"))
-		key, keyErr := os.ReadFile(path("tls/shop.example.key"))
-		must(errors.Join(chainErr, keyErr, os.Mkdir(path("scheduled"), 0o700), os.WriteFile(path("key"), []byte(strings.Repeat("abcd", 10)+"abc="), 0o600)))
-		place.Settings = map[string]any{"secrets": map[string]string{"key": path("key")}}
-		documents += strings.NewReplacer("CHAIN", fmt.Sprintf("%q", chain), "KEY", fmt.Sprintf("%q", key), "SCHEDULED", path("scheduled"),
-			"UNTIL", time.Now().Add(time.Hour).UTC().Format(time.RFC3339)).Replace(level5Documents)
-	}
-	if level >= 6 {
-		source := httptest.NewServer(http.NotFoundHandler())
-		defer source.Close()
-		documents += strings.ReplaceAll(level6Documents, "SOURCE", source.URL)
-	}
-	region, err := group.StartRegionAt(ctx, released, 1, place)
-	must(err)
-	conns, err := region.Connect(0, 1)
-	must(err)
-	defer conns[0].Close()
-	ask := func(args ...string) {
-		t.Helper()
-		run(released, append(args, "--server", region.Leader, "--timeout", "2m")...)
-	}
-	read := func(featureLevel uint32) map[string]proto.Message {
-		t.Helper()
-		must(procs.WaitUntil(ctx, "the feature level", func(ctx context.Context) bool {
-			time.Sleep(backOff)
-			conns[0].ResetConnectBackoff()
-			s, err := pb.NewClusterServiceClient(conns[0]).GetStatus(ctx, &pb.GetStatusRequest{})
-			return err == nil && s.GetLeader() != "" && s.GetFeatureLevel() >= max(featureLevel, s.GetVersionLevel())
-		}, region.Servers...))
-		if featureLevel == 0 {
-			return nil
-		}
-		all, err := readRecords(ctx, conns[0], level)
-		must(err)
-		return all
-	}
-	write := func(version string) map[string]proto.Message {
-		t.Helper()
-		must(os.WriteFile(path("all.yaml"), []byte(strings.ReplaceAll(documents, "VERSION", version)), 0o600))
-		ask("apply", "-f", path("all.yaml"), "-m", "version "+version)
-		if level >= 6 {
-			for command := range strings.Lines(strings.NewReplacer("VERSION", version, "PORT", fmt.Sprint(ports[1])).Replace(level6Commands)) {
-				ask(strings.Fields(command)...)
-			}
-		}
-		if level >= 5 {
-			ask("backup", "status", "--wait", "2m")
-		}
-		return read(1)
-	}
-	read(0)
-	ask("namespace", "federate", "default", "--home", "dc1")
-	if level >= 6 {
-		ask("mesh", "ca", "rotate", "--force")
-		ask("lease", "grant", "1h", "--id", "ff")
-		_, err = pb.NewLockServiceClient(conns[0]).AcquireLock(ctx, &pb.AcquireLockRequest{Name: "job", Lease: 0xff})
-		must(err)
-	}
-	write("1")
-	atBackup := write("2")
-	ask("backup", "create", "--out", path("full"))
-	atEnd := write("3")
+	t.Cleanup(cancel)
+	return &recordsRig{t: t, ctx: ctx, level: level, group: procs.GroupFor(t)}
+}
 
+func (r *recordsRig) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *recordsRig) path(name string) string { return filepath.Join(r.group.Dir, name) }
+
+func (r *recordsRig) run(binary string, args ...string) {
+	r.t.Helper()
+	if out, err := exec.CommandContext(r.ctx, binary, args...).CombinedOutput(); err != nil {
+		r.t.Fatalf("%v: %v: %s", args, err, out)
+	}
+}
+
+// start bootstraps the region. Its identity and key must exist.
+func (r *recordsRig) start(binary string) {
+	ports, err := procs.FreePorts(1)
+	r.must(err)
+	federation := fmt.Sprint("127.0.0.1:", ports[0])
+	place := procs.Place{
+		Identity:   r.path("identity"),
+		Data:       func(int) string { return r.path("data") },
+		Federation: func(int) (string, string, error) { return federation, federation, nil },
+	}
+	if r.level >= 5 {
+		place.Settings = map[string]any{"secrets": map[string]string{"key": r.path("key")}}
+	}
+	r.region, err = r.group.StartRegionAt(r.ctx, binary, 1, place)
+	r.must(err)
+	conns, err := r.region.Connect(0, 1)
+	r.must(err)
+	r.conn = conns[0]
+	r.t.Cleanup(func() { r.conn.Close() })
+}
+
+// awaitLevel waits until the region has at least featureLevel, and the level of its server.
+func (r *recordsRig) awaitLevel(featureLevel uint32) {
+	r.t.Helper()
+	r.must(procs.WaitUntil(r.ctx, "the feature level", func(ctx context.Context) bool {
+		time.Sleep(backOff)
+		r.conn.ResetConnectBackoff()
+		s, err := pb.NewClusterServiceClient(r.conn).GetStatus(ctx, &pb.GetStatusRequest{})
+		return err == nil && s.GetLeader() != "" && s.GetFeatureLevel() >= max(featureLevel, s.GetVersionLevel())
+	}, r.region.Servers...))
+}
+
+func (r *recordsRig) read(featureLevel uint32) map[string]proto.Message {
+	r.t.Helper()
+	r.awaitLevel(featureLevel)
+	all, err := readRecords(r.ctx, r.conn, r.level)
+	r.must(err)
+	return all
+}
+
+// load reads the records in a file of an archive.
+func (r *recordsRig) load(file string) map[string]proto.Message {
+	var stored map[string]storedRecord
+	text, err := os.ReadFile(r.path(file))
+	r.must(errors.Join(err, json.Unmarshal(text, &stored)))
+	records := map[string]proto.Message{}
+	for name, s := range stored {
+		kind, err := protoregistry.GlobalTypes.FindMessageByName(s.Type)
+		r.must(err)
+		records[name] = kind.New().Interface()
+		r.must(proto.Unmarshal(s.Value, records[name]))
+	}
+	return records
+}
+
+// openAll starts the current server on the data directory and on each backup, and compares the records.
+func (r *recordsRig) openAll(current string, atBackup, atEnd map[string]proto.Message) {
+	t, region := r.t, r.region
+	environment := []string{"SUPERCLUSTER_BACKUP_PAUSED=true"}
+	if r.archived { // the servers that the records name no longer exist
+		environment = append(environment, "SUPERCLUSTER_WEBHOOKS_PAUSED=true", "SUPERCLUSTER_DISCOVERY_PAUSED=true")
+	}
 	open := func(what, backup string, want map[string]proto.Message) {
 		t.Helper()
 		region.Servers[0].Stop()
 		if backup != "" {
-			must(os.RemoveAll(region.Folders[0]))
-			run(current, "backup", "restore", path(backup), "--config", region.Configs[0])
+			r.must(os.RemoveAll(region.Folders[0]))
+			r.run(current, "backup", "restore", r.path(backup), "--config", region.Configs[0])
 		}
-		must(region.RestartAs(0, current, "SUPERCLUSTER_BACKUP_PAUSED=true"))
-		got := read(record.FeatureLevel)
+		r.must(region.RestartAs(0, current, environment...))
+		got := r.read(record.FeatureLevel)
+		if r.archived { // the server rotates an old CA
+			isCA := func(name string, _ proto.Message) bool { return strings.HasPrefix(name, "workload CA") }
+			maps.DeleteFunc(got, isCA)
+			maps.DeleteFunc(want, isCA)
+		}
 		for name, before := range want {
 			if got[name] == nil || !keeps(got[name].ProtoReflect(), before.ProtoReflect()) {
 				t.Errorf("%s: %s was %v, and is %v", what, name, before, got[name])
@@ -211,7 +181,7 @@ func testUpgradeRecords(t *testing.T, released, current string, level uint32) {
 	}
 	open("data directory", "", atEnd)
 	open("full backup", "full", atBackup)
-	if level >= 5 {
+	if r.level >= 5 {
 		open("incremental backups", "scheduled", atEnd)
 	}
 }
@@ -271,6 +241,11 @@ func readRecords(ctx context.Context, conn *grpc.ClientConn, level uint32) (all 
 		for name, version := range map[string]uint64{"current secret value": 0, "first secret value": 1} {
 			secret, err := pb.NewSecretServiceClient(conn).RevealSecret(ctx, &pb.RevealSecretRequest{Name: "db", Version: version})
 			all[name], problems = secret.GetValue(), errors.Join(problems, err)
+		}
+	}
+	if level >= 7 {
+		for _, kind := range level7Kinds {
+			add(kind)(pb.NewResourceServiceClient(conn).ListResources(ctx, &pb.ListResourcesRequest{Kind: kind}))
 		}
 	}
 	return all, problems

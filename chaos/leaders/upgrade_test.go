@@ -19,12 +19,23 @@ import (
 	"supercluster/region/record"
 )
 
-// fromEachRelease runs a test once for each released version, with its feature level.
-func fromEachRelease(t *testing.T, test func(t *testing.T, released, current string, level uint32)) {
-	for _, release := range []struct {
-		commit, variable string
-		level            uint32
-	}{{"770a1c6", "RELEASED_SUPERCLUSTER", 4}, {"810831a", "LEVEL5_SUPERCLUSTER", 5}, {"5ca196e", "LEVEL6_SUPERCLUSTER", 6}} {
+// release is a released version, with the variable that names its server and its feature level.
+type release struct {
+	commit, variable string
+	level            uint32
+}
+
+// releases lists every release, oldest first.
+var releases = []release{
+	{"770a1c6", "RELEASED_SUPERCLUSTER", 4},
+	{"810831a", "LEVEL5_SUPERCLUSTER", 5},
+	{"5ca196e", "LEVEL6_SUPERCLUSTER", 6},
+	{"e347c32", "LEVEL7_SUPERCLUSTER", 7},
+}
+
+// fromEach runs a test once for each of the releases, with its feature level.
+func fromEach(t *testing.T, releases []release, test func(t *testing.T, released, current string, level uint32)) {
+	for _, release := range releases {
 		t.Run(release.commit, func(t *testing.T) {
 			released, current := binaries(t, release.variable)
 			test(t, released, current, release.level)
@@ -37,7 +48,7 @@ func binaries(t *testing.T, variable string) (released, current string) {
 	t.Helper()
 	current, released = need.Server(t), os.Getenv(variable)
 	if _, err := os.Stat(released); err != nil {
-		t.Skipf("SKIP: %s names no server of a released version: run `make test-all` in a clone with its whole history", variable)
+		t.Skipf("SKIP: %s names no server of a released version: build one with tools/released.sh", variable)
 	}
 	current, err := filepath.Abs(current)
 	if err != nil {
@@ -47,8 +58,8 @@ func binaries(t *testing.T, variable string) (released, current string) {
 }
 
 // Three nodes of the released version are upgraded one by one while clients write: the feature level rises with the last one, and no write
-// is lost. From then on the released version is refused, and says what to do.
-func TestUpgrade(t *testing.T) { fromEachRelease(t, testUpgrade) }
+// is lost. If the level rose, the released version is then refused, and says what to do. Otherwise it can rejoin.
+func TestUpgrade(t *testing.T) { fromEach(t, releases[len(releases)-1:], testUpgrade) }
 
 func testUpgrade(t *testing.T, released, binary string, level uint32) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -80,7 +91,7 @@ func (r *runner) upgrade(ctx context.Context, from, to string, level uint32) (er
 	go func() { r.writers.run(writing, 4); close(done) }()
 	err = r.upgradeEach(ctx, to, level)
 	if err == nil {
-		err = r.putBack(ctx, from, to)
+		err = r.putBack(ctx, from, to, level)
 	}
 	stop()
 	<-done
@@ -111,7 +122,9 @@ func (r *runner) upgradeEach(ctx context.Context, to string, level uint32) error
 		}
 		var behind []string
 		for _, old := range order[n+1:] {
-			behind = append(behind, r.region.Nodes[old])
+			if level < record.FeatureLevel {
+				behind = append(behind, r.region.Nodes[old])
+			}
 		}
 		slices.Sort(behind)
 		want := level
@@ -145,7 +158,7 @@ func (r *runner) written(ctx context.Context) error {
 }
 
 // putBack starts the released version on the data of an upgraded region, then the new one again.
-func (r *runner) putBack(ctx context.Context, from, to string) error {
+func (r *runner) putBack(ctx context.Context, from, to string, level uint32) error {
 	leader, err := r.writers.servers.Leader(ctx)
 	if err != nil {
 		return err
@@ -154,6 +167,12 @@ func (r *runner) putBack(ctx context.Context, from, to string) error {
 	r.region.Servers[i].Stop()
 	if err := r.region.RestartAs(i, from); err != nil {
 		return err
+	}
+	if level == record.FeatureLevel {
+		if err := r.waitAll(ctx); err != nil {
+			return fmt.Errorf("the released version does not rejoin at its own feature level: %w", err)
+		}
+		return r.written(ctx)
 	}
 	select {
 	case <-r.region.Servers[i].Ended():
@@ -171,7 +190,9 @@ func (r *runner) putBack(ctx context.Context, from, to string) error {
 }
 
 // What the released version wrote is there after the upgrade, to the byte.
-func TestUpgrade_DataFolder(t *testing.T) { fromEachRelease(t, testUpgradeDataFolder) }
+func TestUpgrade_DataFolder(t *testing.T) {
+	fromEach(t, releases[len(releases)-1:], testUpgradeDataFolder)
+}
 
 func testUpgradeDataFolder(t *testing.T, released, current string, level uint32) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -56,6 +56,10 @@ func TestServers_Upgrades(t *testing.T) {
 	})
 }
 
+func TestServers_UpgradeFromLastRelease(t *testing.T) {
+	runServerSteps(t, "last-release", []serverStep{{"from 0.4.0", servers.upgradeLastRelease}})
+}
+
 func TestServers_Volumes(t *testing.T) {
 	runServerSteps(t, "volumes", []serverStep{
 		{"install", servers.installWithTokens},
@@ -111,6 +115,17 @@ func (s servers) upgradeReleased() {
 	if out, err := s.tryKubectl("exec", "sc-0", "--", "supercluster", "doctor", "--config", "/etc/supercluster/server.yaml"); !strings.Contains(out, "✓ configuration") {
 		s.t.Errorf("doctor: %s: %v", out, err)
 	}
+}
+
+func (s servers) upgradeLastRelease() {
+	s.sh(fmt.Sprintf(`mkdir released; git -C %q archive e347c32:deploy/helm | tar -x -C released`, s.must(filepath.Abs(root))))
+	s.must(s.tryInstall("sc", "released", "--set", "image=supercluster:0.4.0,"+serverSecrets))
+	s.awaitServers()
+	s.inPod("rbac", "init", "--config", "/etc/supercluster/server.yaml")
+	s.inPod("config", "put", "canary", "released")
+	s.upgrade("--set", "image="+image)
+	s.await("all nodes run", "exec", "sc-0", "--", "supercluster", "upgrade", "check")
+	s.reads("sc-2", "released")
 }
 
 func (s servers) installWithTokens() {
