@@ -84,7 +84,10 @@ func BenchmarkReads(b *testing.B) {
 }
 
 func TestImports_NoServerPackage(t *testing.T) {
-	allowed := []string{"api/gen/supercluster/v1", "api/status", "client", "client/flags", "internal/base/atomicfile", "internal/batch", "internal/global/failover", "internal/base/fault", "internal/security/redact", "internal/base/retry"}
+	allowed := []string{
+		"api/gen/supercluster/v1", "api/status", "client", "client/flags", "internal/base/atomicfile", "internal/batch",
+		"internal/global/failover", "internal/base/fault", "internal/security/redact", "internal/base/retry",
+	}
 	packages := strings.Fields(string(must(exec.Command("go", "list", "-deps", ".").Output())(t)))
 	if !slices.Contains(packages, "supercluster/client/flags") {
 		t.Fatalf("go list printed %q", packages)

@@ -79,8 +79,9 @@ func New(cfg Config) (*Service, error) {
 	}
 	s := &Service{
 		cfg: cfg, epoch: rand.Uint64() | 1, started: time.Now(), tables: map[string]*table{}, stopping: make(chan struct{}),
-		keys: fairtable.Shares{PerTenant: maxKeys}, rules: fairtable.Shares{PerTenant: maxRules}, streams: fairtable.Shares{PerTenant: maxStreams},
-		outbox: outbox{nodes: cfg.Nodes, queues: map[string][]pending{}},
+		keys: fairtable.Shares{PerTenant: maxKeys}, rules: fairtable.Shares{PerTenant: maxRules},
+		streams: fairtable.Shares{PerTenant: maxStreams},
+		outbox:  outbox{nodes: cfg.Nodes, queues: map[string][]pending{}},
 	}
 	return s, s.measure(cfg.Meter)
 }

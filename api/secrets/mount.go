@@ -14,7 +14,10 @@ import (
 // MountSecrets enables a KV mount of the Vault API for a folder, unless that mount exists.
 func (s *Service) MountSecrets(ctx context.Context, req *pb.MountSecretsRequest) (*pb.MountSecretsResponse, error) {
 	c, in := core.CallFrom(ctx), registry.NamespaceOf(req.GetTenant(), req.GetNamespace())
-	m := vaultengines.Mount{Path: vaultengines.AsFolder(req.GetName()), Type: vaultengines.KV, Version: int(req.GetVersion()), Folder: vaultengines.AsFolder(req.GetFolder())}
+	m := vaultengines.Mount{
+		Path: vaultengines.AsFolder(req.GetName()), Type: vaultengines.KV, Version: int(req.GetVersion()),
+		Folder: vaultengines.AsFolder(req.GetFolder()),
+	}
 	enable := core.On(access.VerbUse, access.KindVaultPath, in.Tenant, in.Namespace, access.VaultName("update", "sys/mounts/"+strings.TrimSuffix(m.Path, "/")))
 	if err := c.DecideAll(append([]access.Request{enable}, vaultengines.ToAdopt(in, m.Folder)...)); err != nil {
 		return nil, err

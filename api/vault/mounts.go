@@ -246,7 +246,10 @@ func (h *Handler) enableMount(req *request) (response, error) {
 		return response{}, err
 	}
 	warnUnknown(req, config, tuningKeys...)
-	m := vaultengines.Mount{Path: vaultengines.AsFolder(req.name), Type: scalar(body["type"]), Local: local, Folder: vaultengines.AsFolder(scalar(options["folder"]))}
+	m := vaultengines.Mount{
+		Path: vaultengines.AsFolder(req.name), Type: scalar(body["type"]), Local: local,
+		Folder: vaultengines.AsFolder(scalar(options["folder"])),
+	}
 	switch m.Type {
 	case vaultengines.KV, "generic", "kv-v1":
 		m.Type, m.Version, m.VersionImplied = vaultengines.KV, 1, true
@@ -266,7 +269,9 @@ func (h *Handler) enableMount(req *request) (response, error) {
 }
 
 func (h *Handler) disableMount(req *request) (response, error) {
-	others, known := map[string]vaultengines.Others{"": vaultengines.RejectOthers, "keep": vaultengines.KeepOthers, "destroy": vaultengines.DestroyOthers}[req.query.Get(keyOthers)]
+	others, known := map[string]vaultengines.Others{
+		"": vaultengines.RejectOthers, "keep": vaultengines.KeepOthers, "destroy": vaultengines.DestroyOthers,
+	}[req.query.Get(keyOthers)]
 	if !known {
 		return response{}, fault.Field(keyOthers, "must be keep or destroy")
 	}

@@ -38,7 +38,8 @@ func connect(t *testing.T, server *fakeserver.Server) *client.Client {
 }
 
 func putCheckout(region *fakeserver.Region, variant string) {
-	region.Commit("flag", fakeserver.JSON("checkout", `{"name":"checkout","variants":{"on":true,"off":false},"default_variant":"`+variant+`"}`))
+	region.Commit("flag", fakeserver.JSON("checkout",
+		`{"name":"checkout","variants":{"on":true,"off":false},"default_variant":"`+variant+`"}`))
 }
 
 type evaluation struct {
