@@ -1,5 +1,5 @@
 # Prometheus alerting rules. Each region has its own scrape job with all of its nodes as targets (docs/metrics.md), so rules about a
-# region aggregate by `job`. The `region` label identifies a peer. cmd/supercluster/testdata/alerts_test.yaml shows when each rule fires.
+# region aggregate by `job`. The `region` label identifies a peer. test/cli/testdata/alerts_test.yaml shows when each rule fires.
 groups:
   - name: supercluster-region
     rules:

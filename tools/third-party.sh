@@ -106,7 +106,7 @@ full)
 	once "OpenTofu's Consul provider" micromamba create -y -q -p "$to/opentofu-consul" --override-channels -c conda-forge terraform-provider-consul=2.23.0
 	once Nomad micromamba create -y -q -p "$to/nomad" --override-channels -c conda-forge nomad=1.11.3
 	once sops micromamba create -y -q -p "$to/sops" --override-channels -c conda-forge go-sops=3.13.1
-	run -p 1 ./test/programs ./cmd/supercluster "$@"
+	run -p 1 ./test/programs ./test/node "$@"
 	;;
 *) echo "usage: tools/third-party.sh [install|consul|servers|short|full] [FLAG...]" >&2 && exit 2 ;;
 esac

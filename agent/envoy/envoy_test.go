@@ -12,7 +12,7 @@ import (
 	"supercluster/internal/testutil/bubble"
 )
 
-// TestProxyRun in cmd/supercluster covers this package with a real Envoy.
+// TestProxyRun in test/cli covers this package with a real Envoy.
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // The connection that asks for the stats must not count, or a drain would never end.

@@ -23,20 +23,24 @@ import (
 	"supercluster/cmd/supercluster/cli/traffic"
 	"supercluster/cmd/supercluster/cli/webhooks"
 	"supercluster/cmd/supercluster/cli/webui"
+	"supercluster/cmd/supercluster/internal/callout"
+	"supercluster/cmd/supercluster/internal/servers"
 )
 
 // rootCommand assembles the command tree.
 func rootCommand(a *cli.App) *cobra.Command {
 	backup := operate.BackupCommand(a)
-	backup.AddCommand(restoreCommand())
+	backup.AddCommand(servers.RestoreCommand())
 	all := cli.Commands{
-		Run: []*cobra.Command{devCommand(a), serverCommand(), joinCommand(), federation.RegionCommand(a), operate.TLSCommand(a)},
+		Run: []*cobra.Command{
+			servers.DevCommand(a), servers.ServerCommand(a), servers.JoinCommand(a), federation.RegionCommand(a), operate.TLSCommand(a),
+		},
 		Registry: []*cobra.Command{
 			catalog.ServiceCommand(a), catalog.LookupCommand(a), catalog.ExplainCommand(a), catalog.TimelineCommand(a), discovery.Command(a),
 			traffic.RouteCommand(a), traffic.ProxyCommand(a), traffic.TrafficCommand(a),
 			traffic.RolloutCommand(a), traffic.ConsumerCommand(a), resource.CertificateCommand(a),
 			mesh.Command(a), mesh.IntentionCommand(a),
-			wafCommand(a), authCommand(a),
+			callout.WAFCommand(a), callout.AuthCommand(a),
 		},
 		Resources: append(resource.KindCommandsWith(a, federation.PreviewPlacements), resource.ApplyCommand(a)),
 		Config: []*cobra.Command{

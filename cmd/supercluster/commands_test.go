@@ -9,11 +9,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/testutil/testcli"
 )
 
 func TestCommands_HelpShowsOneDefault(t *testing.T) {
 	wrong := regexp.MustCompile(`\(default.*\(default| duration .*\(default 0s\)|\(default \[\]\)`)
-	walk(tree(), func(c *cobra.Command) {
+	testcli.Walk(tree(), func(c *cobra.Command) {
 		for line := range strings.Lines(c.LocalFlags().FlagUsages()) {
 			if wrong.MatchString(line) {
 				t.Errorf("%s: %s", c.CommandPath(), line)
@@ -41,7 +42,7 @@ func TestCommands_ListAndLsAreAliases(t *testing.T) {
 	})
 	seen := map[string]int{}
 	for _, root := range []*cobra.Command{tree(), other} {
-		walk(root, func(c *cobra.Command) {
+		testcli.Walk(root, func(c *cobra.Command) {
 			if c.Name() != "ls" && c.Name() != "list" {
 				return
 			}
@@ -56,5 +57,22 @@ func TestCommands_ListAndLsAreAliases(t *testing.T) {
 	}
 	if seen["ls"] < 10 || seen["list"] < 1 {
 		t.Errorf("too few commands were checked: %v", seen)
+	}
+}
+
+// The tests in test/cli and test/node run client commands from the tree of package testcli.
+func TestCommands_MatchTheTestHelper(t *testing.T) {
+	internal := regexp.MustCompile(`^supercluster (dev|server|join|backup restore|auth|waf)( |$)`)
+	describeAll := func(root *cobra.Command) string {
+		var text strings.Builder
+		testcli.Walk(root, func(c *cobra.Command) {
+			if !internal.MatchString(c.CommandPath()) {
+				describe(&text, c)
+			}
+		})
+		return text.String()
+	}
+	if describeAll(tree()) != describeAll(testcli.Root(&cli.App{Getenv: func(string) string { return "" }})) {
+		t.Error("the commands differ: repeat the change of commands.go in internal/testutil/testcli/root.go")
 	}
 }

@@ -1,7 +1,5 @@
-// Command supercluster is the only binary: a development region (dev), a node of a region (server),
-// the callout servers (auth, waf), and the client commands (package cli and its subpackages).
+// Command supercluster runs the nodes of a region, the built-in proxy and the callout servers, and is their command-line client.
 //
-// This package is the only composition root. wire.go creates the parts of a node, connects them
-// and lists them in start order. commands.go assembles the command tree. Neither makes a decision
-// that a part could make.
+// commands.go assembles the command tree. Package cli and its subpackages have the client commands, internal/servers has
+// those that run package node, and internal/callout has auth and waf.
 package main

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/internal/testutil/testcli"
 )
 
 var update = flag.Bool("update", false, "rewrite the generated part of docs/reference/cli.md")
@@ -21,18 +22,8 @@ func tree() *cobra.Command {
 	return rootCommand(&cli.App{Out: io.Discard, Err: io.Discard, Getenv: func(string) string { return "" }})
 }
 
-// walk calls fn for every command that we made; cobra brings `help` and the children of `completion`.
-func walk(c *cobra.Command, fn func(*cobra.Command)) {
-	fn(c)
-	for _, child := range c.Commands() {
-		if child.Name() != "help" && c.Name() != "completion" {
-			walk(child, fn)
-		}
-	}
-}
-
 func TestHelp_EveryCommandHasAnExample(t *testing.T) {
-	walk(tree(), func(c *cobra.Command) {
+	testcli.Walk(tree(), func(c *cobra.Command) {
 		if c.Example == "" || c.Short == "" {
 			t.Errorf("%s: --help has no example or no description", c.CommandPath())
 		}
@@ -53,7 +44,7 @@ func TestHelp_EveryCommandHasAnExample(t *testing.T) {
 func TestDocs(t *testing.T) {
 	const path, begin, end = "../../docs/reference/cli.md", "<!-- commands: begin -->\n", "<!-- commands: end -->\n"
 	var want strings.Builder
-	walk(tree(), func(c *cobra.Command) { describe(&want, c) })
+	testcli.Walk(tree(), func(c *cobra.Command) { describe(&want, c) })
 	doc, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

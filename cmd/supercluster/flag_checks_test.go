@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"supercluster/internal/testutil/testcli"
 )
 
 // nowhere is an address without a server: a command line that passes the checks fails with exit code 6.
@@ -105,7 +107,7 @@ func TestFlags_OfWrapperScriptsGetAWarning(t *testing.T) {
 
 // No duration or count of any command may be negative.
 func TestFlags_Negative(t *testing.T) {
-	walk(tree(), func(c *cobra.Command) {
+	testcli.Walk(tree(), func(c *cobra.Command) {
 		c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 			value := map[string]string{"duration": "-1s", "int": "-1", "int32": "-1"}[f.Value.Type()]
 			if value == "" || f.Name == "port-offset" || c.Parent().Name() == "tls" {

@@ -6,9 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-
 	"supercluster/cmd/supercluster/cli"
 )
 
@@ -29,28 +26,6 @@ func fails(t *testing.T, args ...string) (text string, code int) {
 		}
 	}
 	return errOut.String(), code
-}
-
-// TestFlags_SpeakPlainly gives every flag of every command a value that it does not take.
-func TestFlags_SpeakPlainly(t *testing.T) {
-	tried := map[string]int{}
-	walk(tree(), func(c *cobra.Command) {
-		path := strings.Fields(c.CommandPath())[1:]
-		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
-			kind := f.Value.Type()
-			if kind == "string" || kind == "stringArray" {
-				return // they take everything; what it means is judged by the command
-			}
-			tried[kind]++
-			text, code := fails(t, append(path, "--"+f.Name+"=\"x")...)
-			if code != 2 || !strings.HasPrefix(text, "error: --"+f.Name+": ") || strings.Contains(text, "a valid value") {
-				t.Errorf("%s --%s of type %s: exit %d, %q", c.CommandPath(), f.Name, kind, code, text)
-			}
-		})
-	})
-	if len(tried) < 8 {
-		t.Errorf("only these types were tried: %v", tried)
-	}
 }
 
 func TestFlags_WhatIsWrong(t *testing.T) {

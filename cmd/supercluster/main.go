@@ -8,20 +8,15 @@ import (
 	"os"
 	"os/signal"
 	"runtime/pprof"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	supervision "supercluster/agent/launch"
 	"supercluster/cmd/supercluster/cli"
+	"supercluster/cmd/supercluster/internal/servers"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/base/syntax"
 	"supercluster/internal/base/workdir"
-	"supercluster/internal/config"
 )
 
 func main() {
@@ -57,9 +52,9 @@ const exitInterrupted = 130
 
 // run is main with its surroundings as arguments.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version, Commit: commit, Local: localNode}
+	app := &cli.App{In: in, Out: out, Err: errOut, Getenv: os.Getenv, Version: version, Commit: commit, Local: servers.LocalNode}
 	root := rootCommand(app)
-	root.SetArgs(joinBooleans(root, args))
+	root.SetArgs(servers.JoinBooleans(root, args))
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		err = app.OutputError() // of --help, which runs no hooks
@@ -73,99 +68,4 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 		return exitInterrupted
 	}
 	return cli.Report(errOut, err)
-}
-
-// keyFlags adds a flag for each key of the configuration that is in names (all for none).
-func keyFlags(cmd *cobra.Command, persistent bool, keys ...string) {
-	flags := cmd.Flags()
-	if persistent {
-		flags = cmd.PersistentFlags()
-	}
-	for _, f := range config.Fields() {
-		if len(keys) > 0 && !slices.Contains(keys, f.Key) {
-			continue
-		}
-		usage := strings.TrimSuffix(lower(f.Doc), ".")
-		if f.List() {
-			flags.StringArray(f.Flag, nil, usage)
-			continue
-		}
-		if f.Bool() {
-			flags.Bool(f.Flag, false, usage+defaultText(f)) // only flags that are given are read
-			continue
-		}
-		flags.String(f.Flag, "", usage+defaultText(f))
-	}
-}
-
-// joinBooleans rewrites `--ui-enabled false` as `--ui-enabled=false`, so that the flags of boolean
-// configuration keys work both alone and with a separate value.
-func joinBooleans(root *cobra.Command, args []string) []string {
-	joined, name := slices.Clone(args), ""
-	for i := 0; i+1 < len(joined) && joined[i] != "--"; i++ {
-		isFlag := func(f config.Field) bool { return f.Bool() && joined[i] == "--"+f.Flag }
-		if _, ok := syntax.Bool(joined[i+1]); ok && slices.ContainsFunc(config.Fields(), isFlag) {
-			name = strings.TrimPrefix(joined[i], "--")
-			joined = slices.Replace(joined, i, i+2, joined[i]+"="+joined[i+1])
-		}
-	}
-	if name == "" {
-		return args
-	}
-	if cmd, _, err := root.Find(joined); err != nil || cmd.Flag(name) == nil {
-		return args
-	}
-	return joined
-}
-
-func defaultText(f config.Field) string {
-	if f.Default() == "" {
-		return ""
-	}
-	return fmt.Sprintf(" (default %s)", f.Default())
-}
-
-// lower begins a sentence as the help of a flag does, unless its first word is a name.
-func lower(s string) string {
-	word, _, _ := strings.Cut(s, " ")
-	if strings.ToUpper(word) == word || strings.ContainsAny(word[1:], "ABCDEFGHIJKLMNOPQRSTUVWXYZ/") {
-		return s
-	}
-	return strings.ToLower(s[:1]) + s[1:]
-}
-
-// givenFlags are the values of the flags that were given.
-func givenFlags(cmd *cobra.Command) map[string][]string {
-	given := map[string][]string{}
-	for _, f := range config.Fields() {
-		flag := cmd.Flag(f.Flag)
-		if flag == nil || !flag.Changed {
-			continue
-		}
-		if values, ok := flag.Value.(interface{ GetSlice() []string }); ok {
-			given[f.Flag] = values.GetSlice()
-			continue
-		}
-		given[f.Flag] = []string{flag.Value.String()}
-	}
-	return given
-}
-
-// noClientFlags refuses flags that only client verbs read, and hides them from the help.
-func noClientFlags(cmd *cobra.Command) *cobra.Command {
-	cmd.SetUsageTemplate(strings.Replace(cmd.UsageTemplate(), "{{if .HasAvailableInheritedFlags}}", "{{if false}}", 1))
-	return refuseFlags(cmd)
-}
-
-// refuseFlags refuses flags that only client verbs read, but for some.
-func refuseFlags(cmd *cobra.Command, except ...string) *cobra.Command {
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		for _, name := range cli.ClientFlags() {
-			if f := cmd.InheritedFlags().Lookup(name); f != nil && f.Changed && !slices.Contains(except, name) {
-				return fault.New(fault.Invalid, "--%s applies only to client commands", name).WithHint("see `%s --help`", cmd.CommandPath())
-			}
-		}
-		return nil
-	}
-	return cmd
 }

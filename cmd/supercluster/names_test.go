@@ -56,27 +56,6 @@ func TestNames_ShortAndIndentedCommands(t *testing.T) {
 // shellWord matches one argument. What is in single quotes is not a flag of the command.
 var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 
-// TestNames: every command line in the documents and in the hints of errors names commands and flags that exist.
-func TestNames(t *testing.T) {
-	root, found := tree(), 0
-	for path, text := range texts(t) {
-		for _, m := range said.FindAllStringSubmatch(text, -1) {
-			found++
-			if problem := unknownName(root, shellWord.FindAllString(m[1]+m[2], -1)); problem != "" {
-				t.Errorf("%s: %q: %s", path, m[0], problem)
-			}
-		}
-	}
-	if found < 200 {
-		t.Errorf("only %d command lines were found", found)
-	}
-	for _, wrong := range []string{"federation stauts", "dev --regoins 3", "region cost dc2 5ms", "backup create -x"} {
-		if unknownName(root, strings.Fields(wrong)) == "" {
-			t.Errorf("%q is taken for a command line", wrong)
-		}
-	}
-}
-
 // signedStringPages quote the inputs of signatures and HMACs, which start with "supercluster" but
 // are not command lines.
 var signedStringPages = []string{"docs/internals/storage-formats.md", "docs/internals/wire-formats.md"}

@@ -75,7 +75,7 @@ func judgeCell(text string, tests map[string][]string) (found int, wrong []strin
 			}
 		default:
 			found++
-			if _, err := os.Stat(filepath.Join(root, "cmd", "supercluster", "testdata", "script", m[3])); err != nil {
+			if scripts, _ := filepath.Glob(filepath.Join(root, "test", "cli", "testdata", "*", m[3])); len(scripts) == 0 {
 				wrong = append(wrong, "there is no script "+m[3])
 			}
 		}

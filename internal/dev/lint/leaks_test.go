@@ -10,7 +10,8 @@ import (
 
 // verifiedElsewhere are packages that cannot have goleak as their TestMain, and why.
 var verifiedElsewhere = map[string]string{
-	"cmd/supercluster": "its TestMain is that of testscript, which ends the process; the tests of whole processes verify themselves",
+	"test/cli":  "its servers are other processes, which end with each script",
+	"test/node": "the clients of other products keep goroutines; the tests of package node look for those of a node",
 }
 
 // TestLeaks_AreLookedFor holds each package with tests that starts goroutines or processes to a TestMain of goleak: what a test leaves

@@ -1,0 +1,92 @@
+package servers
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"supercluster/cmd/supercluster/cli/operate"
+	"supercluster/internal/base/fault"
+	"supercluster/region"
+	"supercluster/region/archive"
+	"supercluster/region/backup"
+)
+
+const chooseByName = "specify the file to restore, or select scheduled backups with --chain; `supercluster backup ls` lists them"
+
+// candidate is a backup that was made by hand.
+type candidate struct {
+	file operate.SingleBackup
+	backup.Header
+}
+
+// newestSingle returns the backup made by hand that holds the newest state of a location, or nil if
+// the scheduled backups hold it. It fails rather than settle for an older state.
+func newestSingle(at *operate.BackupLocation, cfg *region.RestoreConfig) (*operate.SingleBackup, error) {
+	if files := at.Backups(); len(files) == 1 && len(at.Scheduled) == 0 {
+		return &files[0], nil
+	}
+	scheduled := slices.DeleteFunc(slices.Clone(at.Scheduled), func(f archive.File) bool { return !ofRegion(cfg, f.Region, f.RegionID) })
+	all, err := candidates(at.Backups(), cfg, len(scheduled) > 0)
+	if err != nil || len(all) == 0 {
+		return nil, err
+	}
+	newest := slices.MaxFunc(all, func(x, y candidate) int { return x.Time.Compare(y.Time) })
+	if len(scheduled) > 0 {
+		last := scheduled[len(scheduled)-1]
+		if !newest.Time.After(last.Time) {
+			return nil, nil
+		}
+		if last.RegionID != newest.RegionID[:len(last.RegionID)] || last.Revision > newest.Revision {
+			return nil, ambiguous(newest, last.Name())
+		}
+	}
+	// The time proves nothing if the node may have been behind, or if its clock was ahead.
+	doubtful := newest.Local || time.Until(newest.Time) > maxAhead
+	for _, c := range all {
+		if c.RegionID != newest.RegionID || doubtful && c.Revision > newest.Revision {
+			return nil, ambiguous(newest, c.file.Path)
+		}
+	}
+	return &newest.file, nil
+}
+
+func ambiguous(newest candidate, other string) error {
+	return fault.New(fault.Conflict, "%s has the latest time, but %s has a higher revision or belongs to another region with the same name", newest.file.Path, other).
+		WithHint(chooseByName)
+}
+
+// candidates reads the headers of files and returns those of the configured region. A file that
+// cannot be read may be the newest: that is an error, or a warning alongside scheduled backups.
+func candidates(files []operate.SingleBackup, cfg *region.RestoreConfig, scheduled bool) (all []candidate, err error) {
+	for _, f := range files {
+		h, err := readBackupHeader(f)
+		switch {
+		case err != nil && scheduled:
+			cfg.Progress("warning: " + f.Path + " is skipped: " + err.Error())
+		case err != nil:
+			return nil, fault.Wrap(fault.KindOf(err), err, "cannot determine the latest backup, because %s is unreadable", f.Path).WithHint(chooseByName)
+		case ofRegion(cfg, h.Region, h.RegionID):
+			all = append(all, candidate{f, h})
+		}
+	}
+	return all, nil
+}
+
+func readBackupHeader(f operate.SingleBackup) (backup.Header, error) {
+	r, err := f.Open()
+	if err != nil {
+		return backup.Header{}, err
+	}
+	defer r.Close()
+	return backup.ReadHeader(r)
+}
+
+func restoreSingle(ctx context.Context, f *operate.SingleBackup, cfg region.RestoreConfig) (region.Restored, error) {
+	cfg.Open = f.Open
+	cfg.Progress("reading " + f.Path)
+	if f.Stream {
+		return region.RestoreStream(ctx, cfg)
+	}
+	return region.RestoreBackup(ctx, cfg)
+}

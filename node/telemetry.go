@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/trace"
+
+	"supercluster/api/native"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/telemetry"
+	"supercluster/region"
+	"supercluster/region/record"
+)
+
+// apiRegion returns the region as the API uses it.
+func (p *process) apiRegion() native.Region {
+	if tracer := p.telemetry.Tracer("region"); tracer != nil {
+		return tracedRegion{p.region, tracer}
+	}
+	return p.region
+}
+
+// tracedRegion adds a span for each write that is part of a sampled trace.
+type tracedRegion struct {
+	*region.Region
+	tracer trace.Tracer
+}
+
+// Propose creates the span raft.commit, from the proposal until this node has applied the entry.
+func (r tracedRegion) Propose(ctx context.Context, op record.Op) (record.Result, error) {
+	if !trace.SpanContextFromContext(ctx).IsSampled() {
+		return r.Region.Propose(ctx, op)
+	}
+	ctx, span := r.tracer.Start(ctx, "raft.commit")
+	defer span.End()
+	res, err := r.Region.Propose(ctx, op)
+	if err != nil {
+		span.SetStatus(codes.Error, fault.KindOf(err).String())
+	} else {
+		span.SetAttributes(attribute.Int64("supercluster.revision", int64(res.Revision)))
+	}
+	return res, err
+}
+
+func metricsExportPart(t *telemetry.Telemetry) lifecycle.Part {
+	return lifecycle.Part{Name: "metrics export", Run: t.ExportMetrics}
+}

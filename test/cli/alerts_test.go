@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"supercluster/internal/testutil/need"
+)
+
+// TestAlerts has Prometheus' own tool check docs/alerts.yaml and play series to its rules.
+func TestAlerts(t *testing.T) {
+	const rules = "../../docs/alerts.yaml"
+	series := []string{"testdata/alerts_test.yaml", "testdata/alerts_days_test.yaml"}
+	text, err := os.ReadFile(rules)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var played []byte
+	for _, path := range series {
+		some, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		played = append(played, some...)
+	}
+	alerts := regexp.MustCompile(`(?m)^ +- alert: (\w+)`).FindAllStringSubmatch(string(text), -1)
+	if len(alerts) < 20 {
+		t.Errorf("%s has only %d rules", rules, len(alerts))
+	}
+	for _, a := range alerts {
+		if !strings.Contains(string(played), `{alertname="`+a[1]+`"}`) {
+			t.Errorf("%s is never seen to fire in %s", a[1], series)
+		}
+	}
+	need.Program(t, "tools/install.sh --all", "promtool")
+	for _, args := range [][]string{{"check", "rules", rules}, append([]string{"test", "rules"}, series...)} {
+		if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
+			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
+		}
+	}
+}

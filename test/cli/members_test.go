@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Each command in a code block of these pages is run, word for word, by the script of the same name.
+func TestDocs_MembersAndUpgradeAreRun(t *testing.T) {
+	for _, name := range []string{"members", "upgrade"} {
+		page, err := os.ReadFile("../../docs/operations/" + name + ".md")
+		if err != nil {
+			t.Fatal(err)
+		}
+		script, err := os.ReadFile("testdata/script/" + name + ".txtar")
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks := regexp.MustCompile("(?s)```sh\n(.*?)\n *```").FindAllSubmatch(page, -1)
+		if len(blocks) == 0 {
+			t.Errorf("docs/operations/%s.md has no commands", name)
+		}
+		for _, block := range blocks {
+			for line := range strings.Lines(string(block[1])) {
+				args := regexp.QuoteMeta(strings.TrimPrefix(strings.TrimSpace(line), "supercluster "))
+				if !regexp.MustCompile(`(?m)^(exec supercluster |eventually '[^']*' |)` + args + `$`).Match(script) {
+					t.Errorf("docs/operations/%s.md: no test runs %q", name, line)
+				}
+			}
+		}
+	}
+}
