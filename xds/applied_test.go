@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -21,7 +22,7 @@ func (b *bench) applied(clients []*driver, records ...string) string {
 		name, tenant, _ := strings.Cut(name, "@")
 		all = append(all, &pb.TrafficStatus{Kind: kind, Tenant: cmp.Or(tenant, "default"), Namespace: "default", Name: name})
 	}
-	q := newTally(b.registry.view, time.Now(), all)
+	q := newTally(b.registry.View(), time.Now(), all)
 	for _, d := range clients {
 		q.count(d.s)
 	}
@@ -34,12 +35,6 @@ func (b *bench) applied(clients []*driver, records ...string) string {
 		out = append(out, text)
 	}
 	return strings.Join(out, ", ")
-}
-
-func resilienceFor(name string, target *pb.Target, requests uint32) *pb.Resource {
-	return &pb.Resource{Value: &pb.Resource_Resilience{Resilience: &pb.Resilience{
-		Name: name, Target: target, Bounds: &pb.Bounds{Requests: &requests}, Balance: &pb.Balance{Hash: &pb.Hash{Header: "x-user"}},
-	}}}
 }
 
 // Each record counts the clients that have something of it, and those that acknowledged the newest version of all that.
@@ -61,9 +56,10 @@ func TestApplied_CountsWhoHasIt(t *testing.T) {
 				}
 			}
 			web := &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"}
-			b.registry.policy(t, resilienceFor("web", web, 10))
-			b.registry.policy(t, resilienceFor("all", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, 20))
-			b.registry.policy(t, faultFor("api", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "api"}, 500, time.Now().Add(time.Hour)))
+			b.registry.Policy(t, testxds.ResilienceFor("web", web, 10))
+			b.registry.Policy(t, testxds.ResilienceFor("all", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, 20))
+			b.registry.Policy(t, testxds.FaultFor("api", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "api"}, 500,
+				time.Now().Add(time.Hour)))
 			b.publish()
 			expect("0/2, 0/3, 0/3, 0/2, 0/3, 0/0")
 			edge.settle()
@@ -80,11 +76,11 @@ func TestApplied_CountsWhoHasIt(t *testing.T) {
 // With 10,000 routes and 1,000 proxies an answer takes some milliseconds for each page, and the publisher does not wait for it.
 func BenchmarkApplied(b *testing.B) {
 	r := newRegistry(b)
-	r.register(b, "web", 9001)
+	r.Register(b, "web", 9001)
 	var all []*pb.TrafficStatus
 	for n := range 10_000 {
 		name := fmt.Sprintf("r%d", n)
-		r.route(b, name, name+".example", "/", "web")
+		r.Route(b, name, name+".example", "/", "web")
 		if n%20 == 0 {
 			all = append(all, &pb.TrafficStatus{Kind: "route", Tenant: "default", Namespace: "default", Name: name})
 		}
@@ -102,7 +98,7 @@ func BenchmarkApplied(b *testing.B) {
 		clients = append(clients, d)
 	}
 	for b.Loop() {
-		q := newTally(r.view, time.Now(), all)
+		q := newTally(r.View(), time.Now(), all)
 		for _, d := range clients {
 			q.count(d.s)
 		}

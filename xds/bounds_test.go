@@ -13,9 +13,9 @@ func TestBounds(t *testing.T) {
 	const rounds = 200
 	flap := func(d *driver) {
 		for range rounds {
-			d.registry.deregister(d.t, "api", 9002)
+			d.registry.Deregister(d.t, "api", 9002)
 			d.publish()
-			d.registry.register(d.t, "api", 9002)
+			d.registry.Register(d.t, "api", 9002)
 			d.publish()
 		}
 	}
@@ -76,14 +76,14 @@ func TestBounds_PendingRemovals(t *testing.T) {
 	d.send(rds, add("sidecar.default.hosts"))
 	d.settle()
 	for n := range maxHeldRemovals {
-		d.registry.register(t, fmt.Sprint("s", n), 9100)
+		d.registry.Register(t, fmt.Sprint("s", n), 9100)
 	}
 	d.publish()
 	d.settle()
 	for n := range maxHeldRemovals {
-		d.registry.deregister(t, fmt.Sprint("s", n), 9100)
+		d.registry.Deregister(t, fmt.Sprint("s", n), 9100)
 	}
-	d.registry.deregister(t, "api", 9002)
+	d.registry.Deregister(t, "api", 9002)
 	d.publish()
 	d.expect("route [sidecar.default.hosts]")
 	d.nothing()

@@ -8,6 +8,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -16,7 +17,7 @@ import (
 func settledBuiltin(t *testing.T, r *registryOf) *driver {
 	b := newBench(t, r)
 	b.pub.dialect.Builtin = true
-	d := b.connectNode(node(resources.BuiltinRole), true)
+	d := b.connectNode(testxds.Node(resources.BuiltinRole), true)
 	d.send(cds)
 	d.send(lds)
 	d.send(rds, add(resources.RouteName(ir.RoleEdge, "default")))
@@ -33,12 +34,13 @@ func TestBuiltinDialect_ClosesAndNamesWhatItLacks(t *testing.T) {
 	} {
 		t.Run(c.field, func(t *testing.T) {
 			r := newRegistry(t)
-			r.register(t, "web", 1)
-			r.register(t, "api", 2)
-			r.route(t, "other", "other.example", "/", "web")
-			r.resource(t, `route {name: "split" hosts: "shop.example" backends {service: "web" weight: 1} backends {service: "api" weight: 1}}`)
+			r.Register(t, "web", 1)
+			r.Register(t, "api", 2)
+			r.Route(t, "other", "other.example", "/", "web")
+			r.Resource(t, `route {name: "split" hosts: "shop.example" backends {service: "web" weight: 1}
+				backends {service: "api" weight: 1}}`)
 			d := settledBuiltin(t, r)
-			r.resource(t, "%s {%s}", c.kind, c.text)
+			r.Resource(t, "%s {%s}", c.kind, c.text)
 			d.publish()
 			const name = "edge.default.hosts/shop.example"
 			a := d.expectAcked("host [" + name + "]")
@@ -66,11 +68,11 @@ func TestBuiltinDialect_ClosesAndNamesWhatItLacks(t *testing.T) {
 
 func TestBuiltinDialect_ChangedListenerSendsNoHosts(t *testing.T) {
 	d := settledBuiltin(t, shop(t))
-	traced := fromText(t, &pb.Resource{}, `telemetry {name: "x" target {kind: TARGET_KIND_NAMESPACE} tracing {service: "web"}}`)
+	traced := testxds.FromText(t, &pb.Resource{}, `telemetry {name: "x" target {kind: TARGET_KIND_NAMESPACE} tracing {service: "web"}}`)
 	if got := d.previewed([]*driver{d}, traced); !strings.Contains(got, "listener 127.0.0.1:10000") {
 		t.Errorf("preview: %s", got)
 	}
-	d.registry.policy(t, traced)
+	d.registry.Policy(t, traced)
 	d.publish()
 	d.expectAcked("listener [" + edgeListener + "]")
 	d.nothing()
@@ -85,10 +87,10 @@ func TestBuiltinDialect_MarksProtectedHosts(t *testing.T) {
 		`access {allow {clients: "10.0.0.0/8"}`: true, `waf {`: true, `transform {max_body_size: 1000`: false,
 	} {
 		r := newRegistry(t)
-		r.register(t, "web", 1)
-		r.route(t, "shop", "shop.example", "/", "web")
+		r.Register(t, "web", 1)
+		r.Route(t, "shop", "shop.example", "/", "web")
 		d := settledBuiltin(t, r)
-		r.resource(t, `%s name: "x" target {kind: SERVICE name: "web"}}`, text)
+		r.Resource(t, `%s name: "x" target {kind: SERVICE name: "web"}}`, text)
 		d.publish()
 		const name = "edge.default.hosts/shop.example"
 		if _, marks := resources.ParseMarks(d.expectAcked("host [" + name + "]").versions[name]); (marks.Security != 0) != protects {
@@ -106,7 +108,7 @@ func TestEnvoyDialect_NamesTheFieldsOfTheBuiltinProxy(t *testing.T) {
 		"forward_body: spool":  `transform {forward_body: BODY_FORWARDING_SPOOL`,
 	} {
 		r := shop(t)
-		r.resource(t, `%s name: "x" target {kind: SERVICE name: "web"}}`, text)
+		r.Resource(t, `%s name: "x" target {kind: SERVICE name: "web"}}`, text)
 		warnings := func(d *driver) string { return strings.Join(newNeeds(r.View(), time.Now()).warnings(d.s), "\n") }
 		if got := warnings(settledEdge(newBench(t, r), "hosts")); !strings.Contains(got, "`"+field+"` requires the built-in proxy") {
 			t.Errorf("%s with Envoy: %q", field, got)

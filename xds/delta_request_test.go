@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
+	"supercluster/internal/testutil/testxds"
 	"supercluster/xds/ir"
 )
 
@@ -37,7 +38,7 @@ func checkDeltaDecoding(t *testing.T, b []byte) {
 func TestDeltaRequest_DecodesVersionsLikeTheLibrary(t *testing.T) {
 	entry := func(parts ...[]byte) []byte { return appendField(nil, deltaVersions, string(slices.Concat(parts...))) }
 	key, one, two := appendField(nil, 1, "a"), appendField(nil, 2, "1"), appendField(nil, 2, "2")
-	self, _ := proto.Marshal(&discoveryv3.DeltaDiscoveryRequest{Node: node(ir.RoleSidecar), ResourceNamesSubscribe: []string{"a"}})
+	self, _ := proto.Marshal(&discoveryv3.DeltaDiscoveryRequest{Node: testxds.Node(ir.RoleSidecar), ResourceNamesSubscribe: []string{"a"}})
 	parts := [][]byte{
 		self, resumingRequest(t, 3), entry(key, one), entry(two, key), entry(key), entry(one), entry(), entry(key, one, two),
 		entry(key, appendField(nil, 2, "\xff")), entry(appendField(nil, 1, "\xff"), one),

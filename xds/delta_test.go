@@ -9,6 +9,7 @@ import (
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -22,10 +23,10 @@ const (
 // shop returns a registry with two services behind one host.
 func shop(t failer) *registryOf {
 	r := newRegistry(t)
-	r.register(t, "web", 9001)
-	r.register(t, "api", 9002)
-	r.route(t, "web", "shop.example", "/", "web")
-	r.route(t, "api", "shop.example", "/api", "api")
+	r.Register(t, "web", 9001)
+	r.Register(t, "api", 9002)
+	r.Route(t, "web", "shop.example", "/", "web")
+	r.Route(t, "api", "shop.example", "/api", "api")
 	return r
 }
 
@@ -51,7 +52,7 @@ func TestDelta(t *testing.T) {
 		run  func(t *testing.T, d *driver)
 	}{
 		{"a change of an endpoint reaches its subscriber, and nothing else does", func(t *testing.T, d *driver) {
-			d.registry.register(t, "web", 9003)
+			d.registry.Register(t, "web", 9003)
 			d.publish()
 			a := d.expectAcked("endpoint [web]")
 			if n := len(a.bodies["web"].(*endpointv3.ClusterLoadAssignment).GetEndpoints()[0].GetLbEndpoints()); n != 2 {
@@ -60,7 +61,7 @@ func TestDelta(t *testing.T) {
 			d.nothing()
 		}},
 		{"a write that changes no bytes sends nothing", func(t *testing.T, d *driver) {
-			d.registry.register(t, "web", 9001)
+			d.registry.Register(t, "web", 9001)
 			d.publish()
 			d.nothing()
 		}},
@@ -73,7 +74,7 @@ func TestDelta(t *testing.T) {
 		{"unsubscribe, then subscribe: sent again", func(t *testing.T, d *driver) {
 			d.send(eds, drops("web"))
 			d.nothing()
-			d.registry.register(t, "web", 9003)
+			d.registry.Register(t, "web", 9003)
 			d.publish()
 			d.nothing()
 			d.send(eds, add("web"))
@@ -82,7 +83,7 @@ func TestDelta(t *testing.T) {
 		{"an unknown cluster is answered as removed, and sent when it appears", func(t *testing.T, d *driver) {
 			d.send(cds, add("*", "later"))
 			d.expectAcked("cluster [api web] -[later]")
-			d.registry.register(t, "later", 9009)
+			d.registry.Register(t, "later", 9009)
 			d.publish()
 			d.expectAcked("cluster [later]")
 		}},
@@ -98,7 +99,7 @@ func TestDelta(t *testing.T) {
 			}
 		}},
 		{"the assignment of a service that goes is emptied, not removed", func(t *testing.T, d *driver) {
-			d.registry.deregister(t, "api", 9002)
+			d.registry.Deregister(t, "api", 9002)
 			d.publish()
 			if a := d.expectAcked("endpoint [api]"); len(a.bodies["api"].(*endpointv3.ClusterLoadAssignment).GetEndpoints()) != 0 {
 				t.Error("it has endpoints")
@@ -120,7 +121,7 @@ func TestDelta(t *testing.T) {
 			d.expectAcked("cluster [web]")
 		}},
 		{"unsubscribing from a name that the wildcard does not cover answers with its removal", func(t *testing.T, d *driver) {
-			d.registry.register(t, "extra", 9005)
+			d.registry.Register(t, "extra", 9005)
 			d.publish()
 			d.nothing()
 			d.send(cds, add("*", "extra"))
@@ -129,20 +130,20 @@ func TestDelta(t *testing.T) {
 			d.expectAcked("cluster [] -[extra]")
 		}},
 		{"a legacy wildcard goes on beside names, until * is unsubscribed", func(t *testing.T, d *driver) {
-			d.registry.register(t, "demand", 9006)
+			d.registry.Register(t, "demand", 9006)
 			d.publish()
 			d.nothing() // no route leads to it
 			d.send(cds, add("demand"))
 			d.expectAcked("cluster [demand]")
-			d.registry.route(t, "more", "more.example", "/", "more")
-			d.registry.register(t, "more", 9007)
+			d.registry.Route(t, "more", "more.example", "/", "more")
+			d.registry.Register(t, "more", 9007)
 			d.publish()
 			d.expectAcked("cluster [more]")
 			d.expectAcked("route [" + edgeRoutes + "]")
 			d.send(cds, drops("demand"))
 			d.expectAcked("cluster [] -[demand]")
 			d.send(cds, drops("*"))
-			d.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+			d.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 			d.publish()
 			d.expectAcked("route [" + edgeRoutes + "]")
 			d.nothing()
@@ -152,18 +153,18 @@ func TestDelta(t *testing.T) {
 			d.settle()
 			d.send(cds, drops("*"))
 			d.nothing()
-			d.registry.define(t, &pb.Service{Name: "web", Protocol: 3})
-			d.registry.define(t, &pb.Service{Name: "api", Protocol: 3})
+			d.registry.Define(t, &pb.Service{Name: "web", Protocol: 3})
+			d.registry.Define(t, &pb.Service{Name: "api", Protocol: 3})
 			d.publish()
 			d.expectAcked("cluster [web]")
 		}},
 		{"one response of a type is in flight; what changes meanwhile gathers", func(t *testing.T, d *driver) {
-			d.registry.register(t, "web", 9003)
+			d.registry.Register(t, "web", 9003)
 			d.publish()
 			d.expect("endpoint [web]")
 			for port := range 5 {
-				d.registry.register(t, "web", 9010+port)
-				d.registry.register(t, "api", 9010+port)
+				d.registry.Register(t, "web", 9010+port)
+				d.registry.Register(t, "api", 9010+port)
 				d.publish()
 			}
 			d.nothing()
@@ -173,7 +174,7 @@ func TestDelta(t *testing.T) {
 		}},
 		{"an old nonce neither acknowledges nor hides a subscription", func(t *testing.T, d *driver) {
 			old := d.nonce[eds]
-			d.registry.register(t, "web", 9003)
+			d.registry.Register(t, "web", 9003)
 			d.publish()
 			d.expect("endpoint [web]")
 			d.send(eds, nonce(old), add("more"))
@@ -182,15 +183,15 @@ func TestDelta(t *testing.T) {
 			d.expectAcked("endpoint [more]")
 		}},
 		{"a rejected response is not sent again until its bytes change", func(t *testing.T, d *driver) {
-			d.registry.register(t, "web", 9003)
+			d.registry.Register(t, "web", 9003)
 			d.publish()
 			d.expect("endpoint [web]")
 			d.nack(eds)
 			d.nothing()
-			d.registry.register(t, "api", 9004)
+			d.registry.Register(t, "api", 9004)
 			d.publish()
 			d.expectAcked("endpoint [api]")
-			d.registry.deregister(t, "web", 9003)
+			d.registry.Deregister(t, "web", 9003)
 			d.publish()
 			d.expectAcked("endpoint [web]")
 		}},
@@ -207,7 +208,7 @@ func TestDelta(t *testing.T) {
 			}
 		}},
 		{"a cluster that changes has its endpoints sent again, before it is acknowledged", func(t *testing.T, d *driver) {
-			d.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+			d.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 			d.publish()
 			d.expect("cluster [web]")
 			d.expectAcked("endpoint [web]")
@@ -254,7 +255,7 @@ func TestDelta_ReconnectSkipsOnlyUnchangedWildcardResources(t *testing.T) {
 	}
 	versions["gone"] = "0123456789abcdef"
 	edsVersions := map[string]string{"web": resources.VersionText(d.s.tenant.tables[eds].entries["web"].res.version)}
-	d.registry.define(t, &pb.Service{Name: "api", Protocol: 3})
+	d.registry.Define(t, &pb.Service{Name: "api", Protocol: 3})
 	d.publish()
 	d.disconnect()
 
@@ -286,9 +287,9 @@ func TestDelta_ReconnectWithNothingNewIsStillAnswered(t *testing.T) {
 
 func TestDelta_MakeBeforeBreak(t *testing.T) {
 	d := settled(t)
-	d.registry.register(t, "new", 9010)
-	d.registry.route(t, "web", "shop.example", "/", "new")
-	d.registry.deregister(t, "web", 9001)
+	d.registry.Register(t, "new", 9010)
+	d.registry.Route(t, "web", "shop.example", "/", "new")
+	d.registry.Deregister(t, "web", 9001)
 	d.publish()
 
 	d.expect("cluster [new]")
@@ -308,8 +309,8 @@ func TestDelta_MakeBeforeBreak(t *testing.T) {
 
 func TestDelta_RoutesWaitOnlySoLongForClusters(t *testing.T) {
 	d := settled(t)
-	d.registry.register(t, "new", 9010)
-	d.registry.route(t, "new", "new.example", "/", "new")
+	d.registry.Register(t, "new", 9010)
+	d.registry.Route(t, "new", "new.example", "/", "new")
 	d.publish()
 	d.expect("cluster [new]")
 	d.nothing()
@@ -320,7 +321,7 @@ func TestDelta_RoutesWaitOnlySoLongForClusters(t *testing.T) {
 	d.nothing()
 	d.now = d.now.Add(2 * time.Millisecond)
 	d.expectRoutes("api,web")
-	d.registry.route(t, "more", "more.example", "/", "web")
+	d.registry.Route(t, "more", "more.example", "/", "web")
 	d.publish()
 	d.expectRoutes("api,web,web") // at once: the wait was long enough
 	d.ack(cds)
@@ -330,11 +331,11 @@ func TestDelta_RoutesWaitOnlySoLongForClusters(t *testing.T) {
 
 func TestDelta_FlappingEndpointsDoNotHoldRoutesUp(t *testing.T) {
 	d := settled(t)
-	d.registry.register(t, "api", 9020)
-	d.registry.route(t, "more", "more.example", "/", "web")
+	d.registry.Register(t, "api", 9020)
+	d.registry.Route(t, "more", "more.example", "/", "web")
 	d.publish()
 	d.expect("endpoint [api]")
-	d.registry.register(t, "api", 9021) // dirty again before the client has answered
+	d.registry.Register(t, "api", 9021) // dirty again before the client has answered
 	d.publish()
 	d.ack(eds)
 	d.expect("endpoint [api]")
@@ -343,13 +344,13 @@ func TestDelta_FlappingEndpointsDoNotHoldRoutesUp(t *testing.T) {
 
 func TestDelta_ARejectedRouteKeepsItsCluster(t *testing.T) {
 	d := settled(t)
-	d.registry.deleteRoute(t, "api")
+	d.registry.DeleteRoute(t, "api")
 	d.publish()
 	d.expect("route [" + edgeRoutes + "]")
 	d.nack(rds)
 	d.now = d.now.Add(time.Hour)
 	d.nothing() // the client still has routes to it
-	d.registry.route(t, "other", "other.example", "/", "web")
+	d.registry.Route(t, "other", "other.example", "/", "web")
 	d.publish()
 	d.expectAcked("route [" + edgeRoutes + "]")
 	d.expectAcked("cluster [] -[api]")
@@ -357,11 +358,11 @@ func TestDelta_ARejectedRouteKeepsItsCluster(t *testing.T) {
 
 func TestDelta_AClusterThatComesBackIsNotRemoved(t *testing.T) {
 	d := settled(t)
-	d.registry.deregister(t, "api", 9002)
+	d.registry.Deregister(t, "api", 9002)
 	d.publish()
 	d.expectAcked("endpoint [api]")
 	d.expect("route [" + edgeRoutes + "]")
-	d.registry.register(t, "api", 9002)
+	d.registry.Register(t, "api", 9002)
 	d.publish()
 	d.expectAcked("cluster [api]")
 	d.expectAcked("endpoint [api]")
@@ -404,12 +405,12 @@ func TestDelta_GRPCRoleAndWildcardsOfEveryType(t *testing.T) {
 		d.send(typ, add("*"))
 		d.expectAcked(typ.String() + " [api web]")
 	}
-	d.registry.register(t, "later", 9009)
+	d.registry.Register(t, "later", 9009)
 	d.publish()
 	d.expectAcked("cluster [later]")
 	d.expectAcked("endpoint [later]")
 	d.expectAcked("route [later]")
-	d.registry.deregister(t, "later", 9009)
+	d.registry.Deregister(t, "later", 9009)
 	d.publish()
 	d.expectAcked("endpoint [later]") // emptied
 	d.expectAcked("route [] -[later]")
@@ -420,10 +421,10 @@ func TestDelta_GRPCRoleAndWildcardsOfEveryType(t *testing.T) {
 // Services of other tenants do not exist for a client, whatever it names.
 func TestDelta_TenantsAreApart(t *testing.T) {
 	r := shop(t)
-	r.addTenant(t, "acme", 2)
-	r.addNamespace(t, 2, "default", 3)
+	r.AddTenant(t, "acme", 2)
+	r.AddNamespace(t, 2, "default", 3)
 	b := newBench(t, r)
-	c, err := identify(node(ir.RoleSidecar), access.Principal{}, &b.limits)
+	c, err := identify(testxds.Node(ir.RoleSidecar), access.Principal{}, &b.limits)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,8 +17,8 @@ import (
 	statuspb "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/structpb"
 
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
@@ -54,17 +54,16 @@ func newBench(t failer, r *registryOf) *bench {
 	log := slog.New(slog.DiscardHandler)
 	b.pub = newPublisher(b.cache, "dc1", log, newStats(nil, &Server{log: log}))
 	b.attach = b.pub.attach
-	b.pub.apply(r.view, registry.Changes{All: true})
-	r.pending = registry.Changes{}
+	b.pub.apply(r.View(), registry.Changes{All: true})
+	r.TakeChanges()
 	return b
 }
 
 // publish publishes the changes of the registry.
 func (b *bench) publish() {
 	b.t.Helper()
-	c := b.registry.pending
-	b.registry.pending = registry.Changes{}
-	b.pub.apply(b.registry.view, c)
+	c := b.registry.TakeChanges()
+	b.pub.apply(b.registry.View(), c)
 }
 
 // driver is a client that exchanges messages with a session directly.
@@ -84,24 +83,16 @@ type driver struct {
 	clusters map[string]proto.Message
 }
 
-func node(role ir.Role) *corev3.Node {
-	fields := map[string]*structpb.Value{
-		resources.MetadataRole:   structpb.NewStringValue(string(role)),
-		resources.MetadataListen: structpb.NewStringValue("127.0.0.1:10000"),
-	}
-	return &corev3.Node{Id: "test", Metadata: &structpb.Struct{Fields: fields}}
-}
-
 // connect connects a client that gets its virtual hosts inside the route configuration.
 func (b *bench) connect(role ir.Role, delta bool) *driver {
 	b.t.Helper()
-	return b.connectNode(node(role), delta)
+	return b.connectNode(testxds.Node(role), delta)
 }
 
 // connectEnvoy connects an Envoy that subscribes to its virtual hosts.
 func (b *bench) connectEnvoy(role ir.Role) *driver {
 	b.t.Helper()
-	n := node(role)
+	n := testxds.Node(role)
 	n.UserAgentName = "envoy"
 	n.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{UserAgentBuildVersion: &corev3.BuildVersion{
 		Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: 40},

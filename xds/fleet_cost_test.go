@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -33,17 +34,17 @@ func newSmallFleet(t *testing.T, services int) *smallFleet {
 	for n := range services + fleetUses {
 		f.names = append(f.names, fmt.Sprintf("service-%05d", n%services))
 	}
-	m.r.resource(t, `mesh {name: "all" target {kind: NAMESPACE} mtls: MUTUAL_TLS_STRICT default_action: INTENTION_ACTION_DENY}`)
+	m.r.Resource(t, `mesh {name: "all" target {kind: NAMESPACE} mtls: MUTUAL_TLS_STRICT default_action: INTENTION_ACTION_DENY}`)
 	for n, name := range f.names[:services] {
 		for i := range fleetInstances {
 			f.register(n, i, 100)
 		}
 		for _, used := range f.uses(n) {
-			m.intend(name+"-to-"+used, name, used, pb.IntentionAction_INTENTION_ACTION_ALLOW)
+			m.Intend(name+"-to-"+used, name, used, pb.IntentionAction_INTENTION_ACTION_ALLOW)
 		}
 	}
 	b.publish()
-	principal := proxyToken("default")
+	principal := testxds.ProxyToken("default")
 	b.attach = func(c *client) (*audience, error) {
 		c.identity, c.filter = &identity{}, &namespaceFilter{principal: func() access.Principal { return principal }}
 		return b.pub.attach(c)
@@ -54,14 +55,14 @@ func newSmallFleet(t *testing.T, services int) *smallFleet {
 func (f *smallFleet) uses(service int) []string { return f.names[service+1:][:fleetUses] }
 
 func (f *smallFleet) register(service, instance int, weight uint32) {
-	f.registry.register(f.t, f.names[service], 1+instance, withSidecarPort(21000), func(in *pb.Instance) {
+	f.registry.Register(f.t, f.names[service], 1+instance, withSidecarPort(21000), func(in *pb.Instance) {
 		in.Address, in.Weight = fmt.Sprintf("127.%d.%d.%d", 1+instance, service>>8, service&255), weight
 	})
 }
 
 // load connects the sidecar of a service, and returns the bytes that it was sent.
 func (f *smallFleet) load(service int) (s *session, sent int) {
-	n := node(ir.RoleSidecar)
+	n := testxds.Node(ir.RoleSidecar)
 	n.UserAgentName = "envoy"
 	n.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{UserAgentBuildVersion: &corev3.BuildVersion{
 		Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: 40},

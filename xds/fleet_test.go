@@ -31,7 +31,7 @@ func fleetCosts(t *testing.T, services int) map[string]uint64 {
 	m, b := sidecarBench(t)
 	name := func(n int) string { return fmt.Sprintf("s%03d", n%services) }
 	for n := range services {
-		m.r.register(t, name(n), 1, withSidecarPort(21000+n))
+		m.r.Register(t, name(n), 1, withSidecarPort(21000+n))
 	}
 	b.publish()
 	for n := range services {
@@ -44,7 +44,7 @@ func fleetCosts(t *testing.T, services int) map[string]uint64 {
 	return map[string]uint64{
 		"an instance": allocated(func(int) {}, step(registry.Changes{Services: map[registry.ServiceKey]struct{}{key: {}}})),
 		"a binding":   allocated(func(int) {}, step(registry.Changes{Policy: true})),
-		"an intention": allocated(func(n int) { m.intend("i", name(1), name(0), actions[n%2]); b.publish() },
+		"an intention": allocated(func(n int) { m.Intend("i", name(1), name(0), actions[n%2]); b.publish() },
 			step(registry.Changes{Targets: map[registry.TargetKey]struct{}{key.In().Target(pb.TargetKind_TARGET_KIND_SERVICE, key.Name): {}}})),
 	}
 }
@@ -61,7 +61,7 @@ func TestFleet_CostOfAChangeDoesNotGrow(t *testing.T) {
 
 func TestFleet_AttachBuildsInboundResourcesOnce(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.register(t, "db", 1, withSidecarPort(21001))
+	m.r.Register(t, "db", 1, withSidecarPort(21001))
 	b.publish()
 	b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
 	for _, s := range b.pub.tenants["default"].kinds[envoyClients].sidecars.services {

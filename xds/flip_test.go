@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -76,15 +77,16 @@ func flip(b *testing.B, v *registry.View, revision uint64, h pb.Health) (*regist
 // and marked for one client each. It also measures a region that becomes unreachable, which affects all of its
 // services, and a health change during that.
 func BenchmarkFlip(b *testing.B) {
-	r := &registryOf{view: flipView(b), followers: map[*follower]struct{}{}}
-	x := newBench(b, r)
-	up, gone := reachOf(make([]plan.State, flipRegions-1)...), reachOf(append([]plan.State{away}, make([]plan.State, flipRegions-2)...)...)
+	x, v := newBench(b, newRegistry(b)), flipView(b)
+	x.pub.apply(v, registry.Changes{All: true})
+	up, gone := testxds.ReachOf(make([]plan.State, flipRegions-1)...), testxds.ReachOf(append([]plan.State{away},
+		make([]plan.State, flipRegions-2)...)...)
 	x.pub.applyReach(up)
 	envoy, grpc := x.connect(ir.RoleSidecar, true), x.connect(ir.RoleGRPC, false)
 	envoy.send(cds)
 	envoy.send(eds, add(serviceName(7)))
 	grpc.want(eds, serviceName(7))
-	v, revision := r.view, uint64(1)
+	revision := uint64(1)
 	b.Run("health", func(b *testing.B) {
 		var took []time.Duration
 		for b.Loop() {

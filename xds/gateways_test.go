@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -19,7 +20,7 @@ import (
 func TestGateway_AdmitsItsProxies(t *testing.T) {
 	r := newRegistry(t)
 	write := func(proxies ...string) {
-		r.policy(t, &pb.Resource{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{
+		r.Policy(t, &pb.Resource{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{
 			Name: "edge", Proxies: proxies, Listeners: []*pb.GatewayListener{{Name: "web", Port: 80}},
 		}}})
 	}
@@ -49,13 +50,13 @@ func TestGateway_AdmitsItsProxies(t *testing.T) {
 func TestGateway_ExplicitRoutesGetOnlyTheirClusters(t *testing.T) {
 	r := newRegistry(t)
 	write := func(listener string) {
-		r.policy(t, &pb.Resource{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{
+		r.Policy(t, &pb.Resource{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{
 			Name: "edge", ExplicitRoutes: true, Listeners: []*pb.GatewayListener{{Name: listener, Port: 80}},
 		}}})
 	}
 	for name, listeners := range map[string][]string{"plain": nil, "first": {"first"}, "second": {"second"}} {
-		r.register(t, name, 8080)
-		r.routing(t, name, &pb.Route{Service: name, Listeners: listeners})
+		r.Register(t, name, 8080)
+		r.Routing(t, name, &pb.Route{Service: name, Listeners: listeners})
 	}
 	write("first")
 	b := newBench(t, r)
@@ -75,7 +76,7 @@ func TestGateway_ExplicitRoutesGetOnlyTheirClusters(t *testing.T) {
 // connectGateway connects an Envoy that is a gateway of the default namespace, and gives it everything.
 func (b *bench) connectGateway(name string) *driver {
 	b.t.Helper()
-	n := node(ir.RoleEdge)
+	n := testxds.Node(ir.RoleEdge)
 	n.UserAgentName = "envoy"
 	n.UserAgentVersionType = &corev3.Node_UserAgentBuildVersion{UserAgentBuildVersion: &corev3.BuildVersion{Version: &typev3.SemanticVersion{MajorNumber: 1, MinorNumber: 40}}}
 	n.Metadata.Fields[resources.MetadataGateway] = structpb.NewStringValue(name)
@@ -88,16 +89,13 @@ func (b *bench) connectGateway(name string) *driver {
 	return d
 }
 
-func forGateway(m *pb.Transform, name string) *pb.Resource {
-	m.Name, m.Target = name, &pb.Target{Kind: pb.TargetKind_TARGET_KIND_GATEWAY, Name: name}
-	return &pb.Resource{Value: &pb.Resource_Transform{Transform: m}}
-}
-
 // A policy for a gateway changes the hosts of its clients alone. Without one they share those of other edges.
 func TestGateway_Policies(t *testing.T) {
 	r := shop(t)
 	for _, name := range []string{"edge", "inner"} {
-		r.policy(t, &pb.Resource{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{Name: name, Listeners: []*pb.GatewayListener{{Name: "web", Port: 80}}}}})
+		r.Policy(t, &pb.Resource{
+			Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{Name: name, Listeners: []*pb.GatewayListener{{Name: "web", Port: 80}}}},
+		})
 	}
 	b := newBench(t, r)
 	edge, inner, plain := b.connectGateway("edge"), b.connectGateway("inner"), settledEdge(b, "hosts")
@@ -106,13 +104,13 @@ func TestGateway_Policies(t *testing.T) {
 	if stored(edge) != stored(plain) || stored(edge) != stored(inner) {
 		t.Error("a host has bytes of its own for each gateway")
 	}
-	r.policy(t, forGateway(&pb.Transform{Lua: "function envoy_on_request(h) end"}, "edge"))
+	r.Policy(t, testxds.ForGateway(&pb.Transform{Lua: "function envoy_on_request(h) end"}, "edge"))
 	b.publish()
 	edge.expectAcked("host [" + hostName("*") + " " + host + "]") // the transform also covers requests without a route
 	if got := b.applied([]*driver{edge, inner, plain}, "transform edge", "route web"); got != "1/1, 3/3" {
 		t.Errorf("%s clients have it", got)
 	}
-	r.route(t, "more", "more.example", "/", "web")
+	r.Route(t, "more", "more.example", "/", "web")
 	b.publish()
 	for _, d := range []*driver{edge, inner, plain} {
 		d.expectAcked("host [" + hostName("more.example") + "]")
@@ -123,17 +121,17 @@ func TestGateway_Policies(t *testing.T) {
 	}
 
 	// A service that looks at requests comes later.
-	r.policy(t, forGateway(&pb.Transform{ExtProc: &pb.ExtProc{Service: "guard"}}, "edge"))
+	r.Policy(t, testxds.ForGateway(&pb.Transform{ExtProc: &pb.ExtProc{Service: "guard"}}, "edge"))
 	b.publish()
 	edge.settle()
-	r.register(t, "guard", 9100)
+	r.Register(t, "guard", 9100)
 	b.publish()
 	edge.expectAcked("cluster [guard]")
 	edge.settle()
 	inner.nothing()
 
 	op, err := registry.DeleteResourceOp(r.View(), registry.RefTo(record.KindTransform, "", "", "edge"), 0, registry.Write{})
-	r.write(t, op, err)
+	r.Write(t, op, err)
 	b.publish()
 	edge.settle()
 	if stored(edge) != stored(plain) {

@@ -3,14 +3,12 @@ package xds
 import (
 	"bytes"
 	"log/slog"
-	"net/http"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 )
 
@@ -24,7 +22,7 @@ func TestHoldBack(t *testing.T) {
 			first.s.reporter.shared = newRejectionLog(slog.New(slog.NewTextHandler(&out, nil)))
 			before := first.clusters["web"]
 
-			b.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+			b.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 			b.publish()
 			first.next()
 			second.next()
@@ -51,7 +49,7 @@ func TestHoldBack(t *testing.T) {
 			}
 			first.nothing()
 
-			b.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_HTTP})
+			b.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_HTTP})
 			b.publish()
 			if first.settle(); b.applied([]*driver{first}, "service web") != "1/1" {
 				t.Error("the next version is not tried anew")
@@ -64,7 +62,7 @@ func TestHoldBack(t *testing.T) {
 func TestHoldBack_IsTriedAgain(t *testing.T) {
 	b := newBench(t, shop(t))
 	first := settledEdge(b, "hosts")
-	b.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	b.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	b.publish()
 	first.next()
 	first.refuse(cds, "web: no good")
@@ -86,7 +84,7 @@ func TestHoldBack_IsTriedAgain(t *testing.T) {
 func TestHoldBack_WhoHasNothing(t *testing.T) {
 	b := newBench(t, shop(t))
 	settledEdge(b, "hosts")
-	b.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	b.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	b.publish()
 	d := b.connectEnvoy(ir.RoleEdge)
 	d.send(cds)
@@ -96,53 +94,15 @@ func TestHoldBack_WhoHasNothing(t *testing.T) {
 	d.nothing()
 }
 
-// An Envoy rejects the new routes of a host. A second one that starts afterwards serves the host as before, and both take the next version.
-func TestEnvoy_StartsWithWhatAnotherTook(t *testing.T) {
-	envoyBinary(t)
-	r := newRegistry(t)
-	r.register(t, "web", runBackend(t, "web").port)
-	r.routing(t, "shop", &pb.Route{Service: "web"})
-	s := start(t, r)
-	small := []string{"--config-yaml", "layered_runtime: {layers: [{name: first, static_layer: {re2: {max_program_size: {error_level: 100}}}}]}"}
-	first := runEnvoyWith(t, envoyOptions(t, s.address), small...)
-	answers := func(e *envoy, path string, want int) func() bool {
-		return func() bool { code, _ := e.get("shop.example", path); return code == want }
-	}
-	wait.For(t, patience, "the first answer", answers(first, "/", http.StatusOK))
-	status := func() *pb.TrafficStatus {
-		x := &pb.TrafficStatus{Kind: "route", Tenant: "default", Namespace: "default", Name: "large"}
-		if err := s.Applied(t.Context(), []*pb.TrafficStatus{x}); err != nil {
-			t.Fatal(err)
-		}
-		return x
-	}
-	r.routing(t, "large", &pb.Route{Match: &pb.RouteMatch{Regex: "/[a-z]{200}"}, Service: "web"})
-	wait.For(t, patience, "the rejection", func() bool { all := status().GetRejections(); return len(all) > 0 && all[0].GetHeldBack() })
-	if x := status().GetRejections()[0]; x.GetRecord() != "route large" || !strings.Contains(x.GetReason(), "program size") {
-		t.Errorf("the status says %v", x)
-	}
-
-	second := runEnvoyWith(t, envoyOptions(t, s.address), small...)
-	wait.For(t, patience, "an answer of the second", answers(second, "/", http.StatusOK))
-	if x := status(); x.GetClients() != 2 || x.GetApplied() != 0 {
-		t.Errorf("%d of %d have it", x.GetApplied(), x.GetClients())
-	}
-	r.routing(t, "large", &pb.Route{Match: &pb.RouteMatch{Path: "/none"}, Answer: &pb.Answer{Status: http.StatusTeapot}})
-	for _, e := range []*envoy{first, second} {
-		wait.For(t, patience, "the next version", answers(e, "/none", http.StatusTeapot))
-	}
-	wait.For(t, patience, "both have it", func() bool { x := status(); return x.GetApplied() == 2 && len(x.GetRejections()) == 0 })
-}
-
 // What is held back for a gateway leaves the metric with its last proxy.
 func TestHoldBack_EndsWithItsGateway(t *testing.T) {
 	r := shop(t)
-	r.serve(t, 80)
+	r.Serve(t, 80)
 	b := newBench(t, r)
 	d := b.connectGateway("edge")
 	d.send(cds)
 	d.settle()
-	r.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	r.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	b.publish()
 	d.expect("cluster [web]")
 	d.refuse(cds, "web: no good")

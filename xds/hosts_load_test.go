@@ -18,7 +18,7 @@ func BenchmarkRouteChange(b *testing.B) {
 			r := newRegistry(b)
 			fill(b, r, 2, 5)
 			for n := range routes {
-				r.route(b, fmt.Sprintf("r%05d", n), fmt.Sprintf("h%05d.example", n), "/", serviceName(n%2))
+				r.Route(b, fmt.Sprintf("r%05d", n), fmt.Sprintf("h%05d.example", n), "/", serviceName(n%2))
 			}
 			s := start(b, r)
 			cpu := cpuTime()
@@ -46,9 +46,9 @@ func BenchmarkRouteChange(b *testing.B) {
 				b.ReportMetric(float64(s.stats.responseBytes.Load()-before)/float64(b.N*streams), what+"-bytes/client")
 			}
 			measure("endpoint", func(n int) {
-				r.register(b, serviceName(0), 10_000, func(in *pb.Instance) { in.Weight = uint32(n) })
+				r.Register(b, serviceName(0), 10_000, func(in *pb.Instance) { in.Weight = uint32(n) })
 			})
-			measure("route", func(n int) { r.route(b, "r00007", "h00007.example", fmt.Sprintf("/%d", n), serviceName(0)) })
+			measure("route", func(n int) { r.Route(b, "r00007", "h00007.example", fmt.Sprintf("/%d", n), serviceName(0)) })
 			b.ReportMetric(0, "ns/op")
 			c.stop()
 		})

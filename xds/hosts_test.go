@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -23,20 +22,20 @@ func TestHosts(t *testing.T) {
 	}{
 		{"only the changed host is sent, and those that inherit from it", func(t *testing.T, d *driver) {
 			more, wild := hostName("more.example"), hostName("*.example")
-			d.registry.route(t, "more", "more.example", "/more", "web")
-			d.registry.route(t, "wild", "*.example", "/wild", "web")
+			d.registry.Route(t, "more", "more.example", "/more", "web")
+			d.registry.Route(t, "wild", "*.example", "/wild", "web")
 			d.publish()
 			d.expectAcked("host [" + wild + " " + more + "]")
-			d.registry.route(t, "more", "more.example", "/more", "api")
+			d.registry.Route(t, "more", "more.example", "/more", "api")
 			d.publish()
 			d.expectAcked("host [" + more + "]")
-			d.registry.route(t, "wild", "*.example", "/wild", "api") // shop.example has a route for everything
+			d.registry.Route(t, "wild", "*.example", "/wild", "api") // shop.example has a route for everything
 			d.publish()
 			d.expectAcked("host [" + wild + " " + more + "]")
 		}},
 		{"a host without routes is removed", func(t *testing.T, d *driver) {
-			d.registry.deleteRoute(t, "web")
-			d.registry.deleteRoute(t, "api")
+			d.registry.DeleteRoute(t, "web")
+			d.registry.DeleteRoute(t, "api")
 			d.publish()
 			d.expect("host [] -[" + host + "]")
 			d.nothing() // the clusters stay until the routes are gone
@@ -44,8 +43,8 @@ func TestHosts(t *testing.T) {
 			d.expectAcked("cluster [] -[api web]")
 		}},
 		{"a host waits for its cluster, and goes before the old one", func(t *testing.T, d *driver) {
-			d.registry.register(t, "new", 9010)
-			d.registry.route(t, "web", "shop.example", "/", "new")
+			d.registry.Register(t, "new", 9010)
+			d.registry.Route(t, "web", "shop.example", "/", "new")
 			d.publish()
 			d.expect("cluster [new]")
 			d.nothing()
@@ -57,7 +56,7 @@ func TestHosts(t *testing.T) {
 		}},
 		{"a cluster stays for a while after the last route to it", func(t *testing.T, d *driver) {
 			d.limits.Linger = time.Minute // requests may still be on their way to it
-			d.registry.deleteRoute(t, "api")
+			d.registry.DeleteRoute(t, "api")
 			d.publish()
 			d.expectAcked("host [" + host + "]")
 			d.nothing()
@@ -107,10 +106,10 @@ func TestHosts_ADomainMovesInOneResponse(t *testing.T) {
 	d := b.connectEnvoy(ir.RoleSidecar)
 	d.send(vhs)
 	d.settle()
-	b.registry.route(t, "taken", "web.default", "/", "api")
+	b.registry.Route(t, "taken", "web.default", "/", "api")
 	b.publish()
 	d.expectAcked("host [sidecar.default.hosts/service:web sidecar.default.hosts/web.default]")
-	b.registry.deleteRoute(t, "taken")
+	b.registry.DeleteRoute(t, "taken")
 	b.publish()
 	d.expectAcked("host [sidecar.default.hosts/service:web] -[sidecar.default.hosts/web.default]")
 }
@@ -120,9 +119,9 @@ func TestHosts_ADomainMovesInOneResponse(t *testing.T) {
 func TestHosts_OneBadHostHoldsNoneUp(t *testing.T) {
 	const hosts = 1000
 	r := newRegistry(t)
-	r.register(t, "web", 9001)
+	r.Register(t, "web", 9001)
 	for n := range hosts {
-		r.route(t, fmt.Sprintf("r%d", n), fmt.Sprintf("h%d.example", n), "/", "web")
+		r.Route(t, fmt.Sprintf("r%d", n), fmt.Sprintf("h%d.example", n), "/", "web")
 	}
 	b := newBench(t, r)
 	d := b.connectEnvoy(ir.RoleEdge)
@@ -144,7 +143,7 @@ func TestHosts_OneBadHostHoldsNoneUp(t *testing.T) {
 	if len(have) != hosts-1 || responses > 60 {
 		t.Errorf("%d hosts arrived in %d responses, want %d in at most 60", len(have), responses, hosts-1)
 	}
-	b.registry.route(t, "more", "more.example", "/", "web")
+	b.registry.Route(t, "more", "more.example", "/", "web")
 	b.publish()
 	d.expectAcked("host [" + hostName("more.example") + "]")
 	if got := d.s.types(d.now)[0]; got.GetType() != "host" || !strings.Contains(got.GetNack(), "unique") {
@@ -158,8 +157,8 @@ func TestHosts_OneBadHostHoldsNoneUp(t *testing.T) {
 	later.ack(vhs)
 	later.expect("host [" + bad + "]")
 	later.refuse(vhs, "Only unique values for domains are permitted")
-	b.registry.route(t, "r777", "h777.example", "/x", "web")
-	b.registry.route(t, "more", "more.example", "/x", "web")
+	b.registry.Route(t, "r777", "h777.example", "/x", "web")
+	b.registry.Route(t, "more", "more.example", "/x", "web")
 	b.publish()
 	for _, d := range []*driver{d, later} {
 		d.expectAcked("host [" + bad + " " + hostName("more.example") + "]")
@@ -170,7 +169,7 @@ func TestHosts_OneBadHostHoldsNoneUp(t *testing.T) {
 func TestHosts_RejectingAllIsBounded(t *testing.T) {
 	r := newRegistry(t)
 	for n := range 300 {
-		r.route(t, fmt.Sprintf("r%d", n), fmt.Sprintf("h%d.example", n), "/", "web")
+		r.Route(t, fmt.Sprintf("r%d", n), fmt.Sprintf("h%d.example", n), "/", "web")
 	}
 	d := newBench(t, r).connectEnvoy(ir.RoleEdge)
 	d.send(vhs)
@@ -188,12 +187,12 @@ func TestHosts_RejectingAllIsBounded(t *testing.T) {
 func routeCost(t *testing.T, role ir.Role, routes int) (built uint64, bytes int) {
 	t.Helper()
 	r := newRegistry(t)
-	r.register(t, "web", 9001)
-	r.register(t, "api", 9002)
+	r.Register(t, "web", 9001)
+	r.Register(t, "api", 9002)
 	for n := range routes {
-		r.route(t, fmt.Sprintf("r%05d", n), fmt.Sprintf("h%05d.example", n), "/", "web")
+		r.Route(t, fmt.Sprintf("r%05d", n), fmt.Sprintf("h%05d.example", n), "/", "web")
 	}
-	r.pending = registry.Changes{}
+	r.TakeChanges()
 	b := newBench(t, r)
 	d := b.connectEnvoy(role)
 	for _, typ := range []resources.Type{cds, lds, vhs} {
@@ -201,7 +200,7 @@ func routeCost(t *testing.T, role ir.Role, routes int) (built uint64, bytes int)
 	}
 	d.settle()
 	before := b.pub.stats.built.Load()
-	r.route(t, "r00007", "h00007.example", "/api", "web")
+	r.Route(t, "r00007", "h00007.example", "/api", "web")
 	b.publish()
 	for {
 		answer, _ := d.s.next(d.now)
@@ -211,15 +210,5 @@ func routeCost(t *testing.T, role ir.Role, routes int) (built uint64, bytes int)
 		bytes += answer.bytes
 		d.nonce[vhs] = fmt.Sprint(d.s.subscriptions[vhs].nonce)
 		d.ack(vhs)
-	}
-}
-
-func TestHosts_ARouteChangeCostsTheSameInALargeTable(t *testing.T) {
-	for _, role := range []ir.Role{ir.RoleEdge, ir.RoleSidecar} {
-		built, bytes := routeCost(t, role, 1_000)
-		builtLarge, bytesLarge := routeCost(t, role, 10_000)
-		if built != 1 || builtLarge != 1 || bytes == 0 || bytesLarge != bytes {
-			t.Errorf("%s: with 1,000 routes %d resources are built and %d bytes sent, with 10,000 %d and %d", role, built, bytes, builtLarge, bytesLarge)
-		}
 	}
 }

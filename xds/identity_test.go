@@ -2,7 +2,6 @@ package xds
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -79,7 +79,9 @@ func (s *running) subscribeSecrets(t *testing.T, delta bool, claims string) secr
 	s.awaitPublished(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
-	ads, names, nonce := discoveryv3.NewAggregatedDiscoveryServiceClient(dial(t, s.address)), []string{resources.WorkloadSecret, resources.RootsSecret}, ""
+	ads, names, nonce := discoveryv3.NewAggregatedDiscoveryServiceClient(testxds.Dial(t, s.address)), []string{
+		resources.WorkloadSecret, resources.RootsSecret,
+	}, ""
 	detail := func(reason string) *statuspb.Status {
 		if reason == "" {
 			return nil
@@ -164,16 +166,16 @@ func TestIdentity_AProxyCannotObtainAnotherServicesKey(t *testing.T) {
 	web, proxy := boundTo(access.ServiceRules("web")), boundTo(access.BuiltInRules("proxy"))
 	who.Store(boundTo(access.ServiceRules("db")))
 	m := newMeshRig(t, who.configure)
-	m.r.tenants(t)
-	m.r.serve(t, 80)
+	m.r.Tenants(t)
+	m.r.Serve(t, 80)
 	keys := map[string]bool{m.subscribeSecrets(t, true, "role=sidecar service=db instance=1").receive(t).key: true}
 	const denied, nothing, listen = "denied", "", " listen=127.0.0.1:1"
 	for _, tt := range []struct {
 		as           *access.Principal
 		claims, want string
 	}{
-		{web, "role=sidecar service=web", rigName("web").ID(rigDomain)},
-		{web, "role=sidecar service=web id=db instance=1", rigName("web").ID(rigDomain)},
+		{web, "role=sidecar service=web", testxds.WorkloadName("web").ID(testxds.TrustDomain)},
+		{web, "role=sidecar service=web id=db instance=1", testxds.WorkloadName("web").ID(testxds.TrustDomain)},
 		{web, "role=grpc service=web", nothing},
 		{web, "role=sidecar service=db instance=1", denied},
 		{web, "role=grpc service=db", denied},
@@ -200,43 +202,17 @@ func TestIdentity_AProxyCannotObtainAnotherServicesKey(t *testing.T) {
 	}
 }
 
-// scriptedCA is a rigCA whose certificates have a lifetime of the test's choice, and which can fail.
-type scriptedCA struct {
-	*rigCA
-	ttl, calls atomic.Int64
-	broken     atomic.Bool
-	signer     atomic.Pointer[rigCA]
-}
-
-func newScriptedCA(t *testing.T, ttl time.Duration) *scriptedCA {
-	ca := &scriptedCA{rigCA: newRigCA(t, rigDomain, "dc1")}
-	ca.ttl.Store(int64(ttl))
-	ca.signer.Store(ca.rigCA)
-	return ca
-}
-
-func (ca *scriptedCA) configure(c *Config) { c.Authority = ca }
-
-func (ca *scriptedCA) Issue(_ context.Context, name workload.Name) (workload.Leaf, error) {
-	if ca.calls.Add(1); ca.broken.Load() {
-		return workload.Leaf{}, errors.New("the node is sealed")
-	}
-	leaf, err := ca.signer.Load().sign(name.ID(rigDomain), time.Now().Add(-time.Minute), time.Now().Add(time.Hour))
-	leaf.RenewAt = time.Now().Add(time.Duration(ca.ttl.Load()) / 2)
-	return leaf, err
-}
-
 func TestIdentity_RenewalOutlastsAFailingCA(t *testing.T) {
-	ca := newScriptedCA(t, 0)
-	m := newMeshRig(t, ca.configure)
+	ca := testxds.NewScriptedCA(t, 0)
+	m := newMeshRig(t, withAuthority(ca))
 	c := m.subscribeSecrets(t, true, "role=sidecar service=web")
 	first := c.receive(t)
-	ca.broken.Store(true)
+	ca.Broken.Store(true)
 	wait.For(t, patience, "the status names the failure", func() bool {
 		return strings.Contains(fmt.Sprint(m.Proxies()[0].GetWarnings()), "cannot be renewed: the node is sealed") && m.stats.certificateFailures.Load() >= 2
 	})
-	ca.ttl.Store(int64(time.Hour))
-	ca.broken.Store(false)
+	ca.TTL.Store(int64(time.Hour))
+	ca.Broken.Store(false)
 	wait.For(t, patience, "the renewal", func() bool { return len(m.Proxies()[0].GetWarnings()) == 0 })
 	c.answer("")
 	if next := c.receive(t); next.err != nil || next.key == "" || next.key == first.key || next.roots {
@@ -246,8 +222,8 @@ func TestIdentity_RenewalOutlastsAFailingCA(t *testing.T) {
 
 func TestIdentity_HeldRootsFollowAcknowledgements(t *testing.T) {
 	var log syncBuffer
-	ca, next := newScriptedCA(t, time.Hour), newRigCA(t, rigDomain, "dc1")
-	m := newMeshRig(t, ca.configure, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+	ca, next := testxds.NewScriptedCA(t, time.Hour), testxds.NewCA(t, testxds.TrustDomain, "dc1")
+	m := newMeshRig(t, withAuthority(ca), func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 	holds := func(id string, want *workload.Trust) {
 		t.Helper()
 		wait.For(t, patience, "the roots of "+id, func() bool {
@@ -269,14 +245,14 @@ func TestIdentity_HeldRootsFollowAcknowledgements(t *testing.T) {
 	holds("bad", ca.Trust())
 
 	same := *ca.Trust()
-	ca.setTrust(&same)
+	ca.SetTrust(&same)
 	holds("good", &same) // without a response
 	holds("bad", &same)
 
-	both := ca.domain
-	both.Roots += next.domain.Roots
+	both := ca.Domain
+	both.Roots += next.Domain.Roots
 	published := &workload.Trust{Authority: "1", Domains: []workload.Domain{both}}
-	ca.setTrust(published)
+	ca.SetTrust(published)
 	bad.receive(t)
 	bad.answer("cannot load " + key)
 	wait.For(t, patience, "the rejection is logged", func() bool { return strings.Contains(log.String(), "the roots of the mesh: cannot load") })
@@ -293,9 +269,9 @@ func TestIdentity_HeldRootsFollowAcknowledgements(t *testing.T) {
 		t.Error("a key is in the log or the status")
 	}
 
-	next.setTrust(&workload.Trust{Authority: "2", Domains: []workload.Domain{next.domain}})
-	ca.signer.Store(next)
-	ca.setTrust(next.Trust())
+	next.SetTrust(&workload.Trust{Authority: "2", Domains: []workload.Domain{next.Domain}})
+	ca.Signer.Store(next)
+	ca.SetTrust(next.Trust())
 	for r := good.receive(t); r.key == ""; r = good.receive(t) {
 		if good.answer(""); r.err != nil {
 			t.Fatal(r.err)
@@ -304,8 +280,8 @@ func TestIdentity_HeldRootsFollowAcknowledgements(t *testing.T) {
 }
 
 func TestRenewal_Schedule(t *testing.T) {
-	old, next, now := newRigCA(t, rigDomain, "dc1"), newRigCA(t, rigDomain, "dc1"), time.Now()
-	leaf, err := old.sign(rigName("web").ID(rigDomain), now, now.Add(time.Hour))
+	old, next, now := testxds.NewCA(t, testxds.TrustDomain, "dc1"), testxds.NewCA(t, testxds.TrustDomain, "dc1"), time.Now()
+	leaf, err := old.Sign(testxds.WorkloadName("web").ID(testxds.TrustDomain), now, now.Add(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -314,9 +290,11 @@ func TestRenewal_Schedule(t *testing.T) {
 		r.succeeded(leaf, now)
 		return r
 	}
-	both := old.domain
-	both.Roots += next.domain.Roots
-	activated, distrusted := &workload.Trust{Authority: "2", Domains: []workload.Domain{both}}, &workload.Trust{Authority: "2", Domains: []workload.Domain{next.domain}}
+	both := old.Domain
+	both.Roots += next.Domain.Roots
+	activated, distrusted := &workload.Trust{Authority: "2", Domains: []workload.Domain{both}}, &workload.Trust{
+		Authority: "2", Domains: []workload.Domain{next.Domain},
+	}
 	if r := issued(); !r.due.Equal(now.Add(30*time.Minute)) || r.leaf.Key != "" {
 		t.Errorf("due after %s", r.due.Sub(now))
 	}
@@ -363,12 +341,16 @@ func TestRenewal_Schedule(t *testing.T) {
 func TestIdentity_Gateways(t *testing.T) {
 	var who credentialSwitch
 	who.Store(boundTo(access.BuiltInRules("proxy")))
-	ca := newScriptedCA(t, time.Hour)
+	ca := testxds.NewScriptedCA(t, time.Hour)
 	trust := ca.Trust()
-	ca.setTrust(nil)
-	m := newMeshRig(t, ca.configure, who.configure)
+	ca.SetTrust(nil)
+	m := newMeshRig(t, withAuthority(ca), who.configure)
 	list := func(proxies ...string) {
-		m.r.policy(t, &pb.Resource{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{Name: "edge", Proxies: proxies, Listeners: []*pb.GatewayListener{{Name: "web", Port: 80}}}}})
+		m.r.Policy(t, &pb.Resource{
+			Value: &pb.Resource_Gateway{
+				Gateway: &pb.Gateway{Name: "edge", Proxies: proxies, Listeners: []*pb.GatewayListener{{Name: "web", Port: 80}}},
+			},
+		})
 	}
 	var c secretClient
 	connect := func(want string) {
@@ -386,23 +368,24 @@ func TestIdentity_Gateways(t *testing.T) {
 		}
 		connect(want)
 	}
-	id := workload.Name{Tenant: "default", Namespace: "default", Name: "edge", Gateway: true}.ID(rigDomain)
+	id := workload.Name{Tenant: "default", Namespace: "default", Name: "edge", Gateway: true}.ID(testxds.TrustDomain)
 	list("token:a")
-	if connect(""); ca.calls.Load() != 0 || len(m.Proxies()[0].GetWarnings()) != 0 {
+	connect("")
+	if ca.Calls.Load() != 0 || len(m.Proxies()[0].GetWarnings()) != 0 {
 		t.Error("a gateway asks for a CA, or warns, in a region without a mesh")
 	}
-	ca.setTrust(trust)
+	ca.SetTrust(trust)
 	reconnect(id)
 	list("*")
 	reconnect("")
 	wait.For(t, patience, "a warning", m.warns("has no workload identity"))
-	ca.broken.Store(true)
+	ca.Broken.Store(true)
 	who.Store(boundTo(access.CompileRules([]*pb.RoleRule{
 		{Verbs: []string{"discover"}, Kinds: []string{"xds"}}, {Verbs: []string{"assume"}, Kinds: []string{"workload"}, Names: []string{"gateway:edge"}},
 	}, "")))
 	m.wakeGateways(registry.Changes{Policy: true})
 	reconnect("") // it has its configuration while the CA fails
-	ca.broken.Store(false)
+	ca.Broken.Store(false)
 	if r := c.receive(t); r.id != id {
 		t.Errorf("after the CA has recovered: %q, %v", r.id, r.err)
 	}

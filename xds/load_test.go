@@ -321,7 +321,7 @@ func fill(t testing.TB, r *registryOf, services, instances int) {
 	t.Helper()
 	for n := range services {
 		for i := range instances {
-			r.register(t, serviceName(n), 10_000+i)
+			r.Register(t, serviceName(n), 10_000+i)
 		}
 	}
 }
@@ -394,7 +394,7 @@ func fanOut(b *testing.B, l load) {
 	b.ResetTimer()
 	for n := range b.N {
 		at := time.Now().UnixNano()
-		r.register(b, serviceName(0), 10_000, func(in *pb.Instance) { in.Weight = uint32(1 + n%2) })
+		r.Register(b, serviceName(0), 10_000, func(in *pb.Instance) { in.Weight = uint32(1 + n%2) })
 		got := c.wait(b, "round")
 		first = append(first, time.Duration(got[0]-at))
 		median = append(median, time.Duration(got[1]-at))
@@ -456,7 +456,7 @@ func memory() (heap, stacks int64, resident int) {
 func BenchmarkFirstClient(b *testing.B) {
 	r := newRegistry(b)
 	for n := range 10_000 {
-		r.register(b, serviceName(n), 9000)
+		r.Register(b, serviceName(n), 9000)
 	}
 	for b.Loop() {
 		newBench(b, r).connect(ir.RoleSidecar, true)

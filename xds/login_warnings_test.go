@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/xds/ir"
 )
 
@@ -31,19 +32,23 @@ func TestLoginWarnings(t *testing.T) {
 		"that for all hosts":         {target: service, prefix: "/app", other: &pb.Route{Hosts: []string{"*"}, Service: "web"}},
 		"another service":            {target: service, prefix: "/app", other: &pb.Route{Service: "blog"}, want: `matches route "other"`},
 		"a share of the service":     {target: service, prefix: "/app", other: &pb.Route{Backends: []*pb.Backend{{Service: "web"}, {Service: "blog"}}}, want: `matches route "other"`},
-		"a namespace":                {target: everywhere, prefix: "/app", want: "matches no route"},
+		"a namespace":                {target: testxds.Everywhere, prefix: "/app", want: "matches no route"},
 		"an unrelated host":          {target: route, prefix: "/", other: &pb.Route{Hosts: []string{"blog.example"}, Service: "blog"}},
 		"an earlier policy":          {target: route, prefix: "/", earlier: &pb.AccessRule{Paths: []string{"/app"}}, want: `no rule of access "earlier"`},
 	} {
 		r := newRegistry(t)
-		r.routing(t, "app", &pb.Route{Prefix: tt.prefix, Service: "web"})
+		r.Routing(t, "app", &pb.Route{Prefix: tt.prefix, Service: "web"})
 		if tt.other != nil {
-			r.routing(t, "other", tt.other)
+			r.Routing(t, "other", tt.other)
 		}
 		if tt.earlier != nil {
-			r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{Name: "earlier", Target: everywhere, Allow: []*pb.AccessRule{tt.earlier}}}})
+			r.Policy(t, &pb.Resource{
+				Value: &pb.Resource_Access{
+					Access: &pb.Access{Name: "earlier", Target: testxds.Everywhere, Allow: []*pb.AccessRule{tt.earlier}},
+				},
+			})
 		}
-		r.policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{
+		r.Policy(t, &pb.Resource{Value: &pb.Resource_Access{Access: &pb.Access{
 			Name: "login", Target: tt.target, Login: &pb.Login{Issuer: "https://id.example", ClientId: "a", Callback: tt.callback, Logout: tt.logout},
 		}}})
 		v := r.View()

@@ -420,11 +420,11 @@ func (m *modelRegistry) instance(t *rapid.T) {
 		m.instances[service] = map[int]bool{}
 	}
 	if m.instances[service][port] && rapid.Bool().Draw(t, "leave") {
-		m.r.deregister(m.t, service, port)
+		m.r.Deregister(m.t, service, port)
 		delete(m.instances[service], port)
 		return
 	}
-	m.r.register(m.t, service, port, func(in *pb.Instance) {
+	m.r.Register(m.t, service, port, func(in *pb.Instance) {
 		in.Draining = rapid.Bool().Draw(t, "draining")
 		in.Zone = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone")
 	})
@@ -433,15 +433,15 @@ func (m *modelRegistry) instance(t *rapid.T) {
 
 func (m *modelRegistry) define(t *rapid.T) {
 	service := drawService(t)
-	if _, ok := m.r.view.Service(registry.ServiceOf("", "", service)); ok && rapid.Bool().Draw(t, "undefine") {
-		if sv, _ := m.r.view.Service(registry.ServiceOf("", "", service)); sv.Definition == nil {
+	if _, ok := m.r.View().Service(registry.ServiceOf("", "", service)); ok && rapid.Bool().Draw(t, "undefine") {
+		if sv, _ := m.r.View().Service(registry.ServiceOf("", "", service)); sv.Definition == nil {
 			return
 		}
-		op, err := registry.DeleteResourceOp(m.r.view, registry.RefTo(record.KindService, "", "", service), 0, registry.Write{})
-		m.r.write(m.t, op, err)
+		op, err := registry.DeleteResourceOp(m.r.View(), registry.RefTo(record.KindService, "", "", service), 0, registry.Write{})
+		m.r.Write(m.t, op, err)
 		return
 	}
-	m.r.define(m.t, &pb.Service{
+	m.r.Define(m.t, &pb.Service{
 		Name: service, Protocol: pb.Protocol(rapid.IntRange(1, 4).Draw(t, "protocol")),
 		Ports: []*pb.Port{{Name: "admin", Port: 8080}},
 	})
@@ -450,11 +450,11 @@ func (m *modelRegistry) define(t *rapid.T) {
 func (m *modelRegistry) route(t *rapid.T) {
 	name := fmt.Sprintf("r%d", rapid.IntRange(0, 3).Draw(t, "route"))
 	if m.routes[name] && rapid.Bool().Draw(t, "delete") {
-		m.r.deleteRoute(m.t, name)
+		m.r.DeleteRoute(m.t, name)
 		delete(m.routes, name)
 		return
 	}
-	m.r.route(m.t, name, rapid.SampledFrom([]string{"h0.example", "h1.example", "*", "s0", "s1.default"}).Draw(t, "host"),
+	m.r.Route(m.t, name, rapid.SampledFrom([]string{"h0.example", "h1.example", "*", "s0", "s1.default"}).Draw(t, "host"),
 		rapid.SampledFrom([]string{"/", "/a", "/a/b"}).Draw(t, "prefix"), drawService(t))
 	m.routes[name] = true
 }

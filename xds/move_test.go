@@ -3,17 +3,14 @@ package xds
 import (
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/wait"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/resources"
@@ -34,8 +31,7 @@ func newTrial(t failer) *trial {
 }
 
 func (x *trial) publish() {
-	x.variants.apply(x.registry.view, x.registry.pending)
-	x.registry.pending = registry.Changes{}
+	x.variants.apply(x.registry.View(), x.registry.TakeChanges())
 }
 
 // edge connects a client with a key.
@@ -63,37 +59,22 @@ func (x *trial) close() {
 	}
 }
 
-// decide writes the state and the canaries of the running rollouts of a kind.
-func (r *registryOf) decide(t failer, kind record.Kind, state pb.RolloutState, canaries ...uint64) {
-	for _, rollout := range r.View().RunningRollouts() {
-		if rollout.Policy().Kind != kind {
-			continue
-		}
-		next := rollout.Ended(state, "")
-		next.Canaries = canaries
-		op, err := registry.UpdateRolloutOp(r.View(), rollout, next, registry.Write{})
-		r.write(t, op, err)
-	}
-}
-
 const (
 	rolloutRuns       = pb.RolloutState_ROLLOUT_STATE_RUNNING
 	rolloutPromoted   = pb.RolloutState_ROLLOUT_STATE_PROMOTED
 	rolloutRolledBack = pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK
 )
 
-func serviceWeb() *pb.Target { return &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"} }
-
 // try starts the rollout of a version that changes a cluster and a host.
 func (x *trial) try(version uint32, canaries ...uint64) {
-	in := resilienceFor("web", serviceWeb(), version)
+	in := testxds.ResilienceFor("web", testxds.ServiceWeb(), version)
 	in.GetResilience().Rollout = &pb.Rollout{}
-	x.registry.policy(x.t, in)
+	x.registry.Policy(x.t, in)
 	x.decide(rolloutRuns, canaries...)
 }
 
 func (x *trial) decide(state pb.RolloutState, canaries ...uint64) {
-	x.registry.decide(x.t, record.KindResilience, state, canaries...)
+	x.registry.Decide(x.t, record.KindResilience, state, canaries...)
 	x.publish()
 	x.place()
 }
@@ -143,7 +124,7 @@ func TestVariants_LateAcknowledgementDoesNotLeak(t *testing.T) {
 	stable := other.clusters["web"]
 	x.try(1, 0)
 	canary.expect("cluster [web]")
-	x.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	x.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	x.decide(rolloutRolledBack)
 	canary.ack(cds)
 	other.expect("cluster [web]")
@@ -158,7 +139,7 @@ func TestVariants_MovesConverge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x, protocol := newTrial(t), rapid.SampledFrom(protocols).Draw(t, "protocol")
 		defer x.close()
-		x.registry.register(t, "filter", 9003)
+		x.registry.Register(t, "filter", 9003)
 		d, version := x.edge(protocol, 0), uint32(0)
 		var unanswered []resources.Type
 		receive := func() bool {
@@ -185,17 +166,17 @@ func TestVariants_MovesConverge(t *testing.T) {
 			"":           func(*rapid.T) { version++; x.publish() },
 			"resilience": func(*rapid.T) { x.try(version, 0) },
 			"transform": func(t *rapid.T) { // its service is one more cluster
-				x.registry.policy(t, registry.ResourceOf(record.KindTransform, &pb.Transform{
-					Name: "web", Target: serviceWeb(), Rollout: &pb.Rollout{MinRequests: &version},
+				x.registry.Policy(t, registry.ResourceOf(record.KindTransform, &pb.Transform{
+					Name: "web", Target: testxds.ServiceWeb(), Rollout: &pb.Rollout{MinRequests: &version},
 					ExtProc: &pb.ExtProc{Service: rapid.SampledFrom([]string{"filter", "api"}).Draw(t, "service")},
 				}))
-				x.registry.decide(t, record.KindTransform, rolloutRuns, 0)
+				x.registry.Decide(t, record.KindTransform, rolloutRuns, 0)
 			},
 			"end": func(t *rapid.T) {
-				x.registry.decide(t, rapid.SampledFrom([]record.Kind{record.KindResilience, record.KindTransform}).Draw(t, "kind"),
+				x.registry.Decide(t, rapid.SampledFrom([]record.Kind{record.KindResilience, record.KindTransform}).Draw(t, "kind"),
 					rapid.SampledFrom([]pb.RolloutState{rolloutPromoted, rolloutRolledBack}).Draw(t, "state"))
 			},
-			"route":    func(t *rapid.T) { x.registry.route(t, "more", fmt.Sprint("h", version%3, ".example"), "/", "web") },
+			"route":    func(t *rapid.T) { x.registry.Route(t, "more", fmt.Sprint("h", version%3, ".example"), "/", "web") },
 			"withdraw": func(t *rapid.T) { x.variants.withdraw(rapid.Bool().Draw(t, "withdrawn")) },
 			"place":    func(*rapid.T) { x.place() },
 			"receive":  func(*rapid.T) { receive() },
@@ -214,30 +195,4 @@ func TestVariants_MovesConverge(t *testing.T) {
 
 func sameMessages[M proto.Message](a, b map[string]M) bool {
 	return maps.EqualFunc(a, b, func(x, y M) bool { return proto.Equal(x, y) })
-}
-
-// Nobody could roll a candidate back while there is no leader, so a node withdraws it by itself.
-func TestVariants_WithoutALeader(t *testing.T) {
-	envoyBinary(t)
-	r := newRegistry(t)
-	r.register(t, "web", handler(t, func(http.ResponseWriter, *http.Request) {}))
-	r.route(t, "web", "shop.example", "/", "web")
-	r.policy(t, registry.ResourceOf(record.KindAccess, &pb.Access{
-		Name: "web", Target: serviceWeb(), Allow: []*pb.AccessRule{{Methods: []string{"POST"}}}, Rollout: &pb.Rollout{},
-	}))
-	r.decide(t, record.KindAccess, rolloutRuns, registry.ProxyKey(registry.NamespaceOf("", ""), "edge-1"))
-	var leaderless atomic.Int64
-	s := start(t, r, func(c *Config) { c.Leaderless = func() time.Duration { return time.Duration(leaderless.Load()) } })
-	e := runEnvoy(t, s.address)
-	for _, step := range []struct {
-		leaderless time.Duration
-		want       int
-	}{{withdrawAfter - 1, 403}, {withdrawAfter, 200}, {0, 403}} {
-		leaderless.Store(int64(step.leaderless))
-		wait.For(t, patience, fmt.Sprint(step), func() bool { code, _ := e.get("shop.example", "/"); return code == step.want })
-		sample, err := s.Sample(r.View().RunningRollouts()[0].Key())
-		if all := sample.GetProxies(); err != nil || len(all) != 1 || all[0].GetOnTrial() != (step.want == 403) || all[0].GetRecovering() != (step.want == 200) {
-			t.Errorf("%v: the sample is %v (%v)", step, sample, err)
-		}
-	}
 }

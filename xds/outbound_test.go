@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry/plan"
 	"supercluster/xds/resources"
 )
@@ -64,8 +65,8 @@ func TestOutbound_SendsClustersAndHostsBeforeTheListener(t *testing.T) {
 	m, b := sidecarBench(t)
 	d := b.connectOutbound("web")
 	d.s.limits.Gate = time.Hour
-	m.r.resource(t, `service {name: "api" protocol: PROTOCOL_HTTP}`)
-	m.r.register(t, "api", 80, withIP("10.0.0.1"), withSidecarPort(15008))
+	m.r.Resource(t, `service {name: "api" protocol: PROTOCOL_HTTP}`)
+	m.r.Register(t, "api", 80, withIP("10.0.0.1"), withSidecarPort(15008))
 	b.publishOutbound()
 	d.expect("cluster [api api@_15008_from.default]")
 	d.nothing()
@@ -77,15 +78,15 @@ func TestOutbound_SendsClustersAndHostsBeforeTheListener(t *testing.T) {
 	d.nothing()
 
 	// A further instance changes only the listener, and its health nothing.
-	m.r.register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008))
+	m.r.Register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008))
 	b.publishOutbound()
 	d.expectAcked("listener [" + outboundOfWeb + "]")
-	m.r.register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008), draining)
+	m.r.Register(t, "api", 81, withIP("10.0.0.2"), withSidecarPort(15008), testxds.Draining)
 	b.publishOutbound()
 	d.nothing()
 
-	m.setMode("api", pb.MutualTLS_MUTUAL_TLS_STRICT)
-	m.r.register(t, "api", 82, withIP("10.0.0.3"))
+	m.SetMode("api", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.r.Register(t, "api", 82, withIP("10.0.0.3"))
 	b.publishOutbound()
 	d.wantChain(t, "10.0.0.3:82", "_closed")
 	d.expect("listener [" + outboundOfWeb + "]")
@@ -96,11 +97,11 @@ func TestOutbound_SendsClustersAndHostsBeforeTheListener(t *testing.T) {
 
 func TestOutbound_CoalescesInstancesButNotPolicies(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.register(t, "api", 80, withIP("10.0.0.1"))
+	m.r.Register(t, "api", 80, withIP("10.0.0.1"))
 	d := b.connectOutbound("web")
 	due := d.s.outbound.flushAt
 	for port := 81; port < 90; port++ {
-		m.r.register(t, "api", port, withIP("10.0.0.1"))
+		m.r.Register(t, "api", port, withIP("10.0.0.1"))
 		b.publish()
 		if again := b.pub.flushOutbound(due.Add(-1)); !again.Equal(due) {
 			t.Fatalf("the next update is at %v, want %v", again, due)
@@ -111,21 +112,22 @@ func TestOutbound_CoalescesInstancesButNotPolicies(t *testing.T) {
 	d.wantChain(t, "10.0.0.1:81", "_plain")
 	d.wantChain(t, "10.0.0.1:89", "_plain")
 
-	m.setMode("api", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.SetMode("api", pb.MutualTLS_MUTUAL_TLS_STRICT)
 	b.publish()
 	d.wantChain(t, "10.0.0.1:89", "_closed")
 }
 
 func TestOutbound_OtherNamespacesDoNotCaptureCalls(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.addNamespace(t, 1, "owner", 2)
-	m.r.addNamespace(t, 1, "late", 3)
+	m.r.AddNamespace(t, 1, "owner", 2)
+	m.r.AddNamespace(t, 1, "late", 3)
 	for _, namespace := range []string{"owner", "late"} {
-		m.r.register(t, "api", 80, withIP("10.0.0.1"), withSidecarPort(15008), inNamespace(namespace))
-		m.r.resource(t, `intention {namespace: %q name: "i" source: "default/web" destination: "api" action: INTENTION_ACTION_ALLOW}`, namespace)
+		m.r.Register(t, "api", 80, withIP("10.0.0.1"), withSidecarPort(15008), testxds.InNamespace(namespace))
+		m.r.Resource(t, `intention {namespace: %q name: "i" source: "default/web" destination: "api" action: INTENTION_ACTION_ALLOW}`,
+			namespace)
 	}
-	m.r.register(t, "api", 81, withIP("192.0.2.1"), inNamespace("late"))
-	m.r.resource(t, `transform {namespace: "late" name: "t" target {kind: SERVICE name: "api"} lua: "function envoy_on_request(h) end"}`)
+	m.r.Register(t, "api", 81, withIP("192.0.2.1"), testxds.InNamespace("late"))
+	m.r.Resource(t, `transform {namespace: "late" name: "t" target {kind: SERVICE name: "api"} lua: "function envoy_on_request(h) end"}`)
 	d := b.connectOutbound("web")
 	d.wantChain(t, "10.0.0.1:80", "api.owner@_15008_from.default")
 	d.wantChain(t, "192.0.2.1:81", "_plain")
@@ -133,23 +135,23 @@ func TestOutbound_OtherNamespacesDoNotCaptureCalls(t *testing.T) {
 
 func TestOutbound_OverlappingNetworks(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.peers(t, 2)
-	m.r.addNamespace(t, 1, "other", 2)
+	m.r.Peers(t, 2)
+	m.r.AddNamespace(t, 1, "other", 2)
 	for n := 1; n <= 2; n++ {
-		m.r.put(t, foreignKey("db", n), 0, &pb.Instance{Address: fmt.Sprint("10.0.0.", n), Port: 80, SidecarPort: 15008})
+		m.r.Put(t, testxds.ForeignKey("db", n), 0, &pb.Instance{Address: fmt.Sprint("10.0.0.", n), Port: 80, SidecarPort: 15008})
 	}
 	d := b.connectOutbound("web")
 	d.wantChain(t, "10.0.0.1:80", "db@_15008_from.default")
 
-	m.r.register(t, "cache", 80, withIP("10.0.0.1"), withSidecarPort(15008), inNamespace("other"))
+	m.r.Register(t, "cache", 80, withIP("10.0.0.1"), withSidecarPort(15008), testxds.InNamespace("other"))
 	b.publishOutbound()
 	d.wantChain(t, "10.0.0.1:80", "")
 	d.wantChain(t, "10.0.0.2:80", "db@_15008_from.default")
-	m.r.resource(t, `intention {namespace: "other" name: "i" source: "default/web" destination: "cache" action: INTENTION_ACTION_ALLOW}`)
+	m.r.Resource(t, `intention {namespace: "other" name: "i" source: "default/web" destination: "cache" action: INTENTION_ACTION_ALLOW}`)
 	b.publishOutbound()
 	d.wantChain(t, "10.0.0.1:80", "cache.other@_15008_from.default")
 
-	m.r.imported(t, plan.MeshGatewayService, 8443)
+	m.r.Imported(t, plan.MeshGatewayService, 8443)
 	b.publishOutbound()
 	d.wantChain(t, "10.0.0.2:80", "")
 }
@@ -181,9 +183,9 @@ func TestOutbound_StepsGiveTheResultOfAFreshStart(t *testing.T) {
 	for step := range 80 {
 		s, n := random.IntN(3), 1+random.IntN(2)
 		if k := random.IntN(len(documents) + 3); k < len(documents) {
-			m.r.resource(t, "%s", strings.NewReplacer("$s", fmt.Sprint("s", s), "$n", fmt.Sprint(n)).Replace(documents[k]))
+			m.r.Resource(t, "%s", strings.NewReplacer("$s", fmt.Sprint("s", s), "$n", fmt.Sprint(n)).Replace(documents[k]))
 		} else {
-			m.r.register(t, fmt.Sprint("s", s), n, withIP(fmt.Sprint("10.0.0.", 1+random.IntN(2))), withSidecarPort(s*(15000+n)))
+			m.r.Register(t, fmt.Sprint("s", s), n, withIP(fmt.Sprint("10.0.0.", 1+random.IntN(2))), withSidecarPort(s*(15000+n)))
 		}
 		b.publishOutbound()
 		fresh := newBench(t, m.r)
@@ -210,7 +212,7 @@ func TestOutbound_ListenerIsSmallAndShared(t *testing.T) {
 	b.connectOutbound("job")
 	size := func(from, to int) int {
 		for n := from * services; n < to*services; n++ {
-			m.r.register(t, fmt.Sprint("s", n%services), 80, withSidecarPort(15008), func(in *pb.Instance) {
+			m.r.Register(t, fmt.Sprint("s", n%services), 80, withSidecarPort(15008), func(in *pb.Instance) {
 				in.Id, in.Address = fmt.Sprint(n), fmt.Sprint("10.244.100.", n)
 			})
 		}

@@ -82,7 +82,7 @@ func BenchmarkOneByOne(b *testing.B) {
 			for b.Loop() {
 				began := cpuTime()
 				for port := range size {
-					r.register(b, serviceName(0), 10_000+port)
+					r.Register(b, serviceName(0), 10_000+port)
 					time.Sleep(time.Millisecond)
 				}
 				b.ReportMetric(float64((cpuTime()-began).Microseconds())/float64(size), "cpu-us/instance")

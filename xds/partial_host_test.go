@@ -2,17 +2,9 @@ package xds
 
 import (
 	"context"
-	"fmt"
-	"net/http"
-	"strings"
 	"testing"
 	"time"
 
-	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-
-	"supercluster/internal/testutil/wait"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -26,8 +18,8 @@ func TestPartialHost_IsShared(t *testing.T) {
 		for range 50 {
 			clients = append(clients, settledEdge(b, protocol))
 		}
-		b.registry.register(t, "new", 9010)
-		b.registry.route(t, "new", "new.example", "/", "new")
+		b.registry.Register(t, "new", 9010)
+		b.registry.Route(t, "new", "new.example", "/", "new")
 		b.publish()
 		if n := b.cache.partial.built; n != 0 {
 			t.Fatalf("the publisher built %d", n)
@@ -42,7 +34,7 @@ func TestPartialHost_IsShared(t *testing.T) {
 				t.Fatalf("%s: the routes lead to %s", protocol, d.led)
 			}
 		}
-		b.registry.route(t, "more", "more.example", "/", "web")
+		b.registry.Route(t, "more", "more.example", "/", "web")
 		b.publish()
 		for _, d := range clients {
 			d.expectRoutes("api,web,web")
@@ -82,63 +74,5 @@ func TestPartialHost_IsBounded(t *testing.T) {
 	o.build(ctx, func() []partialHost { return []partialHost{{base: &encoded{}, host: source}} })
 	if o.built != built {
 		t.Error("it did not wait")
-	}
-}
-
-// badCluster returns a cluster that passes validation but that Envoy rejects, since its load balancing does not fit
-// its discovery type.
-func badCluster(t *testing.T, name string) *resources.Resource {
-	t.Helper()
-	value, err := proto.Marshal(&clusterv3.Cluster{
-		Name: name, ClusterDiscoveryType: &clusterv3.Cluster_Type{Type: clusterv3.Cluster_STATIC}, LbPolicy: clusterv3.Cluster_CLUSTER_PROVIDED,
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	field := func(b []byte, n protowire.Number, v string) []byte {
-		return protowire.AppendString(protowire.AppendTag(b, n, protowire.BytesType), v)
-	}
-	message := string(field(field(nil, 1, cds.URL()), 2, string(value)))
-	return &resources.Resource{
-		Name: name, Version: 1, SotW: field(nil, 2, message),
-		Delta: field(nil, 2, string(field(field(field(nil, 3, name), 1, resources.VersionText(1)), 2, message))),
-	}
-}
-
-// A real Envoy that rejects a cluster gets no route to it and everything else at once. The list of proxies names the
-// cluster.
-func TestEnvoy_RejectedCluster(t *testing.T) {
-	envoyBinary(t)
-	r := newRegistry(t)
-	r.register(t, "web", runBackend(t, "web").port)
-	r.register(t, "bad", runBackend(t, "bad").port) // no route leads to it yet, so an edge does not get it
-	r.route(t, "shop", "shop.example", "/", "web")
-	s := start(t, r)
-	e := runEnvoy(t, s.address)
-	wait.For(t, patience, "the first answer", func() bool { code, _ := e.get("shop.example", "/"); return code == http.StatusOK })
-	session := s.snapshot()[0].session.Load()
-	session.cache.publish(session.tenant, batch{puts: []put{{typ: cds, res: badCluster(t, "bad")}}})
-
-	good := runBackend(t, "good")
-	r.register(t, "good", good.port)
-	r.route(t, "bad", "bad.example", "/", "bad")
-	r.route(t, "good", "good.example", "/", "good")
-	wait.For(t, patience, "the route to the rejected cluster answers by itself", func() bool {
-		code, body := e.get("bad.example", "/")
-		return code == http.StatusServiceUnavailable && body == "no service bad\n"
-	})
-	for n := range 5 {
-		began, host := time.Now(), fmt.Sprintf("n%d.example", n)
-		r.route(t, fmt.Sprintf("n%d", n), host, "/", "good")
-		wait.For(t, patience, "another route", func() bool { code, _ := e.get(host, "/"); return code == http.StatusOK })
-		if took := time.Since(began); took > s.limits.Gate/2 {
-			t.Errorf("a route that has nothing to do with the rejected cluster took %v", took)
-		}
-	}
-	for _, pt := range s.Proxies()[0].GetTypes() {
-		if pt.GetType() == "cluster" && !strings.Contains(pt.GetNack(), "bad") {
-			t.Errorf("shown as %v", pt)
-		}
-		t.Log(pt)
 	}
 }

@@ -6,8 +6,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
@@ -36,14 +39,14 @@ func (b *bench) previewed(clients []*driver, records ...*pb.Resource) string {
 // A preview says what changes for whom, and publishes nothing.
 func TestPreview(t *testing.T) {
 	b := newBench(t, shop(t))
-	b.registry.route(t, "other", "other.example", "/", "api")
+	b.registry.Route(t, "other", "other.example", "/", "api")
 	b.publish()
 	caller := b.connect(ir.RoleGRPC, false)
 	for _, typ := range []resources.Type{lds, rds, cds, eds} {
 		caller.want(typ, "web")
 		caller.settle()
 	}
-	b.registry.gateway(t, &pb.GatewayListener{Name: "web", Port: 80, Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP})
+	b.registry.Gateway(t, &pb.GatewayListener{Name: "web", Port: 80, Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTP})
 	b.publish()
 	clients := []*driver{settledEdge(b, "hosts"), settledEdge(b, "sotw"), caller, b.connectGateway("edge")}
 	web := &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "web"}
@@ -57,10 +60,20 @@ func TestPreview(t *testing.T) {
 		{[]*pb.Resource{route("web", "shop.example", "/", "web")}, ""}, // as it is
 		{[]*pb.Resource{route("web", "shop.example", "/", "api")}, "2 edge: routes shop.example, 1 edge of edge: routes shop.example"},
 		{[]*pb.Resource{route("new", "new.example", "/", "web"), route("other", "other.example", "/", "web")}, "2 edge: routes new.example other.example, 1 edge of edge: routes new.example other.example"},
-		{[]*pb.Resource{resilienceFor("web", web, 10)}, "2 edge: routes shop.example, 2 edge: service web, 1 edge of edge: routes shop.example, 1 edge of edge: service web, 1 grpc: service web"},
-		{[]*pb.Resource{faultFor("web", web, 500, time.Now().Add(time.Hour))}, "2 edge: routes shop.example, 1 edge of edge: routes shop.example, 1 grpc: service web"},
+		{
+			[]*pb.Resource{testxds.ResilienceFor("web", web, 10)},
+			"2 edge: routes shop.example, 2 edge: service web, " +
+				"1 edge of edge: routes shop.example, 1 edge of edge: service web, 1 grpc: service web",
+		},
+		{
+			[]*pb.Resource{testxds.FaultFor("web", web, 500,
+				time.Now().Add(time.Hour))}, "2 edge: routes shop.example, 1 edge of edge: routes shop.example, 1 grpc: service web",
+		},
 		{[]*pb.Resource{{Value: &pb.Resource_Service{Service: &pb.Service{Name: "api", Protocol: pb.Protocol_PROTOCOL_GRPC}}}}, "2 edge: routes other.example shop.example, 2 edge: service api, 1 edge of edge: routes other.example shop.example, 1 edge of edge: service api"},
-		{[]*pb.Resource{forGateway(&pb.Transform{Lua: "function envoy_on_request(h) end"}, "edge")}, "1 edge of edge: routes other.example shop.example"},
+		{
+			[]*pb.Resource{testxds.ForGateway(&pb.Transform{Lua: "function envoy_on_request(h) end"},
+				"edge")}, "1 edge of edge: routes other.example shop.example",
+		},
 		{[]*pb.Resource{{Value: &pb.Resource_Gateway{Gateway: &pb.Gateway{Name: "edge", Listeners: []*pb.GatewayListener{{Name: "next", Port: 81}}}}}}, "1 edge of edge: listener next web"},
 	} {
 		if got := b.previewed(clients, tt.records...); got != tt.want {
@@ -79,13 +92,31 @@ func BenchmarkPreview(b *testing.B) {
 	r := newRegistry(b)
 	for n := range 10_000 {
 		name := fmt.Sprintf("r%d", n)
-		r.route(b, name, name+".example", "/", "web")
+		r.Route(b, name, name+".example", "/", "web")
 	}
-	r.register(b, "web", 9001)
+	r.Register(b, "web", 9001)
 	bench := newBench(b, r)
 	for b.Loop() {
-		if got := bench.previewed(nil, resilienceFor("web", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, 10)); got != "" {
+		if got := bench.previewed(nil, testxds.ResilienceFor("web", &pb.Target{Kind: pb.TargetKind_TARGET_KIND_NAMESPACE}, 10)); got != "" {
 			b.Fatal(got)
 		}
+	}
+}
+
+// A preview compares the clusters of a client that has an identity with clusters that have mutual TLS too.
+func TestPreview_ClientsWithAnIdentity(t *testing.T) {
+	m := newMeshRig(t)
+	m.r.Register(t, "db", 9000, withSidecarPort(21000))
+	m.r.Route(t, "db", "db.example", "/", "db")
+	m.r.Serve(t, 80)
+	for _, claims := range []string{"role=edge listen=127.0.0.1:1", "role=edge gateway=edge"} {
+		m.subscribeSecrets(t, true, claims).receive(t)
+	}
+	// A timeout changes the routes to the service, but not its cluster.
+	changes, err := m.Preview(t.Context(), "default", []*pb.Resource{{Value: &pb.Resource_Resilience{Resilience: &pb.Resilience{
+		Name: "db", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: "db"}, Timeouts: &pb.Timeouts{Total: durationpb.New(time.Second)},
+	}}}})
+	if err != nil || len(changes) != 2 || changes[0].GetKind() != "routes" || changes[1].GetKind() != "routes" {
+		t.Errorf("got %v, %v; want the routes of both clients", changes, err)
 	}
 }

@@ -59,10 +59,10 @@ func TestRejection_NoRouteLeadsToTheCluster(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			b := newBench(t, shop(t))
 			healthy, d := settledEdge(b, protocol), settledEdge(b, protocol)
-			b.registry.register(t, "new", 9010)
-			b.registry.register(t, "other", 9011)
-			b.registry.route(t, "new", "new.example", "/", "new")
-			b.registry.route(t, "other", "other.example", "/", "other")
+			b.registry.Register(t, "new", 9010)
+			b.registry.Register(t, "other", 9011)
+			b.registry.Route(t, "new", "new.example", "/", "new")
+			b.registry.Route(t, "other", "other.example", "/", "other")
 			b.publish()
 			if healthy.settle(); healthy.routes() != "api,new,other,web" {
 				t.Errorf("a client that accepts everything has routes to %s", healthy.routes())
@@ -75,14 +75,14 @@ func TestRejection_NoRouteLeadsToTheCluster(t *testing.T) {
 			}
 			d.now = d.now.Add(time.Hour)
 			d.nothing()
-			b.registry.route(t, "more", "more.example", "/", "web")
+			b.registry.Route(t, "more", "more.example", "/", "web")
 			b.publish()
 			d.expectRoutes("api,other,web,web") // without waiting, and without a route to the cluster
 			if got := d.s.types(d.now)[0]; got.GetNack() == "" || got.GetPending() {
 				t.Errorf("the rejection is shown as %v", got)
 			}
 
-			b.registry.define(t, &pb.Service{Name: "new", Protocol: pb.Protocol_PROTOCOL_GRPC})
+			b.registry.Define(t, &pb.Service{Name: "new", Protocol: pb.Protocol_PROTOCOL_GRPC})
 			b.publish()
 			if d.settle(); d.routes() != "api,new,other,web,web" {
 				t.Errorf("after the client accepted another form of the cluster the routes lead to %s", d.routes())
@@ -98,13 +98,13 @@ func TestRejection_NoRouteLeadsToTheCluster(t *testing.T) {
 func TestRejection_ServiceNamedLikeServerCluster(t *testing.T) {
 	b := newBench(t, shop(t))
 	d := settledEdge(b, "delta")
-	b.registry.register(t, "supercluster", 9010)
-	b.registry.route(t, "new", "new.example", "/", "supercluster")
+	b.registry.Register(t, "supercluster", 9010)
+	b.registry.Route(t, "new", "new.example", "/", "supercluster")
 	b.publish()
 	d.expect("cluster [supercluster.default]")
 	d.refuse(cds, "supercluster.default: no good")
 	d.expectRoutes("api,web")
-	b.registry.define(t, &pb.Service{Name: "supercluster", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	b.registry.Define(t, &pb.Service{Name: "supercluster", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	b.publish()
 	d.expectAcked("cluster [supercluster.default]")
 	d.expectRoutes("api,supercluster.default,web")
@@ -113,8 +113,8 @@ func TestRejection_ServiceNamedLikeServerCluster(t *testing.T) {
 // A client that rejects an update of a cluster still has the old version, so it keeps its routes.
 func TestRejection_RejectedUpdateKeepsRoutes(t *testing.T) {
 	d := settled(t)
-	d.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
-	d.registry.route(t, "more", "more.example", "/", "web")
+	d.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	d.registry.Route(t, "more", "more.example", "/", "web")
 	d.publish()
 	d.expect("cluster [web]")
 	d.refuse(cds, "web: no good")
@@ -126,7 +126,7 @@ func TestRejection_RejectedUpdateKeepsRoutes(t *testing.T) {
 func TestRejection_TheOthersAreSentAgain(t *testing.T) {
 	d := settled(t)
 	for port, service := range []string{"api", "web", "third"} {
-		d.registry.register(t, service, 9100+port)
+		d.registry.Register(t, service, 9100+port)
 	}
 	d.send(eds, add("third"))
 	d.expectAcked("endpoint [third]")
@@ -140,14 +140,14 @@ func TestRejection_TheOthersAreSentAgain(t *testing.T) {
 	if types[eds].GetNack() != "I do not say which" {
 		t.Errorf("shown as %v", types[eds])
 	}
-	d.registry.register(t, "web", 9110)
-	d.registry.register(t, "third", 9111)
+	d.registry.Register(t, "web", 9110)
+	d.registry.Register(t, "third", 9111)
 	d.publish()
 	d.expectAcked("endpoint [third web]")
 	if types = d.s.types(d.now); types[eds].GetNack() != "malformed: api" {
 		t.Errorf("with one resource still rejected it is shown as %v", types[eds])
 	}
-	d.registry.register(t, "api", 9112)
+	d.registry.Register(t, "api", 9112)
 	d.publish()
 	d.expectAcked("endpoint [api]")
 	if types = d.s.types(d.now); types[eds].GetNack() != "" {
@@ -159,7 +159,7 @@ func TestRejection_TheOthersAreSentAgain(t *testing.T) {
 func TestRejection_RetriesAreBounded(t *testing.T) {
 	r := newRegistry(t)
 	for port := range 50 {
-		r.register(t, fmt.Sprintf("s%d", port), 9000+port)
+		r.Register(t, fmt.Sprintf("s%d", port), 9000+port)
 	}
 	d := newBench(t, r).connect(ir.RoleSidecar, true)
 	d.send(cds)
@@ -195,7 +195,7 @@ func TestRejection_Log(t *testing.T) {
 	d := settled(t)
 	d.s.reporter.shared = newRejectionLog(slog.New(slog.NewTextHandler(&out, nil)))
 	for n := range 100 {
-		d.registry.register(t, "web", 9100+n)
+		d.registry.Register(t, "web", 9100+n)
 		d.publish()
 		d.expect("endpoint [web]")
 		d.refuse(eds, "bad\x1b[2J\nendpoint")

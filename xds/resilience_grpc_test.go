@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/xds/resources"
 )
@@ -54,19 +55,19 @@ func TestGRPC_Resilience(t *testing.T) {
 	unavailable := status.Error(codes.Unavailable, "not now")
 	good := func(context.Context) error { return nil }
 	serve := func(name string, p *pb.Resilience, answers ...func(context.Context) error) healthpb.HealthClient {
-		r.resilient(t, name, p)
+		r.Resilient(t, name, p)
 		for _, answer := range answers {
-			r.register(t, name, serveCalls(t, answer))
+			r.Register(t, name, serveCalls(t, answer))
 		}
 		s.awaitPublished(t)
-		return grpcClient(t, name, s.address)
+		return testxds.GRPCClient(t, name, s.address)
 	}
 
 	var tries atomic.Int64
 	c := serve("retry", &pb.Resilience{Retry: &pb.Retry{
 		Attempts: proto.Uint32(3), On: []pb.RetryOn{pb.RetryOn_RETRY_ON_UNAVAILABLE}, Backoff: durationpb.New(time.Millisecond),
 	}}, func(context.Context) error { tries.Add(1); return unavailable })
-	if _, err := call(c); status.Code(err) != codes.Unavailable || tries.Load() != 4 {
+	if _, err := testxds.Call(c); status.Code(err) != codes.Unavailable || tries.Load() != 4 {
 		t.Errorf("a call that fails: %v after %d tries, want 4", err, tries.Load())
 	}
 
@@ -102,7 +103,7 @@ func TestGRPC_Resilience(t *testing.T) {
 
 	c = serve("total", &pb.Resilience{Timeouts: &pb.Timeouts{Total: durationpb.New(50 * time.Millisecond)}},
 		func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
-	if _, err := call(c); status.Code(err) != codes.DeadlineExceeded {
+	if _, err := testxds.Call(c); status.Code(err) != codes.DeadlineExceeded {
 		t.Errorf("a call without end: %v, want its deadline exceeded", err)
 	}
 
@@ -130,9 +131,9 @@ func TestGRPC_Resilience(t *testing.T) {
 	release := make(chan struct{})
 	c = serve("bounds", &pb.Resilience{Bounds: &pb.Bounds{Requests: proto.Uint32(1)}}, func(context.Context) error { within.Add(1); <-release; return nil })
 	first := make(chan error, 1)
-	go func() { _, err := call(c); first <- err }()
+	go func() { _, err := testxds.Call(c); first <- err }()
 	wait.For(t, patience, "a call is in flight", func() bool { return within.Load() == 1 })
-	if _, err := call(c); status.Code(err) != codes.Unavailable || within.Load() != 1 {
+	if _, err := testxds.Call(c); status.Code(err) != codes.Unavailable || within.Load() != 1 {
 		t.Errorf("a second call: %v, want unavailable", err)
 	}
 	close(release)
@@ -142,30 +143,32 @@ func TestGRPC_Resilience(t *testing.T) {
 
 	c = serve("outliers", &pb.Resilience{Outliers: &pb.Outliers{Ratio: 50, MinRequests: 5, Recovery: durationpb.New(time.Minute)}},
 		good, func(context.Context) error { return unavailable })
-	wait.For(t, patience, "a call to the failing instance", func() bool { _, err := call(c); return err != nil })
+	wait.For(t, patience, "a call to the failing instance", func() bool { _, err := testxds.Call(c); return err != nil })
 	wait.For(t, patience, "the failing instance is out", func() bool {
 		for range 20 {
-			if _, err := call(c); err != nil {
+			if _, err := testxds.Call(c); err != nil {
 				return false
 			}
 		}
 		return true
 	})
 
-	r.resilient(t, "zones", &pb.Resilience{Balance: &pb.Balance{ZoneAware: proto.Bool(true)}})
+	r.Resilient(t, "zones", &pb.Resilience{Balance: &pb.Balance{ZoneAware: proto.Bool(true)}})
 	ports := map[string]int{}
 	for _, zone := range []string{"a", "b"} {
 		ports[zone] = serveCalls(t, good)
-		r.register(t, "zones", ports[zone], func(in *pb.Instance) { in.Zone = zone })
+		r.Register(t, "zones", ports[zone], func(in *pb.Instance) { in.Zone = zone })
 	}
 	s.awaitPublished(t)
-	c = grpcClientWith(t, "zones", resources.GRPCBootstrapOptions{ID: "near", Servers: []string{s.address}, Region: "dc1", Zone: "b"})
+	c = testxds.GRPCClientWith(t, "zones", resources.GRPCBootstrapOptions{
+		ID: "near", Servers: []string{s.address}, Region: "dc1", Zone: "b",
+	})
 	for range 10 {
-		if port, err := call(c); err != nil || port != ports["b"] {
+		if port, err := testxds.Call(c); err != nil || port != ports["b"] {
 			t.Errorf("port %d, %v, want the instance of the zone", port, err)
 		}
 	}
-	r.deregister(t, "zones", ports["b"])
-	wait.For(t, patience, "calls to the other zone", func() bool { port, err := call(c); return err == nil && port == ports["a"] })
-	requireNoNacks(t, s)
+	r.Deregister(t, "zones", ports["b"])
+	wait.For(t, patience, "calls to the other zone", func() bool { port, err := testxds.Call(c); return err == nil && port == ports["a"] })
+	testxds.RequireNoNacks(t, s)
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 	"supercluster/registry/workload"
@@ -37,7 +38,7 @@ func (s *running) withCertificate(t *testing.T, service, version string) func() 
 	s.awaitPublished(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
-	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(dial(t, s.address)).DeltaAggregatedResources(ctx)
+	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(testxds.Dial(t, s.address)).DeltaAggregatedResources(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,8 +63,8 @@ func (s *running) withCertificate(t *testing.T, service, version string) func() 
 func TestResume_ACertificateIsKeptOnlyWhileItFits(t *testing.T) {
 	var who credentialSwitch
 	who.Store(boundTo(access.ServiceRules("web")))
-	ca, next := newScriptedCA(t, time.Hour), newRigCA(t, rigDomain, "dc1")
-	m := newMeshRig(t, ca.configure, who.configure)
+	ca, next := testxds.NewScriptedCA(t, time.Hour), testxds.NewCA(t, testxds.TrustDomain, "dc1")
+	m := newMeshRig(t, withAuthority(ca), who.configure)
 	connect := func(what, service, version string, issues bool) (string, func() (string, error)) {
 		t.Helper()
 		receive := m.withCertificate(t, service, version)
@@ -83,9 +84,9 @@ func TestResume_ACertificateIsKeptOnlyWhileItFits(t *testing.T) {
 	}
 	who.Store(boundTo(access.ServiceRules("web")))
 
-	next.setTrust(&workload.Trust{Authority: "2", Domains: []workload.Domain{next.domain}})
-	ca.signer.Store(next)
-	ca.setTrust(next.Trust())
+	next.SetTrust(&workload.Trust{Authority: "2", Domains: []workload.Domain{next.Domain}})
+	ca.Signer.Store(next)
+	ca.SetTrust(next.Trust())
 	connect("a certificate of the previous CA", "web", version, true)
 	for sent, err := "", error(nil); sent == ""; {
 		if sent, err = kept(); err != nil {
@@ -95,13 +96,14 @@ func TestResume_ACertificateIsKeptOnlyWhileItFits(t *testing.T) {
 }
 
 func TestResume_AKeptCertificateIsRenewedOnTime(t *testing.T) {
-	ca, next, now := newRigCA(t, rigDomain, "dc1"), newRigCA(t, rigDomain, "dc1"), time.Now().Truncate(time.Second)
-	leaf, err := ca.sign(rigName("web").ID(rigDomain), now, now.Add(time.Hour))
+	ca, next, now := testxds.NewCA(t, testxds.TrustDomain, "dc1"), testxds.NewCA(t, testxds.TrustDomain,
+		"dc1"), time.Now().Truncate(time.Second)
+	leaf, err := ca.Sign(testxds.WorkloadName("web").ID(testxds.TrustDomain), now, now.Add(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
 	adopt := func(at time.Time) (*renewal, bool) {
-		id := newIdentity(rigName("web"), &sharedRoots{})
+		id := newIdentity(testxds.WorkloadName("web"), &sharedRoots{})
 		if _, err := id.follow(ca.Trust(), at); err != nil {
 			t.Fatal(err)
 		}
@@ -114,12 +116,13 @@ func TestResume_AKeptCertificateIsRenewedOnTime(t *testing.T) {
 	if !kept || !r.due.Equal(leaf.RenewAt) {
 		t.Fatalf("kept: %t, due after %s", kept, r.due.Sub(now))
 	}
-	both := ca.domain
-	both.Roots += next.domain.Roots
+	both := ca.Domain
+	both.Roots += next.Domain.Roots
 	if r.trustChanged(&workload.Trust{Authority: "2", Domains: []workload.Domain{both}}, now); r.due.Sub(now) > activationSpread {
 		t.Errorf("due %s after an activation", r.due.Sub(now))
 	}
-	if r.trustChanged(&workload.Trust{Authority: "2", Domains: []workload.Domain{next.domain}}, now); !r.due.Equal(now) {
+	r.trustChanged(&workload.Trust{Authority: "2", Domains: []workload.Domain{next.Domain}}, now)
+	if !r.due.Equal(now) {
 		t.Errorf("due %s after its root was removed", r.due.Sub(now))
 	}
 }
@@ -133,8 +136,8 @@ func TestResume_TheTimeToSubscribeStartsAfterAdmission(t *testing.T) {
 			return record.Positions{}
 		}
 	})
-	stream := openDelta(t, dial(t, s.address))
-	if err := stream.Send(hello(nil)); err != nil {
+	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := stream.Recv(); err != nil {
@@ -172,7 +175,7 @@ func (d *driver) current(t resources.Type) map[string]string {
 
 func TestResume_AWarmingLoaderIsAnswered(t *testing.T) {
 	r := newRegistry(t)
-	r.register(t, "web", 80)
+	r.Register(t, "web", 80)
 	b := newBench(t, r)
 
 	d := b.returningSidecar("uses=web")
@@ -188,7 +191,7 @@ func TestResume_AWarmingLoaderIsAnswered(t *testing.T) {
 
 func TestResume_KeptHostsWaitForANewLoader(t *testing.T) {
 	r := newRegistry(t)
-	r.register(t, "web", 80)
+	r.Register(t, "web", 80)
 	b := newBench(t, r)
 	b.limits.LargeNamespace = 5
 	d := b.returningSidecar("services=auto")
@@ -196,7 +199,7 @@ func TestResume_KeptHostsWaitForANewLoader(t *testing.T) {
 	d.nothing()
 
 	for n := range 10 {
-		r.register(t, fmt.Sprint("more-", n), 80)
+		r.Register(t, fmt.Sprint("more-", n), 80)
 	}
 	b.publish()
 	d.settle()

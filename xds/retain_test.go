@@ -25,7 +25,7 @@ func TestRetain(t *testing.T) {
 		run  func(t *testing.T, d *driver)
 	}{
 		{"it comes back", func(_ *testing.T, d *driver) {
-			d.registry.register(d.t, "web", 9001)
+			d.registry.Register(d.t, "web", 9001)
 			d.publish()
 			for _, typ := range []string{"cluster", "endpoint", "listener", "route"} {
 				d.expectAcked(typ + " [web]")
@@ -75,7 +75,7 @@ func TestRetain(t *testing.T) {
 					d.asks(resources.Type(typ), "web")
 				}
 				d.settle()
-				d.registry.deregister(t, "web", 9001)
+				d.registry.Deregister(t, "web", 9001)
 				d.publish()
 				d.expectAcked("endpoint [web]") // empty
 				d.nothing()
@@ -107,13 +107,13 @@ func TestRetain_FromAnotherServer(t *testing.T) {
 		d.want(typ, "away")
 		d.expectAcked(typ.String() + " [away]")
 	}
-	b.registry.register(t, "away", 9010)
+	b.registry.Register(t, "away", 9010)
 	b.publish()
 	fresh.expectAcked("listener [away]")
 	d.settle()
 	fresh.disconnect()
 	d.disconnect()
-	b.registry.deregister(t, "away", 9010)
+	b.registry.Deregister(t, "away", 9010)
 	b.publish()
 	forgotten(t, d, "away")
 }

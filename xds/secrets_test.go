@@ -8,22 +8,23 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
 func TestSecrets(t *testing.T) {
 	r := newRegistry(t)
-	r.define(t, &pb.Service{Name: "pay", Tls: &pb.BackendTLS{Certificate: "/c/pay.pem", Key: "/c/pay.key"}})
-	r.register(t, "pay", 9001)
-	r.route(t, "pay", "pay.example", "/", "pay")
+	r.Define(t, &pb.Service{Name: "pay", Tls: &pb.BackendTLS{Certificate: "/c/pay.pem", Key: "/c/pay.key"}})
+	r.Register(t, "pay", 9001)
+	r.Route(t, "pay", "pay.example", "/", "pay")
 	web := &pb.GatewayListener{
 		Name: "web", Port: 443, Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS, Http3: true,
 		Certificates: []*pb.ServedCertificate{{Certificate: "/c/web.pem", Key: "/c/web.key"}},
 	}
-	r.gateway(t, web)
+	r.Gateway(t, web)
 	b := newBench(t, r)
-	gateway := node(ir.RoleEdge)
+	gateway := testxds.Node(ir.RoleEdge)
 	gateway.Metadata.Fields[resources.MetadataGateway] = structpb.NewStringValue("edge")
 	edge, other := b.connectNode(gateway, true), b.connect(ir.RoleEdge, true)
 
@@ -77,14 +78,14 @@ func TestSecrets(t *testing.T) {
 
 	// A changed listener waits for its secrets.
 	web.Port = 444
-	r.gateway(t, web)
+	r.Gateway(t, web)
 	b.publish()
 	edge.expectAcked("listener [gateway.default.edge.web gateway.default.edge.web.http3]")
 	edge.expectAcked("secret [" + ofWeb + "]")
 
 	// A secret is gone with the last listener that names it.
 	web.Protocol, web.Certificates, web.Http3 = 0, nil, false
-	r.gateway(t, web)
+	r.Gateway(t, web)
 	b.publish()
 	if _, still := names[ofWeb]; still || edge.s.tenant.tables[resources.Secret].entries[ofWeb].exists {
 		t.Error("a secret that nobody names is still there")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/intention"
 	"supercluster/xds/resources"
@@ -15,7 +16,7 @@ import (
 func TestSidecar_JoinDelay(t *testing.T) {
 	m, b := sidecarBench(t)
 	b.pub.joinDelay = time.Hour
-	register := func(sidecar int) { m.r.register(t, "db", 1, withSidecarPort(sidecar)); b.publish() }
+	register := func(sidecar int) { m.r.Register(t, "db", 1, withSidecarPort(sidecar)); b.publish() }
 	register(0)
 	d := b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
 	check := func(when string, called uint16, open ...int) {
@@ -36,15 +37,15 @@ func TestSidecar_JoinDelay(t *testing.T) {
 	}
 	register(21001)
 	check("joining", 1, 21001)
-	m.intend("no", "web", "db", intention.Deny)
+	m.Intend("no", "web", "db", intention.Deny)
 	b.publish()
 	check("joining with a deny", 21001, 21001)
-	m.forgetIntentions()
-	m.setMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.ForgetIntentions()
+	m.SetMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
 	b.publish()
 	check("joining while strict", 21001, 21001)
-	m.setMode("db", pb.MutualTLS_MUTUAL_TLS_PERMISSIVE)
-	m.r.deregister(t, "db", 1)
+	m.SetMode("db", pb.MutualTLS_MUTUAL_TLS_PERMISSIVE)
+	m.r.Deregister(t, "db", 1)
 	b.publish()
 	register(21001)
 	check("registered again", 21001, 21001)
@@ -64,8 +65,8 @@ func TestSidecar_JoinDelay(t *testing.T) {
 // The guards of a service are derived once for its instances, and not again for an unrelated gateway.
 func TestSidecar_GuardsAreShared(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.register(t, "db", 1, withSidecarPort(21001))
-	m.r.register(t, "db", 2, withSidecarPort(21002))
+	m.r.Register(t, "db", 1, withSidecarPort(21001))
+	m.r.Register(t, "db", 2, withSidecarPort(21002))
 	b.publish()
 	b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
 	s := b.pub.tenants["default"].kinds[envoyClients].sidecars.services[registry.ServiceOf("", "", "db")]
@@ -74,8 +75,8 @@ func TestSidecar_GuardsAreShared(t *testing.T) {
 	}
 	b.connectSidecar(nil, "db", resources.MetadataInstance, "2")
 	guards := s.guards
-	m.r.register(t, "db", 2, withSidecarPort(21003))
-	m.r.serve(t, 80)
+	m.r.Register(t, "db", 2, withSidecarPort(21003))
+	m.r.Serve(t, 80)
 	b.publish()
 	if guards == nil || s.guards != guards {
 		t.Error("the guards were derived again")
@@ -85,15 +86,26 @@ func TestSidecar_GuardsAreShared(t *testing.T) {
 // A service with one sidecar does not keep its policy, so each build has to read it again.
 func TestSidecar_RebuildKeepsProtection(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.register(t, "db", 1, withSidecarPort(21001))
-	m.setMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
-	m.intend("web-db", "web", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
+	m.r.Register(t, "db", 1, withSidecarPort(21001))
+	m.SetMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.Intend("web-db", "web", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
 	b.publish()
 	d := b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
 	d.settle()
-	m.r.register(t, "db", 1, withSidecarPort(21001), draining)
+	m.r.Register(t, "db", 1, withSidecarPort(21001), testxds.Draining)
 	b.publish()
 	d.nothing()
 	b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
 	d.nothing()
+}
+
+// endJoinDelay publishes what the end of the next join delay changes.
+func (p *publisher) endJoinDelay() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, t := range p.tenants {
+		if end := t.mesh.Ends(); !end.IsZero() {
+			p.step(t.mesh.Advance(p.view, end))
+		}
+	}
 }

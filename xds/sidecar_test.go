@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -24,7 +25,8 @@ import (
 
 // sidecarBench is a bench whose clients have workload identities.
 func sidecarBench(t *testing.T) (*meshRig, *bench) {
-	m := &meshRig{t: t, r: newRegistry(t), ca: newRigCA(t, rigDomain, "dc1")}
+	m := &meshRig{t: t, r: newRegistry(t), ca: testxds.NewCA(t, testxds.TrustDomain, "dc1")}
+	m.Mesh = testxds.NewMesh(t, m.r)
 	b := newBench(t, m.r)
 	b.pub.trust = m.ca.Trust()
 	return m, b
@@ -33,7 +35,7 @@ func sidecarBench(t *testing.T) (*meshRig, *bench) {
 // connectSidecar connects a sidecar with pairs of metadata, and subscribes as Envoy does.
 func (b *bench) connectSidecar(p *access.Principal, service string, pairs ...string) *driver {
 	b.t.Helper()
-	n := node(ir.RoleSidecar)
+	n := testxds.Node(ir.RoleSidecar)
 	delete(n.GetMetadata().GetFields(), resources.MetadataListen)
 	for pair := range slices.Chunk(append(pairs, resources.MetadataService, service), 2) {
 		n.Metadata.Fields[pair[0]] = structpb.NewStringValue(pair[1])
@@ -61,15 +63,15 @@ func (b *bench) connectSidecar(p *access.Principal, service string, pairs ...str
 
 func TestSidecar_IntentionReachesOnlyItsDestination(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.register(t, "db", 1, withSidecarPort(21001))
-	m.r.register(t, "web", 2, withSidecarPort(21002))
+	m.r.Register(t, "db", 1, withSidecarPort(21001))
+	m.r.Register(t, "web", 2, withSidecarPort(21002))
 	b.publish()
 	db := b.connectSidecar(nil, "db", resources.MetadataInstance, "1", resources.MetadataListen, "127.0.0.1:10000")
 	web := b.connectSidecar(nil, "web", resources.MetadataInstance, "2", resources.MetadataListen, "127.0.0.1:10000", resources.MetadataUpstreams, "db=5432")
 	db.settle()
 	web.settle()
 	for _, action := range []pb.IntentionAction{pb.IntentionAction_INTENTION_ACTION_DENY, pb.IntentionAction_INTENTION_ACTION_ALLOW} {
-		m.intend("web-db", "web", "db", action)
+		m.Intend("web-db", "web", "db", action)
 		b.publish()
 		db.expectAcked("route [inbound.default.db:1]")
 		db.nothing()
@@ -84,7 +86,7 @@ func TestSidecar_ChangedInstanceBuildsOnlyItsOwnResources(t *testing.T) {
 	}
 	m, b := sidecarBench(t)
 	for n := 1; n <= instances; n++ {
-		m.r.register(t, "db", n, withSidecarPort(21000+n))
+		m.r.Register(t, "db", n, withSidecarPort(21000+n))
 	}
 	b.publish()
 	var last *driver
@@ -93,8 +95,8 @@ func TestSidecar_ChangedInstanceBuildsOnlyItsOwnResources(t *testing.T) {
 	}
 	last.settle()
 	for what, change := range map[string]func(){
-		"an instance": func() { m.r.register(t, "db", 7, withSidecarPort(30000)) },
-		"a policy":    func() { m.r.resource(t, `resilience {name: "r" target {kind: NAMESPACE} retry {attempts: 1}}`) },
+		"an instance": func() { m.r.Register(t, "db", 7, withSidecarPort(30000)) },
+		"a policy":    func() { m.r.Resource(t, `resilience {name: "r" target {kind: NAMESPACE} retry {attempts: 1}}`) },
 	} {
 		before := b.pub.stats.built.Load()
 		change()
@@ -109,7 +111,7 @@ func TestSidecar_ChangedInstanceBuildsOnlyItsOwnResources(t *testing.T) {
 func TestSidecar_RejectionsFailClosed(t *testing.T) {
 	const routes, listener = "inbound.default.db:1", "inbound.default.db:1@127.0.0.1:21001"
 	m, b := sidecarBench(t)
-	m.r.register(t, "db", 1, withSidecarPort(21001))
+	m.r.Register(t, "db", 1, withSidecarPort(21001))
 	b.publish()
 	d := b.connectSidecar(nil, "db", resources.MetadataInstance, "1")
 	d.settle()
@@ -118,7 +120,7 @@ func TestSidecar_RejectionsFailClosed(t *testing.T) {
 		return slices.ContainsFunc(all, func(r *routev3.Route) bool { return r.GetRoute() != nil })
 	}
 
-	m.intend("web-db", "web", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
+	m.Intend("web-db", "web", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
 	b.publish()
 	rejected := d.expect("route [" + routes + "]").versions[routes]
 	d.nack(rds)
@@ -136,13 +138,13 @@ func TestSidecar_RejectionsFailClosed(t *testing.T) {
 	if got := second.expect("route [" + routes + "]").versions[routes]; got != rejected {
 		t.Errorf("another sidecar was held back to version %s", got)
 	}
-	m.intend("web-db", "job", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
+	m.Intend("web-db", "job", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
 	b.publish()
 	if !forwards(d.expectAcked("route ["+routes+"]")) || len(d.s.rejectionWarnings()) > 0 {
 		t.Error("the next version did not replace the fallback")
 	}
 
-	m.setMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.SetMode("db", pb.MutualTLS_MUTUAL_TLS_STRICT)
 	b.publish()
 	d.expect("listener [" + listener + "]")
 	d.nack(lds)
@@ -153,10 +155,10 @@ func TestSidecar_RejectionsFailClosed(t *testing.T) {
 func TestSidecar_UpstreamInAnotherNamespace(t *testing.T) {
 	const listener = "upstream.default@127.0.0.1:5432@db.other"
 	m, b := sidecarBench(t)
-	m.r.addNamespace(t, 1, "other", 2)
-	m.r.register(t, "db", 1, inNamespace("other"))
+	m.r.AddNamespace(t, 1, "other", 2)
+	m.r.Register(t, "db", 1, testxds.InNamespace("other"))
 	b.publish()
-	narrow, wide := proxyToken("default"), proxyToken("default", "other")
+	narrow, wide := testxds.ProxyToken("default"), testxds.ProxyToken("default", "other")
 	d := b.connectSidecar(&wide, "web", resources.MetadataUpstreams, "db.other=5432")
 	d.expect("cluster [db.other]")
 
@@ -167,17 +169,17 @@ func TestSidecar_UpstreamInAnotherNamespace(t *testing.T) {
 		t.Errorf("warnings: %s", got)
 	}
 	intend := func(source string) {
-		m.r.resource(t, `intention {name: "in" namespace: "other" source: %q destination: "db" action: INTENTION_ACTION_ALLOW}`, source)
+		m.r.Resource(t, `intention {name: "in" namespace: "other" source: %q destination: "db" action: INTENTION_ACTION_ALLOW}`, source)
 		b.publish()
 	}
 	intend("web") // of the namespace other
 	d.nothing()
 	intend("default/web@dc2")
 	d.nothing()
-	m.r.resource(t, `intention {name: "no" namespace: "other" source: "default/web" destination: "db" action: INTENTION_ACTION_DENY}`)
+	m.r.Resource(t, `intention {name: "no" namespace: "other" source: "default/web" destination: "db" action: INTENTION_ACTION_DENY}`)
 	intend("default/*")
 	d.nothing()
-	m.r.resource(t, `intention {name: "no" namespace: "other" source: "default/job" destination: "db" action: INTENTION_ACTION_DENY}`)
+	m.r.Resource(t, `intention {name: "no" namespace: "other" source: "default/job" destination: "db" action: INTENTION_ACTION_DENY}`)
 	intend("default/web")
 	d.expectAcked("cluster [db.other]")
 	d.expectAcked("listener [" + listener + "]")
@@ -205,9 +207,9 @@ func TestSidecar_UpstreamPolicies(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m, b := sidecarBench(t)
-			m.r.define(t, &pb.Service{Name: "db", Protocol: c.protocol})
+			m.r.Define(t, &pb.Service{Name: "db", Protocol: c.protocol})
 			if c.policy != "" {
-				m.r.resource(t, "%s", c.policy)
+				m.r.Resource(t, "%s", c.policy)
 			}
 			b.publish()
 			d := b.connectSidecar(nil, "web", resources.MetadataUpstreams, "db=5432")
@@ -232,10 +234,10 @@ func TestSidecar_UpstreamPolicies(t *testing.T) {
 // The status of a policy, and so its rollout, counts only the sidecars whose configuration it shapes.
 func TestSidecar_CountsForItsOwnPolicies(t *testing.T) {
 	m, b := sidecarBench(t)
-	m.r.register(t, "db", 1, withSidecarPort(21001))
-	m.r.register(t, "web", 2, withSidecarPort(21002))
-	m.intend("db", "web", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
-	m.r.resource(t, `resilience {name: "r" target {kind: NAMESPACE} retry {attempts: 1}}`)
+	m.r.Register(t, "db", 1, withSidecarPort(21001))
+	m.r.Register(t, "web", 2, withSidecarPort(21002))
+	m.Intend("db", "web", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
+	m.r.Resource(t, `resilience {name: "r" target {kind: NAMESPACE} retry {attempts: 1}}`)
 	b.publish()
 	rows := []*pb.TrafficStatus{{Kind: "intention", Name: "db"}, {Kind: "resilience", Name: "r"}}
 	for _, row := range rows {
@@ -260,18 +262,18 @@ func TestSidecar_CountsForItsOwnPolicies(t *testing.T) {
 
 func TestSidecar_PortConflicts(t *testing.T) {
 	r := newRegistry(t)
-	r.define(t, &pb.Service{Name: "db", Ports: []*pb.Port{{Name: "admin", Port: 9000}}})
-	r.register(t, "db", 1, withSidecarPort(21000))
-	r.register(t, "db", 1, withSidecarPort(21000))
-	r.register(t, "web", 2, withSidecarPort(21002), draining)
-	r.register(t, "web", 3)
+	r.Define(t, &pb.Service{Name: "db", Ports: []*pb.Port{{Name: "admin", Port: 9000}}})
+	r.Register(t, "db", 1, withSidecarPort(21000))
+	r.Register(t, "db", 1, withSidecarPort(21000))
+	r.Register(t, "web", 2, withSidecarPort(21002), testxds.Draining)
+	r.Register(t, "web", 3)
 	for port, want := range map[uint32]string{5: "the instance's port", 9000: `service's port "admin"`, 21000: `used by instance "1"`, 3: `used by instance "3"`, 21002: "<nil>"} {
 		_, _, err := registry.RegisterOp(r.View(), &pb.Instance{Service: "db", Address: "127.0.0.1", Port: 5, SidecarPort: port}, registry.Write{})
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("port %d: %v, want %s", port, err, want)
 		}
 	}
-	r.register(t, "db", 5, withSidecarPort(21000), func(in *pb.Instance) { in.Address = "127.0.0.2" })
+	r.Register(t, "db", 5, withSidecarPort(21000), func(in *pb.Instance) { in.Address = "127.0.0.2" })
 	if _, _, err := registry.PutServiceOp(r.View(), &pb.Service{Name: "db", Ports: []*pb.Port{{Name: "admin", Port: 21000}}}, 0, registry.Write{}); err == nil {
 		t.Error("a definition took the sidecar port")
 	}
@@ -280,9 +282,9 @@ func TestSidecar_PortConflicts(t *testing.T) {
 func TestSidecar_Endpoints(t *testing.T) {
 	m, _ := sidecarBench(t)
 	callout := func(in *pb.Instance) { in.Metadata = map[string]string{registry.CalloutMetadata: "waf"} }
-	m.r.register(t, "db", 1, withSidecarPort(21001), func(in *pb.Instance) { in.Ports = map[string]uint32{"admin": 9} })
-	m.r.register(t, "db", 2, callout)
-	m.r.register(t, "firewall", 3, callout)
+	m.r.Register(t, "db", 1, withSidecarPort(21001), func(in *pb.Instance) { in.Ports = map[string]uint32{"admin": 9} })
+	m.r.Register(t, "db", 2, callout)
+	m.r.Register(t, "firewall", 3, callout)
 	check := func(service, port string, via plan.Via, want string) {
 		t.Helper()
 		p, _ := plan.For(m.r.View(), nil, plan.Client{}, plan.Query{Service: registry.ServiceOf("", "", service), Port: port, Via: via})
@@ -299,18 +301,18 @@ func TestSidecar_Endpoints(t *testing.T) {
 	check("db", "", plan.Plaintext, "[21001 2]")
 	check("db", "admin", plan.Plaintext, "[9]")
 	key := record.Key{Shard: record.ShardData, Scope: record.KindIntention.Row().Scope, Kind: record.KindIntention, Tenant: 1, Namespace: 1, Name: "all"}
-	m.r.put(t, key, 0, &pb.Intention{Source: "*", Destination: "db", Action: 99}) // an action of a later version
+	m.r.Put(t, key, 0, &pb.Intention{Source: "*", Destination: "db", Action: 99}) // an action of a later version
 	check("db", "admin", plan.Plaintext, "[]")
-	m.intend("all", "*", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
+	m.Intend("all", "*", "db", pb.IntentionAction_INTENTION_ACTION_DENY)
 	check("db", "admin", plan.Plaintext, "[]")
 	check("db", "admin", plan.Mutual, "[21001]")
 
-	m.r.resource(t, `mesh {name: "all" target {kind: NAMESPACE} mtls: MUTUAL_TLS_STRICT}`)
+	m.r.Resource(t, `mesh {name: "all" target {kind: NAMESPACE} mtls: MUTUAL_TLS_STRICT}`)
 	check("db", "", plan.Direct, "[1 2]")
 	check("db", "", plan.Plaintext, "[]")
 	check("db", "", plan.Mutual, "[21001]")
 	check("firewall", "", plan.Plaintext, "[3]")
 	check("firewall", "", plan.Mutual, "[3]")
-	m.setMode("firewall", pb.MutualTLS_MUTUAL_TLS_STRICT)
+	m.SetMode("firewall", pb.MutualTLS_MUTUAL_TLS_STRICT)
 	check("firewall", "", plan.Mutual, "[]")
 }

@@ -10,6 +10,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/bubble"
 	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/secrets/envelope"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -18,17 +19,17 @@ import (
 func TestSlots_AnExpiredCertificateReplacesNoOtherVersion(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const listener = "gateway.default.edge.web"
-		key, err := envelope.Parse(envelope.NewKey(randomID))
+		key, err := envelope.Parse(envelope.NewKey(testxds.RandomID))
 		if err != nil {
 			t.Fatal(err)
 		}
 		r, ca, slot := newRegistry(t), testca.New(), resources.SlotName(listener, 0)
-		r.gateway(t, httpsListener("web", 443, &pb.ServedCertificate{Certificate: "shop"}))
+		r.Gateway(t, testxds.HttpsListener("web", 443, &pb.ServedCertificate{Certificate: "shop"}))
 		store := func(lifetime time.Duration) {
-			r.certificate(t, key, "shop", ca.Issue(testca.Names("shop.example"), testca.Valid(time.Now(), time.Now().Add(lifetime))))
+			r.Certificate(t, key, "shop", ca.Issue(testca.Names("shop.example"), testca.Valid(time.Now(), time.Now().Add(lifetime))))
 		}
 		connect := func(versions map[string]string) *driver {
-			b, gateway := newBench(t, r), node(ir.RoleEdge)
+			b, gateway := newBench(t, r), testxds.Node(ir.RoleEdge)
 			b.pub.secrets, gateway.Metadata.Fields[resources.MetadataGateway] = key, structpb.NewStringValue("edge")
 			d := b.connectNode(gateway, true)
 			d.send(lds)

@@ -31,13 +31,13 @@ func TestSotW(t *testing.T) {
 		run  func(t *testing.T, d *driver)
 	}{
 		{"a change of an endpoint reaches its subscriber", func(t *testing.T, d *driver) {
-			d.registry.register(t, "web", 9003)
+			d.registry.Register(t, "web", 9003)
 			d.publish()
 			a := d.expectAcked("endpoint [web]")
 			if n := len(a.bodies["web"].(*endpointv3.ClusterLoadAssignment).GetEndpoints()[0].GetLbEndpoints()); n != 2 {
 				t.Errorf("%d endpoints, want 2", n)
 			}
-			d.registry.register(t, "api", 9003)
+			d.registry.Register(t, "api", 9003)
 			d.publish()
 			d.nothing()
 		}},
@@ -50,7 +50,7 @@ func TestSotW(t *testing.T) {
 			d.expectAcked("route [api]")
 			d.want(eds, "web", "api")
 			d.expectAcked("endpoint [api]")
-			d.registry.define(t, &pb.Service{Name: "api", Protocol: pb.Protocol_PROTOCOL_GRPC})
+			d.registry.Define(t, &pb.Service{Name: "api", Protocol: pb.Protocol_PROTOCOL_GRPC})
 			d.publish()
 			d.nothing() // a gRPC client's resources are the same in both protocols
 		}},
@@ -66,7 +66,7 @@ func TestSotW(t *testing.T) {
 			}
 		}},
 		{"an old nonce is ignored, the names with it", func(t *testing.T, d *driver) {
-			d.registry.register(t, "web", 9003)
+			d.registry.Register(t, "web", 9003)
 			d.publish()
 			d.expect("endpoint [web]")
 			d.sotw(&discoveryv3.DiscoveryRequest{TypeUrl: eds.URL(), ResponseNonce: "1", ResourceNames: []string{"api"}})
@@ -97,7 +97,7 @@ func TestSotW(t *testing.T) {
 			d.nothing()
 			d.want(eds, "web", "later")
 			d.expectAcked("endpoint [later]") // explicitly empty
-			d.registry.register(t, "later", 9009)
+			d.registry.Register(t, "later", 9009)
 			d.publish()
 			d.expectAcked("endpoint [later]")
 			d.expectAcked("listener [later web]")
@@ -158,7 +158,7 @@ func TestSotW_EnvoyWildcards(t *testing.T) {
 	// response.
 	d.want(eds, "api", "web")
 	d.expectAcked("endpoint [api web]")
-	d.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_HTTP2})
+	d.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_HTTP2})
 	d.publish()
 	d.expect("cluster [api web]")
 	d.expectAcked("endpoint [web]")
@@ -167,8 +167,8 @@ func TestSotW_EnvoyWildcards(t *testing.T) {
 	d.want(eds)
 
 	// A removed cluster stays in the full response until the routes are acknowledged.
-	d.registry.register(t, "new", 9010)
-	d.registry.route(t, "web", "shop.example", "/", "new")
+	d.registry.Register(t, "new", 9010)
+	d.registry.Route(t, "web", "shop.example", "/", "new")
 	d.publish()
 	d.expect("cluster [api new web]")
 	d.nothing()
@@ -184,7 +184,7 @@ func TestSotW_EnvoyWildcards(t *testing.T) {
 	d.expectAcked("cluster [web]")
 	d.want(cds)
 	d.nothing()
-	d.registry.route(t, "api", "shop.example", "/api", "new")
+	d.registry.Route(t, "api", "shop.example", "/api", "new")
 	d.publish()
 	d.expectAcked("route [" + edgeRoutes + "]")
 	d.nothing()

@@ -13,23 +13,26 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 )
 
 // A gRPC client without a proxy honours the hash and the total timeout of a route.
 func TestGRPC_HashAndTimeoutOfARoute(t *testing.T) {
 	r := newRegistry(t)
 	for range 3 {
-		r.register(t, "greeter", serveCalls(t, func(ctx context.Context) error {
+		r.Register(t, "greeter", serveCalls(t, func(ctx context.Context) error {
 			if _, limited := ctx.Deadline(); !limited {
 				t.Error("a call has no deadline")
 			}
 			return nil
 		}))
 	}
-	r.routing(t, "calls", &pb.Route{Hosts: []string{"greeter"}, Service: "greeter", Timeouts: &pb.Timeouts{Total: durationpb.New(time.Minute)}})
-	(&edgeSite{registryOf: r}).attach(t, onRoute, "calls", hashing(&pb.Hash{Header: "X-User"}))
+	r.Routing(t, "calls", &pb.Route{
+		Hosts: []string{"greeter"}, Service: "greeter", Timeouts: &pb.Timeouts{Total: durationpb.New(time.Minute)},
+	})
+	r.Attach(t, onRoute, "calls", testxds.Hashing(&pb.Hash{Header: "X-User"}))
 	s := start(t, r)
-	c, used := grpcClient(t, "greeter", s.address), map[string]bool{}
+	c, used := testxds.GRPCClient(t, "greeter", s.address), map[string]bool{}
 	for user := range 24 {
 		ctx, reached := grpcmetadata.AppendToOutgoingContext(t.Context(), "x-user", fmt.Sprint(user)), map[string]bool{}
 		for range 4 {
@@ -46,5 +49,12 @@ func TestGRPC_HashAndTimeoutOfARoute(t *testing.T) {
 	if len(used) < 2 {
 		t.Error("all users reach one instance")
 	}
-	requireNoNacks(t, s)
+	testxds.RequireNoNacks(t, s)
 }
+
+const (
+	onNamespace = pb.TargetKind_TARGET_KIND_NAMESPACE
+	onGateway   = pb.TargetKind_TARGET_KIND_GATEWAY
+	onService   = pb.TargetKind_TARGET_KIND_SERVICE
+	onRoute     = pb.TargetKind_TARGET_KIND_ROUTE
+)

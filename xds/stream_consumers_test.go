@@ -18,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/internal/consumerfeed"
@@ -35,11 +36,13 @@ func feedText(m *pb.FollowProxyConsumersResponse) string {
 // A proxy receives neither the consumers of a namespace without such a route (beta), nor those outside its role.
 func TestConsumerFeed_Scope(t *testing.T) {
 	r := newRegistry(t)
-	r.tenants(t)
-	r.consumers(t, consumerOf("default", "alice", ""), consumerOf("acme", "eve", ""), consumerOf("beta", "ben", ""))
-	r.guardRoutes(t, map[string]*pb.Access{"a": {ApiKey: &pb.ApiKey{}}, "b": {Tenant: "acme", Basic: &pb.BasicAuth{}}, "c": {Tenant: "beta", ApiKey: &pb.ApiKey{}}})
-	r.route(t, "a", "own.example", "/", "web")
-	r.serve(t, 1, &pb.ServedHosts{Tenant: "acme", Hosts: []string{"shop.example"}})
+	r.Tenants(t)
+	r.Consumers(t, testxds.ConsumerOf("default", "alice", ""), testxds.ConsumerOf("acme", "eve", ""), testxds.ConsumerOf("beta", "ben", ""))
+	r.GuardRoutes(t, map[string]*pb.Access{
+		"a": {ApiKey: &pb.ApiKey{}}, "b": {Tenant: "acme", Basic: &pb.BasicAuth{}}, "c": {Tenant: "beta", ApiKey: &pb.ApiKey{}},
+	})
+	r.Route(t, "a", "own.example", "/", "web")
+	r.Serve(t, 1, &pb.ServedHosts{Tenant: "acme", Hosts: []string{"shop.example"}})
 	var rights atomic.Pointer[access.Rights]
 	grant := func(tenant string) {
 		rights.Store(access.NewRights([]access.Source{{Tenant: "default", Rules: access.BuiltInRules("proxy")}, {Tenant: tenant, Rules: access.BuiltInRules("authenticator")}}))
@@ -78,10 +81,10 @@ func TestConsumerFeed_Scope(t *testing.T) {
 	next := follow(conn, "edge-1")
 	expect("the list", next, "[acme/default default/default] [alice eve]")
 	expect("a second feed", follow(conn, "edge-1"), "ended")
-	r.consumers(t, consumerOf("beta", "bea", ""), consumerOf("acme", "ada", ""))
+	r.Consumers(t, testxds.ConsumerOf("beta", "bea", ""), testxds.ConsumerOf("acme", "ada", ""))
 	expect("a change", next, "[] [ada]")
 	grant("default")
-	r.consumers(t, consumerOf("acme", "abe", ""))
+	r.Consumers(t, testxds.ConsumerOf("acme", "abe", ""))
 	expect("a narrower role", next, "[default/default] [alice]")
 	const warning = `routes that require an API key or a password return 503: give "edge" the role authenticator in acme/default`
 	if got := s.Proxies()[0].GetWarnings(); !slices.Contains(got, warning) {
@@ -110,8 +113,8 @@ func openBuiltinGateway(ctx context.Context, conn *grpc.ClientConn, s *running) 
 
 func TestConsumerFeed_RequiredLeader(t *testing.T) {
 	r := newRegistry(t)
-	r.tenants(t)
-	r.serve(t, 1, &pb.ServedHosts{Tenant: "acme", Hosts: []string{"shop.example"}})
+	r.Tenants(t)
+	r.Serve(t, 1, &pb.ServedHosts{Tenant: "acme", Hosts: []string{"shop.example"}})
 	var leaderless atomic.Int64
 	s := start(t, r, func(c *Config) { c.Leaderless = func() time.Duration { return time.Duration(leaderless.Load()) } })
 	required := grpcmetadata.AppendToOutgoingContext(t.Context(), resources.BuiltinRequireLeader, "true")
@@ -147,12 +150,12 @@ func (p *fedProxy) Namespaces() namespaceSet {
 
 func TestConsumerFeed_RoutesAndLeaders(t *testing.T) {
 	r := newRegistry(t)
-	r.consumers(t, consumerOf("default", "alice", ""))
+	r.Consumers(t, testxds.ConsumerOf("default", "alice", ""))
 	bubble.Test(t, func(t *testing.T) {
 		ctx, end := context.WithCancelCause(t.Context())
 		p := &fedProxy{ctx: ctx, end: end}
 		s := consumerfeed.New(consumerfeed.Config{
-			Find: func(context.Context, string) consumerfeed.Proxy { return p }, Authorize: everyone,
+			Find: func(context.Context, string) consumerfeed.Proxy { return p }, Authorize: testxds.Everyone,
 			CatchUp:    func(context.Context) bool { return !p.leaderless.Load() },
 			Leaderless: func() time.Duration { return map[bool]time.Duration{true: time.Minute}[p.leaderless.Load()] },
 		})
@@ -194,11 +197,11 @@ func (c fedCall) Context() context.Context { return c.call }
 // The next call of a proxy may overtake the end of the previous one. It needs no leader, and keeps a draining namespace.
 func TestConsumerFeed_Handover(t *testing.T) {
 	r := newRegistry(t)
-	r.consumers(t, consumerOf("default", "alice", ""))
+	r.Consumers(t, testxds.ConsumerOf("default", "alice", ""))
 	bubble.Test(t, func(t *testing.T) {
 		p := &fedProxy{ctx: t.Context()}
 		s := consumerfeed.New(consumerfeed.Config{
-			Find: func(context.Context, string) consumerfeed.Proxy { return p }, Authorize: everyone,
+			Find: func(context.Context, string) consumerfeed.Proxy { return p }, Authorize: testxds.Everyone,
 			CatchUp: func(context.Context) bool { return !p.leaderless.Load() }, Leaderless: func() time.Duration { return 0 },
 		})
 		s.Step(r.View(), registry.Changes{All: true})

@@ -5,6 +5,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/global/outdated"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
@@ -40,10 +41,11 @@ func TestHealing_KeepsHost(t *testing.T) {
 
 func TestHealing_FindsTheChangesThatAListSkips(t *testing.T) {
 	r, in := newRegistry(t), registry.NamespaceOf("", "")
-	r.consumers(t, consumerOf(in.Tenant, "same", ""), consumerOf(in.Tenant, "changed", ""), consumerOf(in.Tenant, "deleted", ""))
+	r.Consumers(t, testxds.ConsumerOf(in.Tenant, "same", ""), testxds.ConsumerOf(in.Tenant, "changed", ""),
+		testxds.ConsumerOf(in.Tenant, "deleted", ""))
 	before := r.View()
-	r.consumers(t, consumerOf(in.Tenant, "changed", "gold"), consumerOf(in.Tenant, "added", ""))
-	r.forget(t, "consumer", in.Tenant, "deleted")
+	r.Consumers(t, testxds.ConsumerOf(in.Tenant, "changed", "gold"), testxds.ConsumerOf(in.Tenant, "added", ""))
+	r.Forget(t, "consumer", in.Tenant, "deleted")
 	got := outdated.Namespaces{in: true}.Changes(before, r.View()).Consumers
 	if _, same := got[registry.ConsumerKey{NamespaceKey: in, Name: "same"}]; same || len(got) != 3 {
 		t.Errorf("changed consumers: %v", got)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -21,15 +22,16 @@ func TestStream_CountsTowardTheTenantQuota(t *testing.T) {
 			return func() { taken.Store(false) }, nil
 		}
 	})
-	conn := dial(t, s.address)
-	first := openDelta(t, conn)
-	if err := first.Send(hello(nil)); err != nil {
+	conn := testxds.Dial(t, s.address)
+	first := testxds.OpenDelta(t, conn)
+	if err := first.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := first.Recv(); err != nil {
 		t.Fatal(err)
 	}
-	if st := refusal(t, conn, hello(nil)); st.Code() != codes.ResourceExhausted || !strings.Contains(st.Message(), "tenant default is full") {
+	if st := refusal(t, conn, testxds.Hello(nil)); st.Code() != codes.ResourceExhausted ||
+		!strings.Contains(st.Message(), "tenant default is full") {
 		t.Errorf("the second stream ended with %v", st)
 	}
 	if err := first.CloseSend(); err != nil {

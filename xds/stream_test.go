@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -24,23 +25,10 @@ import (
 	"supercluster/xds/resources"
 )
 
-type deltaStream = discoveryv3.AggregatedDiscoveryService_DeltaAggregatedResourcesClient
-
-func openDelta(t testing.TB, conn grpc.ClientConnInterface) deltaStream {
-	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	t.Cleanup(cancel)
-	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return stream
-}
-
 // refusal sends a first request and returns the error that ends the stream.
 func refusal(t testing.TB, conn grpc.ClientConnInterface, req *discoveryv3.DeltaDiscoveryRequest) *status.Status {
 	t.Helper()
-	stream := openDelta(t, conn)
+	stream := testxds.OpenDelta(t, conn)
 	if req != nil {
 		_ = stream.Send(req) // the stream may have ended before it was read
 	}
@@ -48,23 +36,15 @@ func refusal(t testing.TB, conn grpc.ClientConnInterface, req *discoveryv3.Delta
 	return status.Convert(err)
 }
 
-func hello(edit func(fields map[string]*structpb.Value)) *discoveryv3.DeltaDiscoveryRequest {
-	n := node(ir.RoleEdge)
-	if edit != nil {
-		edit(n.GetMetadata().GetFields())
-	}
-	return &discoveryv3.DeltaDiscoveryRequest{Node: n, TypeUrl: cds.URL()}
-}
-
 func TestStream_Refusals(t *testing.T) {
 	set := func(key, value string) *discoveryv3.DeltaDiscoveryRequest {
-		return hello(func(f map[string]*structpb.Value) { f[key] = structpb.NewStringValue(value) })
+		return testxds.Hello(func(f map[string]*structpb.Value) { f[key] = structpb.NewStringValue(value) })
 	}
-	noID := hello(nil)
+	noID := testxds.Hello(nil)
 	noID.Node.Id = ""
-	longID := hello(nil)
+	longID := testxds.Hello(nil)
 	longID.Node.Id = strings.Repeat("x", 300)
-	large := hello(nil)
+	large := testxds.Hello(nil)
 	large.ResourceNamesSubscribe = []string{strings.Repeat("x", 70_000)}
 	tests := []struct {
 		name string
@@ -83,9 +63,12 @@ func TestStream_Refusals(t *testing.T) {
 		{"no node.id", noID, nil, codes.InvalidArgument, "node.id"},
 		{"long node.id", longID, nil, codes.InvalidArgument, "300 bytes"},
 		{"large request", large, func(c *Config) { c.Limits.RequestBytes = 64 << 10 }, codes.ResourceExhausted, "exceeds 65536 bytes"},
-		{"not synced", hello(nil), func(c *Config) { c.Synced = func() bool { return false } }, codes.Unavailable, "not loaded the registry yet"},
 		{
-			"not allowed", hello(nil),
+			"not synced", testxds.Hello(nil), func(c *Config) { c.Synced = func() bool { return false } }, codes.Unavailable,
+			"not loaded the registry yet",
+		},
+		{
+			"not allowed", testxds.Hello(nil),
 			func(c *Config) {
 				c.Authorize = func(context.Context) access.Principal { return access.Principal{Name: "eve"} }
 			},
@@ -102,11 +85,11 @@ func TestStream_Refusals(t *testing.T) {
 		},
 		{"silence", nil, func(c *Config) { c.Limits.FirstRequest = 20 * time.Millisecond }, codes.DeadlineExceeded, "no request was received"},
 		{
-			"too fast", hello(nil),
+			"too fast", testxds.Hello(nil),
 			func(c *Config) { c.Limits.NewStreams = 0.001; c.Limits.NewStreamsWait = time.Millisecond },
 			codes.ResourceExhausted, "too many new streams",
 		},
-		{"too many", hello(nil), func(c *Config) { c.Limits.Streams = 1 }, codes.ResourceExhausted, "its limit of 1 streams"},
+		{"too many", testxds.Hello(nil), func(c *Config) { c.Limits.Streams = 1 }, codes.ResourceExhausted, "its limit of 1 streams"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -115,10 +98,10 @@ func TestStream_Refusals(t *testing.T) {
 					tt.edit(c)
 				}
 			})
-			conn := dial(t, s.address)
+			conn := testxds.Dial(t, s.address)
 			if tt.name == "too fast" || tt.name == "too many" {
-				first := openDelta(t, conn)
-				if err := first.Send(hello(nil)); err != nil {
+				first := testxds.OpenDelta(t, conn)
+				if err := first.Send(testxds.Hello(nil)); err != nil {
 					t.Fatal(err)
 				}
 				if _, err := first.Recv(); err != nil {
@@ -146,7 +129,7 @@ func TestIdentify_TenantOfTheCertificate(t *testing.T) {
 		{"", access.Principal{Tenant: "shop"}, registry.NamespaceKey{Tenant: "shop", Namespace: "default"}},
 		{"acme", access.Principal{Tenant: "shop"}, registry.NamespaceKey{Tenant: "acme", Namespace: "default"}}, // refused afterwards
 	} {
-		n := node(ir.RoleGRPC)
+		n := testxds.Node(ir.RoleGRPC)
 		delete(n.Metadata.Fields, resources.MetadataNamespace)
 		n.Metadata.Fields[resources.MetadataTenant] = structpb.NewStringValue(tt.says)
 		if c, err := identify(n, tt.of, &limits); err != nil || c.namespace != tt.want {
@@ -159,7 +142,7 @@ func TestIdentify_TenantOfTheCertificate(t *testing.T) {
 func TestIdentify_GRPCByUserAgent(t *testing.T) {
 	limits := Limits{}.withDefaults()
 	for _, agent := range []string{"gRPC Go", "gRPC C-core linux", "gRPC Node Pure JS"} {
-		n := node("")
+		n := testxds.Node("")
 		delete(n.Metadata.Fields, resources.MetadataRole)
 		n.UserAgentName = agent
 		c, err := identify(n, access.Principal{}, &limits)
@@ -180,8 +163,8 @@ func TestStream_WaitsForRecentWrites(t *testing.T) {
 			return record.Positions{Data: 1 << 40}
 		}
 	})
-	stream := openDelta(t, dial(t, s.address))
-	if err := stream.Send(hello(nil)); err != nil {
+	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
 	answer, err := stream.Recv()
@@ -197,7 +180,7 @@ func TestStream_WaitsForRecentWrites(t *testing.T) {
 func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 	r := shop(t)
 	for n := range 700 { // more than fits into the flow-control windows
-		r.register(t, serviceName(n), 9000)
+		r.Register(t, serviceName(n), 9000)
 	}
 	s := start(t, r, func(c *Config) { c.Limits.Send = 300 * time.Millisecond })
 	conn, err := grpc.NewClient(s.address, grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -206,8 +189,8 @@ func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	stream := openDelta(t, conn)
-	first := hello(func(f map[string]*structpb.Value) {
+	stream := testxds.OpenDelta(t, conn)
+	first := testxds.Hello(func(f map[string]*structpb.Value) {
 		f[resources.MetadataRole] = structpb.NewStringValue("sidecar")
 	})
 	var names []string
@@ -225,8 +208,8 @@ func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 		}
 	}
 	wait.For(t, patience, "the stream is ended", func() bool { return s.stats.stalled.Load() > 0 && len(s.Proxies()) == 0 })
-	other := openDelta(t, dial(t, s.address))
-	if err := other.Send(hello(nil)); err != nil {
+	other := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	if err := other.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := other.Recv(); err != nil {
@@ -236,8 +219,8 @@ func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 
 func TestStream_AClientThatNeverAcknowledgesIsEnded(t *testing.T) {
 	s := start(t, shop(t), func(c *Config) { c.Limits.Acknowledge = 50 * time.Millisecond })
-	stream := openDelta(t, dial(t, s.address))
-	if err := stream.Send(hello(nil)); err != nil {
+	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := stream.Recv(); err != nil {
@@ -251,8 +234,8 @@ func TestStream_AClientThatNeverAcknowledgesIsEnded(t *testing.T) {
 
 func TestStream_ProxiesShowsRejections(t *testing.T) {
 	s := start(t, shop(t))
-	stream := openDelta(t, dial(t, s.address))
-	if err := stream.Send(hello(nil)); err != nil {
+	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
 	res, err := stream.Recv()
@@ -301,7 +284,7 @@ func TestStream_ManyClientsLeaveNothing(t *testing.T) {
 	s := start(t, shop(t), func(c *Config) { c.Limits.NewStreams = 100_000 })
 	conns := make([]grpc.ClientConnInterface, 8)
 	for i := range conns {
-		conns[i] = dial(t, s.address)
+		conns[i] = testxds.Dial(t, s.address)
 	}
 	var all sync.WaitGroup
 	for i := range 1000 {
@@ -350,7 +333,7 @@ func visit(conn grpc.ClientConnInterface, i int) error {
 	if err != nil {
 		return err
 	}
-	req := hello(nil)
+	req := testxds.Hello(nil)
 	req.Node.Id = fmt.Sprintf("client-%d", i)
 	if err := stream.Send(req); err != nil {
 		return err
@@ -372,8 +355,8 @@ func visit(conn grpc.ClientConnInterface, i int) error {
 
 func TestServer_StoppingEndsStreams(t *testing.T) {
 	s := start(t, shop(t))
-	stream := openDelta(t, dial(t, s.address))
-	if err := stream.Send(hello(nil)); err != nil {
+	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := stream.Recv(); err != nil {

@@ -1,46 +1,26 @@
 package xds
 
 import (
-	"context"
-	"crypto/tls"
-	"encoding/base64"
-	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/testca"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/ir"
 	"supercluster/xds/resources"
 )
 
-// proxyToken is a token of the default tenant with the role proxy in some namespaces.
-func proxyToken(namespaces ...string) access.Principal {
-	return access.Principal{
-		Name: "default/token:edge", Identity: &pb.Identity{Tenant: "default"},
-		Rights: access.NewRights([]access.Source{{Tenant: "default", Namespaces: namespaces, Rules: access.BuiltInRules("proxy")}}),
-	}
-}
-
 // twoNamespaces has the service web, and the services db and vault in the namespace other.
 func twoNamespaces(t *testing.T) (*registryOf, *bench) {
 	r := newRegistry(t)
-	r.addNamespace(t, 1, "other", 2)
-	r.register(t, "web", 1)
+	r.AddNamespace(t, 1, "other", 2)
+	r.Register(t, "web", 1)
 	for _, service := range []string{"db", "vault"} {
-		r.register(t, service, 2, func(in *pb.Instance) { in.Namespace = "other" })
+		r.Register(t, service, 2, func(in *pb.Instance) { in.Namespace = "other" })
 	}
 	return r, newBench(t, r)
 }
@@ -69,7 +49,7 @@ func (d *driver) received(t resources.Type, names ...string) (got []string) {
 
 func TestTokens_OtherNamespacesAreHidden(t *testing.T) {
 	r, b := twoNamespaces(t)
-	neighbor := node(ir.RoleSidecar)
+	neighbor := testxds.Node(ir.RoleSidecar)
 	neighbor.Metadata.Fields[resources.MetadataNamespace] = structpb.NewStringValue("other")
 	b.connectNode(neighbor, true) // its listener, routes and hosts are built
 	for _, tt := range []struct {
@@ -86,7 +66,7 @@ func TestTokens_OtherNamespacesAreHidden(t *testing.T) {
 	} {
 		for _, delta := range []bool{false, true} {
 			for _, bound := range [][]string{{"default"}, {"default", "other"}, nil} {
-				p := proxyToken(bound...)
+				p := testxds.ProxyToken(bound...)
 				got := b.connect(tt.role, delta).withToken(&p).received(tt.typ, tt.name)
 				if slices.Contains(got, tt.name) != (len(bound) != 1) {
 					t.Errorf("%s bound to %v, delta %t, asks for %s %s and gets %v", tt.role, bound, delta, tt.typ, tt.name, got)
@@ -95,12 +75,12 @@ func TestTokens_OtherNamespacesAreHidden(t *testing.T) {
 		}
 	}
 	// In state of the world, a removed cluster is sent once more while its removal waits.
-	p := proxyToken("default")
+	p := testxds.ProxyToken("default")
 	d := b.connect(ir.RoleSidecar, false).withToken(&p)
 	d.received(cds, "*", "vault.other")
 	op, err := registry.DeregisterOp(r.View(), registry.ServiceOf("", "other", "vault").Instance("2"), registry.Write{})
-	r.write(t, op, err)
-	r.register(t, "api", 3)
+	r.Write(t, op, err)
+	r.Register(t, "api", 3)
 	b.publish()
 	if got := d.received(cds); !slices.Equal(got, []string{"api", "web"}) {
 		t.Errorf("after a removal the client gets %v", got)
@@ -112,64 +92,27 @@ func TestTokens_RoutesLeadToOtherNamespaces(t *testing.T) {
 	op, _, err := registry.PutRouteOp(r.View(), &pb.Route{
 		Name: "db", Hosts: []string{"db.example"}, Backends: []*pb.Backend{{Service: "db", Namespace: "other"}},
 	}, 0, registry.Write{})
-	r.write(t, op, err)
+	r.Write(t, op, err)
 	b.publish()
-	p := proxyToken("default", "other")
+	p := testxds.ProxyToken("default", "other")
 	d := b.connectEnvoy(ir.RoleEdge).withToken(&p)
 	d.received(cds, "*")
 	if got := d.received(eds, "db.other", "vault.other"); len(got) != 2 {
 		t.Fatalf("got %v", got)
 	}
-	p = proxyToken("default")
-	r.deleteRoute(t, "db") // the client still has the cluster
+	p = testxds.ProxyToken("default")
+	r.DeleteRoute(t, "db") // the client still has the cluster
 	for _, service := range []string{"db", "vault"} {
-		r.register(t, service, 3, func(in *pb.Instance) { in.Namespace = "other" })
+		r.Register(t, service, 3, func(in *pb.Instance) { in.Namespace = "other" })
 	}
 	b.publish()
 	if got := d.received(eds); !slices.Equal(got, []string{"db.other"}) {
 		t.Errorf("after the binding was narrowed, the client gets %v", got)
 	}
 	d.now = d.now.Add(clusterDrain)
-	r.register(t, "db", 4, func(in *pb.Instance) { in.Namespace = "other" })
+	r.Register(t, "db", 4, func(in *pb.Instance) { in.Namespace = "other" })
 	b.publish()
 	if got := d.received(eds); len(got) != 0 {
 		t.Errorf("after the cluster has drained, the client gets %v", got)
-	}
-}
-
-// gRPC reads the variable when the process starts, so the test runs itself again.
-func TestGRPC_SendsAJWT(t *testing.T) {
-	const variable = "GRPC_EXPERIMENTAL_XDS_BOOTSTRAP_CALL_CREDS"
-	if os.Getenv(variable) == "" {
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-		cmd.Env = append(os.Environ(), variable+"=true")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		return
-	}
-	dir, ca, r := t.TempDir(), testca.New(), newRegistry(t)
-	testca.Write(filepath.Join(dir, "ca"), ca.Certificate)
-	jwt := "e30." + base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, `{"exp":%d}`, time.Now().Add(time.Hour).Unix())) + ".c2ln"
-	if err := os.WriteFile(filepath.Join(dir, "jwt"), []byte(jwt+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	r.addNamespace(t, 1, "prod", 2)
-	r.register(t, "web", grpcBackend(t), func(in *pb.Instance) { in.Namespace = "prod" })
-	cfg := testConfig(t, r)
-	cfg.Authorize = func(ctx context.Context) access.Principal {
-		if slices.Equal(grpcmetadata.ValueFromIncomingContext(ctx, "authorization"), []string{"Bearer " + jwt}) {
-			return proxyToken("prod")
-		}
-		return access.Principal{}
-	}
-	s := startWith(t, cfg, grpc.Creds(credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{ca.Issue(testca.Names("127.0.0.1"))}})))
-	client := grpcClientWith(t, "web.prod", resources.GRPCBootstrapOptions{
-		ID: "job", Servers: []string{s.address}, TLS: &resources.TLS{CA: filepath.Join(dir, "ca.pem")}, Token: &resources.Token{File: filepath.Join(dir, "jwt")},
-	})
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	if _, err := client.Check(ctx, &healthpb.HealthCheckRequest{}); err != nil {
-		t.Fatal(err)
 	}
 }

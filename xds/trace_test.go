@@ -28,7 +28,8 @@ func newTracedTrial(t failer) tracedTrial {
 }
 
 func (x tracedTrial) publishTraced() {
-	x.variants.pushes.Expect(record.Position{Shard: record.ShardData, Revision: x.registry.revision}, trace.NewSpanContext(trace.SpanContextConfig{
+	at := record.Position{Shard: record.ShardData, Revision: x.registry.View().At().Data}
+	x.variants.pushes.Expect(at, trace.NewSpanContext(trace.SpanContextConfig{
 		TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}, TraceFlags: trace.FlagsSampled,
 	}))
 	x.publish()
@@ -66,20 +67,20 @@ func TestTrace_EndsWithTheLastAcknowledgement(t *testing.T) {
 			if protocol == "hosts" {
 				hosts = "host"
 			}
-			x.registry.register(t, "cart", 9003)
-			x.registry.route(t, "cart", "cart.example", "/", "cart")
+			x.registry.Register(t, "cart", 9003)
+			x.registry.Route(t, "cart", "cart.example", "/", "cart")
 			x.publishTraced()
 			d.settle()
 			x.expectSpans("xds.ack [cluster "+hosts+"]", "xds.push acknowledged=1")
 
 			// The push does not wait for the removal of the cluster.
 			x.limits.Linger = x.limits.Acknowledge
-			x.registry.deleteRoute(t, "cart")
+			x.registry.DeleteRoute(t, "cart")
 			x.publishTraced()
 			d.settle()
 			x.expectSpans("xds.ack ["+hosts+"]", "xds.push acknowledged=1")
 
-			x.registry.register(t, "unrouted", 9004)
+			x.registry.Register(t, "unrouted", 9004)
 			x.publishTraced()
 			d.settle()
 			x.expectSpans()
@@ -93,7 +94,7 @@ func TestTrace_EndsWithTheLastAcknowledgement(t *testing.T) {
 func TestTrace_Outcomes(t *testing.T) {
 	x := newTracedTrial(t)
 	accepts, rejects, leaves, stalls := x.edge("hosts", 1), x.edge("hosts", 2), x.edge("hosts", 3), x.edge("hosts", 4)
-	x.registry.define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
+	x.registry.Define(t, &pb.Service{Name: "web", Protocol: pb.Protocol_PROTOCOL_GRPC})
 	x.publishTraced()
 	accepts.settle()
 	rejects.expect("cluster [web]")
@@ -105,7 +106,7 @@ func TestTrace_Outcomes(t *testing.T) {
 	}
 	x.expectSpans("xds.ack [cluster host]", "xds.nack [cluster]", "xds.push acknowledged=1 rejected=1 disconnected=1 pending=1")
 
-	x.registry.route(t, "more", "more.example", "/", "web")
+	x.registry.Route(t, "more", "more.example", "/", "web")
 	x.publishTraced()
 	if len(stalls.s.deliveries) != 1 {
 		t.Errorf("a stalled stream keeps %d deliveries, want only that of the open push", len(stalls.s.deliveries))
@@ -125,10 +126,10 @@ func TestTrace_IgnoresAnswersToEarlierResponses(t *testing.T) {
 		{func() { d.ack(eds) }, []string{"xds.push pending=1"}},
 		{func() { d.nack(eds); d.settle() }, []string{"xds.ack [endpoint]", "xds.push acknowledged=1"}},
 	} {
-		x.registry.register(t, "web", 9100+int(x.registry.revision))
+		x.registry.Register(t, "web", 9100+int(x.registry.View().At().Data))
 		x.publish()
 		d.expect("endpoint [web]")
-		x.registry.register(t, "web", 9100+int(x.registry.revision))
+		x.registry.Register(t, "web", 9100+int(x.registry.View().At().Data))
 		x.publishTraced()
 		tt.answer()
 		x.expectSpans(tt.want...)
@@ -149,7 +150,7 @@ func BenchmarkTracedPush(b *testing.B) {
 			go x.variants.pushes.Run(b.Context())
 			b.ReportAllocs()
 			for n := 0; b.Loop(); n++ {
-				x.registry.register(b, "web", 9001, func(in *pb.Instance) { in.Port += uint32(1 + n%2) })
+				x.registry.Register(b, "web", 9001, func(in *pb.Instance) { in.Port += uint32(1 + n%2) })
 				if traced {
 					x.publishTraced()
 				} else {

@@ -3,15 +3,18 @@ package xds
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/testxds"
 	"supercluster/region/record"
 	"supercluster/xds/ir"
 	"supercluster/xds/ondemand"
@@ -33,7 +36,7 @@ type caller struct {
 func newDemandTrial(t *testing.T) *trial {
 	x := newTrial(t)
 	x.limits.LargeNamespace = 4
-	x.registry.route(t, "wide", "*.example.org", "/", "api")
+	x.registry.Route(t, "wide", "*.example.org", "/", "api")
 	x.publish()
 	t.Cleanup(x.close)
 	return x
@@ -169,7 +172,7 @@ func TestWorkingSet_NamespaceGrowsBetweenStreams(t *testing.T) {
 	x := newDemandTrial(t)
 	before := x.caller(resources.MetadataServices, resources.ServicesAuto)
 	before.load()
-	x.registry.register(t, "new", 9003)
+	x.registry.Register(t, "new", 9003)
 	x.publish()
 	c := x.caller(resources.MetadataServices, resources.ServicesAuto)
 	c.versions, c.hosts = before.versions, before.hosts
@@ -193,7 +196,7 @@ func TestWorkingSet_ReconnectsWithALargeNamespace(t *testing.T) {
 
 func TestWorkingSet_MovesWithACanary(t *testing.T) {
 	x := newDemandTrial(t)
-	x.registry.register(t, "filter", 9003)
+	x.registry.Register(t, "filter", 9003)
 	x.publish()
 	c := x.declaring("web")
 	c.call("a.example.org", "late")
@@ -205,14 +208,14 @@ func TestWorkingSet_MovesWithACanary(t *testing.T) {
 	c.expectDomains(loaded)
 	c.call("api")
 	x.decide(rolloutRolledBack)
-	x.registry.register(t, "late", 9004)
+	x.registry.Register(t, "late", 9004)
 	x.publish()
 	c.receive()
 	c.expectDomains("* a.example.org api late web")
 
 	// This candidate needs everything.
-	x.registry.resource(t, `transform {name: "web" target {kind: SERVICE name: "web"} rollout {} lua: %q}`, callingScript)
-	x.registry.decide(t, record.KindTransform, rolloutRuns, 0)
+	x.registry.Resource(t, `transform {name: "web" target {kind: SERVICE name: "web"} rollout {} lua: %q}`, callingScript)
+	x.registry.Decide(t, record.KindTransform, rolloutRuns, 0)
 	x.publish()
 	x.place()
 	c.receive()
@@ -223,8 +226,8 @@ const callingScript = `function envoy_on_request(h) h:httpCall("api", {[":method
 
 func TestWorkingSet_ScriptsReachEveryService(t *testing.T) {
 	x := newDemandTrial(t)
-	x.registry.register(t, "other", 9003)
-	x.registry.resource(t, `transform {name: "web" target {kind: SERVICE name: "web"} lua: %q}`, callingScript)
+	x.registry.Register(t, "other", 9003)
+	x.registry.Resource(t, `transform {name: "web" target {kind: SERVICE name: "web"} lua: %q}`, callingScript)
 	x.publish()
 	c := x.declaring("other")
 	c.expectDomains("* other")
@@ -239,7 +242,8 @@ func TestWorkingSet_ManyHostsReadThePeer(t *testing.T) {
 	x := newDemandTrial(t)
 	x.limits.LargeNamespace = 2
 	c := x.declaring("web")
-	x.registry.resource(t, `transform {name: "peer" target {kind: NAMESPACE} request {headers {add_template {key: "x-peer" value: "${peer_ip}"}}}}`)
+	x.registry.Resource(t, `transform {name: "peer" target {kind: NAMESPACE}
+		request {headers {add_template {key: "x-peer" value: "${peer_ip}"}}}}`)
 	x.publish()
 	c.receive()
 	if c.expectDomains(allDomains); c.s.base(vhs) != c.s.wildcards[vhs] {
@@ -250,7 +254,7 @@ func TestWorkingSet_ManyHostsReadThePeer(t *testing.T) {
 func TestWorkingSet_FollowsCollectors(t *testing.T) {
 	x := newDemandTrial(t)
 	c := x.declaring("web")
-	x.registry.telemetry(t, &pb.Telemetry{Name: "all", Target: everywhere, Tracing: &pb.Tracing{Service: "api"}})
+	x.registry.Telemetry(t, &pb.Telemetry{Name: "all", Target: testxds.Everywhere, Tracing: &pb.Tracing{Service: "api"}})
 	x.publish()
 	if got := c.receive(); c.versions[cds]["api"] == "" {
 		t.Errorf("the sidecar gets %q, without the cluster of its collector", got)
@@ -271,5 +275,23 @@ func TestWildcardSet_HasAnEntryOfManySets(t *testing.T) {
 		if p.setMember(membership{resources.Cluster, s, "db", false}); !had || s.has(e) {
 			t.Errorf("set %d has the entry: %t before its removal, %t after", n, had, s.has(e))
 		}
+	}
+}
+
+// A request must outlast the time in which Envoy notices that its server hangs, and then connects to another.
+func TestLimits_LoadOutlastsKeepalive(t *testing.T) {
+	bootstrap, err := resources.EnvoyBootstrap(resources.EnvoyBootstrapOptions{ID: "a", Servers: []string{"127.0.0.1:1"}, Listen: "127.0.0.1:2"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := regexp.MustCompile(`connection_keepalive:\s+interval: (\S+)\s+timeout: (\S+)`).FindSubmatch(bootstrap)
+	if found == nil {
+		t.Fatalf("no keepalive in %s", bootstrap)
+	}
+	interval, _ := time.ParseDuration(string(found[1]))
+	timeout, _ := time.ParseDuration(string(found[2]))
+	const jitter, reconnect = 1.15, 3 * time.Second
+	if load, need := (Limits{}).withDefaults().Load, time.Duration(jitter*float64(interval))+timeout+reconnect; timeout == 0 || load < need {
+		t.Errorf("a request waits %s, but Envoy may need %s", load, need)
 	}
 }

@@ -1,0 +1,68 @@
+package testxds
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/peer"
+	xdsclient "google.golang.org/grpc/xds"
+
+	"supercluster/xds/resources"
+)
+
+// GRPCBackend starts a gRPC server and returns its port.
+func GRPCBackend(t testing.TB) int {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := grpc.NewServer()
+	healthpb.RegisterHealthServer(g, health.NewServer())
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = g.Serve(l) })
+	t.Cleanup(func() { g.Stop(); serving.Wait() })
+	return l.Addr().(*net.TCPAddr).Port
+}
+
+// GRPCClient dials `xds:///name` with the bootstrap of this product.
+func GRPCClient(t testing.TB, name string, servers ...string) healthpb.HealthClient {
+	t.Helper()
+	return GRPCClientWith(t, name, resources.GRPCBootstrapOptions{ID: "my-client", Servers: servers, Region: "dc1"})
+}
+
+func GRPCClientWith(t testing.TB, name string, o resources.GRPCBootstrapOptions) healthpb.HealthClient {
+	t.Helper()
+	bootstrap, err := resources.GRPCBootstrap(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	resolver, err := xdsclient.NewXDSResolverWithConfigForTesting(bootstrap)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := grpc.NewClient("xds:///"+name, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithResolvers(resolver))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return healthpb.NewHealthClient(conn)
+}
+
+// Call returns the port of the server that answered.
+func Call(c healthpb.HealthClient) (int, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	var p peer.Peer
+	if _, err := c.Check(ctx, &healthpb.HealthCheckRequest{}, grpc.Peer(&p)); err != nil {
+		return 0, err
+	}
+	return p.Addr.(*net.TCPAddr).Port, nil
+}

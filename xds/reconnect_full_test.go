@@ -1,0 +1,13 @@
+//go:build full
+
+package xds
+
+import (
+	"testing"
+
+	"supercluster/internal/testutil/testxds"
+)
+
+func TestEnvoy_ReconnectsInEveryVersion(t *testing.T) {
+	testxds.EachEnvoyVersion(t, func(t *testing.T, _ string) { testReconnects(t) })
+}
