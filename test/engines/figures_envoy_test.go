@@ -54,13 +54,12 @@ func testEnvoy_Figures(t *testing.T) {
 	}
 	busy.Stop()
 	broken.Stop()
-	refused := e.press("dead.example", 1)
 	wait.For(t, patience, "failures without an answer, and who is left out for them", func() bool {
+		e.get("dead.example", "/")
 		return slices.ContainsFunc(figures.Merge(s.Traffic(pb.TrafficBy_TRAFFIC_BY_SERVICE)), func(x *pb.Traffic) bool {
 			return x.GetName() == "dead" && x.GetErrorPercent() == 100 && x.GetHealthyBackends() == 2 && x.GetEjectedBackends() == 1
 		})
 	})
-	refused.Stop()
 	// Only the sample of a rollout shows the period of a report.
 	r.Resource(t, `resilience {name: "web" target {kind: SERVICE name: "web"} timeouts {total {seconds: 3}} rollout {}}`)
 	s.awaitPublished(t)

@@ -111,15 +111,14 @@ func TestEnvoy_GatewayOfManyTenants(t *testing.T) {
 	answers("beta.example", "/", "404 ")
 
 	// Requests count for the tenant whose service and route has them.
-	busy := e.press("acme.example", 2)
 	for by, name := range map[pb.TrafficBy]string{pb.TrafficBy_TRAFFIC_BY_SERVICE: "web", pb.TrafficBy_TRAFFIC_BY_ROUTE: "all"} {
 		wait.For(t, patience, "figures of the tenant's "+name, func() bool {
+			e.get("acme.example", "/")
 			return slices.ContainsFunc(figures.Merge(s.Traffic(by)), func(x *pb.Traffic) bool {
 				return x.GetTenant() == "acme" && x.GetNamespace() == "default" && x.GetName() == name && x.GetRequestsPerSecond() > 10
 			})
 		})
 	}
-	busy.Stop()
 
 	// A host moves to another tenant.
 	acme.Hosts, blog.Hosts = []string{"*.acme.example"}, []string{"blog.example", "acme.example"}

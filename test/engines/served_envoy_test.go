@@ -39,12 +39,21 @@ func TestEnvoy_ChangesOfAServedTenant(t *testing.T) {
 	r.Policy(t, in)
 	key := r.View().RunningRollouts()[0].Key()
 	r.Decide(t, record.KindResilience, rolloutRuns, registry.ProxyKey(registry.NamespaceOf("", ""), o.ID))
-	wait.For(t, patience, "the gateway has the candidate, and reports requests of the tenant", func() bool {
+	wait.For(t, patience, "the gateway has the candidate", func() bool {
+		sample, _ := s.Sample(key)
+		return slices.ContainsFunc(sample.GetProxies(), (*pb.RolloutSample_Proxy).GetApplied)
+	})
+	sent := load.Sent.Load()
+	wait.For(t, patience, "requests after the change", func() bool { return load.Sent.Load() > sent+200 })
+	load.Stop()
+	wait.For(t, patience, "the gateway reports requests of the tenant", func() bool {
+		if code, body := e.get("acme.example", "/"); code != http.StatusOK {
+			t.Fatalf("a request failed: %d %s", code, body)
+		}
 		sample, _ := s.Sample(key)
 		return slices.ContainsFunc(sample.GetProxies(), (*pb.RolloutSample_Proxy).GetApplied) &&
 			slices.ContainsFunc(sample.GetReports(), func(m *pb.RolloutSample_Report) bool { return m.GetAnswers().GetSucceeded() > 0 })
 	})
-	load.Stop()
 	if load.Failed.Load() > 0 {
 		t.Errorf("%d requests failed: %s", load.Failed.Load(), load.First)
 	}
