@@ -75,24 +75,28 @@ func TestGRPC_Resilience(t *testing.T) {
 	answered, held := make(chan struct{}), make(chan struct{})
 	c = serve("least", &pb.Resilience{Balance: &pb.Balance{Policy: pb.BalancePolicy_BALANCE_POLICY_LEAST_REQUEST}},
 		func(ctx context.Context) error { held <- struct{}{}; <-ctx.Done(); return ctx.Err() }, good)
-	ctx, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	var calls sync.WaitGroup
 	n, all := 0, 0
-	for found := false; all < 200; {
+	for answers, holds := false, false; all < 200; {
+		connected := answers && holds
 		calls.Go(func() {
 			if _, err := c.Check(ctx, &healthpb.HealthCheckRequest{}); err == nil {
 				answered <- struct{}{}
 			}
 		})
 		select {
+		case <-ctx.Done():
+			t.Fatalf("only %d calls were made while both backends were connected", all)
 		case <-answered:
-			found = true // from now on both are connected
+			answers = true
 		case <-held:
-			if found {
+			holds = true
+			if connected {
 				n++
 			}
 		}
-		if found {
+		if connected {
 			all++
 		}
 	}

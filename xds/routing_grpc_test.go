@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -35,7 +34,7 @@ func TestGRPC_FollowsRoutes(t *testing.T) {
 	answers := func(headers ...string) (all map[int]int) {
 		all = map[int]int{}
 		for range 200 {
-			ctx, cancel := context.WithTimeout(grpcmetadata.AppendToOutgoingContext(t.Context(), headers...), 5*time.Second)
+			ctx, cancel := context.WithTimeout(grpcmetadata.AppendToOutgoingContext(t.Context(), headers...), patience)
 			var p peer.Peer
 			// For a moment grpc-go may choose a new backend that its balancer does not know yet ("unknown cluster selected"):
 			// such calls count for nobody.

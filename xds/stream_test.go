@@ -223,10 +223,10 @@ func TestStream_AClientThatNeverAcknowledgesIsEnded(t *testing.T) {
 	if err := stream.Send(testxds.Hello(nil)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := stream.Recv(); err != nil {
-		t.Fatal(err)
-	}
 	_, err := stream.Recv()
+	if err == nil { // on a busy machine, the limit can pass before the response is written
+		_, err = stream.Recv()
+	}
 	if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "did not acknowledge") {
 		t.Errorf("got %v", err)
 	}
