@@ -12,6 +12,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/routing/explain"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -46,7 +47,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	if err := checkListener(v.View, ns, req.GetGateway(), req.GetHeaders()[":listener"]); err != nil {
 		return nil, err
 	}
-	resp := &pb.ExplainRouteResponse{Header: header}
+	resp, gateway := &pb.ExplainRouteResponse{Header: header}, receivingGateway(v.View, ns, req)
 	if len(by) == 0 {
 		resp.Warnings = v.NotServedNaming(ns, []string{ir.PlainHost(req.GetHost())}, mayName(ctx, ns.Tenant, record.KindGateway))
 	} else if owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost())); owner != ns {
@@ -68,15 +69,28 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		return nil, err
 	}
 	served := ir.ServedBy(v.View, routesOf(v.View, ns), by...)
-	resp.Warnings = append(resp.Warnings, ir.PathWarnings(v.View, ns, q, served)...)
-	for n, m := range ir.Matching(q, served) {
+	scope := explain.Scope{View: v.View, Namespace: ns, Routes: served}
+	if gateway != nil {
+		scope.Gateway = gateway.Message
+	}
+	d := scope.Decide(q)
+	if d.Rejection != nil {
+		return nil, d.Rejection
+	}
+	resp.Result, resp.Warnings = d.Result, append(resp.Warnings, d.Warnings...)
+	if gateway != nil && d.Listener.GetRedirectHttps() {
+		resp.Tenant, resp.Namespace = "", ""
+		resp.Route = httpsRedirect(gateway, d.Listener, v.Placed(gateway.Origin, gateway.ModifyRevision))
+		return resp, nil
+	}
+	for n, m := range d.Matches {
 		rv, _ := v.Route(ns.Tenant, ns.Namespace, m.Name)
 		out := &pb.MatchingRoute{Host: m.Host, Matches: wording.Matches(m.Rule), GoesTo: wording.GoesTo(m.Rule), Record: &pb.ExplainedRecord{
 			Kind: "route", Name: m.Name, Source: v.Placed(rv.Origin, rv.ModifyRevision),
 		}}
 		switch {
 		case n == 0:
-			resp.Route, resp.Result = out, m.Result(q)
+			resp.Route = out
 			resp.Settings = settings(v.View, ir.TargetsOf(ns, m.Rule, by...), m.Rule, out.GetRecord(), v.Placed)
 			resp.Warnings = append(resp.Warnings, ir.OverlapsOf([]*pb.Route{m.Rule}, served).Warnings(m.Rule, targetsIn(v.View, ns))...)
 			resp.Warnings = append(resp.Warnings, rolloutWarnings(v.View, ir.TargetsOf(ns, m.Rule, by...))...)
@@ -88,6 +102,25 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		resp.Settings = unmatchedSettings(v.View, ns, by, v.Placed)
 	}
 	return resp, nil
+}
+
+// receivingGateway returns the gateway that a request names, or else the first that has its listener, or nil.
+func receivingGateway(v *registry.View, ns registry.NamespaceKey, req *pb.ExplainRouteRequest) *registry.GatewayView {
+	isNamed := func(l *pb.GatewayListener) bool { return l.GetName() == req.GetHeaders()[":listener"] }
+	for g := range v.Gateways(ns.Tenant, ns.Namespace) {
+		if g.Message.GetName() == req.GetGateway() || req.GetGateway() == "" && slices.ContainsFunc(g.Message.GetListeners(), isNamed) {
+			return g
+		}
+	}
+	return nil
+}
+
+// httpsRedirect describes a listener with redirect_https as a route whose record is the gateway.
+func httpsRedirect(g *registry.GatewayView, l *pb.GatewayListener, source *pb.Source) *pb.MatchingRoute {
+	return &pb.MatchingRoute{
+		Host: "*", Matches: "every request on listener " + l.GetName(), GoesTo: "redirect to HTTPS with status 301",
+		Record: &pb.ExplainedRecord{Kind: "gateway", Name: g.Message.GetName(), Source: source},
+	}
 }
 
 // readOrigin takes the listener and the client of a request from the pseudo-headers `:listener` and `:client`.

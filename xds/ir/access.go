@@ -94,7 +94,6 @@ const AmbiguousPath = `.*(//|;|%2[fF]|%5[cC]).*`
 
 // PathWarnings says if proxies refuse a request for its path, before they try the routes of a namespace.
 func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all iter.Seq[*pb.Route]) []string {
-	q.Path, q.Headers = urlpath.Normalized(q.Path), lowered(q.Headers)
 	var h Host
 	at := &Mesh{}
 	_, byHost := routesFor(q.Host, all)
@@ -104,9 +103,15 @@ func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all ite
 			h.Routes = append(h.Routes, r)
 		}
 	}
+	rejection := h.spellingWarnings(q.routed())
+	return append(rejection, guessWarnings(h.Routes, q, len(rejection) > 0)...)
+}
+
+// spellingWarnings says why a host rejects the spelling of a path, if it does.
+func (h Host) spellingWarnings(q *routedRequest) []string {
 	for _, s := range h.Spellings() {
 		switch {
-		case !s.matches(&q):
+		case !s.matches(q):
 		case len(s.Of) > 0:
 			return []string{fmt.Sprintf("proxies return 400 instead: a service could interpret this path as belonging to route %q, which has its own policy", s.Of[0].Name)}
 		case s.Pattern == AmbiguousPath && h.PathDecidesAccess():

@@ -2,7 +2,6 @@ package ir
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -107,28 +106,6 @@ func (h Host) Spellings() []Spelling {
 		}
 	}
 	return all
-}
-
-// meetsRestrictions reports whether a request meets the listeners, the host pattern, the clients and
-// the exceptions of a route.
-func (r Route) meetsRestrictions(q *Request, path string) bool {
-	m, host := r.Rule.GetMatch(), PlainHost(q.Host)
-	x := m.GetExcept()
-	isHost := func(regex string) bool { return wholly("(?i)"+regex, host) }
-	isClient := func(network string) bool {
-		p, ok := pattern.Network(network)
-		return ok && p.Contains(q.Client.Unmap())
-	}
-	for _, name := range slices.Sorted(maps.Keys(x.GetHeaderPatterns())) {
-		if value, ok := q.Headers[name]; ok && wholly(x.GetHeaderPatterns()[name], value) {
-			return false
-		}
-	}
-	return (q.Listener == "" || r.serves(q.Listener)) &&
-		(m.GetHostPattern() == "" || isHost(m.GetHostPattern())) &&
-		(len(m.GetClients()) == 0 || slices.ContainsFunc(m.GetClients(), isClient)) &&
-		!slices.ContainsFunc(x.GetPaths(), func(regex string) bool { return wholly(regex, path) }) &&
-		!slices.Contains(x.GetMethods(), q.Method) && !slices.ContainsFunc(x.GetHostPatterns(), isHost) && !slices.ContainsFunc(x.GetClients(), isClient)
 }
 
 // exampleOrigin returns a listener and a client from which a route accepts requests.

@@ -77,7 +77,7 @@ func TestSpellings_OfAnException(t *testing.T) {
 	limited.Policies.Limit = &pb.LimitLevels{Levels: []*pb.Limit{{Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_ROUTE}}}}
 	h := Host{Routes: append([]Route{limited}, wantedRoutes(&pb.Route{Name: "b", Service: "web"})...)}
 	for path, want := range map[string]bool{"/app/admin;.css": true, "/app/a.css": false, "/other;a": false} {
-		if got := slices.ContainsFunc(h.Spellings(), func(s Spelling) bool { return s.matches(&Request{Path: path}) }); got != want {
+		if got := slices.ContainsFunc(h.Spellings(), func(s Spelling) bool { return s.matches(Request{Path: path}.routed()) }); got != want {
 			t.Errorf("%s is rejected: %t", path, got)
 		}
 	}

@@ -159,8 +159,8 @@ func (l login) paths() []loginPath {
 }
 
 func firstMatch(routes []Route, path string) *pb.Route {
-	q := Request{Method: "GET", Path: path}
-	if at := slices.IndexFunc(routes, func(r Route) bool { return r.matches(&q) }); at >= 0 {
+	q := Request{Method: "GET", Path: path}.routed()
+	if at := slices.IndexFunc(routes, func(r Route) bool { return r.matches(q) }); at >= 0 {
 		return routes[at].Rule
 	}
 	return nil

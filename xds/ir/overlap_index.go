@@ -4,6 +4,8 @@ import (
 	"iter"
 	"regexp/syntax"
 	"strings"
+
+	"supercluster/internal/routing"
 )
 
 // The search for example requests tries at most this many routes of a host in total. Only
@@ -19,7 +21,7 @@ type pathIndex struct {
 	routes []Route
 	// byLead has the ascending positions of the routes, by their lead.
 	byLead   map[string][]int
-	matchers []func(path string) bool
+	matchers []*routing.Match
 	tries    int
 }
 
@@ -29,7 +31,7 @@ func (v Overlaps) indexOf(host string) *pathIndex {
 		return &pathIndex{}
 	}
 	if routes[0].index == nil {
-		x := &pathIndex{routes, map[string][]int{}, make([]func(string) bool, len(routes)), baseTries + triesPerRoute*len(routes)}
+		x := &pathIndex{routes, map[string][]int{}, make([]*routing.Match, len(routes)), baseTries + triesPerRoute*len(routes)}
 		for n := range routes {
 			lead := routes[n].lead()
 			x.byLead[lead] = append(x.byLead[lead], n)
@@ -97,11 +99,11 @@ func (x *pathIndex) candidates(path string) iter.Seq[int] {
 }
 
 // matches is Route.matches for the route at a position. It compiles each expression once.
-func (x *pathIndex) matches(n int, q *Request) bool {
-	r := &x.routes[n]
+func (x *pathIndex) matches(n int, q *routedRequest) bool {
 	if x.matchers[n] == nil {
-		x.matchers[n] = r.pathMatcher()
+		m := x.routes[n].pathMatch()
+		m.Conditions = x.routes[n].conditions()
+		x.matchers[n] = &m
 	}
-	path, query, _ := strings.Cut(q.Path, "?")
-	return x.matchers[n](path) && matchesValues(r.Rule.GetMatch(), q, query) && r.meetsRestrictions(q, path)
+	return x.matchers[n].Matches(q.method, q.path, q)
 }

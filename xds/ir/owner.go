@@ -73,7 +73,7 @@ func unloadedSets(v *registry.View, targets []registry.TargetKey, route string, 
 	}
 	at, last := &Mesh{}, targets[len(targets)-1]
 	named := at.firewall(v, []registry.TargetKey{namespaceTarget(last.NamespaceKey), last}).GetRuleSets()
-	sets := merging.Without(named, at.routed(v, targets).WAF.GetRuleSets(), equal)
+	sets := merging.Without(named, at.routed(v, targets).WAF.GetRuleSets(), func(a, b string) bool { return a == b })
 	if len(sets) == 0 {
 		return nil
 	}

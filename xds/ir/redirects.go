@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
+	"supercluster/internal/routing"
 	"supercluster/xds/urlpath"
 )
 
@@ -38,9 +38,10 @@ func (a address) String() string {
 
 // addressOf returns the address of a request. Its scheme is that of x-forwarded-proto, or http.
 func addressOf(q Request) address {
-	a := address{scheme: cmp.Or(lowered(q.Headers)[forwardedProto], "http"), host: PlainHost(q.Host), path: urlpath.Normalized(q.Path)}
-	if at := strings.LastIndexByte(q.Host, ':'); at > strings.LastIndexByte(q.Host, ']') {
-		port, _ := strconv.ParseUint(q.Host[at+1:], 10, 16)
+	a := address{scheme: cmp.Or(lowered(q.Headers)[forwardedProto], "http"), host: PlainHost(q.Host)}
+	_, a.path = q.targets()
+	if _, text := routing.SplitPort(q.Host); text != "" {
+		port, _ := strconv.ParseUint(text[1:], 10, 32)
 		a.port = uint32(port)
 	}
 	return a
@@ -164,25 +165,23 @@ func exampleValues(exact, patterns map[string]string) map[string]string {
 
 // first returns the route that counts for a request.
 func (v Overlaps) first(q Request) (Route, bool) {
-	q.Path = urlpath.Normalized(q.Path)
-	for host := PlainHost(q.Host); ; host = registry.WiderHost(host) {
+	routed := q.routed()
+	for _, host := range hostsFor(q.Host) {
 		x := v.indexOf(host)
-		for n := range x.candidates(q.Path) {
+		for n := range x.candidates(routed.target) {
 			if x.tries--; x.tries < 0 {
 				return Route{}, false
 			}
-			if x.matches(n, &q) {
+			if x.matches(n, routed) {
 				return x.routes[n], true
 			}
 		}
-		if host == "*" {
-			return Route{}, false
-		}
 	}
+	return Route{}, false
 }
 
 // redirected returns where a redirect leads.
-func redirected(from address, r Route) address {
+func redirected(from address, r Route, q Request) address {
 	to := r.Rule.GetRedirect()
 	if to.GetScheme() != "" && to.GetScheme() != from.scheme {
 		from.scheme, from.port = to.GetScheme(), 0
@@ -193,17 +192,20 @@ func redirected(from address, r Route) address {
 	if to.GetPort() != 0 {
 		from.port = to.GetPort()
 	}
+	if to.GetRegex() != "" || to.GetPrefix() != "" {
+		from.path, _ = q.targets()
+	}
 	path, _, _ := strings.Cut(from.path, "?")
 	if to.GetDropQuery() {
 		from.path = path
 	}
 	switch {
 	case to.GetRegex() != "":
-		from.path = substituted(to, urlpath.Normalized(from.path))
+		from.path = substituted(to, from.path)
 	case to.GetPath() != "":
 		from.path = ASCIIPath(to.GetPath()) + from.path[len(path):]
 	case to.GetPrefix() != "":
-		from.path = r.replacePrefix(urlpath.Normalized(from.path), to.GetPrefix())
+		from.path = r.replacePrefix(from.path, to.GetPrefix())
 	}
 	return from
 }

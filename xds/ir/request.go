@@ -2,26 +2,78 @@ package ir
 
 import (
 	"iter"
+	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
-	"supercluster/xds/urlpath"
+	"supercluster/internal/routing"
 )
 
 // Request is a request as a client sends it.
 type Request struct {
-	Host    string // with or without port
-	Method  string
-	Path    string // from `/`, with the query
+	Host   string // with or without port
+	Method string
+	Path   string // from `/`, with the query
+	// Headers separates the lines of a repeated header with "\n".
 	Headers map[string]string
 	// Listener is the gateway listener. If it is empty, the routes of all listeners apply.
 	Listener string
 	// Client is the address of the client. The zero value is in no network.
 	Client netip.Addr
+	// NormalizeSlashes and KeepSlashes are the settings of the listener.
+	NormalizeSlashes, KeepSlashes bool
+}
+
+// routedRequest is a request as routes see it. It implements routing.Request.
+type routedRequest struct {
+	method, authority, listener string
+	// target is path with the query. forwarded is what a backend receives without a rewrite.
+	path, target, forwarded string
+	fields                  []routing.Field
+	client                  netip.Addr
+}
+
+// targets is routing.NormalizeTarget, but also has a result for a request that proxies reject.
+func (q Request) targets() (routed, forwarded string) {
+	routed, forwarded, ok := routing.NormalizeTarget(q.Path, routing.Slashes{Normalize: q.NormalizeSlashes, Keep: q.KeepSlashes})
+	if !ok || !strings.HasPrefix(q.Path, "/") {
+		routed = routing.Normalized(q.Path)
+		return routed, routed
+	}
+	return routed, forwarded
+}
+
+func (q Request) routed() *routedRequest {
+	r := &routedRequest{method: q.Method, authority: routing.NormalizeAuthority(q.Host), listener: q.Listener, client: q.Client.Unmap()}
+	r.target, r.forwarded = q.targets()
+	r.path, _, _ = strings.Cut(r.target, "?")
+	for _, name := range slices.Sorted(maps.Keys(q.Headers)) {
+		if strings.HasPrefix(name, ":") {
+			continue
+		}
+		for line := range strings.SplitSeq(q.Headers[name], "\n") {
+			r.fields = append(r.fields, routing.Field{Name: strings.ToLower(name), Value: line})
+		}
+	}
+	return r
+}
+
+func (r *routedRequest) Fields() []routing.Field { return r.fields }
+
+func (r *routedRequest) Origin() (string, netip.Addr) { return r.listener, r.client }
+
+func (r *routedRequest) Lookup(name string) (string, bool) {
+	switch name {
+	case ":method":
+		return r.method, true
+	case ":path":
+		return r.target, true
+	case ":authority":
+		return r.authority, true
+	}
+	return "", false
 }
 
 // Match is a route that matches a request.
@@ -31,16 +83,15 @@ type Match struct {
 }
 
 // Matching returns the routes that match a request, the one that counts first. all are the routes of a namespace, sorted
-// by name. It decides as Envoy does with the route table.
+// by name. It decides as proxies do with the route table.
 func Matching(q Request, all iter.Seq[*pb.Route]) []Match {
 	hosts, byHost := routesFor(q.Host, all)
-	q.Path, q.Headers = urlpath.Normalized(q.Path), lowered(q.Headers)
-	q.Headers[":path"], q.Headers[":authority"] = q.Path, q.Host
+	routed := q.routed()
 	var matching []Match
 	for at, routes := range byHost {
 		slices.SortStableFunc(routes, byRank)
 		for _, r := range routes {
-			if r.matches(&q) && !slices.ContainsFunc(matching, func(m Match) bool { return m.Name == r.Name }) {
+			if r.matches(routed) && !slices.ContainsFunc(matching, func(m Match) bool { return m.Name == r.Name }) {
 				matching = append(matching, Match{hosts[at], r})
 			}
 		}
@@ -50,12 +101,7 @@ func Matching(q Request, all iter.Seq[*pb.Route]) []Match {
 
 // routesFor returns a host and the wider ones, and the routes of each.
 func routesFor(name string, all iter.Seq[*pb.Route]) ([]string, [][]Route) {
-	var hosts []string
-	for host := PlainHost(name); ; host = registry.WiderHost(host) {
-		if hosts = append(hosts, host); host == "*" {
-			break
-		}
-	}
+	hosts := hostsFor(name)
 	byHost := make([][]Route, len(hosts))
 	for r := range all {
 		for _, host := range r.GetHosts() {
@@ -68,12 +114,18 @@ func routesFor(name string, all iter.Seq[*pb.Route]) ([]string, [][]Route) {
 }
 
 // PlainHost returns a host as routes have it.
-func PlainHost(host string) string {
-	host = strings.ToLower(host)
-	if at := strings.LastIndexByte(host, ':'); at > strings.LastIndexByte(host, ']') {
-		host = host[:at]
+func PlainHost(host string) string { return routing.HostName(routing.NormalizeAuthority(host)) }
+
+// hostsFor returns the hosts whose routes apply to a Host header, the most specific first.
+func hostsFor(authority string) []string {
+	name := PlainHost(authority)
+	for hosts := []string{name}; ; {
+		name = routing.NextWildcard(name)
+		hosts = append(hosts, "*"+name)
+		if name == "" {
+			return hosts
+		}
 	}
-	return strings.TrimSuffix(host, ".")
 }
 
 func lowered(headers map[string]string) map[string]string {
@@ -88,64 +140,5 @@ func lowered(headers map[string]string) map[string]string {
 // the sidecar rejects the request as malformed.
 func NormalizedPath(target string) (string, bool) {
 	path, _, _ := strings.Cut(target, "?")
-	return urlpath.Normalized(strings.ReplaceAll(path, `\`, "/")), !strings.Contains(target, "#") && !strings.Contains(path, "%00")
-}
-
-// matches reports whether a route matches a request whose path is normalized and whose headers are in lower case.
-func (r Route) matches(q *Request) bool {
-	path, query, _ := strings.Cut(q.Path, "?")
-	return r.matchesPath(path) && matchesValues(r.Rule.GetMatch(), q, query) && r.meetsRestrictions(q, path)
-}
-
-func (r Route) matchesPath(path string) bool {
-	switch {
-	case r.Compare == CompareExact:
-		return path == r.Prefix
-	case r.Compare == CompareRegex:
-		return wholly(r.Prefix, path)
-	}
-	rest, begins := strings.CutPrefix(path, r.Prefix)
-	return begins && (!r.segments() || rest == "" || rest[0] == '/')
-}
-
-// pathMatcher returns matchesPath for many paths: it compiles an expression only once.
-func (r Route) pathMatcher() func(path string) bool {
-	if r.Compare == CompareRegex {
-		if re, err := regexp.Compile("^(?:" + r.Prefix + ")$"); err == nil {
-			return re.MatchString
-		}
-	}
-	return r.matchesPath
-}
-
-func matchesValues(m *pb.RouteMatch, q *Request, query string) bool {
-	if methods := m.GetMethods(); len(methods) > 0 && !slices.Contains(methods, q.Method) {
-		return false
-	}
-	parameters := map[string]string{}
-	for part := range strings.SplitSeq(query, "&") {
-		name, value, _ := strings.Cut(part, "=")
-		if _, twice := parameters[name]; !twice {
-			parameters[name] = value
-		}
-	}
-	return matchesAll(m.GetHeaders(), q.Headers, equal) && matchesAll(m.GetHeaderPatterns(), q.Headers, wholly) &&
-		matchesAll(m.GetQuery(), parameters, equal) && matchesAll(m.GetQueryPatterns(), parameters, wholly)
-}
-
-func matchesAll(asked, has map[string]string, match func(asked, value string) bool) bool {
-	for name, value := range asked {
-		if got, ok := has[name]; !ok || !match(value, got) {
-			return false
-		}
-	}
-	return true
-}
-
-func equal(a, b string) bool { return a == b }
-
-// wholly reports whether a regular expression matches a whole text.
-func wholly(pattern, text string) bool {
-	re, err := regexp.Compile("^(?:" + pattern + ")$")
-	return err == nil && re.MatchString(text)
+	return routing.Normalized(strings.ReplaceAll(path, `\`, "/")), !strings.Contains(target, "#") && !strings.Contains(path, "%00")
 }

@@ -65,9 +65,10 @@ func (r Route) Result(q Request) string {
 	if to := r.Rule.GetRedirect(); to.GetUrl() != "" {
 		return locationOf(to.GetUrl(), addressOf(q), q)
 	} else if to != nil {
-		return redirected(addressOf(q), r).String()
+		return redirected(addressOf(q), r, q).String()
 	}
-	target, to := urlpath.Normalized(q.Path), r.Rule.GetRewrite()
+	target, _ := q.targets()
+	to := r.Rule.GetRewrite()
 	path, _, _ := strings.Cut(target, "?")
 	if to.GetDropQuery() {
 		target = path

@@ -89,12 +89,11 @@ func longestWord(path string) string {
 	return slices.MaxFunc(notAWord.Split(path, -1), func(a, b string) int { return len(a) - len(b) })
 }
 
-// matches reports whether a request with a normalized path is one of them.
-func (s Spelling) matches(q *Request) bool {
-	path, query, _ := strings.Cut(q.Path, "?")
-	onListener := len(s.Listeners) == 0 || q.Listener == "" || slices.Contains(s.Listeners, q.Listener)
-	return onListener && wholly(s.Pattern, path) && (len(s.Of) == 0 ||
-		matchesValues(s.Of[0].Rule.GetMatch(), q, query) && !slices.ContainsFunc(s.Of, func(r Route) bool { return r.matchesPath(path) }))
+// matches reports whether a request is one of them.
+func (s Spelling) matches(q *routedRequest) bool {
+	onListener := len(s.Listeners) == 0 || q.listener == "" || slices.Contains(s.Listeners, q.listener)
+	return onListener && wholePattern(s.Pattern).MatchString(q.path) && (len(s.Of) == 0 ||
+		q.meets(valueConditions(s.Of[0].Rule.GetMatch())) && !slices.ContainsFunc(s.Of, func(r Route) bool { return r.matchesPath(q.path) }))
 }
 
 func forRoute[P interface{ GetTarget() *pb.Target }](p P) bool {

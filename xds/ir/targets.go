@@ -73,12 +73,13 @@ func LocationTemplate(text string) string {
 
 // locationOf returns the result of a redirect template. Variables that only a proxy knows are left as they are.
 func locationOf(text string, from address, q Request) string {
-	path, query, _ := strings.Cut(from.path, "?")
+	routed, _ := q.targets()
+	path, query, _ := strings.Cut(routed, "?")
 	authority := strings.TrimPrefix(address{scheme: from.scheme, host: from.host, port: from.port}.String(), from.scheme+"://")
 	known := map[string]string{"scheme": from.scheme, "host": from.host, "authority": authority, "uri": from.path, "path": path, "query": query, "method": q.Method}
 	return template.Read(LocationTemplate(text)).Expand(func(v template.Variable) string {
 		if v.Name == template.Header {
-			return lowered(q.Headers)[v.Key]
+			return strings.ReplaceAll(lowered(q.Headers)[v.Key], "\n", ",")
 		}
 		if value, ok := known[v.String()]; ok {
 			return value
@@ -92,7 +93,7 @@ func locationOf(text string, from address, q Request) string {
 func nextAddress(from address, r Route, q Request) (address, bool) {
 	to := r.Rule.GetRedirect()
 	if to.GetUrl() == "" {
-		return redirected(from, r), to != nil && !elsewhere(to)
+		return redirected(from, r, q), to != nil && !elsewhere(to)
 	}
 	location := locationOf(to.GetUrl(), from, q)
 	u, err := url.Parse(location)

@@ -3,6 +3,8 @@ package message
 import (
 	"slices"
 	"strings"
+
+	"supercluster/internal/routing"
 )
 
 // The limits of a block of headers or trailers, which are those of Envoy.
@@ -15,7 +17,7 @@ const (
 const SpareFields = 4
 
 // Field is one line of a Header. Its name is in lower case.
-type Field struct{ Name, Value string }
+type Field = routing.Field
 
 // Header is a list of headers or trailers, in their order.
 type Header []Field

@@ -1,6 +1,7 @@
 package message
 
 import (
+	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -30,29 +31,16 @@ func (r *Request) Lookup(name string) (string, bool) {
 	return r.Header.Lookup(name)
 }
 
+// Fields implements routing.Request.
+func (r *Request) Fields() []Field { return r.Header }
+
+// Origin implements routing.Request.
+func (r *Request) Origin() (listener string, client netip.Addr) { return r.Listener, r.Client.Addr() }
+
 // Scheme is that of the connection, unless a trusted proxy has stated a valid one.
 func (r *Request) Scheme() string {
 	if stated := r.Header.Get("x-forwarded-proto"); strings.EqualFold(stated, "https") || r.Conn.TLS != nil && !strings.EqualFold(stated, "http") {
 		return "https"
 	}
 	return "http"
-}
-
-// Parameter returns the first query parameter of a target with a name, without decoding it.
-func Parameter(target, name string) (string, bool) {
-	_, all, _ := strings.Cut(target, "?")
-	for pair := range strings.SplitSeq(all, "&") {
-		if key, value, _ := strings.Cut(pair, "="); key == name {
-			return value, true
-		}
-	}
-	return "", false
-}
-
-// SplitPort splits a Host header. The port includes its colon.
-func SplitPort(authority string) (name, port string) {
-	if at := strings.LastIndexByte(authority, ':'); at > strings.LastIndexByte(authority, ']') {
-		return authority[:at], authority[at:]
-	}
-	return authority, ""
 }

@@ -27,12 +27,6 @@ const (
 	requestID       = envoyconf.RequestID
 )
 
-type networks []netip.Prefix
-
-func (all networks) contain(addr netip.Addr) bool {
-	return slices.ContainsFunc(all, func(p netip.Prefix) bool { return p.Contains(addr.WithZone("")) })
-}
-
 // describeClient finds the address of the client, and replaces the headers that clients must not set.
 func (h *handler) describeClient(r *message.Request) {
 	remote := r.Conn.Remote
@@ -41,7 +35,7 @@ func (h *handler) describeClient(r *message.Request) {
 	if r.Conn.TLS != nil {
 		scheme = "https"
 	}
-	if r.Client = remote; h.settings.GetTrustedHops() > 0 || h.trusted.contain(remote.Addr()) {
+	if r.Client = remote; h.settings.GetTrustedHops() > 0 || h.trusted.Contain(remote.Addr()) {
 		if addr := h.statedClient(r, hops); addr.IsValid() {
 			r.Client = netip.AddrPortFrom(addr, 0)
 		}
@@ -116,7 +110,7 @@ func (h *handler) statedClient(r *message.Request, hops string) netip.Addr {
 	for n := 1; n <= maxHops; n++ {
 		at := strings.LastIndexByte(hops, ',')
 		addr := parseAddr(hops[at+1:])
-		if n == counted || counted == 0 && (at < 0 || !h.trusted.contain(addr)) {
+		if n == counted || counted == 0 && (at < 0 || !h.trusted.Contain(addr)) {
 			return addr
 		}
 		hops = hops[:max(at, 0)]

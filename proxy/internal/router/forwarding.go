@@ -11,6 +11,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/forward"
 	"supercluster/proxy/internal/message"
@@ -111,7 +112,7 @@ func (f *forwarding) send(q *message.Request, cluster string, to forward.Destina
 		if mirror.Cluster == nil || !happens(m.GetRuntimeFraction().GetDefaultValue()) {
 			continue
 		}
-		if name, port := message.SplitPort(q.Authority); !m.GetDisableShadowHostSuffixAppend() {
+		if name, port := routing.SplitPort(q.Authority); !m.GetDisableShadowHostSuffixAppend() {
 			mirror.Authority = name + "-shadow" + port
 		}
 		to.Mirrors = append(to.Mirrors, mirror)
@@ -140,7 +141,7 @@ func (f *forwarding) choose(to forward.Destination) *share {
 func (f *forwarding) edit(q *message.Request) bool {
 	if host := f.host.Expand(q); host != "" {
 		q.Header.Add("x-envoy-original-host", q.Authority)
-		if q.Authority = host; !validAuthority(host) {
+		if q.Authority = host; !routing.ValidAuthority(host) {
 			return false
 		}
 	}
@@ -150,7 +151,7 @@ func (f *forwarding) edit(q *message.Request) bool {
 	}
 	q.Header.Add("x-envoy-original-path", q.Target)
 	q.Target = f.rewrite.target(q)
-	return validTarget(q.Target, true)
+	return routing.ValidTarget(q.Target, true)
 }
 
 func happens(p *typev3.FractionalPercent) bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/stats"
@@ -20,8 +21,9 @@ import (
 type handler struct {
 	table    *Table
 	settings *pb.GatewayListener
+	slashes  routing.Slashes
 	// trusted are the peers that may state the client in clientHeader.
-	trusted      networks
+	trusted      routing.Networks
 	clientHeader string
 	separate     separateHosts
 	// fixed, if set, handles all requests instead of the routes.
@@ -39,6 +41,7 @@ func (t *Table) Handler(l *pb.BuiltinListener, counts *stats.Listener, finished 
 	}
 	s := l.GetSettings()
 	h := &handler{table: t, settings: s, clientHeader: ir.ClientHeaderOf(s), separate: newSeparateHosts(s.GetSeparateHosts()), counts: counts, finished: finished}
+	h.slashes = routing.Slashes{Normalize: s.GetNormalizeSlashes(), Keep: s.GetKeepSlashes()}
 	if h.clientHeader != "" {
 		h.trusted = cidr.Networks(s.GetTrustedNetworks())
 	}
@@ -122,6 +125,21 @@ func (h *handler) route(r *message.Request) action {
 		}
 	}
 	return actionFunc(noRoute)
+}
+
+// normalize gives a request the host and the target that routes see, and reports whether both are valid.
+// OriginalTarget becomes what a backend receives without a rewrite.
+func (h *handler) normalize(r *message.Request) bool {
+	r.Authority = routing.NormalizeAuthority(r.Authority)
+	r.OriginalAuthority = r.Authority
+	if !routing.ValidAuthority(r.Authority) || !routing.ValidTarget(r.Target, !strings.HasPrefix(r.Protocol, "HTTP/1")) {
+		return false
+	}
+	routed, forwarded, ok := routing.NormalizeTarget(r.Target, h.slashes)
+	if ok {
+		r.Target, r.OriginalTarget = routed, forwarded
+	}
+	return ok
 }
 
 func noRoute(r *message.Request) *message.Response { return r.Fail("NR", http.StatusNotFound, "") }

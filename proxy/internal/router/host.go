@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
 	"supercluster/proxy/internal/filter"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/stats"
@@ -46,7 +47,7 @@ type host struct {
 
 // entry is a compiled xDS route.
 type entry struct {
-	match
+	routing.Match
 	action action
 	info   message.RouteInfo
 	// forwarding holds the usual action, for the same reason as host.few.
@@ -127,8 +128,9 @@ func (c *compiler) entry(e *entry, r *routev3.Route) {
 		Name: r.GetName(), Tenant: owner["tenant"].GetStringValue(), Namespace: owner["namespace"].GetStringValue(), Unlogged: metadata[unloggedMetadata] != nil,
 	}
 	unknown := implemented.Check(r)
-	if e.match = c.match(r.GetMatch()); c.err != nil || unknown != nil && implemented.Check(r.GetMatch()) != nil {
-		e.match = match{} // any request could be meant, and must not reach a later route
+	e.Match = c.match(r.GetMatch())
+	if c.err != nil || unknown != nil && implemented.Check(r.GetMatch()) != nil {
+		e.Match = routing.Match{} // any request could be meant, and must not reach a later route
 	}
 	c.fail(unknown)
 	edits := &pb.BuiltinRoute{}
@@ -141,9 +143,9 @@ func (c *compiler) entry(e *entry, r *routev3.Route) {
 	switch direct := r.GetDirectResponse(); {
 	case r.GetRoute() != nil:
 		e.action = &e.forwarding
-		c.forwarding(&e.forwarding, r.GetRoute(), edits, e.start, filters)
+		c.forwarding(&e.forwarding, r.GetRoute(), edits, e.Start, filters)
 	case r.GetRedirect() != nil:
-		e.action = behind(filters, c.redirect(r.GetRedirect(), edits, e.start))
+		e.action = behind(filters, c.redirect(r.GetRedirect(), edits, e.Start))
 	case direct.GetStatus() >= http.StatusOK:
 		e.action = behind(filters, answer{int(direct.GetStatus()), direct.GetBody().GetInlineString()})
 	default:
@@ -191,7 +193,7 @@ func (h *host) index() {
 	}
 	h.byStart = map[string][]int{}
 	for n := range h.entries {
-		start := h.entries[n].start
+		start := h.entries[n].Start
 		h.byStart[start] = append(h.byStart[start], n)
 		if at, found := slices.BinarySearch(h.lengths, len(start)); !found {
 			h.lengths = slices.Insert(h.lengths, at, len(start))
@@ -203,7 +205,7 @@ func (h *host) index() {
 func (h *host) find(q *message.Request) *entry {
 	if h.byStart == nil {
 		for n := range h.entries {
-			if h.entries[n].matches(q) {
+			if h.entries[n].Matches(q.Method, q.Path, q) {
 				return &h.entries[n]
 			}
 		}
@@ -219,7 +221,7 @@ func (h *host) find(q *message.Request) *entry {
 			if n > first {
 				break
 			}
-			if h.entries[n].matches(q) {
+			if h.entries[n].Matches(q.Method, q.Path, q) {
 				first, found = n, &h.entries[n]
 			}
 		}

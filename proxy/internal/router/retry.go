@@ -71,8 +71,13 @@ func (c *compiler) responseTests(on string, retry *routev3.RetryPolicy) (tests [
 		tests = append(tests, func(res *message.Response) bool { return slices.Contains(statuses, uint32(res.Status)) })
 	case on == "retriable-headers":
 		for _, h := range retry.GetRetriableHeaders() {
-			name, holds := h.GetName(), c.header(h)
-			tests = append(tests, func(res *message.Response) bool { return holds(res.Header.Lookup(name)) })
+			accepts, options := c.header(h)
+			tests = append(tests, func(res *message.Response) bool {
+				if value, found := res.Header.Lookup(h.GetName()); found {
+					return accepts(value) != options.Invert
+				}
+				return options.IfMissing
+			})
 		}
 	default:
 		c.fail(fmt.Errorf("the built-in proxy does not support retries on %s", on))

@@ -11,6 +11,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/routing"
 	"supercluster/proxy/internal/message"
 	"supercluster/proxy/internal/variables"
 	"supercluster/xds/ir"
@@ -107,7 +108,7 @@ func (a *redirect) serve(q *message.Request) *message.Response {
 	}
 	scheme, host, target := cmp.Or(a.scheme, q.Scheme()), q.Authority, q.OriginalTarget
 	if a.dropPort || scheme != q.Scheme() {
-		host, _ = message.SplitPort(host)
+		host, _ = routing.SplitPort(host)
 	}
 	if a.rewrite != nil {
 		target = a.rewrite.target(q)

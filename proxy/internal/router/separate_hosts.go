@@ -3,6 +3,7 @@ package router
 import (
 	"strings"
 
+	"supercluster/internal/routing"
 	"supercluster/proxy/internal/message"
 	"supercluster/xds/ir"
 )
@@ -29,10 +30,9 @@ func (s separateHosts) entryFor(host string) string {
 	if s[name] && !strings.HasPrefix(name, ".") {
 		return name
 	}
-	for at := max(1, len(name)-maxName); at < len(name); at++ {
-		if name[at] == '.' && s[name[at:]] {
-			return name[at:]
-		}
+	name = routing.NextWildcard(name)
+	for name != "" && !s[name] {
+		name = routing.NextWildcard(name)
 	}
-	return ""
+	return name
 }

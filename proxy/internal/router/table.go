@@ -14,13 +14,10 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
-	"supercluster/proxy/internal/message"
+	"supercluster/internal/routing"
 	"supercluster/proxy/internal/stats"
 	"supercluster/proxy/internal/upstream"
 )
-
-// maxName is the length of the longest host name.
-const maxName = 253
 
 // Table has the virtual hosts of a proxy.
 type Table struct {
@@ -131,18 +128,13 @@ func (t *Table) indexOf(domain string) (map[string]*host, string) {
 
 // hostFor returns the most specific host for a Host header, or nil.
 func (t *Table) hostFor(authority string) *host {
-	name, _ := message.SplitPort(authority)
-	name = strings.ToLower(name)
+	name := routing.HostName(authority)
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	h, ok := t.exact[name]
-	for at := max(1, len(name)-maxName); !ok && at < len(name); at++ {
-		if name[at] == '.' {
-			h, ok = t.wildcards[name[at:]]
-		}
-	}
-	if !ok {
-		return t.wildcards[""]
+	h := t.exact[name]
+	for h == nil && name != "" {
+		name = routing.NextWildcard(name)
+		h = t.wildcards[name]
 	}
 	return h
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/routing"
 	"supercluster/proxy/internal/message"
 	syntax "supercluster/registry/policy/template"
 )
@@ -124,13 +125,12 @@ var variables = map[string]func(q *message.Request, key string) string{
 	syntax.Query: func(q *message.Request, key string) string {
 		_, value, _ := strings.Cut(q.OriginalTarget, "?")
 		if key != "" {
-			value, _ = message.Parameter(q.OriginalTarget, key)
+			value, _ = routing.Parameter(q.OriginalTarget, key)
 		}
 		return value
 	},
 	"host": func(q *message.Request, _ string) string {
-		name, _ := message.SplitPort(q.OriginalAuthority)
-		return strings.ToLower(name)
+		return routing.HostName(q.OriginalAuthority)
 	},
 	"forwarded_for": func(q *message.Request, _ string) string {
 		hops := q.Header.Get("x-forwarded-for")

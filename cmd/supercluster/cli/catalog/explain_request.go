@@ -49,7 +49,7 @@ func explainRequest(a *cli.App, cmd *cobra.Command, q *requestQuery) error {
 		}
 		name, value = strings.ToLower(strings.TrimSpace(name)), strings.TrimSpace(value)
 		if before, repeated := headers[name]; repeated {
-			value = before + "," + value // as Envoy matches a repeated header
+			value = before + "\n" + value // proxies match each line by itself
 		}
 		headers[name] = value
 	}
@@ -81,7 +81,8 @@ func requestHead(q *requestQuery, r *pb.ExplainRouteResponse) string {
 	if r.GetRoute() == nil {
 		return head + "no route matches: the response is 404\n"
 	}
-	head += fmt.Sprintf("route %s: %s\n", r.GetRoute().GetRecord().GetName(), r.GetRoute().GetGoesTo())
+	selected := r.GetRoute().GetRecord()
+	head += fmt.Sprintf("%s %s: %s\n", selected.GetKind(), selected.GetName(), r.GetRoute().GetGoesTo())
 	if r.GetResult() != "" {
 		head += "the request continues as " + r.GetResult() + "\n"
 	}

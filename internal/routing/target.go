@@ -1,14 +1,9 @@
-package router
+package routing
 
 import (
 	"path"
 	"regexp"
 	"strings"
-
-	"golang.org/x/net/http/httpguts"
-
-	"supercluster/proxy/internal/message"
-	"supercluster/xds/urlpath"
 )
 
 var (
@@ -18,52 +13,40 @@ var (
 	dotsWithParameters = regexp.MustCompile(`([/\\](?:\.|%2[eE]){1,2});[^/]*`)
 )
 
-// normalize gives a request the host and the target that routes see, and reports whether both are valid.
-// OriginalTarget becomes what a backend receives without a rewrite. It differs only with keep_slashes.
-func (h *handler) normalize(r *message.Request) bool {
-	if name, port := message.SplitPort(r.Authority); strings.HasSuffix(name, ".") {
-		r.Authority = strings.TrimSuffix(name, ".") + port
-		r.OriginalAuthority = r.Authority
-	}
-	if !validAuthority(r.Authority) || !validTarget(r.Target, !strings.HasPrefix(r.Protocol, "HTTP/1")) {
-		return false
-	}
-	sent, _, _ := strings.Cut(r.Target, "?")
+// Slashes has the path settings of a listener: normalize_slashes and keep_slashes.
+type Slashes struct{ Normalize, Keep bool }
+
+// NormalizeTarget returns the path and query that routes see, and those that a backend receives without a rewrite. They
+// differ only with Keep. The target must pass ValidTarget. ok is false if its path has an escape that must be rejected.
+func NormalizeTarget(target string, s Slashes) (routed, forwarded string, ok bool) {
+	sent, _, _ := strings.Cut(target, "?")
 	if isPlain(sent) {
-		return true
+		return target, target, true
 	}
-	merge, keep, query := h.settings.GetNormalizeSlashes(), h.settings.GetKeepSlashes(), r.Target[len(sent):]
-	if !validEscapes(sent, keep) {
-		return false
+	if !validEscapes(sent, s.Keep) {
+		return "", "", false
 	}
-	if merge && !keep {
+	query := target[len(sent):]
+	if s.Normalize && !s.Keep {
 		sent = unescapeSeparators.Replace(sent)
 	}
 	if strings.Contains(sent, ";") {
 		sent = dotsWithParameters.ReplaceAllString(sent, "$1")
 	}
-	forwarded := urlpath.Normalized(strings.ReplaceAll(sent, `\`, "/"))
-	routed := forwarded
-	if merge {
+	forwarded = Normalized(strings.ReplaceAll(sent, `\`, "/"))
+	routed = forwarded
+	if s.Normalize {
 		var dots bool
 		// A backend might not resolve the dot segments, and serve a path that no route has matched.
-		if routed, dots = mergeSlashes(unescapeSlashes.Replace(forwarded)); dots || !keep {
+		if routed, dots = mergeSlashes(unescapeSlashes.Replace(forwarded)); dots || !s.Keep {
 			forwarded = routed
 		}
 	}
-	r.Target, r.OriginalTarget = routed+query, forwarded+query
-	return true
+	return routed + query, forwarded + query, true
 }
 
-// validAuthority also rejects a port that is not a number, with which a backend could see another host.
-func validAuthority(authority string) bool {
-	name, port := message.SplitPort(authority)
-	return name != "" && httpguts.ValidHostHeader(name) && !strings.Contains(name, "%") &&
-		(name[0] == '[' && name[len(name)-1] == ']' || !strings.Contains(name, ":")) && len(strings.TrimRight(port, "0123456789")) <= 1
-}
-
-// validTarget accepts bytes beyond ASCII only if binary is set. Envoy accepts them except in HTTP/1.
-func validTarget(target string, binary bool) bool {
+// ValidTarget accepts bytes beyond ASCII only if binary is set. Envoy accepts them except in HTTP/1.
+func ValidTarget(target string, binary bool) bool {
 	for n := range len(target) {
 		if c := target[n]; c <= ' ' || c == 0x7f || c == '#' || c > 0x7f && !binary {
 			return false
@@ -80,7 +63,7 @@ func isPlain(path string) bool {
 			if path[n-1] == '/' {
 				return false
 			}
-		case !urlpath.Unreserved(c):
+		case !Unreserved(c):
 			return false
 		}
 	}
@@ -94,7 +77,7 @@ func validEscapes(path string, strict bool) bool {
 		if path[n] != '%' {
 			continue
 		}
-		if c, ok := urlpath.Unescape(path[n:]); ok && c != 0 {
+		if c, ok := Unescape(path[n:]); ok && c != 0 {
 			continue
 		} else if ok || strict {
 			return false
@@ -111,7 +94,7 @@ func validEscapes(path string, strict bool) bool {
 // cutHexDigit removes a leading hexadecimal digit, which may be escaped.
 func cutHexDigit(s string) (rest string, found bool) {
 	const digits = "0123456789abcdefABCDEF"
-	if c, ok := urlpath.Unescape(s); ok {
+	if c, ok := Unescape(s); ok {
 		return s[3:], strings.IndexByte(digits, c) >= 0
 	}
 	if s == "" {
@@ -128,4 +111,17 @@ func mergeSlashes(p string) (merged string, dots bool) {
 		merged += "/"
 	}
 	return merged, dots
+}
+
+// Parameter returns the first query parameter of a target with a name, without decoding it.
+func Parameter(target, name string) (string, bool) {
+	_, all, _ := strings.Cut(target, "?")
+	for all != "" {
+		var pair string
+		pair, all, _ = strings.Cut(all, "&")
+		if key, value, _ := strings.Cut(pair, "="); key == name {
+			return value, true
+		}
+	}
+	return "", false
 }
