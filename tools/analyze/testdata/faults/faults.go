@@ -48,6 +48,7 @@ func NewCode(err error, d time.Duration, names []string) error {
 // Objects requires resolved identifiers. Read may return io.EOF only unwrapped, so the comparison is correct.
 func Objects(r io.Reader) bool {
 	signals := make(chan os.Signal)
+	//lint:ignore SA1017 vet reports the same
 	signal.Notify(signals, os.Interrupt) // want sigchanyzer
 	_, err := r.Read(nil)
 	return err == io.EOF
