@@ -159,10 +159,15 @@ server {
     location /grpc { grpc_pass 127.0.0.1:@B1@; }
 }`})
 	p.onEachSide("buffering", "forwarded while it arrives", func(p *pair, s *side, exact bool) {
-		for path, buffers := range map[string]bool{"/": exact, "/off": s == p.gateway && p.states("buffers all bodies"), "/stream": false, "/grpc": false} {
+		// For HTTP/1.0, NGINX and Envoy buffer only chunked bodies, but the built-in proxy buffers all.
+		buffersAll := s == p.gateway && e == builtin
+		for path, buffers := range map[string]bool{"/": exact, "/off": buffersAll, "/stream": false, "/grpc": false} {
 			p.expectBuffering(s, path, buffers)
 		}
 	})
+	if p.states("buffers all bodies") != (e == builtin) {
+		t.Error("only the report for the built-in proxy must state that the gateway buffers all bodies")
+	}
 	p.cases("chunks for HTTP/1.0", request{method: "POST", path: "/off", headers: chunked, body: "1\r\na\r\n0\r\n\r\n", want: observation{"request.content-length": "1"}})
 	p.onEachSide("delay", "instead of being delayed", func(p *pair, s *side, exact bool) {
 		if exact {

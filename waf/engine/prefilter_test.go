@@ -15,14 +15,14 @@ import (
 	"supercluster/waf/samples"
 )
 
-// outcome omits where a rule matched first, which depends on the order of a map.
-func outcome(t *testing.T, e *engine.Engine, r *engine.Request) string {
+// outcome omits where a rule matched first, which depends on the order of a map. blocked is true if rules rejected the request.
+func outcome(t *testing.T, e *engine.Engine, r *engine.Request) (text string, blocked bool) {
 	v, err := e.Judge(t.Context(), r)
 	var matched []int
 	for _, m := range v.Matches {
 		matched = append(matched, m.Rule)
 	}
-	return fmt.Sprint(v.Refused, v.Status, v.Suspect, matched, err)
+	return fmt.Sprint(v.Refused, v.Status, v.Suspect, matched, err), v.Refused && len(matched) > 0
 }
 
 // varied returns a request with another letter case, or with a value that is long enough for sequences.
@@ -56,11 +56,21 @@ func TestPrefilter_ChangesNoVerdict(t *testing.T) {
 		p := &pb.Waf{Paranoia: level + 1}
 		e, reference := engineOf(t, p), engine.Unfiltered(t, p)
 		engine.ForSeeds(t, func(t *testing.T, random *rand.Rand) {
-			for _, n := range random.Perm(len(attacks))[:100] {
+			const sample = 100
+			blocked := 0
+			for _, n := range random.Perm(len(attacks))[:sample] {
 				r := varied(random, *attacks[n].Request)
-				if got, want := outcome(t, e, r), outcome(t, reference, r); got != want {
+				got, rejected := outcome(t, e, r)
+				if rejected {
+					blocked++
+				}
+				if want, _ := outcome(t, reference, r); got != want {
 					t.Errorf("paranoia %d, %q with the body %q:\n got %s\nwant %s", p.GetParanoia(), r.URI, r.Body, got, want)
 				}
+			}
+			// Two engines that block nothing would also agree. Many samples need a higher paranoia level to be blocked.
+			if blocked < sample/3 {
+				t.Errorf("paranoia %d blocks only %d of %d attacks", p.GetParanoia(), blocked, sample)
 			}
 		})
 	}
