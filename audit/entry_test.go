@@ -81,7 +81,7 @@ func TestLine_RedactsCredentials(t *testing.T) {
 }
 
 func TestRecord_BoundsLines(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1")
+	n := newNode(t, newFakeRegion(t), "n1")
 	long := strings.Repeat("\x01", 1<<20)
 	e := &Entry{Actor: long, Tenant: long, Namespace: long, Reason: long, Names: slices.Repeat([]string{long}, 100)}
 	n.Record(e)
@@ -113,7 +113,7 @@ func TestLines_ForwardAndBackwardAgree(t *testing.T) {
 
 // BenchmarkRecord includes the writer, because Admit waits for it.
 func BenchmarkRecord(b *testing.B) {
-	n := newNode(b, newFakeRegion(), "n1", func(c *Config) { c.FileSize, c.MaxSize, c.Buffer = 64<<20, 128<<20, 4<<20 })
+	n := newNode(b, newFakeRegion(b), "n1", func(c *Config) { c.FileSize, c.MaxSize, c.Buffer = 64<<20, 128<<20, 4<<20 })
 	e := fullEntry()
 	b.ReportAllocs()
 	for b.Loop() {

@@ -34,7 +34,7 @@ func (n *node) contents() (all []byte) {
 func TestExportFile_SurvivesOutageRotationAndRestart(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "later", "audit.jsonl")
-		n := newNode(t, newFakeRegion(), "n1", fiveToAFile, func(c *Config) { c.ExportFile = path })
+		n := newNode(t, newFakeRegion(t), "n1", fiveToAFile, func(c *Config) { c.ExportFile = path })
 		n.record(1, 7)
 		if time.Sleep(time.Second); n.counts.fileFailing.Load() != 1 {
 			t.Error("an export to a missing directory does not fail")
@@ -80,7 +80,7 @@ func TestExportOTLP(t *testing.T) {
 	collector.RegisterLogsServiceServer(server, r)
 	go func() { _ = server.Serve(listener) }()
 	defer server.Stop()
-	n := newNode(t, newFakeRegion(), "n1", func(c *Config) {
+	n := newNode(t, newFakeRegion(t), "n1", func(c *Config) {
 		c.ExportOTLP = "http://" + listener.Addr().String()
 		c.Getenv = func(name string) string {
 			return map[string]string{"OTEL_EXPORTER_OTLP_HEADERS": "api-key=a%20b"}[name]

@@ -39,7 +39,7 @@ func (n *node) leaveSpace(free int) {
 
 func TestFullDisk_LosesNothingAndHeals(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1", func(c *Config) { c.Buffer = 4 << 10 })
+		n := newNode(t, newFakeRegion(t), "n1", func(c *Config) { c.Buffer = 4 << 10 })
 		n.leaveSpace(1000)
 		var want []string
 		fill := func(p Priority) (err error) {
@@ -85,7 +85,7 @@ func TestFullDisk_LosesNothingAndHeals(t *testing.T) {
 
 func TestFullDisk_ShutdownPrintsWaitingEntries(t *testing.T) {
 	var logged bytes.Buffer
-	n := newNode(t, newFakeRegion(), "n1", func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
+	n := newNode(t, newFakeRegion(t), "n1", func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 	n.leaveSpace(0)
 	n.record(1, 2)
 	if err := n.RecordSync(t.Context(), put("secret")); !fault.Is(err, fault.Exhausted) {
@@ -101,7 +101,7 @@ func TestFullDisk_ShutdownPrintsWaitingEntries(t *testing.T) {
 
 func TestAdmit_WaitsForASlowDisk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1", func(c *Config) { c.Buffer = 1 << 10 })
+		n := newNode(t, newFakeRegion(t), "n1", func(c *Config) { c.Buffer = 1 << 10 })
 		for stall, want := range map[time.Duration]bool{slowDiskWait / 2: true, slowDiskWait * 2: false} {
 			n.requests <- func() { time.Sleep(stall) }
 			n.record(1, 20)
@@ -114,7 +114,7 @@ func TestAdmit_WaitsForASlowDisk(t *testing.T) {
 }
 
 func TestRecordSync_WritesBeforeItReturns(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1")
+	n := newNode(t, newFakeRegion(t), "n1")
 	var callers sync.WaitGroup
 	for range 8 {
 		callers.Go(func() {
@@ -131,7 +131,7 @@ func TestRecordSync_WritesBeforeItReturns(t *testing.T) {
 }
 
 func TestWriter_DoesNotAppendToADeletedFile(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1")
+	n := newNode(t, newFakeRegion(t), "n1")
 	must(t, n.RecordSync(t.Context(), put("gone")))
 	must(t, os.RemoveAll(n.config.Dir))
 	want := n.record(1, 2)
@@ -143,7 +143,7 @@ func TestWriter_DoesNotAppendToADeletedFile(t *testing.T) {
 }
 
 func TestRun_RejectsAnotherNodesDirectory(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1")
+	n := newNode(t, newFakeRegion(t), "n1")
 	run := func(dir, want string) {
 		cfg := n.config
 		cfg.Node, cfg.Dir = "n2", dir
@@ -163,7 +163,7 @@ func TestRun_RejectsAnotherNodesDirectory(t *testing.T) {
 
 func TestRetention_BySize(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1", fiveToAFile, func(c *Config) { c.MaxSize = 3 * c.FileSize })
+		n := newNode(t, newFakeRegion(t), "n1", fiveToAFile, func(c *Config) { c.MaxSize = 3 * c.FileSize })
 		all := n.record(1, 42)
 		_, err := n.checkpoint(t.Context())
 		must(t, err)
@@ -186,7 +186,7 @@ func TestRetention_BySize(t *testing.T) {
 
 func TestRetention_ByAge(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1", func(c *Config) { c.FileAge, c.Retention = time.Minute, 5*time.Minute })
+		n := newNode(t, newFakeRegion(t), "n1", func(c *Config) { c.FileAge, c.Retention = time.Minute, 5*time.Minute })
 		n.record(1, 3)
 		time.Sleep(3 * time.Minute)
 		later := n.record(4, 6)
@@ -208,7 +208,7 @@ func TestRetention_ByAge(t *testing.T) {
 }
 
 func TestRetention_FileWithoutEntriesExpiresByItsAge(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1", fiveToAFile, func(c *Config) { c.Retention = time.Hour })
+	n := newNode(t, newFakeRegion(t), "n1", fiveToAFile, func(c *Config) { c.Retention = time.Hour })
 	n.record(1, 12)
 	_, err := n.checkpoint(t.Context())
 	must(t, err)
@@ -226,7 +226,7 @@ func TestRetention_FileWithoutEntriesExpiresByItsAge(t *testing.T) {
 }
 
 func TestClockSetBack(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1")
+	n := newNode(t, newFakeRegion(t), "n1")
 	n.mu.Lock()
 	n.clock = time.Now().Add(time.Hour).UnixNano()
 	n.mu.Unlock()
@@ -242,7 +242,7 @@ func TestClockSetBack(t *testing.T) {
 
 func TestFlood_IsBoundedAndCounted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1", func(c *Config) { c.Buffer = 1 << 30 })
+		n := newNode(t, newFakeRegion(t), "n1", func(c *Config) { c.Buffer = 1 << 30 })
 		flood := func(calls int, entry func(i int) *Entry) (allowed int) {
 			for i := range calls {
 				if n.AllowFailure(entry(i)) {

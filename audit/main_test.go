@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 )
@@ -30,33 +32,22 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// fakeRegion stores anchors, and passes calls to the logs that are running.
+// fakeRegion passes calls to the logs that are running, and counts their proposals.
 type fakeRegion struct {
-	mu         sync.Mutex
+	*memregion.Region
 	membership string
-	anchors    map[string][]byte
-	proposals  int
+	proposals  atomic.Int64
 	// logs is nil for a node that is down.
 	logs map[string]*Log
 }
 
-func newFakeRegion() *fakeRegion {
-	return &fakeRegion{membership: "history/1", anchors: map[string][]byte{}, logs: map[string]*Log{}}
+func newFakeRegion(t testing.TB) *fakeRegion {
+	return &fakeRegion{Region: memregion.New(t), membership: "history/1", logs: map[string]*Log{}}
 }
 
-func (r *fakeRegion) Propose(_ context.Context, op record.Op) (record.Result, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.anchors[op.Txn.Then[0].Key.Name] = op.Txn.Then[0].Value
-	r.proposals++
-	return record.Result{}, nil
-}
-
-func (r *fakeRegion) Get(_ context.Context, k record.Key, _ uint64, _ record.Level) (record.Record, bool, record.Freshness, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	value, ok := r.anchors[k.Name]
-	return record.Record{Value: value}, ok, record.Freshness{}, nil
+func (r *fakeRegion) Propose(ctx context.Context, op record.Op) (record.Result, error) {
+	r.proposals.Add(1)
+	return r.Region.Propose(ctx, op)
 }
 
 func (r *fakeRegion) Leaderless() time.Duration { return 0 }
@@ -123,10 +114,11 @@ func (n *node) start() {
 func (n *node) crash() {
 	_, err := n.snapshot(n.t.Context())
 	must(n.t, err)
-	image, anchors := n.t.TempDir(), maps.Clone(n.region.anchors)
+	image, anchors := n.t.TempDir(), n.region.Rows()
 	must(n.t, os.CopyFS(image, os.DirFS(n.config.Dir)))
 	n.stop()
-	n.config.Dir, n.region.anchors = image, anchors
+	n.config.Dir = image
+	n.region.Restore(anchors)
 }
 
 func put(name string) *Entry {

@@ -17,7 +17,7 @@ import (
 
 func TestList_MergesPagesInTimeOrder(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r, random := newFakeRegion(), rand.New(rand.NewPCG(38, 9))
+		r, random := newFakeRegion(t), rand.New(rand.NewPCG(38, 9))
 		var nodes []*node
 		for _, name := range []string{"n1", "n2", "n3"} {
 			nodes = append(nodes, newNode(t, r, name, func(c *Config) { c.FileSize = 4 * bisectTo }))
@@ -45,7 +45,7 @@ func TestList_MergesPagesInTimeOrder(t *testing.T) {
 // Entries of different nodes have equal times here, because the clock stands still.
 func TestList_FollowsThroughRestarts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		r, random := newFakeRegion(), rand.New(rand.NewPCG(38, 10))
+		r, random := newFakeRegion(t), rand.New(rand.NewPCG(38, 10))
 		nodes := []*node{newNode(t, r, "n1", fiveToAFile), newNode(t, r, "n2"), newNode(t, r, "n3")}
 		nodes[0].record(-3, -1)
 		token := r.list(t, &pb.ListAuditEntriesRequest{NewestFirst: true, PageSize: 2}).follow
@@ -85,7 +85,7 @@ func TestList_FollowsThroughRestarts(t *testing.T) {
 }
 
 func TestList_Filters(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1")
+	n := newNode(t, newFakeRegion(t), "n1")
 	n.Record(fullEntry())
 	n.Record(&Entry{Actor: "bank/token:ci2", Verb: "delete", Kind: "route", Tenant: "shop", Names: []string{`web"2`}, Denied: true, Reason: "put config prod abc"})
 	n.Record(&Entry{Tenant: "shop", TenantUID: "earlier", Names: []string{"old"}})
@@ -121,7 +121,7 @@ func TestList_Filters(t *testing.T) {
 }
 
 func TestReader_NamesMissingNodes(t *testing.T) {
-	r := newFakeRegion()
+	r := newFakeRegion(t)
 	newNode(t, r, "n1")
 	r.logs["down"], r.logs["old"] = nil, nil
 	resp, err := Reader{r}.Verify(t.Context(), &pb.VerifyAuditLogRequest{})

@@ -20,7 +20,7 @@ func TestFullDisk_RaisesAnAlarmAndMarksTheGap(t *testing.T) {
 	for _, crash := range []bool{true, false} {
 		bubble.Test(t, func(t *testing.T) {
 			export := filepath.Join(t.TempDir(), "export")
-			n := newNode(t, newFakeRegion(), "n1", func(c *Config) { c.ExportFile = export })
+			n := newNode(t, newFakeRegion(t), "n1", func(c *Config) { c.ExportFile = export })
 			reader := Reader{n.region}
 			n.leaveSpace(0)
 			n.record(1, 3)
@@ -50,7 +50,7 @@ func TestFullDisk_RaisesAnAlarmAndMarksTheGap(t *testing.T) {
 }
 
 func TestOpen_MarksARunThatCouldNotWriteAHead(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1", func(c *Config) {
+	n := newNode(t, newFakeRegion(t), "n1", func(c *Config) {
 		must(t, os.Mkdir(c.Dir, 0o700))
 		must(t, os.WriteFile(filepath.Join(c.Dir, keyName+".new"), nil, 0o600))
 	})
@@ -61,7 +61,7 @@ func TestOpen_MarksARunThatCouldNotWriteAHead(t *testing.T) {
 
 func TestVerify_SinceAfterATruncation(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1")
+		n := newNode(t, newFakeRegion(t), "n1")
 		n.record(1, 3)
 		n.stop()
 		edit(t, n.files()[0], func(l [][]byte) [][]byte { return l[:2] })

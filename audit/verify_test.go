@@ -68,7 +68,7 @@ func TestVerify_FindsDamage(t *testing.T) {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			for _, running := range []bool{true, false} {
-				n := newNode(t, newFakeRegion(), "n1", fiveToAFile)
+				n := newNode(t, newFakeRegion(t), "n1", fiveToAFile)
 				n.record(1, 14)
 				if problems := n.online(); problems != "" || len(n.files()) != 3 {
 					t.Fatalf("before the damage: %s in %v", problems, n.files())
@@ -102,7 +102,7 @@ func TestVerify_FindsDamage(t *testing.T) {
 }
 
 func TestVerify_FindsAnyChangedByte(t *testing.T) {
-	n := newNode(t, newFakeRegion(), "n1")
+	n := newNode(t, newFakeRegion(t), "n1")
 	n.record(1, 3)
 	n.stop()
 	path := n.files()[0]
@@ -141,7 +141,7 @@ func TestVerify_UsesHeadAndAnchor(t *testing.T) {
 		}, "entries 4 to 6 were removed"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n, earlier := newNode(t, newFakeRegion(), "n1"), filepath.Join(t.TempDir(), "copy")
+			n, earlier := newNode(t, newFakeRegion(t), "n1"), filepath.Join(t.TempDir(), "copy")
 			n.record(1, 3)
 			n.stop()
 			must(t, os.CopyFS(earlier, os.DirFS(n.config.Dir)))
@@ -162,7 +162,7 @@ func TestVerify_UsesHeadAndAnchor(t *testing.T) {
 
 func TestVerify_SinceAndSigner(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1")
+		n := newNode(t, newFakeRegion(t), "n1")
 		n.record(1, 3)
 		time.Sleep(time.Second)
 		since := time.Now()
@@ -191,7 +191,7 @@ func TestVerify_AcceptsACrash(t *testing.T) {
 	for name, tail := range map[string]string{"kill": "", "torn line": `{"sequence":7,"ti`, "power loss": "\x00\x00\x00 rest\"}\nmore\n"} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				n := newNode(t, newFakeRegion(), "n1")
+				n := newNode(t, newFakeRegion(t), "n1")
 				want := n.record(1, 3)
 				time.Sleep(anchorEvery + signEvery/2)
 				want = append(want, n.record(4, 6)...)
@@ -215,7 +215,7 @@ func TestVerify_AcceptsACrash(t *testing.T) {
 
 func TestVerify_AcceptsARestoreOrReplacement(t *testing.T) {
 	for _, keepsDirectory := range []bool{true, false} {
-		n := newNode(t, newFakeRegion(), "n1")
+		n := newNode(t, newFakeRegion(t), "n1")
 		n.record(1, 3)
 		if n.stop(); !keepsDirectory {
 			must(t, os.RemoveAll(n.config.Dir))
@@ -234,15 +234,16 @@ func TestVerify_AcceptsARestoreOrReplacement(t *testing.T) {
 
 func TestAnchor_OncePerMinuteWithNewEntries(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		n := newNode(t, newFakeRegion(), "n1")
+		n := newNode(t, newFakeRegion(t), "n1")
 		for i := range 4 {
 			n.record(1, 50)
 			time.Sleep(anchorEvery / 2 * time.Duration(1+i/3*4))
 		}
 		report, err := n.verify(t.Context(), time.Time{})
 		must(t, err)
-		if n.stop(); n.region.proposals != 2 || report.GetAnchored() != 200 || report.GetSigned() != 200 {
-			t.Errorf("%d proposals, %v", n.region.proposals, report)
+		n.stop()
+		if n.region.proposals.Load() != 2 || report.GetAnchored() != 200 || report.GetSigned() != 200 {
+			t.Errorf("%d proposals, %v", n.region.proposals.Load(), report)
 		}
 	})
 }

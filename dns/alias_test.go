@@ -7,7 +7,6 @@ import (
 	mdns "github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/consulname"
 )
 
@@ -36,7 +35,7 @@ func TestHostNamesAndPortlessInstances(t *testing.T) {
 		&pb.Instance{Service: "batch", Id: "b@n1", Node: "n1", Address: "10.0.0.2", Consul: &pb.ConsulService{Id: "b"}},
 		&pb.Instance{Service: consulname.NodeService, Id: "n1", Address: "10.0.0.2", ConsulNode: &pb.ConsulNode{Name: "n1"}},
 	)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	for _, c := range []struct {
 		name string
 		kind uint16
@@ -67,7 +66,7 @@ func TestHostNamesAndPortlessInstances(t *testing.T) {
 func TestOrdinaryServiceWithTheNameOfTheNodes(t *testing.T) {
 	s := newStore(t)
 	s.register(&pb.Instance{Service: consulname.NodeService, Address: "10.0.0.1", Port: 80})
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	const name = consulname.NodeService + ".service.sc.internal."
 	if got, want := summary(ask(t, r, question(name, mdns.TypeA), viaUDP)), "NOERROR | "+name+" A 10.0.0.1 |"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -78,7 +77,7 @@ func TestOrdinaryServiceWithTheNameOfTheNodes(t *testing.T) {
 func TestOneAliasInEachResponse(t *testing.T) {
 	s := newStore(t)
 	s.register(&pb.Instance{Service: "rds", Address: "a.example.org", Port: 1}, &pb.Instance{Service: "rds", Address: "b.example.org", Port: 1})
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	seen := map[string]bool{}
 	for range 64 {
 		seen[addresses(ask(t, r, question("rds.service.sc.internal.", mdns.TypeA), viaUDP))] = true

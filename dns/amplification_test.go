@@ -9,7 +9,6 @@ import (
 	mdns "github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 )
 
 func bigService(t testing.TB, instances int) *store {
@@ -26,7 +25,7 @@ func bigService(t testing.TB, instances int) *store {
 // its size.
 func TestAmplification(t *testing.T) {
 	s := bigService(t, 100)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	r.ages = oldIf(func([16]byte) bool { return true })
 	for _, name := range []string{"big.service.sc.internal.", "none.service.sc.internal.", "sc.internal.", "x.sc.internal.", "0a000001.addr.sc.internal.", "ns.sc.internal.", "."} {
 		for _, kind := range []uint16{mdns.TypeA, mdns.TypeAAAA, mdns.TypeSRV, mdns.TypeTXT, mdns.TypeSOA, mdns.TypeNS, mdns.TypeANY} {
@@ -67,7 +66,7 @@ func TestAmplification(t *testing.T) {
 // dig gets all records over TCP, since the response is too large for UDP.
 func TestDig_FromAnotherMachine(t *testing.T) {
 	reg := bigService(t, 20)
-	s := New(Config{View: func() *registry.View { return reg.view }, RatePerSource: -1, Addr: "127.0.0.1:0", Trusted: []netip.Prefix{}})
+	s := New(Config{View: reg.View, RatePerSource: -1, Addr: "127.0.0.1:0", Trusted: []netip.Prefix{}})
 	runServer(t, s)
 	if out := dig(t, s, "big.service.sc.internal", "+ignore"); !strings.Contains(out, "flags: qr aa tc rd") {
 		t.Errorf("over UDP:\n%s", out)

@@ -100,9 +100,9 @@ func lines(rrs []mdns.RR) []string {
 
 func TestAnswers(t *testing.T) {
 	s := example(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	soa := func(zone string) []string {
-		return []string{fmt.Sprintf("%[1]s 3 IN SOA ns.%[1]s hostmaster.%[1]s %[2]d 3600 600 86400 3", zone, s.view.At().Data)}
+		return []string{fmt.Sprintf("%[1]s 3 IN SOA ns.%[1]s hostmaster.%[1]s %[2]d 3600 600 86400 3", zone, s.View().At().Data)}
 	}
 	ok, nx, refused := mdns.RcodeSuccess, mdns.RcodeNameError, mdns.RcodeRefused
 	const domain = "sc.internal."
@@ -261,7 +261,7 @@ func TestAnswers(t *testing.T) {
 // A change of the registry is visible in the next response, even if the name was cached.
 func TestAnswers_FollowTheView(t *testing.T) {
 	s := example(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	m := question("down.service.sc.internal.", mdns.TypeA)
 	if got := ask(t, r, m, viaUDP); len(got.Answer) != 0 {
 		t.Fatalf("before the first success: %v", got.Answer)
@@ -274,24 +274,15 @@ func TestAnswers_FollowTheView(t *testing.T) {
 	if got := ask(t, r, m, viaUDP); len(got.Answer) != 1 || got.Answer[0].Header().Ttl != shortTTL {
 		t.Fatalf("critical, so the last known one: %v", got)
 	}
-	closed, _, err := registry.PutServiceOp(s.view, &pb.Service{Name: "down", FailClosed: true}, 0, registry.Write{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.apply(closed)
+	closed, _, err := registry.PutServiceOp(s.View(), &pb.Service{Name: "down", FailClosed: true}, 0, registry.Write{})
+	s.Must(closed, err)
 	if got := ask(t, r, m, viaUDP); len(got.Answer) != 0 || got.Rcode != mdns.RcodeSuccess {
 		t.Fatalf("critical and fail-closed: %v", got)
 	}
-	undefined, err := registry.DeleteResourceOp(s.view, registry.RefTo(record.KindService, "", "", "down"), 0, registry.Write{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.apply(undefined)
-	op, err := registry.DeregisterOp(s.view, registry.ServiceOf("", "", "down").Instance("d1"), registry.Write{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.apply(op)
+	undefined, err := registry.DeleteResourceOp(s.View(), registry.RefTo(record.KindService, "", "", "down"), 0, registry.Write{})
+	s.Must(undefined, err)
+	op, err := registry.DeregisterOp(s.View(), registry.ServiceOf("", "", "down").Instance("d1"), registry.Write{})
+	s.Must(op, err)
 	if got := ask(t, r, m, viaUDP); got.Rcode != mdns.RcodeNameError {
 		t.Fatalf("deregistered: %v", got)
 	}
@@ -311,7 +302,7 @@ func TestAnswers_Shuffled(t *testing.T) {
 	for i := range n {
 		s.register(&pb.Instance{Service: "web", Id: fmt.Sprint(i), Address: fmt.Sprintf("10.0.0.%d", i+1), Port: 80})
 	}
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	first := map[string]int{}
 	const asked = 2000
 	for range asked {
@@ -330,7 +321,7 @@ func TestAnswers_Shuffled(t *testing.T) {
 
 func TestMessages(t *testing.T) {
 	s := example(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	const web = "web.service.sc.internal."
 	tests := []struct {
 		name string

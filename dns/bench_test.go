@@ -11,7 +11,6 @@ import (
 	mdns "github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 )
 
 // BenchmarkAnswer measures a response without the network.
@@ -24,7 +23,7 @@ func BenchmarkAnswer(b *testing.B) {
 			s.register(three(name)...)
 			packets[i] = pack(b, name+".service.sc.internal.", mdns.TypeA)
 		}
-		r := newResponder(b, func() *registry.View { return s.view })
+		r := newResponder(b, s.View)
 		b.Run(fmt.Sprintf("names=%d", names), func(b *testing.B) {
 			b.ReportAllocs()
 			work := newScratch()
@@ -36,7 +35,7 @@ func BenchmarkAnswer(b *testing.B) {
 		})
 	}
 	s := example(b)
-	r := newResponder(b, func() *registry.View { return s.view })
+	r := newResponder(b, s.View)
 	for name, kind := range map[string]uint16{"web.service.sc.internal.": mdns.TypeSRV, "none.service.sc.internal.": mdns.TypeA} {
 		packet := pack(b, name, kind)
 		b.Run(name+mdns.TypeToString[kind], func(b *testing.B) {
@@ -90,7 +89,7 @@ func BenchmarkServer(b *testing.B) {
 		wg.Wait()
 	})
 	b.Run("ours", func(b *testing.B) {
-		srv := serve(b, Config{View: func() *registry.View { return s.view }, RatePerSource: -1})
+		srv := serve(b, Config{View: s.View, RatePerSource: -1})
 		load(b, srv.Addr(), packet)
 	})
 	b.Run("library", func(b *testing.B) {

@@ -14,9 +14,9 @@ import (
 func TestCache_DoesNotKeepReplacedServices(t *testing.T) {
 	s := newStore(t)
 	s.register(three("web")...)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	r.answer(newScratch(), pack(t, "web.service.sc.internal.", mdns.TypeA), viaUDP)
-	service, _ := s.view.Service(registry.ServiceOf("", "", "web"))
+	service, _ := s.View().Service(registry.ServiceOf("", "", "web"))
 	replaced := weak.Make(service)
 	s.register(&pb.Instance{Service: "web", Id: "new", Address: "10.0.0.9", Port: 80})
 	if runtime.GC(); replaced.Value() != nil {

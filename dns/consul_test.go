@@ -34,7 +34,7 @@ func consulResponder(t testing.TB, domain string, c Catalog) *responder {
 	if c != nil {
 		catalog.Store(&c)
 	}
-	return newResponder(t, func() *registry.View { return s.view }).withConsul(z, &catalog)
+	return newResponder(t, s.View).withConsul(z, &catalog)
 }
 
 func instances(n int) Result {

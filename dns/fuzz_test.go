@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	mdns "github.com/miekg/dns"
-
-	"supercluster/registry"
 )
 
 // FuzzAnswer tests I2: any packet gets a response that can be parsed and fits, or none.
@@ -36,7 +34,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(append(append(bytes.Clone(head), bytes.Repeat([]byte{1, 'a'}, 127)...), 0, 0, 1, 0, 1))
 
 	s := regions(f)
-	r := newResponder(f, func() *registry.View { return s.view })
+	r := newResponder(f, s.View)
 	r.ages = oldIf(func([16]byte) bool { return true })
 	work := newScratch()
 	f.Fuzz(func(t *testing.T, packet []byte) {

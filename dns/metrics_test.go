@@ -6,14 +6,12 @@ import (
 	mdns "github.com/miekg/dns"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
-
-	"supercluster/registry"
 )
 
 func TestMetrics(t *testing.T) {
 	reader := sdkmetric.NewManualReader()
 	s := example(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	r.metrics = newMetrics(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("dns"))
 	ask(t, r, question("web.service.sc.internal.", mdns.TypeA), viaUDP)
 	ask(t, r, question("none.service.sc.internal.", mdns.TypeA), viaUDP)

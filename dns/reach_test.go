@@ -7,7 +7,6 @@ import (
 	mdns "github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/plan"
 )
 
@@ -15,7 +14,7 @@ import (
 // soon.
 func TestRegions_FollowTheirOrder(t *testing.T) {
 	s := regions(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	var reach *plan.Reach
 	r.reach = func() *plan.Reach { return reach }
 	region := func(alias byte, state plan.State, cost int) plan.RegionReach {
@@ -48,7 +47,7 @@ func TestRegions_FollowTheirOrder(t *testing.T) {
 // If no endpoint is healthy, the last known ones are returned and marked as stale.
 func TestAnswers_LastKnownIsMarked(t *testing.T) {
 	s := example(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	s.health("down", "d1", "tcp", pb.Health_HEALTH_CRITICAL)
 	m := question("down.service.sc.internal.", mdns.TypeA)
 	m.SetEdns0(1232, false)

@@ -12,7 +12,6 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
-	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/plan"
 )
@@ -22,41 +21,29 @@ func (s *store) region(alias byte, name string, aliases ...string) {
 	s.t.Helper()
 	id := registry.RegionRecordKey([16]byte{alias}).Name
 	op, err := registry.PutRegionOp(&pb.Region{Id: id, Name: name, Aliases: aliases}, uint32(alias), registry.Write{})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.apply(op)
+	s.Must(op, err)
 }
 
-// imported adds instances of a peer region to the view, together with a write of the local region.
+// imported adds instances of a peer region to the view.
 func (s *store) imported(alias byte, ins ...*pb.Instance) {
 	s.t.Helper()
-	op, _, err := registry.PutRouteOp(s.view, &pb.Route{Name: "any", Hosts: []string{"*"}, Service: "any"}, 0, registry.Write{})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.index++
-	out, err := state.Apply(s.mem, s.index, &record.Entry{Level: 1, Ops: []record.Op{op}})
-	if err != nil || len(out.Commits) != 1 {
-		s.t.Fatal(err, out.Results)
-	}
-	c := &out.Commits[0]
+	var events []record.Event
 	for _, in := range ins {
 		value, err := proto.Marshal(in)
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		tenant, namespace, _ := s.view.NamespaceIDs(registry.NamespaceOf(in.GetTenant(), "").Tenant, registry.NamespaceOf("", in.GetNamespace()).Namespace)
-		at := c.Position.Revision
-		c.Events = append(c.Events, record.Event{Type: record.EventPut, Record: record.Record{
+		ns := registry.NamespaceOf(in.GetTenant(), in.GetNamespace())
+		tenant, namespace, _ := s.View().NamespaceIDs(ns.Tenant, ns.Namespace)
+		events = append(events, record.Event{Type: record.EventPut, Record: record.Record{
 			Key: record.Key{
 				Shard: record.ShardData, Tenant: tenant, Namespace: namespace, Kind: record.KindInstance, Scope: uint32(alias),
 				Name: registry.InstanceName(in.GetService(), in.GetId()),
 			},
-			Value: value, CreateRevision: at, ModifyRevision: at, Version: 1, Origin: record.Origin{Home: [16]byte{alias}, HomeRevision: 5},
+			Value: value, Origin: record.Origin{Home: [16]byte{alias}, HomeRevision: 5},
 		}})
 	}
-	s.view, _ = s.view.Next(out.Commits)
+	s.Inject(events...)
 }
 
 // regions is the example registry with two peers: dc2, formerly eu, and dc3. web is in all regions, db only in dc2 and dc3,
@@ -96,7 +83,7 @@ func sortedAddresses(m *mdns.Msg) string {
 
 func TestRegions(t *testing.T) {
 	s := regions(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	id := registry.RegionRecordKey([16]byte{3}).Name
 	const nx, here = "NXDOMAIN", "10.0.0.1 10.0.0.2"
 	tests := []struct{ name, want string }{
@@ -177,7 +164,7 @@ func TestRegions(t *testing.T) {
 
 func TestRegions_ServicesAndTexts(t *testing.T) {
 	s := regions(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	tests := []struct {
 		name string
 		kind uint16
@@ -224,7 +211,7 @@ func TestRegions_NearestFirst(t *testing.T) {
 	}
 	s.register(here...)
 	s.imported(2, there...)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	for _, via := range []transport{viaUDP, viaTCP} {
 		for _, kind := range []uint16{mdns.TypeA, mdns.TypeSRV} {
 			got := ask(t, r, question("web.service.global.sc.internal.", kind), via)
@@ -271,7 +258,7 @@ func stale(m *mdns.Msg) int {
 func TestRegions_StaleCopies(t *testing.T) {
 	s := regions(t)
 	s.imported(3, &pb.Instance{Service: "leaving", Id: "l1", Address: "10.2.9.1", Port: 80, Draining: true})
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	old := map[[16]byte]bool{{3}: true} // dc2
 	r.ages = oldIf(func(region [16]byte) bool { return old[region] })
 	tests := []struct {
@@ -322,7 +309,7 @@ func TestRegions_StaleCopies(t *testing.T) {
 // A region's name is resolved with the current names, even if the response was cached.
 func TestRegions_FollowTheirNames(t *testing.T) {
 	s := regions(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	code := func(name string) string {
 		return mdns.RcodeToString[ask(t, r, question(name+".sc.internal.", mdns.TypeA), viaUDP).Rcode]
 	}
@@ -345,7 +332,7 @@ func TestRegions_FollowTheirNames(t *testing.T) {
 // A name that two regions have is treated as unknown, even if it was cached before. Ids continue to work.
 func TestRegions_OneNameForTwo(t *testing.T) {
 	s := regions(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	answer := func(label string) string {
 		m := ask(t, r, question("web.service."+label+".sc.internal.", mdns.TypeA), viaUDP)
 		if m.Rcode != mdns.RcodeSuccess {
@@ -370,11 +357,11 @@ func TestRegions_OneNameForTwo(t *testing.T) {
 // The records always agree with the plan.
 func TestRegions_AnswersAreThePlan(t *testing.T) {
 	s := regions(t)
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	for label, q := range map[string]plan.Query{"": {}, ".dc2": {Region: "dc2"}, ".global": {AllRegions: true}} {
 		for _, service := range []string{"web", "db", "far", "down"} {
 			q.Service = registry.ServiceOf("", "", service)
-			p, _ := plan.For(s.view, nil, r.build.client, q)
+			p, _ := plan.For(s.View(), nil, r.build.client, q)
 			want := []string{}
 			for _, tier := range p.Tiers {
 				for e := range endpoints(tier) {
@@ -401,7 +388,7 @@ func TestRegions_AgesAreOfBeforeTheView(t *testing.T) {
 	s, age := regions(t), time.Minute
 	r := newResponder(t, func() *registry.View {
 		age = 0
-		return s.view
+		return s.View()
 	})
 	r.ages = func() func([16]byte) (time.Duration, bool) {
 		before := age

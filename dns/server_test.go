@@ -56,7 +56,7 @@ func runServer(t testing.TB, s *Server) {
 
 func exampleConfig(t testing.TB) Config {
 	s := example(t)
-	return Config{View: func() *registry.View { return s.view }, Region: "dc1", Aliases: []string{"consul"}, RatePerSource: -1, Trusted: []netip.Prefix{}}
+	return Config{View: s.View, Region: "dc1", Aliases: []string{"consul"}, RatePerSource: -1, Trusted: []netip.Prefix{}}
 }
 
 func TestServer_UDPAndTCP(t *testing.T) {
@@ -110,7 +110,7 @@ func TestServer_TruncatedThenTCP(t *testing.T) {
 	for i := range 400 {
 		reg.register(&pb.Instance{Service: "big", Id: fmt.Sprint(i), Address: fmt.Sprintf("10.1.%d.%d", i>>8, i&255), Port: 80})
 	}
-	s := serve(t, Config{View: func() *registry.View { return reg.view }, RatePerSource: -1})
+	s := serve(t, Config{View: reg.View, RatePerSource: -1})
 	m := question("big.service.sc.internal.", mdns.TypeSRV)
 	got, err := mdns.Exchange(m, s.Addr())
 	if err != nil {
@@ -318,7 +318,7 @@ func TestDig(t *testing.T) {
 func TestDig_Regions(t *testing.T) {
 	reg := regions(t)
 	s := serve(t, Config{
-		View: func() *registry.View { return reg.view }, Region: "dc1", Ages: oldIf(func(region [16]byte) bool { return region[0] == 3 }),
+		View: reg.View, Region: "dc1", Ages: oldIf(func(region [16]byte) bool { return region[0] == 3 }),
 	})
 	for name, want := range map[string]string{
 		"web.service.dc3": "10.3.0.1", "web.service.team-a.ns.dc2": "10.2.2.1", "db.service.global": "10.2.1.1\n10.3.1.1",
@@ -349,7 +349,7 @@ func TestDig_Regions(t *testing.T) {
 func TestServer_UnderChange(t *testing.T) {
 	reg := example(t)
 	var view atomic.Pointer[registry.View]
-	view.Store(reg.view)
+	view.Store(reg.View())
 	s := serve(t, Config{View: view.Load, RatePerSource: -1})
 	stop := make(chan struct{})
 	done := make(chan struct{})
@@ -363,7 +363,7 @@ func TestServer_UnderChange(t *testing.T) {
 			}
 			reg.health("down", "d1", "tcp", []pb.Health{pb.Health_HEALTH_PASSING, pb.Health_HEALTH_CRITICAL}[i%2])
 			reg.register(&pb.Instance{Service: "web", Id: "w1", Address: "10.0.0.1", Port: uint32(1000 + i%1000)})
-			view.Store(reg.view)
+			view.Store(reg.View())
 		}
 	}()
 	for i := range 300 {

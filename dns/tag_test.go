@@ -6,7 +6,6 @@ import (
 	mdns "github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 )
 
 func TestTagsAndProtocols(t *testing.T) {
@@ -18,7 +17,7 @@ func TestTagsAndProtocols(t *testing.T) {
 		&pb.Instance{Service: "mixed", Id: "b", Address: "10.0.0.2", Port: 80},
 	)
 	s.service(&pb.Service{Name: "store", Ports: []*pb.Port{{Name: "stats", Port: 8125}}})
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	const missing = -1
 	for name, want := range map[string]int{
 		"reader.store.service":                   2,

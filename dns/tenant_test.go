@@ -31,14 +31,14 @@ func TestTenants_NameGrammar(t *testing.T) {
 		for range random.IntN(8) {
 			name += pick("web", "service", "ns", "tenant", "tenant", "shop", "other", "dc1", "global", "addr", "0a000001", "_web", "_tcp") + "."
 		}
-		for _, v := range []*registry.View{ordinary.view, ambiguous.view} {
+		for _, v := range []*registry.View{ordinary.View(), ambiguous.View()} {
 			old, now := parse(nil, v, name), parse(tenants, v, name)
 			if old.kind != subjectNone && validRegion(v, old.region) && now != old || now.tenant != "" && !tenants[now.tenant] {
 				t.Fatalf("%s was %+v, and is %+v", name, old, now)
 			}
 		}
 
-		v := ordinary.view
+		v := ordinary.View()
 		start := pick("web.service.", "tenant.service.", "v2.4.web.service.", "shop.tenant.web.service.", "_web._tcp.", "_web._v1.service.", "_admin._tcp.web.service.") +
 			pick("", "team.ns.", "tenant.ns.")
 		tenant, region := pick("shop", "SHOP", "tenant", "service", "ns", "addr", "dc1"), pick("", "dc1.", "global.")
@@ -55,18 +55,15 @@ func TestTenants_Answers(t *testing.T) {
 	s.region(2, "dc2")
 	for i, tenant := range []string{"shop", "private"} {
 		op, _, err := registry.CreateTenantOp(&pb.Tenant{Name: tenant}, [16]byte{9, byte(i)}, registry.Write{})
-		if err != nil {
+		s.Must(op, err)
+		if op, _, err = registry.CreateNamespaceOp(s.View(), &pb.Namespace{Tenant: tenant, Name: "prod"}, registry.Write{}); err != nil {
 			t.Fatal(err)
 		}
-		s.apply(op)
-		if op, _, err = registry.CreateNamespaceOp(s.view, &pb.Namespace{Tenant: tenant, Name: "prod"}, registry.Write{}); err != nil {
-			t.Fatal(err)
-		}
-		s.apply(op)
+		s.Do(op)
 		s.register(&pb.Instance{Tenant: tenant, Service: "web", Address: "10.5.0.1", Port: 80},
 			&pb.Instance{Tenant: tenant, Namespace: "prod", Service: "web", Address: "10.5.0.2", Port: 80})
 	}
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	r.tenants = newTenantSet([]string{"shop", "future"})
 	for name, want := range map[string]string{
 		"web.service.shop.tenant": "10.5.0.1", "web.service.shop.tenant.global": "10.5.0.1", "web.service.prod.ns.shop.tenant.dc1": "10.5.0.2",
@@ -90,7 +87,7 @@ func TestTenants_Answers(t *testing.T) {
 	if len(srv.Answer) != 1 || len(srv.Extra) != 1 || addresses(ask(t, r, question(srv.Extra[0].Header().Name, mdns.TypeA), viaUDP)) != "10.5.0.1" {
 		t.Errorf("the SRV target does not resolve: %v", srv)
 	}
-	lookup := testing.AllocsPerRun(10, func() { s.view.Service(registry.ServiceOf("", "", "web")) })
+	lookup := testing.AllocsPerRun(10, func() { s.View().Service(registry.ServiceOf("", "", "web")) })
 	for _, name := range []string{"web.service.sc.internal.", "web.service.shop.tenant.sc.internal."} {
 		work, packet := newScratch(), pack(t, name, mdns.TypeA)
 		if n := testing.AllocsPerRun(10, func() { r.answer(work, packet, viaUDP) }); n > lookup {
@@ -104,19 +101,16 @@ func TestTenants_RegionWithoutAHealthyInstance(t *testing.T) {
 	s := newStore(t)
 	s.region(2, "dc2")
 	op, _, err := registry.CreateTenantOp(&pb.Tenant{Name: "shop"}, [16]byte{9}, registry.Write{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.apply(op)
-	r := newResponder(t, func() *registry.View { return s.view })
+	s.Must(op, err)
+	r := newResponder(t, s.View)
 	r.tenants = newTenantSet([]string{"shop"})
 	for tenant, name := range map[string]string{"default": "web.service", "shop": "web.service.shop.tenant"} {
 		s.register(&pb.Instance{Tenant: tenant, Service: "web", Id: "a", Address: "10.1.0.1", Port: 80, Checks: []*pb.Check{{Id: "tcp", Type: pb.CheckType_CHECK_TYPE_TCP}}})
-		in, _ := s.view.Instance(registry.ServiceOf(tenant, "", "web").Instance("a"))
+		in, _ := s.View().Instance(registry.ServiceOf(tenant, "", "web").Instance("a"))
 		if op, err = registry.CheckStatusOp(in, &pb.CheckStatus{CheckId: "tcp", Health: pb.Health_HEALTH_CRITICAL}, registry.Write{}); err != nil {
 			t.Fatal(err)
 		}
-		s.apply(op)
+		s.Do(op)
 		s.imported(2, &pb.Instance{Tenant: tenant, Service: "web", Id: "b", Address: "10.2.0.1", Port: 80})
 		want := func(suffix, address string, marked bool) {
 			m := ask(t, r, question(name+suffix+".sc.internal.", mdns.TypeA).SetEdns0(1232, false), viaUDP)

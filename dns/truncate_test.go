@@ -11,7 +11,6 @@ import (
 	"pgregory.net/rapid"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 )
 
 // TestTruncation tests I1: a response fits into the client's buffer, is never empty, and has TC set exactly if records are
@@ -39,7 +38,7 @@ func TestTruncation(t *testing.T) {
 			s.register(ins[:here]...)
 		}
 		s.imported(2, ins[here:]...)
-		r := newResponder(t2b(t), func() *registry.View { return s.view })
+		r := newResponder(t2b(t), s.View)
 		r.ages = oldIf(func([16]byte) bool { return here%2 == 0 })
 		kind := rapid.SampledFrom([]uint16{mdns.TypeA, mdns.TypeAAAA, mdns.TypeSRV, mdns.TypeTXT}).Draw(t, "type")
 		name := rapid.SampledFrom([]string{"web.service.sc.internal.", "_web._tcp.service.default.ns.consul.", "web.service.global.sc.internal."}).Draw(t, "name")

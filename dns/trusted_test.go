@@ -10,14 +10,13 @@ import (
 
 	"supercluster/internal/testutil/testlog"
 	"supercluster/internal/testutil/wait"
-	"supercluster/registry"
 )
 
 // A resolver in a trusted network gets complete responses at any rate. Loopback is trusted by default.
 func TestTrusted_IsNeitherLimitedNorTruncated(t *testing.T) {
 	reg := bigService(t, 20)
 	for _, trusted := range [][]netip.Prefix{nil, {netip.MustParsePrefix("192.0.2.0/24"), netip.MustParsePrefix("127.0.0.1/32")}} {
-		s := serve(t, Config{View: func() *registry.View { return reg.view }, RatePerSource: 1, Trusted: trusted})
+		s := serve(t, Config{View: reg.View, RatePerSource: 1, Trusted: trusted})
 		for i := range 20 {
 			got, _, err := (&mdns.Client{Timeout: 10 * time.Second}).Exchange(question("big.service.sc.internal.", mdns.TypeA), s.Addr())
 			if err != nil || got.Truncated || len(got.Answer) != 20 {
@@ -30,7 +29,7 @@ func TestTrusted_IsNeitherLimitedNorTruncated(t *testing.T) {
 func TestTrusted_OthersAreLimitedCountedAndLogged(t *testing.T) {
 	reg, log := bigService(t, 20), &testlog.Buffer{}
 	s := serve(t, Config{
-		View: func() *registry.View { return reg.view }, RatePerSource: 1, Log: slog.New(slog.NewTextHandler(log, nil)),
+		View: reg.View, RatePerSource: 1, Log: slog.New(slog.NewTextHandler(log, nil)),
 		Trusted: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")},
 	})
 	conn, err := mdns.Dial("udp", s.Addr())
@@ -56,7 +55,7 @@ func TestTrusted_SizeOfConsulResponses(t *testing.T) {
 	reg := newStore(t)
 	for _, trusted := range []bool{true, false} {
 		log := &testlog.Buffer{}
-		cfg := Config{View: func() *registry.View { return reg.view }, Consul: true, Log: slog.New(slog.NewTextHandler(log, nil))}
+		cfg := Config{View: reg.View, Consul: true, Log: slog.New(slog.NewTextHandler(log, nil))}
 		if !trusted {
 			cfg.Trusted = []netip.Prefix{}
 		}

@@ -6,7 +6,6 @@ import (
 	mdns "github.com/miekg/dns"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/access"
 )
 
@@ -17,7 +16,7 @@ func TestVirtual_Answers(t *testing.T) {
 	s.register(&pb.Instance{Service: "s3980", Address: "10.3.0.1", Port: 80}, // prefers the same address
 		&pb.Instance{Service: "virtual", Address: "10.3.0.2", Port: 80, Tags: []string{"web"}})
 	s.service(&pb.Service{Name: "s40649"})
-	r := newResponder(t, func() *registry.View { return s.view })
+	r := newResponder(t, s.View)
 	r.tenants = newTenantSet([]string{"default"})
 	expect := func(kind uint16, answers map[string]string) {
 		t.Helper()

@@ -32,7 +32,7 @@ func TestClone_HeardApart(t *testing.T) {
 		w.cut(c, a)
 		w.cut(b, c) // so that the copy is not told by way of them what the other one wrote before it was up
 		clone.start("n1")
-		clone.store.lead("n1")
+		clone.store.Elect("n1")
 		for n := range 8 {
 			if n < 5 {
 				a.put(instance(fmt.Sprint("web/", n)), "of the one")

@@ -107,7 +107,7 @@ func TestClock_OfANode(t *testing.T) {
 			all := nodes()
 			return len(all) == 1 && all[0].GetNode() == "n2" && (all[0].GetOffset().AsDuration()+time.Hour).Abs() < time.Second
 		})
-		a.store.lead("n2") // whose clock the others are measured by now
+		a.store.Elect("n2") // whose clock the others are measured by now
 		w.until(5*time.Second, "the new leader shows the other", func() bool {
 			all := second.fed.reach.Message().GetNodes()
 			return len(all) == 1 && all[0].GetNode() == "n1" && (all[0].GetOffset().AsDuration()-time.Hour).Abs() < time.Second

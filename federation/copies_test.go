@@ -44,7 +44,7 @@ func TestClone_RelaysOfManyNodes(t *testing.T) {
 		w.cut(c, a)
 		time.Sleep(20 * time.Second) // the links that were there before have ended: nobody hears of both
 		clone.start("n1")
-		clone.store.lead("n1")
+		clone.store.Elect("n1")
 		w.until(20*time.Second, "each hears one copy", func() bool { return b.direct(a) && c.direct(a) })
 		time.Sleep(10 * time.Second)
 		w.until(60*time.Second, "one copy stops", func() bool {
@@ -79,7 +79,7 @@ func TestClone(t *testing.T) {
 		defer b.forward(a)()
 		defer c.forward(a)()
 		clone.start("n1")
-		clone.store.lead("n1")
+		clone.store.Elect("n1")
 		n := 0
 		fenced := func() (stopped, lives *site) {
 			x, y := a.status().GetFence(), clone.status().GetFence()

@@ -28,7 +28,7 @@ func TestElsewhere_AllHadTheSameServer(t *testing.T) {
 		defer w.close()
 		a, b, c := w.region("alpha"), w.region("beta"), w.region("gamma")
 		a.start("n2")
-		a.store.lead("n2")
+		a.store.Elect("n2")
 		w.mesh(a, b, c)
 		for _, s := range w.regions {
 			s.federate(a)

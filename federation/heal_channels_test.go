@@ -27,10 +27,10 @@ func (s *site) offers(id uint32, name, prefix string, audience ...string) {
 // comesBack has a region start again from an old copy of its rows, cut from the others.
 func (s *site) comesBack(copied *state.Memory) {
 	s.servers[0].stop()
-	s.store.restore(copied)
+	s.store.Restore(copied)
 	s.w.isolate(s, true)
 	s.start("n1")
-	s.store.lead("n1")
+	s.store.Elect("n1")
 }
 
 // channelNamed gives what a region says of one of its channels; nil: it has none of that name.
@@ -139,7 +139,7 @@ func TestRestored_ChannelUnknown(t *testing.T) {
 		}
 		b.servers[0].stop()
 		b.start("n1")
-		b.store.lead("n1")
+		b.store.Elect("n1")
 		w.until(time.Second, "beta knows the others", func() bool { return len(b.status().GetPeers()) == 2 })
 		w.linked()
 		w.until(20*time.Second, "beta heard of every other channel", func() bool { return b.heardOfAll(a, "late") })

@@ -177,9 +177,9 @@ func TestRestored_RegistrationWithASlowClock(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.store.lead("")
+		a.store.Elect("")
 		a.settles()
-		a.store.restore(rows)
+		a.store.Restore(rows)
 		a.writesOffBy(-time.Hour, putOf(instance("web/1"), "new"))
 		a.restartsAndHeals()
 		if !a.has(a, instance("web/1"), "new") {

@@ -51,12 +51,12 @@ func TestHealing_ReportIsKept(t *testing.T) {
 		}
 		second := a.start("n2")
 		a.shows(second, report)
-		a.store.lead("n2")
+		a.store.Elect("n2")
 		a.servers[0].stop()
 		a.shows(second, report)
 		second.stop()
 		third := a.start("n3")
-		a.store.lead("n3")
+		a.store.Elect("n3")
 		a.shows(third, report)
 		if at := third.fed.healer.Unkept(); at != nil {
 			t.Errorf("the node holds %v itself", at)

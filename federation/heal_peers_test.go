@@ -43,7 +43,7 @@ func TestRestored_PeerBehind(t *testing.T) {
 		a.delete(config("gone"))
 		a.servers[0].stop()
 		a.start("n1") // what is here is from before this process
-		a.store.lead("n1")
+		a.store.Elect("n1")
 		w.until(5*time.Second, "it knows what it began with", func() bool { return a.fed().healer.Started() > 0 })
 		a.fenced()
 		w.isolate(a, false)
@@ -103,7 +103,7 @@ func TestRestored_HostilePeer(t *testing.T) {
 			})
 			a.servers[0].stop()
 			a.start("n1")
-			a.store.lead("n1")
+			a.store.Elect("n1")
 			if old { // a peer can know a head whose records it never received
 				a.finishesHealing()
 			} else {

@@ -38,7 +38,7 @@ func (s *site) forward(o *site) (end func()) {
 		defer close(done)
 		last := map[uint32]record.FeedPosition{}
 		for {
-			changed := replica{s.store, ""}.Changed()
+			changed := s.store.Changed()
 			rows := s.store.pin()
 			alias, _, _, _ := state.FindRegion(rows, o.id)
 			_ = state.EachFeedState(rows, alias, func(channel uint32, st *record.FeedState) error {
@@ -87,10 +87,10 @@ func (w *world) loses(a *site) (before map[string]string) {
 	w.converge(5 * time.Second)
 	before = a.shown(a)
 	a.servers[0].stop()
-	a.store.restore(backup)
+	a.store.Restore(backup)
 	w.isolate(a, true)
 	a.start("n1")
-	a.store.lead("n1")
+	a.store.Elect("n1")
 	return before
 }
 
@@ -242,11 +242,11 @@ func TestRestored_Lost(t *testing.T) {
 		a.put(instance("web/1"), "new")
 		w.converge(5 * time.Second)
 		a.servers[0].stop()
-		a.store.restore(backup)
+		a.store.Restore(backup)
 		w.isolate(a, true)
 		w.heal(a, b)
 		a.start("n1")
-		a.store.lead("n1")
+		a.store.Elect("n1")
 		a.staysFenced("gamma has not responded")
 		a.acceptsLoss()
 		lost := a.status().GetHealing().GetLost()
@@ -286,11 +286,11 @@ func TestRestored_Newest(t *testing.T) {
 		a.put(instance("web/1"), "newest")
 		w.until(5*time.Second, "gamma has the newest", func() bool { return c.has(a, instance("web/1"), "newest") })
 		a.servers[0].stop()
-		a.store.restore(backup)
+		a.store.Restore(backup)
 		w.cut(a, c)
 		w.heal(a, b)
 		a.start("n1")
-		a.store.lead("n1")
+		a.store.Elect("n1")
 		w.until(15*time.Second, "it fenced itself", func() bool { return a.store.counted(record.OpFence) > 0 })
 		w.heal(a, c)
 		w.until(60*time.Second, "it healed", func() bool { return a.status().GetHealing() != nil })

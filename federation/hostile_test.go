@@ -326,7 +326,7 @@ func TestBundle_Expires(t *testing.T) {
 		a.ca = newAuthority(lives)
 		made := time.Now()
 		a.start("n1")
-		a.store.lead("n1")
+		a.store.Elect("n1")
 		b, c := w.region("beta"), w.region("gamma")
 		w.mesh(a, b, c)
 		for _, s := range w.regions {

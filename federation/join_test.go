@@ -83,10 +83,10 @@ func TestJoin_Refused(t *testing.T) {
 		a, b, c := w.region("alpha"), w.region("beta"), w.region("gamma")
 		other := w.plan("alpha") // another region of the same name
 		other.id[0] ^= 0xff
-		other.store = newTwin(t)
+		other.store = w.newTwin(other.name)
 		other.do(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: other.id, Name: "alpha"}})
 		other.start("n1")
-		other.store.lead("n1")
+		other.store.Elect("n1")
 		alter := func(change func(inv *pb.Invitation)) *pb.Invitation {
 			inv := invite(t, a)
 			change(inv)
@@ -177,7 +177,7 @@ func TestJoin_DocumentOfAnother(t *testing.T) {
 		// The thief has a CA of its own, and a certificate by it for the id of a region that is a peer already.
 		thief := w.plan("thief")
 		thief.id = b.id
-		thief.store = newTwin(t)
+		thief.store = w.newTwin(thief.name)
 		thief.do(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: b.id, Name: "thief"}})
 		thief.start("n1")
 		named := thief.document()

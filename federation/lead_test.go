@@ -30,7 +30,7 @@ func TestLeaderChange(t *testing.T) {
 				n++
 				time.Sleep(7 * time.Millisecond)
 			}
-			a.store.lead([]string{"n2", "n1"}[turn%2])
+			a.store.Elect([]string{"n2", "n1"}[turn%2])
 			time.Sleep(time.Duration(turn*turn) * 5 * time.Millisecond)
 		}
 		w.converge(15 * time.Second)
@@ -77,7 +77,7 @@ func TestLeaderChange_LinkFollows(t *testing.T) {
 		b.federate(a)
 		w.converge(15 * time.Second)
 		for turn, node := range []string{"n2", "n1", "n2"} {
-			a.store.lead(node)
+			a.store.Elect(node)
 			w.until(10*time.Second, "the link is with "+node, func() bool {
 				l := b.fed().Admin().Links().GetLinks()
 				return len(l) == 1 && l[0].GetAddress() == a.addressOf(node)
@@ -169,7 +169,7 @@ func TestVerify_RightAfterAStart(t *testing.T) {
 		if err != nil || len(v.GetResults()) == 0 || v.GetEqual() {
 			t.Errorf("before the link is up: %v, %v", v, err)
 		}
-		a.store.lead("n1")
+		a.store.Elect("n1")
 	})
 }
 

@@ -64,7 +64,7 @@ func manyRegions(t *testing.T, n int) {
 	}
 	for _, s := range all {
 		s.start("n1")
-		s.store.lead("n1")
+		s.store.Elect("n1")
 	}
 	everywhere := func(within time.Duration) time.Duration {
 		return w.until(within, "all regions have what all others have", func() bool {

@@ -128,7 +128,7 @@ func TestMetrics_AgeOfAPeerThatIsNotReached(t *testing.T) {
 		if _, links := shown.of("link.up", "alpha", ""); links {
 			t.Error("a node that does not lead shows a link")
 		}
-		b.store.lead("n2")
+		b.store.Elect("n2")
 		w.until(10*time.Second, "the link is shown", func() bool { return shown.is("link.up", "alpha", "", 0) })
 		if !shown.is("age", "alpha", "", math.Inf(1)) {
 			t.Error("the age of a peer that was not heard since the start is not infinite")

@@ -412,9 +412,9 @@ func TestMoveHome_RestoreFromBefore(t *testing.T) {
 					a.moves("", b, "")
 				}
 				s.servers[0].stop()
-				rows, err := rowsAfterRestore(backup, s.store.index)
+				rows, err := rowsAfterRestore(backup, s.store.Status().Applied)
 				w.ends(err, "")
-				s.store.restore(rows)
+				s.store.Restore(rows)
 				s.start("n1")
 				w.until(time.Minute, "the region has healed", func() bool {
 					row, _, _ := state.ReadFederation(s.store.pin())
@@ -455,9 +455,9 @@ func TestMoveHome_RestoreFromBeforeASplit(t *testing.T) {
 		c.put(config("app"), "new")
 		w.until(time.Minute, "the peers have the placements", func() bool { return b.behind(a)+c.behind(a) == "" })
 		a.servers[0].stop()
-		rows, err := rowsAfterRestore(backup, a.store.index)
+		rows, err := rowsAfterRestore(backup, a.store.Status().Applied)
 		w.ends(err, "")
-		a.store.restore(rows)
+		a.store.Restore(rows)
 		a.delays(10*time.Second, func(op *record.Op) bool { return op.Import != nil && op.Import.RegionID == c.id })
 		a.start("n1")
 		a.awaitApp(c, "new")

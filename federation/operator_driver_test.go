@@ -192,13 +192,13 @@ func (d *worldDriver) restart(s *site, a operator.Action) error {
 	s.servers[0].stop()
 	switch a.Verb {
 	case operator.Restore:
-		rows, err := rowsAfterRestore(d.backups[a.BackupDir()], s.store.index)
+		rows, err := rowsAfterRestore(d.backups[a.BackupDir()], s.store.Status().Applied)
 		if err != nil {
 			return err
 		}
-		s.store.restore(rows)
+		s.store.Restore(rows)
 	case operator.Rebuild:
-		s.store.restore(state.NewMemory())
+		s.store.Restore(state.NewMemory())
 		s.do(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: s.id, Name: s.name}})
 		s.do(record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: record.FeatureLevel}})
 	default:

@@ -40,16 +40,7 @@ func (s *site) succeeds(err error) {
 	}
 }
 
-func (s *site) setLevel(level uint32) {
-	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
-	row, _, err := s.store.rows.Get(record.HeadKey())
-	s.succeeds(err)
-	head, err := record.DecodeHead(row)
-	s.succeeds(err)
-	head.Level = level
-	s.succeeds(s.store.rows.Set(record.HeadKey(), record.AppendHead(nil, &head)))
-}
+func (s *site) setLevel(level uint32) { s.store.EditHead(func(h *record.Head) { h.Level = level }) }
 
 // restartAfter stops the regions, changes each, and starts them again.
 func restartAfter(change func(*site), all ...*site) {
@@ -59,7 +50,7 @@ func restartAfter(change func(*site), all ...*site) {
 	}
 	for _, s := range all {
 		s.start("n1")
-		s.store.lead("n1")
+		s.store.Elect("n1")
 	}
 }
 
@@ -76,8 +67,9 @@ func (s *site) loadFenced(backup *state.Memory) {
 	s.succeeds(err)
 	row, _, err = (&state.Restore{Reason: "restored", At: time.Now().UnixNano()}).Row(record.FederationKey(), row)
 	s.succeeds(err)
-	s.store.restore(backup)
-	s.succeeds(s.store.rows.Set(record.FederationKey(), row))
+	fenced := backup.Snapshot()
+	s.succeeds(fenced.Set(record.FederationKey(), row))
+	s.store.Restore(fenced)
 }
 
 func (s *site) joins(inv *pb.Invitation) error {
@@ -158,12 +150,8 @@ func TestRemovedPeer_BeforeTheUpgrade(t *testing.T) {
 	withPeers(t, func(t *testing.T, w *world, a, b, c *site) {
 		restartAfter(func(*site) {
 			a.setLevel(record.LevelHardened)
-			a.store.index++
-			_, err := state.Apply(a.store.rows, a.store.index, &record.Entry{Level: record.LevelHardened, Ops: []record.Op{
-				{Type: record.OpPeer, Peer: &record.Peer{RegionID: c.id, Removed: true}},
-			}})
-			a.succeeds(err)
-			if docs, err := state.Channels(a.store.rows); err != nil || len(docs[0].Audience) > 0 {
+			a.store.Do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: c.id, Removed: true}})
+			if docs, err := state.Channels(a.store.pin()); err != nil || len(docs[0].Audience) > 0 {
 				t.Errorf("a removal at level 6 has changed the channels: %v, %v", docs, err)
 			}
 			a.setLevel(record.LevelRecovery)
@@ -287,7 +275,7 @@ func TestReplaceKeys_OldKeysLoseTrust(t *testing.T) {
 		a := w.cloneOf(old)
 		a.changeKeys()
 		a.start("n1")
-		a.store.lead("n1")
+		a.store.Elect("n1")
 		a.succeeds(a.joins(b.invitesNewKeys(a)))
 		old.put(config("app"), "old key")
 		c.awaitApp(old, "old key")

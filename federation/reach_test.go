@@ -228,7 +228,7 @@ func TestReach_Nodes(t *testing.T) {
 		w.isolate(b, true)
 		w.until(6*time.Second, "both nodes know that it is away", func() bool { return reached(second.fed, b).State == plan.StateAway && same() })
 		fell := reached(second.fed, b)
-		a.store.lead("n2")
+		a.store.Elect("n2")
 		for range 50 {
 			time.Sleep(100 * time.Millisecond)
 			if reached(second.fed, b).State != fell.State {

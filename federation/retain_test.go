@@ -124,7 +124,7 @@ func TestRetain_LostByARestoredHome(t *testing.T) {
 		w.converge(time.Minute)
 		w.isolate(a, true)
 		time.Sleep(time.Minute) // virtual: the connections end
-		a.store.restore(backup)
+		a.store.Restore(backup)
 		a.do(record.Op{Type: record.OpMint, Mint: &record.Mint{Incarnation: 1, Seen: 1, Operator: true}})
 		w.isolate(a, false)
 		time.Sleep(2 * time.Minute) // virtual
@@ -175,7 +175,7 @@ func TestRetain_WithoutAnyPolicy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := new(state.Protection).Needs(newTwin(t).pin(), placed(c.kind, "a"), value); err != nil || got != c.want {
+		if got, err := new(state.Protection).Needs(state.NewMemory(), placed(c.kind, "a"), value); err != nil || got != c.want {
 			t.Errorf("%v is retained: %v, %v", c.value, got, err)
 		}
 	}

@@ -6,32 +6,24 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"supercluster/federation/progress"
 	"supercluster/federation/reach"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/region/state"
-	"supercluster/registry"
 )
 
-// twin is the store of a region without Raft: the real machine on its in-memory rows. Several nodes share it.
+// twin is an in-memory region that several nodes share. It counts what they import.
 type twin struct {
-	t testing.TB
+	*memregion.Region
 
 	mu       sync.Mutex
-	rows     *state.Memory
-	index    uint64
-	changed  chan struct{}
-	leader   string
-	both     bool          // every node takes itself for the leader
-	cutOff   bool          // no node knows whether it is behind
-	moved    chan struct{} // closed when the leader changes
+	both     bool // every node takes itself for the leader
+	cutOff   bool // no node knows whether it is behind
 	nodes    map[string]*Federation
-	ready    chan struct{}
-	view     *registry.View            // of the rows; nil: nobody looks at it
 	refuse   func(op *record.Op) error // fails a proposal before it is applied
 	lateness func(op *record.Op)       // runs after an operation was applied, before it is answered
 
@@ -48,41 +40,24 @@ type twin struct {
 // now is what the clocks of the region show.
 func (s *twin) now() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) }
 
-func newTwin(t testing.TB) *twin {
-	s := &twin{
-		t: t, rows: state.NewMemory(), changed: make(chan struct{}), moved: make(chan struct{}), ready: make(chan struct{}),
-		nodes: map[string]*Federation{}, ops: map[record.OpType]int{}, events: map[record.Key]int{},
-	}
-	close(s.ready)
+// newTwin returns an empty store without a leader.
+func (w *world) newTwin(name string) *twin {
+	s := &twin{nodes: map[string]*Federation{}, ops: map[record.OpType]int{}, events: map[record.Key]int{}}
+	s.Region = memregion.NewWith(w.t, memregion.Config{Name: name, Now: s.now, Blank: true, RowsOnly: !w.views})
+	s.Elect("")
 	return s
 }
 
-// apply sends an operation through its encoding, as the log does.
+// apply applies and counts an operation.
 func (s *twin) apply(op record.Op) (record.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ops := []record.Op{op}
-	b, err := record.AppendEntry(nil, &record.Entry{Level: record.LevelNeeded(ops), Time: s.now().UnixNano(), Ops: ops})
+	out, err := s.Apply(op)
 	if err != nil {
 		return record.Result{}, err
 	}
-	e, err := record.DecodeEntry(b)
-	if err != nil {
-		return record.Result{}, err
-	}
-	s.index++
-	out, err := state.Apply(s.rows, s.index, e)
-	if err != nil {
-		s.t.Errorf("an entry stopped the region: %v", err)
-		return record.Result{}, err
-	}
-	s.largest = max(s.largest, len(b))
-	s.count(&op, &out)
-	if s.view != nil {
-		s.view, _ = s.view.Next(out.Commits)
-	}
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.largest = max(s.largest, out.Size)
+	s.count(&op, &out.Outcome)
 	return out.Results[0], out.Results[0].Fault(&op)
 }
 
@@ -108,11 +83,11 @@ func (s *twin) count(op *record.Op, out *state.Outcome) {
 
 func keyName(k record.Key) string { return string([]byte(k.Name)) }
 
-// pin gives the rows as they are.
+// pin returns a snapshot of the rows, once their last entry has been counted.
 func (s *twin) pin() *state.Memory {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.rows.Snapshot()
+	return s.Rows()
 }
 
 // cut makes the nodes unable to tell whether they are behind.
@@ -120,22 +95,6 @@ func (s *twin) cut(off bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cutOff = off
-}
-
-// lead makes a node the leader.
-func (s *twin) lead(node string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.leader = node
-	close(s.moved)
-	s.moved = make(chan struct{})
-}
-
-// restore puts an old copy of the rows in place, as a restored disk does. Nothing may use the store.
-func (s *twin) restore(rows *state.Memory) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.rows = rows.Snapshot()
 }
 
 func (s *twin) counted(t record.OpType) int {
@@ -169,37 +128,21 @@ func (r replica) Propose(ctx context.Context, op record.Op) (record.Result, erro
 	return result, err
 }
 
-func (r replica) Linearize(context.Context) (record.Positions, error) {
+func (r replica) Linearize(ctx context.Context) (record.Positions, error) {
 	r.mu.Lock()
 	cutOff := r.cutOff
 	r.mu.Unlock()
 	if cutOff {
 		return record.Positions{}, fault.New(fault.Unavailable, "no leader")
 	}
-	s, err := state.Summarize(r.pin())
-	return s.Positions, err
-}
-
-func (r replica) Busy() bool { return false }
-
-func (r replica) Pin() (state.Reader, func(), error) { return r.pin(), func() {}, nil }
-
-func (r replica) Changed() <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.changed
+	return r.Region.Linearize(ctx)
 }
 
 func (r replica) Leads() (bool, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.both || r.leader == r.name, r.moved
-}
-
-func (r replica) Leader() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.leader
+	leads, changed := r.NodeLeads(r.name)
+	return leads || r.both, changed
 }
 
 func (r replica) Alive() []string {
@@ -229,5 +172,3 @@ func (r replica) Call(ctx context.Context, node string, method uint8, payload []
 	}
 	return nil, fmt.Errorf("method %d", method)
 }
-
-func (r replica) Ready() <-chan struct{} { return r.ready }

@@ -24,11 +24,7 @@ func (s *site) viewer() func() *registry.View {
 	if !s.w.views {
 		return nil
 	}
-	return func() *registry.View {
-		s.store.mu.Lock()
-		defer s.store.mu.Unlock()
-		return s.store.view
-	}
+	return s.store.View
 }
 
 // regional writes a record of this region that a view decodes.

@@ -153,7 +153,7 @@ func (w *world) region(name string) *site {
 	w.t.Helper()
 	s := w.plan(name)
 	s.start("n1")
-	s.store.lead("n1")
+	s.store.Elect("n1")
 	return s
 }
 
@@ -161,10 +161,8 @@ func (w *world) region(name string) *site {
 func (w *world) plan(name string) *site {
 	w.t.Helper()
 	seed := sha256.Sum256([]byte(name))
-	s := &site{w: w, n: len(w.regions) + 1, name: name, ca: newAuthority(1000 * time.Hour), feed: ed25519.NewKeyFromSeed(seed[:]), store: newTwin(w.t)}
-	if w.views {
-		s.store.view = registry.Empty(name)
-	}
+	s := &site{w: w, n: len(w.regions) + 1, name: name, ca: newAuthority(1000 * time.Hour), feed: ed25519.NewKeyFromSeed(seed[:])}
+	s.store = w.newTwin(name)
 	copy(s.id[:], seed[:])
 	w.regions = append(w.regions, s)
 	s.do(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: s.id, Name: name}})
@@ -192,11 +190,8 @@ func (s *site) start(node string) *server {
 
 // twinOf makes a second copy of a region: its identity and rows, at an address of its own.
 func (w *world) cloneOf(s *site) *site {
-	c := &site{w: w, n: 200 + s.n, name: s.name, id: s.id, ca: s.ca, feed: s.feed, store: newTwin(w.t)}
-	s.store.mu.Lock()
-	defer s.store.mu.Unlock()
-	c.store.restore(s.store.rows)
-	c.store.index = s.store.index
+	c := &site{w: w, n: 200 + s.n, name: s.name, id: s.id, ca: s.ca, feed: s.feed, store: w.newTwin(s.name)}
+	c.store.Restore(s.store.pin())
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.regions = append(w.regions, c)

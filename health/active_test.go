@@ -379,7 +379,7 @@ func TestWriter_Retries(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		r.counts()
-		r.setFail(fault.New(fault.Unavailable, "no leader"))
+		r.FailProposals(fault.New(fault.Unavailable, "no leader"))
 		w.set(critical, "10.0.0.1:80", "10.0.0.1:81", "10.0.0.1:82")
 		time.Sleep(10 * time.Second)
 		if p, s := r.counts(); s != 0 || p < 3 || p > 30 {
@@ -387,7 +387,7 @@ func TestWriter_Retries(t *testing.T) {
 		}
 		w.set(passing, "10.0.0.1:81")
 		time.Sleep(2 * time.Second)
-		r.setFail(nil)
+		r.FailProposals(nil)
 		r.deregister("web", "2")
 		time.Sleep(3 * time.Second)
 		synctest.Wait()

@@ -13,171 +13,72 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
-	"supercluster/region/state"
 	"supercluster/registry"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// region is a region in memory, with the real operations, state machine and view. Its live nodes call each other
-// directly.
+// region adds health runners to an in-memory region. Its live nodes call each other directly.
 type region struct {
+	memregion.Views
 	t testing.TB
 
-	mu        sync.Mutex
-	mem       *state.Memory
-	index     uint64
-	view      *registry.View
-	followers map[*follower]struct{}
-	// fail is the error that Propose returns; nil for none.
-	fail error
-	// proposals counts operations, statuses the transitions in them.
-	proposals, statuses int
-	nodes               map[string]*Runner
-	alive               []string
-	unreachable         map[string]bool // nodes that cannot be called
-	calls               int
-}
-
-type follower struct {
-	changes registry.Changes
-	wake    chan struct{}
+	mu          sync.Mutex
+	proposals   int // by runners, since the last call of counts
+	counted     int // commits that counts has seen
+	nodes       map[string]*Runner
+	alive       []string
+	unreachable map[string]bool // nodes that cannot be called
+	calls       int
 }
 
 func newRegion(t testing.TB) *region {
-	r := &region{
-		t: t, mem: state.NewMemory(), view: registry.Empty("dc1"), followers: map[*follower]struct{}{},
-		nodes: map[string]*Runner{}, unreachable: map[string]bool{},
-	}
-	if _, err := r.Propose(t.Context(), record.Op{
-		Type: record.OpIdentity, Identity: &record.Identity{RegionID: [16]byte{1}, Name: "dc1"},
-	}); err != nil {
-		t.Fatal(err)
-	}
-	r.counts()
-	return r
-}
-
-func (r *region) View() *registry.View {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.view
-}
-
-func (r *region) Follow(ctx context.Context, fn func(v *registry.View, c registry.Changes) error) error {
-	f := &follower{changes: registry.Changes{All: true}, wake: make(chan struct{}, 1)}
-	f.wake <- struct{}{}
-	r.mu.Lock()
-	r.followers[f] = struct{}{}
-	r.mu.Unlock()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-f.wake:
-		}
-		r.mu.Lock()
-		v, c := r.view, f.changes
-		f.changes = registry.Changes{}
-		r.mu.Unlock()
-		if err := fn(v, c); err != nil {
-			return err
-		}
-	}
+	return &region{Views: memregion.New(t).Views(), t: t, nodes: map[string]*Runner{}, unreachable: map[string]bool{}}
 }
 
 func (r *region) Propose(ctx context.Context, op record.Op) (record.Result, error) {
-	if err := ctx.Err(); err != nil {
-		return record.Result{}, err
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.proposals++
-	if r.fail != nil {
-		return record.Result{}, r.fail
+	if ctx.Err() == nil {
+		r.proposals++
 	}
-	r.index++
-	out, err := state.Apply(r.mem, r.index, &record.Entry{Level: 1, Ops: []record.Op{op}})
-	if err != nil {
-		return record.Result{}, err
-	}
-	for _, c := range out.Commits {
-		for _, e := range c.Events {
-			if e.Record.Key.Kind == record.KindCheckStatus && e.Type == record.EventPut {
-				r.statuses++
-			}
-		}
-	}
-	r.publish(out.Commits)
-	return out.Results[0], nil
+	return r.Views.Propose(ctx, op)
 }
 
-// publish applies commits to the view and notifies the followers.
-func (r *region) publish(commits []record.Commit) {
-	next, changes := r.view.Next(commits)
-	r.view = next
-	for f := range r.followers {
-		f.changes.Merge(changes)
-		select {
-		case f.wake <- struct{}{}:
-		default:
-		}
-	}
-}
-
-// imported adds records of the region with alias 2 to the view, together with a write of this region.
+// imported adds records of the region with alias 2 to the view.
 func (r *region) imported(records ...record.Record) {
-	r.t.Helper()
-	op, _, err := registry.PutRouteOp(r.View(), &pb.Route{Name: "any", Hosts: []string{"*"}, Service: "any"}, 0, registry.Write{})
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.index++
-	out, err := state.Apply(r.mem, r.index, &record.Entry{Level: 1, Ops: []record.Op{op}})
-	if err != nil || len(out.Commits) != 1 {
-		r.t.Fatal(err, out)
-	}
+	var events []record.Event
 	for _, rec := range records {
 		rec.Key.Shard, rec.Key.Tenant, rec.Key.Namespace, rec.Key.Scope = record.ShardData, 1, 1, 2
-		rec.CreateRevision, rec.ModifyRevision, rec.Version = out.Commits[0].Position.Revision, out.Commits[0].Position.Revision, 1
 		rec.Origin = record.Origin{Home: [16]byte{2}, HomeRevision: 9}
-		out.Commits[0].Events = append(out.Commits[0].Events, record.Event{Type: record.EventPut, Record: rec})
+		events = append(events, record.Event{Type: record.EventPut, Record: rec})
 	}
-	r.publish(out.Commits)
-}
-
-func (r *region) setFail(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.fail = err
+	r.Inject(events...)
 }
 
 // counts returns the operations and transitions since the last call.
 func (r *region) counts() (proposals, statuses int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	proposals, statuses = r.proposals, r.statuses
-	r.proposals, r.statuses = 0, 0
+	for _, c := range r.Commits()[r.counted:] {
+		r.counted++
+		for _, e := range c.Events {
+			if e.Record.Key.Kind == record.KindCheckStatus && e.Type == record.EventPut {
+				statuses++
+			}
+		}
+	}
+	proposals, r.proposals = r.proposals, 0
 	return proposals, statuses
 }
 
 func (r *region) must(op record.Op, err error) {
 	r.t.Helper()
-	if err == nil {
-		var res record.Result
-		if res, err = r.Propose(context.Background(), op); err == nil {
-			err = registry.Outcome(op, res)
-		}
-	}
-	if err != nil {
+	if err := registry.Outcome(op, r.Must(op, err)); err != nil {
 		r.t.Fatal(err)
 	}
-	r.mu.Lock()
-	r.proposals--
-	r.mu.Unlock()
 }
 
 func (r *region) register(in *pb.Instance) {

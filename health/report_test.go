@@ -86,13 +86,13 @@ func TestReport_FromAnyNode(t *testing.T) {
 			}
 			wg.Wait()
 
-			r.setFail(fault.New(fault.Unavailable, "no leader"))
+			r.FailProposals(fault.New(fault.Unavailable, "no leader"))
 			for _, n := range nodes {
 				if err := n.Report(t.Context(), target(passing, "lost"), false); !fault.Is(err, fault.Unavailable) {
 					t.Errorf("without a leader: %v", err)
 				}
 			}
-			r.setFail(nil)
+			r.FailProposals(nil)
 			r.deregister("web", "1")
 			synctest.Wait()
 			for _, n := range nodes {

@@ -6,7 +6,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -20,9 +20,9 @@ func hashedBy(header string, plan *pb.Rollout) *pb.Resource {
 // A decision that was made before a user's write must not undo that.
 func TestRollout_LateDecisionIsRefused(t *testing.T) {
 	for _, plan := range []*pb.Rollout{nil, {}} {
-		s := teststore.New(t, [16]byte{1}, "dc1")
+		s := memregion.New(t)
 		write := func(in *pb.Resource) {
-			op, _, err := registry.PutResourceOp(s.View, in, registry.Condition{}, registry.Write{})
+			op, _, err := registry.PutResourceOp(s.View(), in, registry.Condition{}, registry.Write{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -30,8 +30,8 @@ func TestRollout_LateDecisionIsRefused(t *testing.T) {
 		}
 		write(hashedBy("a", nil))
 		write(hashedBy("b", &pb.Rollout{}))
-		r := s.View.RunningRollouts()[0]
-		late, err := registry.UpdateRolloutOp(s.View, r, r.Ended(pb.RolloutState_ROLLOUT_STATE_PROMOTED, ""), registry.Write{})
+		r := s.View().RunningRollouts()[0]
+		late, err := registry.UpdateRolloutOp(s.View(), r, r.Ended(pb.RolloutState_ROLLOUT_STATE_PROMOTED, ""), registry.Write{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func TestRollout_LateDecisionIsRefused(t *testing.T) {
 
 // A preview shows the policy as promoted. Several start from the same view, which the race detector checks.
 func TestWith_ShowsAPolicyWithRollout(t *testing.T) {
-	v := teststore.New(t, [16]byte{1}, "dc1").View
+	v := memregion.New(t).View()
 	var previews sync.WaitGroup
 	for range 4 {
 		previews.Go(func() {

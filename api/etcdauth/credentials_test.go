@@ -9,6 +9,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.opentelemetry.io/otel/metric/noop"
@@ -19,32 +20,26 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
-	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
 
 // fixture is a region in whose default namespace authentication is enabled.
 type fixture struct {
-	core.Region
-	t     *testing.T
-	store *teststore.Store
-	auth  *Authenticator
+	*memregion.Region
+	t    *testing.T
+	auth *Authenticator
 	// native is the caller of the native API.
 	native access.Principal
 }
 
-func (f *fixture) View() *registry.View                              { return f.store.View }
-func (*fixture) Wait(context.Context, record.Positions) error        { return nil }
-func (*fixture) Linearize(context.Context) (record.Positions, error) { return record.Positions{}, nil }
-
 var annPassword = strings.Repeat("p", maxPassword)
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, store: teststore.New(t, [16]byte{1}, "dc1")}
-	c, err := core.New(core.Config{Region: f, Views: f, Meter: noop.Meter{}})
+	f := &fixture{t: t, Region: memregion.New(t)}
+	c, err := core.New(core.Config{Region: f, Views: f, Limits: core.Limits{ReadTimeout: time.Minute}, Meter: noop.Meter{}})
 	hash, hashErr := bcrypt.GenerateFromPassword([]byte(annPassword), bcrypt.MinCost)
 	if err != nil || hashErr != nil {
 		t.Fatal(err, hashErr)
@@ -62,7 +57,7 @@ func (f *fixture) change(edit func(*draft) error) {
 	if err := errors.Join(edit(d), d.finish()); err != nil {
 		f.t.Fatal(err)
 	}
-	f.store.Do(record.Op{Type: record.OpTxn, Txn: d.txn})
+	f.Do(record.Op{Type: record.OpTxn, Txn: d.txn})
 }
 
 func (f *fixture) put(name string, v any) { f.change(func(d *draft) error { return d.put(name, v) }) }

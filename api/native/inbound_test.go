@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -33,7 +33,7 @@ func meshView(t *testing.T) (v *registry.View, mesh, intention *pb.Resource) {
 	const deny = pb.IntentionAction_INTENTION_ACTION_DENY
 	mesh = registry.ResourceOf(record.KindMesh, &pb.MeshPolicy{Name: "all", Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_TENANT}, DefaultAction: deny})
 	intention = registry.ResourceOf(record.KindIntention, &pb.Intention{Name: "no-web", Source: "web", Destination: "db", Action: deny})
-	v, _, err := teststore.New(t, [16]byte{1}, "dc1").View.With([]*pb.Resource{mesh, intention})
+	v, _, err := memregion.New(t).View().With([]*pb.Resource{mesh, intention})
 	if err != nil {
 		t.Fatal(err)
 	}

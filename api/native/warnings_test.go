@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/memregion"
 )
 
 func parsedResource(t *testing.T, text string) *pb.Resource {
@@ -50,7 +50,7 @@ func TestBelowLevel7_NamesTheFieldsThatAreSet(t *testing.T) {
 func TestRouteWarnings_ConnectionTLS(t *testing.T) {
 	route := parsedResource(t, `route {name: "pay" hosts: "pay" backends {service: "pay" connection {tls {sni: "pay.example"}}}}`)
 	service := parsedResource(t, `service {name: "pay" tls {ca: "system" name: "own.example"}}`)
-	v, _, err := teststore.New(t, [16]byte{1}, "dc1").View.With([]*pb.Resource{service, route})
+	v, _, err := memregion.New(t).View().With([]*pb.Resource{service, route})
 	if err != nil {
 		t.Fatal(err)
 	}

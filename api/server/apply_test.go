@@ -55,7 +55,7 @@ func (h *harness) checkDocuments(t testing.TB, documents ...*pb.Document) *pb.Ch
 	return resp
 }
 
-func (h *harness) revision() uint64 { return h.region.summary().Positions.Data }
+func (h *harness) revision() uint64 { return h.region.Freshness().Positions.Data }
 
 func TestApplyResources_AllOrNothing(t *testing.T) {
 	h := newHarness(t)

@@ -372,9 +372,7 @@ func TestHeartbeat(t *testing.T) {
 
 func TestOutcomeUnknown_ReachesTheClient(t *testing.T) {
 	h := newHarness(t)
-	h.region.mu.Lock()
-	h.region.proposeErr = fault.New(fault.OutcomeUnknown, "the leader went away")
-	h.region.mu.Unlock()
+	h.region.FailProposals(fault.New(fault.OutcomeUnknown, "the leader went away"))
 	_, err := h.config.PutConfig(t.Context(), &pb.PutConfigRequest{Config: &pb.Config{Name: "a", Value: []byte("1")}})
 	wantFault(t, err, fault.OutcomeUnknown, "")
 }

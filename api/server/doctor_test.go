@@ -56,7 +56,8 @@ func TestDoctor_AsksTheLeaderAboutPeers(t *testing.T) {
 	} {
 		h := newHarness(t, func(c *Config) { c.Federation, c.Principal = &fakeFederation{node: "n1"}, as(access.RoleReader) })
 		h.region.mu.Lock()
-		h.region.leader, h.region.ask = "n2", ask
+		h.region.Elect("n2")
+		h.region.ask = ask
 		h.region.mu.Unlock()
 		resp, err := pb.NewDoctorServiceClient(h.conn).Diagnose(t.Context(), &pb.DiagnoseRequest{})
 		if got := findingsOf(resp, "peers"); err != nil || got != want {

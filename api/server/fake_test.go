@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -13,192 +12,56 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region"
 	"supercluster/region/backup"
 	"supercluster/region/record"
-	"supercluster/region/state"
 	"supercluster/registry"
 )
 
-// fakeRegion is a region of one node without a log: the real state machine over the in-memory twin of the store.
+// fakeRegion adds scripted nodes and backups to an in-memory region.
 type fakeRegion struct {
+	*memregion.Region
 	versions []record.Record // what History gives of every record; nil: what the state has
-	mu       sync.Mutex
-	mem      *state.Memory
-	index    uint64
-	commits  []record.Commit
-	moved    chan struct{} // closed and replaced by each entry
 
+	mu         sync.Mutex
 	linearized int
-	// proposeErr, when set, is what Propose answers without doing anything.
-	proposeErr error
 	// peers are further nodes and their answers on the node channel.
 	peers map[string][]byte
 	// call, when set, answers for them.
 	call func(ctx context.Context, node string, method uint8) ([]byte, error)
 	// traffic answers what other nodes are asked about their Envoys.
 	traffic func(ctx context.Context, from string, payload []byte) ([]byte, error)
-	// leader is who leads, when it is not n1; ask is what it does with what is asked of it.
-	leader string
 	// leaderless is for how long nobody has led.
 	leaderless atomic.Int64
-	ask        func(ctx context.Context, from string, payload []byte) ([]byte, error)
+	// ask handles the requests for the leader.
+	ask func(ctx context.Context, from string, payload []byte) ([]byte, error)
 }
 
 func newFakeRegion(t testing.TB) *fakeRegion {
 	t.Helper()
-	r := &fakeRegion{mem: state.NewMemory(), moved: make(chan struct{}), peers: map[string][]byte{}}
-	if _, err := r.Propose(t.Context(), record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: [16]byte{1}, Name: "dc1"}}); err != nil {
-		t.Fatal(err)
-	}
-	return r
+	return &fakeRegion{Region: memregion.New(t), peers: map[string][]byte{}}
 }
 
-func (r *fakeRegion) Propose(ctx context.Context, op record.Op) (record.Result, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.proposeErr != nil {
-		return record.Result{}, r.proposeErr
-	}
-	if err := ctx.Err(); err != nil {
-		return record.Result{}, err
-	}
-	return r.apply(op)
-}
-
-// apply runs an operation; further events join its commit, past the state machine. The mutex is held.
-func (r *fakeRegion) apply(op record.Op, further ...record.Event) (record.Result, error) {
-	r.index++
-	out, err := state.Apply(r.mem, r.index, &record.Entry{
-		Replica: 1, Boot: 1, Sequence: r.index, Time: time.Now().UnixNano(), Ops: []record.Op{op},
-	})
-	if err != nil {
-		return record.Result{}, err
-	}
-	for i := range further {
-		e := &further[i].Record
-		e.CreateRevision, e.ModifyRevision, e.Version = out.Commits[0].Position.Revision, out.Commits[0].Position.Revision, 1
-		out.Commits[0].Events = append(out.Commits[0].Events, further[i])
-	}
-	r.commits = append(r.commits, out.Commits...)
-	close(r.moved)
-	r.moved = make(chan struct{})
-	res := out.Results[0]
-	if res.Status != record.StatusOK {
-		return res, fault.New(fault.Internal, "status %d: %s", res.Status, res.Detail)
-	}
-	return res, nil
-}
-
-func (r *fakeRegion) summary() state.Summary {
-	s, err := state.Summarize(r.mem)
-	if err != nil {
-		panic(err) // of a test's own memory
-	}
-	return s
-}
-
-func (r *fakeRegion) Linearize(context.Context) (record.Positions, error) {
+func (r *fakeRegion) Linearize(ctx context.Context) (record.Positions, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.linearized++
-	return r.summary().Positions, nil
+	return r.Region.Linearize(ctx)
 }
 
-func (r *fakeRegion) freshness(level record.Level) record.Freshness {
-	f := record.Freshness{Positions: r.summary().Positions, AgeNanos: int64(time.Millisecond)}
-	if level == record.LevelLinearizable {
-		f.AgeNanos = 0
-	}
-	return f
-}
-
-func (r *fakeRegion) Get(_ context.Context, k record.Key, revision uint64, level record.Level) (record.Record, bool, record.Freshness, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rec, found, err := state.Get(r.mem, k, revision)
-	return rec, found, r.freshness(level), err
-}
-
-func (r *fakeRegion) Range(_ context.Context, rng record.Range, revision uint64, level record.Level) (record.RangeResult, record.Freshness, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	res, err := state.ReadRange(r.mem, rng, revision)
-	return res, r.freshness(level), err
-}
-
-func (r *fakeRegion) History(_ context.Context, k record.Key, limit int) ([]record.Record, record.Freshness, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	all, err := state.History(r.mem, k, limit)
+func (r *fakeRegion) History(ctx context.Context, k record.Key, limit int) ([]record.Record, record.Freshness, error) {
+	all, freshness, err := r.Region.History(ctx, k, limit)
 	if r.versions != nil {
 		all = r.versions
 	}
-	return all, r.freshness(record.LevelLinearizable), err
-}
-
-func (r *fakeRegion) Load(_ context.Context, fn func(record.Record) error, kinds ...record.Kind) (record.Positions, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.summary().Positions, state.Load(r.mem, kinds, fn)
-}
-
-func (r *fakeRegion) Follow(ctx context.Context, from record.Positions, idle time.Duration, fn func([]record.Commit, record.Positions) error) error {
-	at := from
-	for {
-		r.mu.Lock()
-		sum := r.summary()
-		if at.Data < sum.Compacted.Data {
-			r.mu.Unlock()
-			return fault.New(fault.Compacted, "revision %d is no longer kept", at.Data+1).WithRevision(sum.Compacted.Data)
-		}
-		var batch []record.Commit
-		for _, c := range r.commits {
-			if c.Position.Revision > at.Of(c.Position.Shard) {
-				batch = append(batch, c)
-			}
-		}
-		moved := r.moved
-		r.mu.Unlock()
-		if len(batch) > 0 {
-			at = sum.Positions
-			if err := fn(batch, at); err != nil {
-				return err
-			}
-			continue
-		}
-		var tick <-chan time.Time
-		if idle > 0 {
-			tick = time.After(idle)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-moved:
-		case <-tick:
-			if err := fn(nil, at); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-func (r *fakeRegion) Freshness() record.Freshness {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.freshness(record.LevelLocal)
+	return all, freshness, err
 }
 
 func (r *fakeRegion) Status() region.Status {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	s := r.summary()
-	return region.Status{
-		Region: "dc1", RegionID: s.RegionID, Node: "n1", Replica: 1, Leader: cmp.Or(r.leader, "n1"), Term: 3, Applied: s.AppliedIndex,
-		Positions: s.Positions, Compacted: s.Compacted, Purged: s.Purged, Keys: s.Keys, Bytes: s.Bytes, FeatureLevel: s.FeatureLevel,
-		Alarms: []record.Alarm{{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}}, Age: time.Millisecond,
-	}
+	s := r.Region.Status()
+	s.Term, s.Alarms = 3, []record.Alarm{{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}}
+	return s
 }
 
 func (r *fakeRegion) Nodes() []region.NodeStatus {
@@ -209,7 +72,7 @@ func (r *fakeRegion) Nodes() []region.NodeStatus {
 }
 
 func (r *fakeRegion) Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {
-	if method == MethodAsk && node == r.leader && r.ask != nil {
+	if method == MethodAsk && node == r.Leader() && r.ask != nil {
 		return r.ask(ctx, "n1", payload)
 	}
 	if (method == MethodTraffic || method == MethodApplied || method == MethodPreview) && r.traffic != nil {
@@ -262,59 +125,20 @@ func (r *fakeRegion) Alive() []string {
 // fakeViews shows the view of a fakeRegion, always up to date unless held.
 type fakeViews struct {
 	r    *fakeRegion
-	mu   sync.Mutex
-	last *registry.View
-	seen int
-	held bool
+	held atomic.Pointer[registry.View]
 }
 
-func (f *fakeViews) View() *registry.View {
-	f.r.mu.Lock()
-	commits := f.r.commits
-	f.r.mu.Unlock()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.last == nil {
-		// A fresh store is at revision 1 of its data, which no commit tells.
-		f.last = registry.Build("dc1", record.Positions{Data: 1}, func(func(record.Record) bool) {})
-	}
-	if !f.held && f.seen < len(commits) {
-		f.last, _ = f.last.Next(commits[f.seen:])
-		f.seen = len(commits)
-	}
-	return f.last
-}
+func (f *fakeViews) View() *registry.View { return cmp.Or(f.held.Load(), f.r.View()) }
 
 // hold stops the view where it is, as on a node that is behind.
-func (f *fakeViews) hold(held bool) {
-	f.View()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.held = held
-}
+func (f *fakeViews) hold() { f.held.Store(f.View()) }
 
 func (f *fakeViews) Wait(ctx context.Context, at record.Positions) error {
-	f.mu.Lock()
-	f.held = false // a view that is behind catches up when it is waited for
-	f.mu.Unlock()
-	if !f.View().At().Covers(at) {
-		return fmt.Errorf("the fake view is at %v, the fake region gave %v", f.View().At(), at)
-	}
-	return ctx.Err()
+	f.held.Store(nil) // a view that is behind catches up when it is waited for
+	return f.r.Wait(ctx, at)
 }
 
-// Follow begins again with everything when what it stands at was compacted, as the real one does.
+// Follow reports that everything has changed, because a held view does not match the region's changes.
 func (f *fakeViews) Follow(ctx context.Context, fn func(*registry.View, registry.Changes) error) error {
-	for {
-		now := f.View()
-		if err := fn(now, registry.Changes{All: true}); err != nil {
-			return err
-		}
-		err := f.r.Follow(ctx, now.At(), 0, func([]record.Commit, record.Positions) error {
-			return fn(f.View(), registry.Changes{All: true})
-		})
-		if !fault.Is(err, fault.Compacted) {
-			return err
-		}
-	}
+	return f.r.Views().Follow(ctx, func(*registry.View, registry.Changes) error { return fn(f.View(), registry.Changes{All: true}) })
 }

@@ -354,8 +354,9 @@ func TestFederation_AsksTheLeader(t *testing.T) {
 	h, here := withFederation(t, func(c *Config) {
 		c.Principal = func(context.Context) (access.Principal, error) { return access.Principal{Name: "ada", Role: role}, nil }
 	})
-	h.region.leader, h.region.ask = "n2", leading.HandleAsk
-	leading.region.leader = "n3" // the leader changed meanwhile: it answers what it can
+	h.region.Elect("n2")
+	h.region.ask = leading.HandleAsk
+	leading.region.Elect("n3") // the leader changed meanwhile: it answers what it can
 	c, ctx := h.federation(), t.Context()
 
 	links, err := c.ListLinks(ctx, &pb.ListLinksRequest{})
@@ -402,7 +403,8 @@ func TestFederation_AsksTheLeader(t *testing.T) {
 // A region without a leader, or one whose leader does not answer, still shows what this node knows.
 func TestFederation_NoLeader(t *testing.T) {
 	h, _ := withFederation(t)
-	h.region.leader, h.region.ask = "n2", func(context.Context, string, []byte) ([]byte, error) {
+	h.region.Elect("n2")
+	h.region.ask = func(context.Context, string, []byte) ([]byte, error) {
 		return nil, fault.New(fault.Unavailable, "no connection to node %q", "n2")
 	}
 	c, ctx := h.federation(), t.Context()
@@ -472,7 +474,7 @@ func TestFederation_InvitationReachesNoLog(t *testing.T) {
 	answers := h.do(t, "POST", "/api/v1/federation/invitations:accept", `{"invitation":{"secret":"`+text+`"}}`).text
 	answers += h.do(t, "POST", "/api/v1/federation/invitations:accept", `{"invitation":{"secret":"`+text+`","x":1}}`).text
 	answers += h.do(t, "POST", "/api/v1/federation/invitations:accept", `{"invitation":{"secret":["`+text+`"]}}`).text
-	h.region.leader = "n2"
+	h.region.Elect("n2")
 	h.region.ask = func(context.Context, string, []byte) ([]byte, error) {
 		return nil, fault.New(fault.Unavailable, "no connection")
 	}

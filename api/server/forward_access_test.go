@@ -298,7 +298,8 @@ func TestHandleAsk_DecidesAgain(t *testing.T) {
 	var caller switchable
 	var relayed atomic.Pointer[pb.ForwardedCall]
 	h, _ := withFederation(t, func(c *Config) { c.Principal = caller.principal })
-	h.region.leader, h.region.ask = "n2", func(ctx context.Context, from string, payload []byte) ([]byte, error) {
+	h.region.Elect("n2")
+	h.region.ask = func(ctx context.Context, from string, payload []byte) ([]byte, error) {
 		m := &pb.ForwardedCall{}
 		if err := proto.Unmarshal(payload, m); err != nil {
 			return nil, err

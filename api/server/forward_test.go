@@ -265,7 +265,7 @@ func TestForward_Never(t *testing.T) {
 	if e := wantFault(t, err, fault.NotHome, ""); !strings.Contains(e.Message, `"dc2"`) {
 		t.Errorf("read: %v", e)
 	}
-	a.region.proposeErr = fault.New(fault.NotHome, "the home of it is region 02")
+	a.region.FailProposals(fault.New(fault.NotHome, "the home of it is region 02"))
 	_, err = a.config.PutConfig(ctx, putConfig("dc2/a", "1", nil))
 	if e := wantFault(t, err, fault.NotHome, ""); !strings.Contains(e.Message, `"dc2"`) {
 		t.Errorf("write: %v", e)

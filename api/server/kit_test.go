@@ -66,7 +66,7 @@ func (r *fakeRegion) imported(t testing.TB, ins ...*pb.Instance) {
 		}
 		events = append(events, record.Event{Type: record.EventPut, Record: rec})
 	}
-	r.commit(t, put, events...)
+	r.Do(put, events...)
 }
 
 // summarized writes what dc2 says that it has of a service, as the import of its summaries does.
@@ -77,7 +77,7 @@ func (r *fakeRegion) summarized(t testing.TB, service string, zones ...*pb.ZoneC
 		Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindRoute, Name: "any",
 	}}}
 	rec := ofDC2(t, record.KindSummary, service, &pb.CapacitySummary{Service: service, Zones: zones})
-	r.commit(t, put, record.Event{Type: record.EventPut, Record: rec})
+	r.Do(put, record.Event{Type: record.EventPut, Record: rec})
 }
 
 // ofDC2 makes a record of dc2, written at its revision 640.
@@ -90,15 +90,6 @@ func ofDC2(t testing.TB, kind record.Kind, name string, m proto.Message) record.
 	return record.Record{
 		Key:   record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: kind, Scope: 2, Name: name},
 		Value: value, Origin: record.Origin{Home: [16]byte{2}, HomeRevision: 640},
-	}
-}
-
-func (r *fakeRegion) commit(t testing.TB, op record.Op, events ...record.Event) {
-	t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if _, err := r.apply(op, events...); err != nil {
-		t.Fatal(err)
 	}
 }
 
@@ -116,7 +107,7 @@ func (r *fakeRegion) gone(t testing.TB, keys ...record.Key) {
 			Key: k, Deleted: true, Origin: record.Origin{Home: [16]byte{2}, HomeRevision: 700, Incarnation: 3},
 		}})
 	}
-	r.commit(t, put, events...)
+	r.Do(put, events...)
 }
 
 // ages is a Sources that knows one region.

@@ -21,7 +21,6 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/limits"
 	"supercluster/region/record"
-	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -55,8 +54,10 @@ func newWorld(t *testing.T) *world {
 	h.Server, err = New(Config{
 		Region: auditedRegion{h.region, log}, Views: h.views, Audit: Audit{Log: log}, Principal: tokens.Or(nobody), RegionName: "dc1", Node: "n1",
 		Proxies: bothTenants{}, Rollouts: bothTenants{}, Heartbeats: unknownSecond{},
-		Federation:  placedTenants{&fakeFederation{node: "n1"}},
-		Adopter:     adoption.New(adoption.Config{Here: &local.Region{Store: pinnedRegion{r: h.region}}, Peers: peering.New(peering.Config{Here: &local.Region{}})}),
+		Federation: placedTenants{&fakeFederation{node: "n1"}},
+		Adopter: adoption.New(adoption.Config{
+			Here: &local.Region{Store: h.region}, Peers: peering.New(peering.Config{Here: &local.Region{}}),
+		}),
 		SecretParts: secrets.Parts{Store: store.New(h.region, h.views, &clearKeys{})},
 		Metrics:     http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, shopMarker, rivalMarker) }),
 		Limits:      Limits{Limits: core.Limits{OpenRate: 1e6}}, ServerOptions: xds.ServerOptions(), Codec: xds.Codec(),
@@ -241,21 +242,6 @@ func (placedTenants) Placements(func(uint32) string) ([]*pb.Placement, error) {
 		{Tenant: shop, Namespace: "default", Prefix: shopMarker, Home: "dc1"},
 		{Tenant: rival, Namespace: "default", Prefix: rivalMarker, Home: "dc1"},
 	}, nil
-}
-
-// pinnedRegion lets an Adopter read a fakeRegion.
-type pinnedRegion struct {
-	local.Store
-	r *fakeRegion
-}
-
-func (p pinnedRegion) Linearize(ctx context.Context) (record.Positions, error) {
-	return p.r.Linearize(ctx)
-}
-
-func (p pinnedRegion) Pin() (state.Reader, func(), error) {
-	p.r.mu.Lock()
-	return p.r.mem, p.r.mu.Unlock, nil
 }
 
 type singleNode struct{ limits.Nodes }

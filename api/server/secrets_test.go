@@ -120,7 +120,7 @@ func TestSecrets_ReadOptions(t *testing.T) {
 	_ = wantFault(t, err, fault.Invalid, "read.session")
 
 	// A view that still shows a destroyed version is not used.
-	h.views.hold(true)
+	h.views.hold()
 	key, _ := registry.ResourceKey(h.views.View(), registry.RefTo(record.KindSecret, "", "", "db"))
 	old, _ := h.views.View().Secret(registry.NamespaceOf("", ""), "db")
 	remove, _ := registry.SecretOp(key, old.ModifyRevision, nil, nil, registry.Write{})

@@ -85,12 +85,12 @@ func TestRegister_IsSeenByTheNextLookup(t *testing.T) {
 // A node whose view is behind still shows its own writes, and linearizable reads show everybody's.
 func TestReads_WaitForTheView(t *testing.T) {
 	h, ctx := newHarness(t), t.Context()
-	h.views.hold(true)
+	h.views.hold()
 	h.register(t, "web", "a", "10.0.0.1", 80)
 	if _, err := h.registry.GetService(ctx, &pb.GetServiceRequest{Name: "web"}); err != nil {
 		t.Errorf("the writer does not read its write: %v", err)
 	}
-	h.views.hold(true)
+	h.views.hold()
 	before := h.region.linearized
 	h.elsewhere(t, "db")
 	_, err := h.registry.GetService(ctx, &pb.GetServiceRequest{Name: "db"})
@@ -140,7 +140,7 @@ func TestCalls_CatchUpBeforeTheySayNotFound(t *testing.T) {
 			return err
 		},
 	} {
-		h.views.hold(true)
+		h.views.hold()
 		if _, err := handlers[pb.TenantServiceServer](other).CreateNamespace(devContext(t), &pb.CreateNamespaceRequest{Namespace: &pb.Namespace{Name: name}}); err != nil {
 			t.Fatal(err)
 		}

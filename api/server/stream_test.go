@@ -181,8 +181,8 @@ func TestStreams_SendWaitsForThePolicy(t *testing.T) {
 	token, _ := h.views.View().Policy().Token(rbac.Accessor(h.token))
 	txn := rbac.NewTxn()
 	rbac.RemoveToken(txn, token)
-	h.views.hold(true)
-	h.region.commit(t, record.Op{Type: record.OpTxn, Txn: txn})
+	h.views.hold()
+	h.region.Do(record.Op{Type: record.OpTxn, Txn: txn})
 	close(send)
 	_ = wantFault(t, stream.RecvMsg(&wrapperspb.BytesValue{}), fault.Unauthenticated, "")
 }

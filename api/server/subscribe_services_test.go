@@ -106,10 +106,10 @@ func TestSubscribe_FollowsTheReachOfRegions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.region.commit(t, op)
+	h.region.Do(op)
 	far := ofDC2(t, record.KindInstance, registry.InstanceName("web", "c"), &pb.Instance{Service: "web", Id: "c", Address: "10.3.0.1", Port: 80})
 	far.Key.Scope, far.Origin.Home = 3, dc3
-	h.region.commit(t, record.Op{Type: record.OpTxn, Tenant: 1, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{{
+	h.region.Do(record.Op{Type: record.OpTxn, Tenant: 1, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{{
 		Type: record.TxnPut, Key: record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindRoute, Name: "any"},
 	}}}}, record.Event{Type: record.EventPut, Record: far})
 

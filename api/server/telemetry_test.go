@@ -29,9 +29,8 @@ func TestTrace_ReachesTheCommit(t *testing.T) {
 		t.Fatal(a.text)
 	}
 	ended := spans.Ended()
-	h.region.mu.Lock()
-	commits := h.region.commits[len(h.region.commits)-2:]
-	h.region.mu.Unlock()
+	commits := h.region.Commits()
+	commits = commits[len(commits)-2:]
 	if len(ended) != 2 {
 		t.Fatalf("%d spans, want one for each call", len(ended))
 	}

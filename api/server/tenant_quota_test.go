@@ -24,13 +24,12 @@ import (
 
 // Quota implements core.QuotaStore. It always counts, so tests compare Apply's decisions with a count.
 func (r *fakeRegion) Quota(tenant uint32) (record.Quota, record.Usage, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	n, _, err := state.Count(r.mem, tenant, 0)
+	rows := r.Rows()
+	n, _, err := state.Count(rows, tenant, 0)
 	if err != nil {
 		return record.Quota{}, record.Usage{}, err
 	}
-	used, err := state.Measure(r.mem, tenant)
+	used, err := state.Measure(rows, tenant)
 	return n.Quota, used, err
 }
 

@@ -81,7 +81,7 @@ func TestCheck_NamesWhatIsTooLarge(t *testing.T) {
 	if e := wantFault(t, err, fault.TooLarge, ""); e.Message != "the response to the transaction exceeds 4 MiB" {
 		t.Error(e)
 	}
-	h.region.proposeErr = fault.New(fault.TooLarge, "an operation of 1573355 bytes exceeds the limit of 1572864")
+	h.region.FailProposals(fault.New(fault.TooLarge, "an operation of 1573355 bytes exceeds the limit of 1572864"))
 	_, err = h.config.Txn(t.Context(), &pb.TxnRequest{Then: parts[:1]})
 	if e := wantFault(t, err, fault.TooLarge, ""); !strings.HasPrefix(e.Message, "a transaction must not exceed 1.5 MiB") {
 		t.Error(e)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -18,32 +17,26 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/internal/testutil/testoidc"
 	"supercluster/region/record"
-	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
 
-// region is a LoginService on a map of records. It ignores the comparisons of transactions.
+// region is a LoginService on an in-memory region.
 type region struct {
-	core.Region
+	*memregion.Region
 	pb.LoginServiceServer
-	id       *testoidc.Issuer
-	records  map[record.Key]record.Record
-	revision uint64
-	view     *registry.View
-	// before, if set, runs once before the next transaction.
-	before func()
+	id *testoidc.Issuer
 }
 
 func newRegion(t *testing.T, issuers ...string) *region {
-	r := &region{id: testoidc.New(issuerURL), records: map[record.Key]record.Record{}}
-	r.apply(rbac.NewTxn())
+	r := &region{Region: memregion.New(t), id: testoidc.New(issuerURL)}
 	c := must(core.New(core.Config{
 		Region: r, Views: r, Limits: core.Limits{ReadTimeout: time.Minute}, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{},
 	}))
-	r.LoginServiceServer = NewService(c, must(NewVerifier(Config{Policy: func() *rbac.Policy { return r.view.Policy() }})))
+	r.LoginServiceServer = NewService(c, must(NewVerifier(Config{Policy: func() *rbac.Policy { return r.View().Policy() }})))
 	for _, name := range issuers {
 		if err := r.put(name); err != nil {
 			t.Fatal(err)
@@ -52,32 +45,13 @@ func newRegion(t *testing.T, issuers ...string) *region {
 	return r
 }
 
-func (r *region) View() *registry.View { return r.view }
-
-func (r *region) Wait(context.Context, record.Positions) error { return nil }
-
-func (r *region) Linearize(context.Context) (record.Positions, error) { return record.Positions{}, nil }
-
-func (r *region) Propose(_ context.Context, op record.Op) (record.Result, error) {
-	if n := len(op.Txn.Then); n > record.MaxOps {
-		return record.Result{}, fmt.Errorf("the transaction has %d operations", n)
-	}
-	if before := r.before; before != nil {
-		r.before = nil
-		before()
-	}
-	r.apply(op.Txn)
-	return record.Result{Revision: r.revision}, nil
-}
-
-func (r *region) apply(txn *record.Txn) {
-	r.revision++
-	for _, op := range txn.Then {
-		if delete(r.records, op.Key); op.Type == record.TxnPut {
-			r.records[op.Key] = record.Record{Key: op.Key, Value: op.Value, ModifyRevision: r.revision}
-		}
-	}
-	r.view = registry.Build("dc1", record.Positions{}, maps.Values(r.records))
+// before runs fn once, before the next proposal is applied.
+func (r *region) before(fn func()) {
+	r.Intercept(func(_ record.Op, apply func() (record.Result, error)) (record.Result, error) {
+		r.Intercept(nil)
+		fn()
+		return apply()
+	})
 }
 
 func asOperator() context.Context {
@@ -99,7 +73,7 @@ func (r *region) login(ctx context.Context, issuer, user string) error {
 	return err
 }
 
-func (r *region) logins() int { return len(slices.Collect(r.view.Policy().Logins(""))) }
+func (r *region) logins() int { return len(slices.Collect(r.View().Policy().Logins(""))) }
 
 func TestLogin_ReplayIsBounded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
@@ -111,8 +85,8 @@ func TestLogin_ReplayIsBounded(t *testing.T) {
 				t.Fatalf("the token expires at %v", got.GetExpires().AsTime())
 			}
 		}
-		if len(r.records) != rbac.MaxLoginsPerIdentity+1 {
-			t.Errorf("the store has %d records", len(r.records))
+		if n := len(r.Records(record.KindSetting, record.KindToken)); n != rbac.MaxLoginsPerIdentity+1 {
+			t.Errorf("the store has %d records", n)
 		}
 	})
 }
@@ -140,11 +114,13 @@ func TestDeleteIssuer_EndsMoreLoginsThanFitIntoATransaction(t *testing.T) {
 	r, txn := newRegion(t, "corp", "corp2"), rbac.NewTxn()
 	for n := range record.MaxOps + 10 {
 		id := must(identityOf(&pb.Issuer{Name: "corp", UserClaim: "sub"}, claims{"sub": fmt.Sprint(n)}))
-		if err := r.view.Policy().AddToken(txn, core.NewToken(), &pb.StoredToken{Login: id}); err != nil {
+		if err := r.View().Policy().AddToken(txn, core.NewToken(), &pb.StoredToken{Login: id}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r.apply(txn)
+	for ops := range slices.Chunk(txn.Then, record.MaxOps) {
+		r.Do(record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: txn.Shard, Then: ops}})
+	}
 	if err := r.login(t.Context(), "corp2", "ann"); err != nil {
 		t.Fatal(err)
 	}
@@ -156,15 +132,15 @@ func TestDeleteIssuer_EndsMoreLoginsThanFitIntoATransaction(t *testing.T) {
 func TestDeleteIssuer_RacesWithLogin(t *testing.T) {
 	r := newRegion(t, "first", "second")
 	remove := func(name string) { must(r.DeleteIssuer(asOperator(), &pb.DeleteIssuerRequest{Name: name})) }
-	r.before = func() {
+	r.before(func() {
 		if err := r.login(t.Context(), "first", "ann"); err != nil {
 			t.Error(err)
 		}
-	}
+	})
 	if remove("first"); r.logins() != 0 {
 		t.Error("a login just before the deletion has survived it")
 	}
-	r.before = func() { remove("second") }
+	r.before(func() { remove("second") })
 	if err := r.login(t.Context(), "second", "ann"); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("a login that is stored just after the deletion: %v", err)
 	}

@@ -15,18 +15,17 @@ import (
 	"supercluster/federation/progress"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/testfederation"
 	"supercluster/region/record"
 	"supercluster/region/state"
-	"supercluster/registry"
 )
 
 var dc1, dc2 = [16]byte{1}, [16]byte{2}
 
 // newSet returns the channels of dc1, which has none yet. Its peer is dc2.
-func newSet(t *testing.T) (*Set, *teststore.Store) {
+func newSet(t *testing.T) (*Set, *testfederation.Store) {
 	t.Helper()
-	s := teststore.New(t, dc1, "dc1")
+	s := testfederation.New(t, dc1, "dc1")
 	peers, ages := s.Peers(map[string][16]byte{"dc2": dc2}), progress.NewAges()
 	links, err := imports.New(imports.Config{Here: s.Here, Peers: peers, Ages: ages})
 	if err != nil {
@@ -139,7 +138,7 @@ func TestTrim(t *testing.T) {
 		if err := cs.Trim(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		held, _, err := state.FeedStateOf(s.Rows, state.AliasSelf, c.GetId())
+		held, _, err := state.FeedStateOf(s.Rows(), state.AliasSelf, c.GetId())
 		if err != nil || held.FloorSequence+1 != tt.want {
 			t.Errorf("%s: the log begins with %d, %v; want %d", tt.name, held.FloorSequence+1, err, tt.want)
 		}
@@ -152,7 +151,7 @@ func TestImported(t *testing.T) {
 	remote := [16]byte{22}
 	s.Do(record.Op{Type: record.OpLink, Link: &record.Link{RegionID: dc2, Remote: remote, Tenant: 1}})
 	theirs := func(kind record.Kind, name string) record.FeedItem {
-		return teststore.Item(remote, kind, name, []byte("x"))
+		return testfederation.Item(remote, kind, name, []byte("x"))
 	}
 	channel := record.Channel{ID: 3, Name: "all", Class: record.ClassConfig, Projection: record.ProjectionFull}
 	s.Import(dc2, channel, theirs(record.KindConfig, "a"), theirs(record.KindConfig, "b"), theirs(record.KindInstance, "web/1"), theirs(record.KindInstance, "db/1"))
@@ -185,7 +184,8 @@ func TestImported(t *testing.T) {
 		if err := cs.Backfill(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		got, err := state.ReadRange(s.Rows, record.Range{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindInstance, Scope: 2}, 0)
+		imported := record.Range{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindInstance, Scope: 2}
+		got, err := state.ReadRange(s.Rows(), imported, 0)
 		var names []string
 		for i := range got.Records {
 			names = append(names, got.Records[i].Key.Name)
@@ -207,14 +207,14 @@ func TestSummaries(t *testing.T) {
 			}
 			s.Put(record.KindInstance, name, value)
 		}
-		updates := NewSummaries(s.Here, func() *registry.View { return s.View })
+		updates := NewSummaries(s.Here, s.View)
 		shows := func(want string) {
 			t.Helper()
 			if err := updates.Update(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			k := record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindSummary, Scope: record.ScopeRegion, Name: "web"}
-			rec, found, err := state.Get(s.Rows, k, 0)
+			rec, found, err := state.Get(s.Rows(), k, 0)
 			m, got := &pb.CapacitySummary{}, ""
 			if err != nil || proto.Unmarshal(rec.Value, m) != nil {
 				t.Fatal(err)

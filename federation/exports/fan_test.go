@@ -11,6 +11,7 @@ import (
 
 	"supercluster/federation/feed"
 	"supercluster/federation/local"
+	"supercluster/internal/testutil/testfederation"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -18,10 +19,8 @@ import (
 // fan is a region whose channel many receivers pull. Nothing runs: the work of a change at the source is done step by step, without
 // the sending.
 type fan struct {
-	local.Store // what is not needed of it
-	tb          testing.TB
-	rows        *state.Memory
-	index       uint64
+	*testfederation.Store
+	tb testing.TB
 
 	server  *Server
 	channel feed.ChannelID
@@ -31,45 +30,25 @@ type fan struct {
 	n       int // changes so far
 }
 
-// Pin and Linearize implement local.Store.
+// Pin counts the reads of the store.
 func (f *fan) Pin() (state.Reader, func(), error) {
 	f.looks++
-	return f.rows.Snapshot(), func() {}, nil
-}
-
-func (f *fan) Linearize(context.Context) (record.Positions, error) { return record.Positions{}, nil }
-
-// do applies an operation by way of its encoding, as the log does.
-func (f *fan) do(op record.Op) record.Result {
-	f.tb.Helper()
-	ops := []record.Op{op}
-	b, err := record.AppendEntry(nil, &record.Entry{Level: record.LevelNeeded(ops), Time: time.Now().UnixNano(), Ops: ops})
-	if err != nil {
-		f.tb.Fatal(err)
-	}
-	e, err := record.DecodeEntry(b)
-	if err != nil {
-		f.tb.Fatal(err)
-	}
-	f.index++
-	out, err := state.Apply(f.rows, f.index, e)
-	if err != nil || out.Results[0].Fault(&op) != nil {
-		f.tb.Fatal(err, out.Results[0].Fault(&op))
-	}
-	return out.Results[0]
+	return f.Store.Pin()
 }
 
 func newFan(tb testing.TB, receivers int) *fan {
 	tb.Helper()
-	f := &fan{tb: tb, rows: state.NewMemory()}
 	self := [16]byte{1}
-	f.do(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: self, Name: "alpha"}})
+	f := &fan{Store: testfederation.New(tb, self, "alpha"), tb: tb}
 	for i := range max(receivers, 1) {
-		f.do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: [16]byte{2, byte(i)}, Value: []byte("a region")}})
+		f.Do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: [16]byte{2, byte(i)}, Value: []byte("a region")}})
 	}
-	f.do(record.Op{Type: record.OpPlace, Place: &record.Place{Tenant: 1, Namespace: 1, UID: self, Name: "default", Home: self, Value: []byte("a placement")}})
+	f.Do(record.Op{Type: record.OpPlace, Place: &record.Place{
+		Tenant: 1, Namespace: 1, UID: self, Name: "default", Home: self, Value: []byte("a placement"),
+	}})
 	doc := record.Channel{Name: "all", Class: record.ClassEndpoints, Projection: record.ProjectionFull}
-	f.channel = feed.ChannelID{Region: self, Channel: uint32(f.do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc}}).ID)}
+	created := f.Do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc}})
+	f.channel = feed.ChannelID{Region: self, Channel: uint32(created.ID)}
 	f.backfill()
 	server, err := New(Config{
 		Here: &local.Region{
@@ -101,14 +80,16 @@ func newFan(tb testing.TB, receivers int) *fan {
 func (f *fan) backfill() {
 	f.tb.Helper()
 	for {
-		s, _, err := state.FeedStateOf(f.rows, state.AliasSelf, f.channel.Channel)
+		s, _, err := state.FeedStateOf(f.Rows(), state.AliasSelf, f.channel.Channel)
 		if err != nil {
 			f.tb.Fatal(err)
 		}
 		if !s.Backfilling {
 			return
 		}
-		f.do(record.Op{Type: record.OpBackfill, Backfill: &record.Backfill{RegionID: f.channel.Region, Channel: f.channel.Channel, Step: s.Step, From: s.Next, Limit: record.MaxBackfill}})
+		f.Do(record.Op{Type: record.OpBackfill, Backfill: &record.Backfill{
+			RegionID: f.channel.Region, Channel: f.channel.Channel, Step: s.Step, From: s.Next, Limit: record.MaxBackfill,
+		}})
 	}
 }
 
@@ -118,7 +99,9 @@ func (f *fan) change(tb testing.TB) (sent []*feed.Message) {
 	f.n++
 	k := record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindInstance, Scope: record.ScopeRegion, Name: fmt.Sprint("web/", f.n%1000)}
 	put := record.TxnOp{Type: record.TxnPut, Key: k, Value: []byte("10.20.30.40:8080")}
-	f.do(record.Op{Type: record.OpTxn, Tenant: 1, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{put}, Writer: record.Writer{Time: time.Now().UnixNano()}}})
+	f.Do(record.Op{Type: record.OpTxn, Tenant: 1, Txn: &record.Txn{
+		Shard: record.ShardData, Then: []record.TxnOp{put}, Writer: record.Writer{Time: time.Now().UnixNano()},
+	}})
 	if err := f.server.tails.look(); err != nil {
 		tb.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/testfederation"
 	"supercluster/region/record"
 )
 
@@ -22,7 +22,7 @@ var (
 // shows three values of configuration of dc2, which shows two of dc1, but not own/1.
 func newTable(t *testing.T) *Table {
 	t.Helper()
-	s := teststore.New(t, dc1, "dc1")
+	s := testfederation.New(t, dc1, "dc1")
 	peers := s.Peers(map[string][16]byte{"dc2": dc2, "dc3": dc3})
 	tb := New(s.Here, peers)
 	if err := tb.LinkTenant(t.Context(), dc2, remote, 1, record.Writer{}); err != nil {
@@ -36,10 +36,10 @@ func newTable(t *testing.T) *Table {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return teststore.Item(remote, record.KindPlacement, hex.EncodeToString(remote[:])+"/default/"+prefix, value)
+		return testfederation.Item(remote, record.KindPlacement, hex.EncodeToString(remote[:])+"/default/"+prefix, value)
 	}
 	theirs := func(kind record.Kind, name string) record.FeedItem {
-		return teststore.Item(remote, kind, name, []byte("dc2's"))
+		return testfederation.Item(remote, kind, name, []byte("dc2's"))
 	}
 	s.Import(dc2, record.Channel{ID: 1, Name: "all", Class: record.ClassControl, Projection: record.ProjectionFull},
 		said("", dc1), said("eu/", dc2), said("own/", dc2))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -19,12 +20,11 @@ const latency = 2 * time.Millisecond
 // region simulates three nodes in virtual time. They share the real state machine, but not their keepers.
 type region struct {
 	t       *testing.T
+	store   *memregion.Region
 	nodes   []*node
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	rows    *state.Memory
-	index   uint64
 	term    uint64
 	entries map[record.OpType]int
 	ended   map[uint64]time.Time // by lease ID
@@ -46,13 +46,13 @@ type node struct {
 }
 
 func newRegion(t *testing.T) *region {
-	r := &region{t: t, rows: state.NewMemory(), entries: map[record.OpType]int{}, ended: map[uint64]time.Time{}}
+	r := &region{t: t, entries: map[record.OpType]int{}, ended: map[uint64]time.Time{}}
 	for i := range 3 {
 		n := &node{r: r, name: fmt.Sprint(i), changed: make(chan struct{}), resign: func() {}}
 		n.Keeper = New(n, slog.New(slog.DiscardHandler))
 		r.nodes = append(r.nodes, n)
 	}
-	r.apply(record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: [16]byte{1}, Name: "dc1"}})
+	r.store = memregion.NewWith(t, memregion.Config{RowsOnly: true})
 	r.elect(0)
 	t.Cleanup(func() {
 		for _, n := range r.nodes {
@@ -68,9 +68,8 @@ func newRegion(t *testing.T) *region {
 func (r *region) apply(op record.Op) record.Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.index++
 	r.entries[op.Type]++
-	out, err := state.Apply(r.rows, r.index, &record.Entry{Level: op.Level(), Ops: []record.Op{op}})
+	out, err := r.store.Apply(op)
 	if err != nil {
 		r.t.Error(err)
 		return record.Result{Status: record.StatusInvalid}
@@ -211,7 +210,7 @@ func (n *node) Linearize(ctx context.Context) (record.Positions, error) {
 func (n *node) Pin() (state.Reader, func(), error) {
 	n.r.mu.Lock()
 	defer n.r.mu.Unlock()
-	return n.r.rows.Snapshot(), func() {}, nil
+	return n.r.store.Pin()
 }
 
 func (n *node) Leader() string {

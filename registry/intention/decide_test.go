@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/workload"
@@ -30,7 +30,7 @@ var callers = []struct{ name, id string }{
 // validation. A rule is "strict", "default ACTION" or "ACTION SOURCE [PREFIX]".
 func policyOf(t *testing.T, rules string) Policy {
 	t.Helper()
-	store := teststore.New(t, [16]byte{1}, "dc1")
+	store := memregion.New(t)
 	put := func(kind record.Kind, name string, m proto.Message) {
 		value, err := proto.Marshal(m)
 		if err != nil {
@@ -55,7 +55,7 @@ func policyOf(t *testing.T, rules string) Policy {
 		}
 	}
 	put(record.KindMesh, "mesh", mesh)
-	return For(store.View, &workload.Trust{Domains: []workload.Domain{
+	return For(store.View(), &workload.Trust{Domains: []workload.Domain{
 		{Name: "dc1", Local: true}, {Name: "dc2", RegionID: "02", Tenants: map[string]string{"default": "shop"}},
 	}}, registry.ServiceOf("", "", "db"))
 }

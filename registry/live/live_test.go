@@ -18,61 +18,27 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
-	"supercluster/region/state"
 	"supercluster/registry"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// region is the state machine of a region in memory, with a stream of commits like package region.
+// region is a source whose loads can fail and whose commits can be delayed.
 type region struct {
+	*memregion.Region
 	mu        sync.Mutex
-	kv        *state.Memory
-	index     uint64
-	at        record.Positions
-	commits   []record.Commit
-	from      int // earlier commits are compacted
-	wake      chan struct{}
 	failLoads []error       // errors of the next loads
 	gate      chan struct{} // if not nil, each batch waits for it
 	loads     int
 }
 
-func newRegion(t *testing.T) *region {
-	t.Helper()
-	r := &region{kv: state.NewMemory(), wake: make(chan struct{})}
-	r.propose(t, record.Op{Type: record.OpIdentity, Identity: &record.Identity{RegionID: [16]byte{1}, Name: "dc1"}})
-	return r
-}
+func newRegion(t *testing.T) *region { return &region{Region: memregion.New(t)} }
 
-func (r *region) propose(t *testing.T, op record.Op) record.Result {
-	t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.index++
-	out, err := state.Apply(r.kv, r.index, &record.Entry{Level: 1, Replica: 1, Boot: 1, Sequence: r.index, Ops: []record.Op{op}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range out.Commits {
-		r.at = r.at.With(c.Position.Shard, c.Position.Revision)
-	}
-	r.commits = append(r.commits, out.Commits...)
-	close(r.wake)
-	r.wake = make(chan struct{})
-	return out.Results[0]
-}
-
-// forget drops the history, as compaction does.
-func (r *region) forget() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.from = len(r.commits)
-}
-
-func (r *region) Load(_ context.Context, fn func(record.Record) error, kinds ...record.Kind) (record.Positions, error) {
+func (r *region) Load(ctx context.Context, fn func(record.Record) error, kinds ...record.Kind) (record.Positions, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.loads++
@@ -81,53 +47,18 @@ func (r *region) Load(_ context.Context, fn func(record.Record) error, kinds ...
 		r.failLoads = r.failLoads[1:]
 		return record.Positions{}, err
 	}
-	return r.at, state.Load(r.kv, kinds, fn)
+	return r.Region.Load(ctx, fn, kinds...)
 }
 
 func (r *region) Follow(ctx context.Context, from record.Positions, idle time.Duration,
 	fn func(commits []record.Commit, at record.Positions) error,
 ) error {
-	for {
-		r.mu.Lock()
-		at, wake, gate := r.at, r.wake, r.gate
-		next := slices.IndexFunc(r.commits, func(c record.Commit) bool { return c.Position.Revision > from.Of(c.Position.Shard) })
-		if next >= 0 && next < r.from {
-			r.mu.Unlock()
-			return fault.New(fault.Compacted, "history is gone").WithRevision(r.commits[r.from-1].Position.Revision)
-		}
-		var batch []record.Commit
-		if next >= 0 {
-			batch = r.commits[next:]
-		}
-		r.mu.Unlock()
-		if len(batch) > 0 {
-			if gate != nil {
-				select {
-				case <-gate:
-				case <-ctx.Done():
-					return nil
-				}
-			}
-			if err := fn(batch, at); err != nil {
-				return err
-			}
-			from = at
-			continue
-		}
-		var tick <-chan time.Time
-		if idle > 0 {
-			tick = time.After(idle)
-		}
-		select {
-		case <-tick:
-			if err := fn(nil, at); err != nil {
-				return err
-			}
-		case <-wake:
-		case <-ctx.Done():
+	return r.Region.Follow(ctx, from, idle, func(commits []record.Commit, at record.Positions) error {
+		if len(commits) > 0 && r.gate != nil && !lifecycle.Await(ctx, r.gate) {
 			return nil
 		}
-	}
+		return fn(commits, at)
+	})
 }
 
 func register(t *testing.T, r *region, v *registry.View, id string, trace record.Trace) record.Result {
@@ -137,7 +68,7 @@ func register(t *testing.T, r *region, v *registry.View, id string, trace record
 	if err != nil {
 		t.Fatal(err)
 	}
-	return r.propose(t, op)
+	return r.Do(op)
 }
 
 // start runs a Runner until the test ends, and waits for its first view.
@@ -202,7 +133,7 @@ func TestRunner_NotifiedIsWhatFollowersHave(t *testing.T) {
 		t.Errorf("told %+v, the view is at %+v", got, runner.View().At())
 	}
 	notified := runner.Notified()
-	res = r.propose(t, record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{{
+	res = r.Do(record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{{
 		Type: record.TxnPut, Key: record.Key{Shard: record.ShardData, Tenant: 1, Namespace: 1, Kind: record.KindConfig, Name: "k"}, Value: []byte("v"),
 	}}}})
 	wait(t, runner, record.Positions{Data: res.Revision})
@@ -249,13 +180,10 @@ func TestRunner_RebuildsWhenHistoryIsGone(t *testing.T) {
 		for _, id := range []string{"b", "c"} {
 			register(t, r, runner.View(), id, record.Trace{})
 		}
-		r.forget()
-		r.mu.Lock()
-		gate := r.gate
-		r.gate = nil
-		r.mu.Unlock()
-		close(gate)
-		wait(t, runner, r.at)
+		at := r.Freshness().Positions
+		r.Do(record.Op{Type: record.OpCompact, Compact: &record.Compact{Shard: record.ShardData, Revision: at.Data}})
+		close(r.gate)
+		wait(t, runner, at)
 		synctest.Wait()
 		if count(runner.View()) != 3 || r.loads != 2 {
 			t.Errorf("%d instances after %d loads", count(runner.View()), r.loads)

@@ -48,7 +48,7 @@ func (im *importer) UnfinishedRoutes() ([]record.Key, error) { return im.unfinis
 func (im *importer) progress(inProgress bool, ahead uint64) {
 	im.fillMu.Lock()
 	defer im.fillMu.Unlock()
-	im.fill = state.Fill{InProgress: inProgress, Revision: im.at.Data + ahead}
+	im.fill = state.Fill{InProgress: inProgress, Revision: im.Freshness().Positions.Data + ahead}
 }
 
 func (im *importer) route(name string, home [16]byte, typ record.EventType) record.Event {
@@ -61,14 +61,7 @@ func (im *importer) route(name string, home [16]byte, typ record.EventType) reco
 }
 
 func (im *importer) commit(actor string, events ...record.Event) {
-	im.mu.Lock()
-	im.at.Data++
-	im.commits = append(im.commits, record.Commit{
-		Position: record.Position{Shard: record.ShardData, Revision: im.at.Data}, Writer: record.Writer{Actor: actor}, Events: events,
-	})
-	close(im.wake)
-	im.wake = make(chan struct{})
-	im.mu.Unlock()
+	im.InjectAs(record.Writer{Actor: actor}, events...)
 	synctest.Wait()
 }
 

@@ -59,7 +59,7 @@ func TestWrap_BindsTenantAndPlace(t *testing.T) {
 
 	regionKey, err := ring.RegionKey(t.Context(), "replication")
 	must(t, err)
-	for _, rec := range r.All(t, record.KindAuthority) {
+	for _, rec := range r.Records(record.KindAuthority) {
 		if bytes.Contains(rec.Value, regionKey) || bytes.Contains(rec.Value, key.Bytes()) {
 			t.Errorf("the record %s has a key in clear text", rec.Key.Name)
 		}
@@ -120,7 +120,7 @@ func TestCreation_ByANodeWithAnotherKey(t *testing.T) {
 	n1, _ := r.Start("n1", keyring.Keys{Key: old}), r.Start("n2", keyring.Keys{Key: old})
 	_, _, err := r.Start("n3", keyring.Keys{Key: next}).Wrap(t.Context(), "acme", dataKey, binding)
 	testring.WantError(t, err, fault.Sealed, "is not the key of n1, n2")
-	if len(r.All(t, record.KindAuthority)) > 0 {
+	if len(r.Records(record.KindAuthority)) > 0 {
 		t.Fatal("the node with the wrong key created the ring")
 	}
 
@@ -233,7 +233,7 @@ func TestEnvelope_BelowTheFeatureLevel(t *testing.T) {
 		}
 		return record.Result{}, fault.New(fault.Unsupported, "this operation requires feature level 6")
 	}
-	r.Intercept.Store(&reject)
+	r.Intercept(reject)
 	n := r.Start("n1", keyring.Keys{Key: key, KMS: &testring.KMS{}})
 	s, err := n.Envelope().Seal("name", dataKey, keyring.Random)
 	must(t, err)

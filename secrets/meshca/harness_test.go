@@ -46,11 +46,11 @@ var ownID = hex.EncodeToString([]byte{1, 15: 0})
 
 func newSite(t *testing.T) (*site, *node) {
 	s := &site{Region: testring.NewRegion(t), t: t, keys: keyring.Keys{Key: testring.NewKey()}, nodes: map[string]*node{}}
+	s.Elect("")
 	return s, s.start("n1")
 }
 
-func (*site) Changed() <-chan struct{}       { return nil }
-func (*site) Leads() (bool, <-chan struct{}) { return false, nil }
+func (*site) Changed() <-chan struct{} { return nil }
 
 func (s *site) Call(ctx context.Context, name string, _ uint8, payload []byte) ([]byte, error) {
 	if s.nodes[name].ring.Down.Load() {
@@ -97,7 +97,7 @@ func (s *site) sync() {
 func (s *site) describe(id byte, name string, mesh *pb.MeshTrust) {
 	region := [16]byte{id}
 	value, err := proto.Marshal(&pb.Region{Id: hex.EncodeToString(region[:]), Name: name, Mesh: mesh})
-	s.Do(s.t, record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: region, Value: value}}, err)
+	s.Must(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: region, Value: value}}, err)
 	s.sync()
 }
 

@@ -20,7 +20,7 @@ import (
 func TestIssue_ValidSVIDWithinClockSkew(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s, n := newSite(t)
-		if n.Trust() != nil || len(s.All(t, record.KindAuthority)) > 0 {
+		if n.Trust() != nil || len(s.Records(record.KindAuthority)) > 0 {
 			t.Fatal("the CA exists before it is needed")
 		}
 		leaf, now := s.issue(n), time.Now()
@@ -64,7 +64,7 @@ func TestIssue_NodesCreateOneCA(t *testing.T) {
 	}
 	key, err := n.open(t.Context(), inState(n.current.Load().ca, active))
 	s.must(err)
-	for _, rec := range s.All(t, record.KindAuthority) {
+	for _, rec := range s.Records(record.KindAuthority) {
 		if bytes.Contains(rec.Value, keyDER(t, key)) {
 			t.Error("the key is stored in the clear")
 		}

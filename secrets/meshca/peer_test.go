@@ -24,7 +24,7 @@ func TestPeer_FollowsLinksAndNames(t *testing.T) {
 	mesh, remote := s.peerMesh(2), [16]byte{9}
 	tenant, _ := s.View().Tenant(registry.DefaultTenant)
 	link := func(id uint32) {
-		s.Do(t, record.Op{Type: record.OpLink, Link: &record.Link{RegionID: [16]byte{2}, Remote: remote, Tenant: id}}, nil)
+		s.Do(record.Op{Type: record.OpLink, Link: &record.Link{RegionID: [16]byte{2}, Remote: remote, Tenant: id}})
 		s.sync()
 	}
 	want := func(what string, ids ...string) {
@@ -55,7 +55,7 @@ func TestPeer_FollowsLinksAndNames(t *testing.T) {
 	want("created again")
 	s.describe(2, "east", &pb.MeshTrust{Domains: mesh.GetDomains(), Tenants: map[string]string{hex.EncodeToString(remote[:]): "a/ns/b"}})
 	want("not a label")
-	s.Do(t, record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: [16]byte{2}, Removed: true}}, nil)
+	s.Do(record.Op{Type: record.OpPeer, Peer: &record.Peer{RegionID: [16]byte{2}, Removed: true}})
 	if s.sync(); len(n.Trust().Domains) != 1 {
 		t.Error("a removed peer is still trusted")
 	}

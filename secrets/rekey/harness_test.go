@@ -43,9 +43,9 @@ func newWorld(t *testing.T, keys keyring.Keys) *world {
 func emptyWorld(t *testing.T, keys keyring.Keys) *world {
 	w := &world{Region: testring.NewRegion(t), t: t, values: map[registry.Ref]string{}}
 	op, _, err := registry.CreateTenantOp(&pb.Tenant{Name: "acme"}, keyring.Random(), registry.Write{})
-	w.Do(t, op, err)
+	w.Must(op, err)
 	op, _, err = registry.CreateNamespaceOp(w.View(), &pb.Namespace{Name: "shop"}, registry.Write{})
-	w.Do(t, op, err)
+	w.Must(op, err)
 	w.restart(keys)
 	return w
 }
@@ -90,7 +90,7 @@ func (w *world) put(tenant, namespace, name, value string) {
 func (w *world) remove(ref registry.Ref) {
 	w.t.Helper()
 	op, err := registry.DeleteResourceOp(w.View(), ref, 0, registry.Write{})
-	w.Do(w.t, op, err)
+	w.Must(op, err)
 	delete(w.values, ref)
 }
 
@@ -111,7 +111,7 @@ func (w *world) putSealed() {
 		op, _, err := registry.PutResourceOp(w.View(), in, registry.Condition{}, registry.Write{
 			Secrets: w.node.Envelope(), NewID: keyring.Random, TenantBound: true, Writer: record.Writer{Time: time.Now().UnixNano()},
 		})
-		w.Do(w.t, op, err)
+		w.Must(op, err)
 	}
 }
 
@@ -157,7 +157,7 @@ func (w *world) rekey(master bool) *pb.RekeyResponse {
 // keyVersions counts the values of the default tenant by the version of their key.
 func (w *world) keyVersions() map[uint64]int {
 	counts := map[uint64]int{}
-	for _, rec := range w.All(w.t, record.KindSecretValue) {
+	for _, rec := range w.Records(record.KindSecretValue) {
 		stored := &pb.StoredSecretValue{}
 		if w.must(proto.Unmarshal(rec.Value, stored)); rec.Key.Tenant == 1 {
 			counts[stored.GetKeyVersion()]++
@@ -169,7 +169,7 @@ func (w *world) keyVersions() map[uint64]int {
 // ring returns the records of the key ring, by name.
 func (w *world) ring() map[string]*pb.StoredKeySet {
 	sets := map[string]*pb.StoredKeySet{}
-	for _, rec := range w.All(w.t, record.KindAuthority) {
+	for _, rec := range w.Records(record.KindAuthority) {
 		sets[rec.Key.Name] = &pb.StoredKeySet{}
 		w.must(proto.Unmarshal(rec.Value, sets[rec.Key.Name]))
 	}
@@ -182,7 +182,3 @@ func (w *world) tenantKeys(name string) []*pb.StoredKey {
 }
 
 type applyFunc = func() (record.Result, error)
-
-func (w *world) intercept(fn func(record.Op, applyFunc) (record.Result, error)) {
-	w.Intercept.Store(&fn)
-}

@@ -105,10 +105,10 @@ func TestTenant_KeepsItsUIDAndItsKey(t *testing.T) {
 	w := emptyWorld(t, fileKeys())
 	withOld := w.View()
 	op, err := registry.DeleteTenantOp("acme", registry.Write{})
-	w.Do(t, op, err)
+	w.Must(op, err)
 	without := w.View()
 	op, _, err = registry.CreateTenantOp(&pb.Tenant{Name: "acme"}, keyring.Random(), registry.Write{})
-	w.Do(t, op, err)
+	w.Must(op, err)
 	w.fill()
 	tenant, _ := w.View().Tenant("acme")
 	update := func(v *registry.View, expect uint64) error {
@@ -131,10 +131,10 @@ func TestTenant_KeepsItsUIDAndItsKey(t *testing.T) {
 	put := &op.Txn.Then[0]
 	right := put.Value
 	put.Value, err = proto.Marshal(&pb.Tenant{Name: "acme"})
-	w.Do(t, op, err)
+	w.Must(op, err)
 	w.must(w.rotator.sweep(t.Context()))
 	put.Value = right
-	w.Do(t, op, nil)
+	w.Do(op)
 	if len(w.tenantKeys("acme")) != 1 {
 		t.Error("the key of an existing tenant was removed")
 	}

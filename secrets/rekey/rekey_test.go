@@ -28,12 +28,12 @@ func TestTenant_ChangesOnlyTheDataKeys(t *testing.T) {
 		w.put("", "", fmt.Sprint("large/", i), strings.Repeat("x", 1<<20))
 	}
 	w.rotator.batchRecords = 512
-	metadata := w.All(t, record.KindSecret)
+	metadata := w.Records(record.KindSecret)
 	resp := w.rekey(false)
 	if resp.GetTarget() != 2 || resp.GetDone() != 13 || resp.GetTotal() != 13 || resp.GetResumed() || w.keyVersions()[2] != 13 {
 		t.Errorf("the response is %v, and the key versions are %v", resp, w.keyVersions())
 	}
-	if !reflect.DeepEqual(metadata, w.All(t, record.KindSecret)) || len(w.tenantKeys("acme")) != 1 {
+	if !reflect.DeepEqual(metadata, w.Records(record.KindSecret)) || len(w.tenantKeys("acme")) != 1 {
 		t.Error("the metadata or another tenant changed")
 	}
 	w.verify()
@@ -41,7 +41,7 @@ func TestTenant_ChangesOnlyTheDataKeys(t *testing.T) {
 
 // killAt makes a proposal fail, before or after it is applied. It reports whether that happened.
 func (w *world) killAt(step int, applied bool, run func() error) (killed bool) {
-	w.intercept(func(_ record.Op, apply applyFunc) (record.Result, error) {
+	w.Intercept(func(_ record.Op, apply applyFunc) (record.Result, error) {
 		if step--; step >= 0 {
 			return apply()
 		}
@@ -51,7 +51,7 @@ func (w *world) killAt(step int, applied bool, run func() error) (killed bool) {
 		}
 		return record.Result{}, fault.New(fault.OutcomeUnknown, "the node was killed")
 	})
-	defer w.Intercept.Store(nil)
+	defer w.Intercept(nil)
 	if err := run(); killed != fault.Is(err, fault.Unavailable) || !killed && err != nil {
 		w.t.Fatalf("killed: %v, error: %v", killed, err)
 	}
@@ -130,7 +130,7 @@ func (w *world) delayed(name string) func() {
 	_, _, err := w.store.Update(w.t.Context(), change)
 	w.must(err)
 	return func() {
-		w.Do(w.t, held, nil)
+		w.Do(held)
 		w.values[ref] = "late"
 	}
 }
@@ -140,7 +140,7 @@ func TestTenant_WritesWithTheOldKey(t *testing.T) {
 	w := newWorld(t, keys)
 	behind, after := w.delayed("a"), w.delayed("b")
 	batches := 0
-	w.intercept(func(op record.Op, apply applyFunc) (record.Result, error) {
+	w.Intercept(func(op record.Op, apply applyFunc) (record.Result, error) {
 		if op.Txn.Shard == record.ShardData {
 			switch batches++; batches {
 			case 1: // a record of this batch is removed
@@ -208,7 +208,7 @@ func TestConcurrentRotationsAndWrites(t *testing.T) {
 func TestTenant_DamagedValueAndBadRequests(t *testing.T) {
 	w := newWorld(t, fileKeys())
 	w.rekey(false)
-	rec, stored := w.All(t, record.KindSecretValue)[0], &pb.StoredSecretValue{}
+	rec, stored := w.Records(record.KindSecretValue)[0], &pb.StoredSecretValue{}
 	w.must(proto.Unmarshal(rec.Value, stored))
 	stored.DataKey[0]++
 	rec.Value, _ = proto.Marshal(stored)
@@ -342,9 +342,9 @@ func TestSweep_RemovesTheKeysOfDeletedTenants(t *testing.T) {
 	before := len(w.ring())
 	w.remove(registry.RefTo(record.KindSecret, "acme", "", "db/0"))
 	op, err := registry.DeleteTenantOp("acme", registry.Write{})
-	w.Do(t, op, err)
+	w.Must(op, err)
 	op, _, err = registry.CreateTenantOp(&pb.Tenant{Name: "acme"}, keyring.Random(), registry.Write{})
-	w.Do(t, op, err)
+	w.Must(op, err)
 	w.must(w.rotator.sweep(t.Context()))
 	if before != 4 || len(w.ring()) != 3 {
 		t.Errorf("the ring had %d records and has %d", before, len(w.ring()))

@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"sync/atomic"
@@ -12,45 +11,33 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/internal/testutil/testlog"
-	"supercluster/internal/testutil/testring"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// memoryRegion is the real state machine without a log, and its view.
+// memoryRegion records what is proposed to a region.
 type memoryRegion struct {
-	*testring.Region
+	*memregion.Region
 	// entries has every encoded entry.
 	entries testlog.Buffer
-	leads   atomic.Bool
 }
 
 func newRegion(t *testing.T) *memoryRegion {
-	r := &memoryRegion{Region: testring.NewRegion(t)}
-	r.leads.Store(true)
-	return r
-}
-
-func (r *memoryRegion) must(t *testing.T, op record.Op) {
-	t.Helper()
-	if _, err := r.Propose(t.Context(), op); err != nil {
-		t.Fatal(err)
-	}
+	return &memoryRegion{Region: memregion.NewWith(t, memregion.Config{Level: record.FeatureLevel})}
 }
 
 func (r *memoryRegion) Propose(ctx context.Context, op record.Op) (record.Result, error) {
 	encoded, err := record.AppendEntry(nil, &record.Entry{Replica: 1, Boot: 1, Sequence: 1, Ops: []record.Op{op}})
-	if err := cmp.Or(ctx.Err(), err); err != nil {
+	if err != nil {
 		return record.Result{}, err
 	}
 	_, _ = r.entries.Write(encoded)
 	return r.Region.Propose(ctx, op)
 }
-
-func (r *memoryRegion) Leads() (bool, <-chan struct{}) { return r.leads.Load(), nil }
 
 // maskedKeys hides a data key with a mask that ignores the binding, so that tests see what the store
 // itself binds.

@@ -13,6 +13,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/registry/secretspec"
 )
 
@@ -137,7 +138,7 @@ func TestVersions_FollowTheModel(t *testing.T) {
 func TestExpirer_OnlyTheLeaderWritesAndOnlyOnce(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		n := newNode(t, newRegion(t))
-		n.region.leads.Store(false)
+		n.region.Elect("n2")
 		runExpirer(t, n)
 		for name, ttl := range map[string]time.Duration{"soon": time.Second, "later": time.Hour} {
 			n.edit(name, func(d *Draft) error {
@@ -151,7 +152,7 @@ func TestExpirer_OnlyTheLeaderWritesAndOnlyOnce(t *testing.T) {
 		if wantKind(t, err, fault.NotFound); n.region.View().At().Data != before {
 			t.Error("a follower wrote")
 		}
-		n.region.leads.Store(true)
+		n.region.Elect(memregion.Node)
 		n.keys.sealed.Store(true)
 		time.Sleep(time.Minute)
 		soon, later := secretspec.Version(n.stored("soon"), 0).GetState(), secretspec.Version(n.stored("later"), 0).GetState()

@@ -83,7 +83,8 @@ func TestDamagedOrMovedRecords_AreNotReturned(t *testing.T) {
 	target := n.records("a")[1]
 	overwrite := func(op record.TxnOp) error {
 		op.Key = target.Key
-		n.region.must(t, record.Op{Type: record.OpTxn, Tenant: op.Key.Tenant, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{op}}})
+		txn := &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{op}}
+		n.region.Do(record.Op{Type: record.OpTxn, Tenant: op.Key.Tenant, Txn: txn})
 		_, err := n.read("a", 2)
 		return err
 	}
@@ -247,14 +248,14 @@ func TestDeletion_WorksWhenNothingCanBeWritten(t *testing.T) {
 		return func(n *node) {
 			s := &record.SetQuota{Tenant: registry.DefaultTenant, Given: 1 << l}
 			s.Quota[l] = 1
-			n.region.must(n.t, record.Op{Type: record.OpSetQuota, SetQuota: s})
+			n.region.Do(record.Op{Type: record.OpSetQuota, SetQuota: s})
 		}
 	}
 	for name, block := range map[string]func(*node){
 		"sealed": func(n *node) { n.keys.sealed.Store(true) },
 		"quota":  quota(record.LimitBytes),
 		"disk": func(n *node) {
-			n.region.must(n.t, record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}})
+			n.region.Do(record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/bubble"
-	"supercluster/internal/testutil/teststore"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -36,7 +36,7 @@ type simulated struct {
 
 // region is three nodes on the real state machine, with simulated proxies, in virtual time.
 type region struct {
-	*teststore.Store
+	*memregion.Region
 	t       *testing.T
 	runners map[string]*Runner
 	alive   []string
@@ -55,7 +55,7 @@ func simulate(t *testing.T, proxies int, test func(r *region)) {
 	t.Helper()
 	bubble.Test(t, func(t *testing.T) {
 		r := &region{
-			Store: teststore.New(t, [16]byte{1}, "dc1"), t: t, alive: []string{"n1", "n2", "n3"}, leader: "n1",
+			Region: memregion.New(t), t: t, alive: []string{"n1", "n2", "n3"}, leader: "n1",
 			status: answers(200, 200), random: rand.New(rand.NewPCG(1, 2)), interval: 5,
 		}
 		r.restart()
@@ -86,7 +86,7 @@ func (r *region) restart() {
 	r.runners = map[string]*Runner{}
 	for _, node := range r.alive {
 		r.runners[node] = New(Config{
-			Region: r, Node: node, Leader: func() string { return r.leader }, View: func() *registry.View { return r.View },
+			Region: r, Node: node, Leader: func() string { return r.leader }, View: r.View,
 			Sample: func(k registry.RolloutKey) (*pb.RolloutSample, error) { return r.sample(node, k), nil },
 		})
 	}
@@ -113,12 +113,12 @@ func (r *region) Call(ctx context.Context, node string, method uint8, payload []
 }
 
 func (r *region) onTrial(p *simulated) bool {
-	return slices.ContainsFunc(r.View.RunningRollouts(), func(x *registry.RolloutView) bool { return x.HasCanary(p.key) })
+	return slices.ContainsFunc(r.View().RunningRollouts(), func(x *registry.RolloutView) bool { return x.HasCanary(p.key) })
 }
 
 func (r *region) sample(node string, k registry.RolloutKey) *pb.RolloutSample {
 	out := &pb.RolloutSample{}
-	rollout, _ := r.View.Rollout(k.Ref)
+	rollout, _ := r.View().Rollout(k.Ref)
 	for _, p := range r.proxies {
 		if !p.gone && r.alive[p.n%len(r.alive)] == node {
 			m := &pb.RolloutSample_Proxy{Key: p.key, Id: fmt.Sprint("edge-", p.n), Applied: rollout.HasCanary(p.key), OnTrial: r.onTrial(p)}
@@ -183,7 +183,7 @@ func (r *region) begin(plan *pb.Rollout, names ...string) {
 func (r *region) write(plan *pb.Rollout, names ...string) {
 	r.t.Helper()
 	for _, name := range names {
-		op, _, err := registry.PutResourceOp(r.View, registry.ResourceOf(record.KindResilience, &pb.Resilience{
+		op, _, err := registry.PutResourceOp(r.View(), registry.ResourceOf(record.KindResilience, &pb.Resilience{
 			Name: name, Target: &pb.Target{Kind: pb.TargetKind_TARGET_KIND_SERVICE, Name: name}, Balance: &pb.Balance{Hash: &pb.Hash{Header: "x-user"}}, Rollout: plan,
 		}), registry.Condition{}, registry.Write{})
 		if err != nil {
@@ -205,12 +205,12 @@ func (r *region) after(d time.Duration, want string, had int) {
 
 func (r *region) expect(name, want string) {
 	r.t.Helper()
-	rollout, _ := r.View.Rollout(refOf(name))
+	rollout, _ := r.View().Rollout(refOf(name))
 	s := r.runners[r.alive[len(r.alive)-1]].Status(r.t.Context(), rollout)
 	if got := fmt.Sprintf("%s %d %s", s.GetState(), s.GetStep(), s.GetReason()); !strings.Contains(got, want) {
 		r.t.Fatalf("%s after %d s: got %q, want %q", name, r.seconds, got, want)
 	}
-	if stored := r.View.WrittenAt(refOf(name)) != 0; stored != rollout.Promoted() {
+	if stored := r.View().WrittenAt(refOf(name)) != 0; stored != rollout.Promoted() {
 		r.t.Fatalf("%s is %s, and stored: %t", name, s.GetState(), stored)
 	}
 }

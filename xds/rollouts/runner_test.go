@@ -20,12 +20,12 @@ const (
 func TestRollout_GoodVersionPassesWithOneWriteForEachStep(t *testing.T) {
 	simulate(t, 20, func(r *region) {
 		r.begin(&pb.Rollout{}, "web")
-		before := r.View.At().Of(record.ShardData)
+		before := r.View().At().Of(record.ShardData)
 		r.after(minute, "RUNNING 1", 1)
 		r.after(minute, "RUNNING 2", 10)
 		r.after(minute, "RUNNING 3", 20)
 		r.after(10*second, "PROMOTED 3", 20)
-		if writes := r.View.At().Of(record.ShardData) - before; writes != 4 {
+		if writes := r.View().At().Of(record.ShardData) - before; writes != 4 {
 			r.t.Errorf("%d writes, want 4", writes)
 		}
 	})
@@ -226,7 +226,8 @@ func TestRollout_WithAFullDisk(t *testing.T) {
 		r.Do(record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{Kind: record.AlarmNoSpace, Replica: 1, Raised: true}})
 		r.after(minute, "WAITING 1 cannot store the decision", 1)
 		r.status = answers(200, 503)
-		if r.run(20 * second); len(r.View.RunningRollouts()) > 0 {
+		r.run(20 * second)
+		if len(r.View().RunningRollouts()) > 0 {
 			r.t.Error("the canary keeps a version that fails")
 		}
 	})

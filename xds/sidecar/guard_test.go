@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/intention"
@@ -29,14 +30,13 @@ const allow, deny, audit = intention.Allow, intention.Deny, intention.Audit
 // guardWorld is region dc1 with the peers dc2 (formerly west), in which the tenant `default` is called
 // `ours` and `acme` is called `shop`, and two regions named twin. Its writes bypass validation.
 type guardWorld struct {
-	t        *testing.T
-	view     *registry.View
-	trust    *workload.Trust
-	revision uint64
+	t      *testing.T
+	region *memregion.Region
+	trust  *workload.Trust
 }
 
 func newGuardWorld(t *testing.T) *guardWorld {
-	w := &guardWorld{t: t, view: registry.Empty("dc1"), trust: &workload.Trust{Domains: []workload.Domain{{Name: "d1", Local: true}}}}
+	w := &guardWorld{t: t, region: memregion.New(t), trust: &workload.Trust{Domains: []workload.Domain{{Name: "d1", Local: true}}}}
 	for n, tenant := range []string{"default", "acme"} {
 		w.put(record.Key{Kind: record.KindTenant, Name: tenant}, n+1, nil)
 		w.put(record.Key{Kind: record.KindNamespace, Tenant: uint32(n + 1), Name: "default"}, 1, nil)
@@ -61,12 +61,11 @@ func (w *guardWorld) encode(m proto.Message) []byte {
 }
 
 func (w *guardWorld) put(k record.Key, id int, value []byte, origin ...record.Origin) {
-	w.revision++
-	r := record.Record{Key: k, Value: value, Attributes: record.Attributes{Flags: uint64(id)}, CreateRevision: w.revision, ModifyRevision: w.revision, Version: 1}
+	r := record.Record{Key: k, Value: value, Attributes: record.Attributes{Flags: uint64(id)}}
 	if len(origin) > 0 {
 		r.Origin = origin[0]
 	}
-	w.view, _ = w.view.Next([]record.Commit{{Position: record.Position{Shard: k.Shard, Revision: w.revision}, Events: []record.Event{{Type: record.EventPut, Record: r}}}})
+	w.region.Inject(record.Event{Type: record.EventPut, Record: r})
 }
 
 func guardKey(tenant uint32, kind record.Kind, name string) record.Key {
@@ -84,7 +83,7 @@ func (w *guardWorld) mesh(name string, mode pb.MutualTLS, action pb.IntentionAct
 }
 
 func (w *guardWorld) policy() intention.Policy {
-	return intention.For(w.view, w.trust, registry.ServiceOf("", "", "db"))
+	return intention.For(w.region.View(), w.trust, registry.ServiceOf("", "", "db"))
 }
 
 // spiffe converts DOMAIN/TENANT/NAMESPACE/NAME to an ID. The empty text stays empty.
@@ -276,7 +275,8 @@ func TestGuard_SizeIsLinear(t *testing.T) {
 	}
 	for name, fits := range map[string]bool{"a7": true, "more": false} {
 		m := &pb.Intention{Name: name, Source: "web", Destination: "db", Action: deny}
-		if _, _, err := registry.PutResourceOp(w.view, registry.ResourceOf(record.KindIntention, m), registry.Condition{}, registry.Write{}); (err == nil) != fits {
+		resource := registry.ResourceOf(record.KindIntention, m)
+		if _, _, err := registry.PutResourceOp(w.region.View(), resource, registry.Condition{}, registry.Write{}); (err == nil) != fits {
 			t.Errorf("writing %s at the limit: %v", name, err)
 		}
 	}

@@ -157,8 +157,7 @@ func deletedDuringOrder(r *rig) {
 	r.lead()
 	wait.For(r, patience, "both validations", func() bool { return r.ca.Requests(testacme.Challenge) == 2 })
 	for key := range registry.ACMECertificates(r.View()) {
-		_, err := r.Commit(r.Context(), record.Op{Txn: &record.Txn{Then: []record.TxnOp{{Type: record.TxnDelete, Key: key}}}})
-		r.must(err)
+		r.Delete(key.Kind, key.Name)
 	}
 	r.awaitChallenges(0)
 	wait.For(r, patience, "the removal of the record", func() bool { return r.ca.DNS.TXT(challengeName) == nil })

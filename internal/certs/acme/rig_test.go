@@ -17,6 +17,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/certs/acmespec"
+	"supercluster/internal/testutil/memregion"
 	"supercluster/internal/testutil/testacme"
 	"supercluster/internal/testutil/wait"
 	"supercluster/region/record"
@@ -36,15 +37,13 @@ var (
 // rig is a region in memory with a CA, and an HTTP server in place of the proxy of a gateway.
 type rig struct {
 	*testing.T
+	*memregion.Region
 	ca    *testacme.CA
 	write registry.Write
 	// absent and behind describe the proxy, and asked counts the questions about it.
 	absent, behind atomic.Bool
 	asked          atomic.Int64
 	stop           func()
-
-	mu   sync.Mutex
-	view atomic.Pointer[registry.View]
 }
 
 // together runs subtests concurrently. They mostly wait, so the limit of t.Parallel would only cost time.
@@ -58,14 +57,12 @@ func together[C any](t *testing.T, cases map[string]C, run func(*rig, C)) {
 }
 
 func newRig(t *testing.T) *rig {
-	r := &rig{T: t, stop: func() {}}
+	r := &rig{T: t, Region: memregion.NewWith(t, memregion.Config{Level: record.FeatureLevel}), stop: func() {}}
 	key, err := envelope.Parse(envelope.NewKey(randomID))
 	r.must(err)
 	r.write = registry.Write{Secrets: key, NewID: randomID}
-	draft := registry.NewDraft(registry.Empty("dc1"), true, r.write)
-	draft.AddNamespace(home)
-	draft.AddNamespace(registry.NamespaceOf("guest", ""))
-	r.view.Store(draft.View())
+	op, _, err := registry.CreateTenantOp(&pb.Tenant{Name: "guest"}, [16]byte{2}, r.write)
+	r.Must(op, err)
 	r.gateway()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		host, _, _ := strings.Cut(req.Host, ":")
@@ -90,8 +87,6 @@ func (r *rig) must(err error) {
 	}
 }
 
-func (r *rig) View() *registry.View { return r.view.Load() }
-
 func (r *rig) Proxies(context.Context, registry.GatewayKey) (connected, current int, err error) {
 	switch r.asked.Add(1); {
 	case r.absent.Load():
@@ -102,24 +97,9 @@ func (r *rig) Proxies(context.Context, registry.GatewayKey) (connected, current 
 	return 1, 1, nil
 }
 
-func (r *rig) Commit(_ context.Context, op record.Op) (bool, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	v, change := r.View(), op.Txn.Then[0]
-	for _, c := range op.Txn.Compare {
-		in, _ := v.NamespaceNamed(c.Key.Tenant, c.Key.Namespace)
-		if v.WrittenAt(registry.Ref{NamespaceKey: in, Kind: c.Key.Kind, Name: c.Key.Name}) != c.Number {
-			return false, nil
-		}
-	}
-	at := record.Position{Shard: record.ShardData, Revision: v.At().Data + 1}
-	event := record.Event{Type: record.EventPut, Record: record.Record{Key: change.Key, Value: change.Value, CreateRevision: 1, ModifyRevision: at.Revision}}
-	if change.Type == record.TxnDelete {
-		event.Type = record.EventDelete
-	}
-	v, _ = v.Next([]record.Commit{{Position: at, Events: []record.Event{event}}})
-	r.view.Store(v)
-	return true, nil
+func (r *rig) Commit(ctx context.Context, op record.Op) (bool, error) {
+	res, err := r.Propose(ctx, op)
+	return err == nil && res.Txn.Succeeded, err
 }
 
 func (r *rig) try(resource *pb.Resource) error {
@@ -128,7 +108,7 @@ func (r *rig) try(resource *pb.Resource) error {
 		if err != nil {
 			return err
 		}
-		if done, err := r.Commit(r.Context(), op); done {
+		if done, err := r.Commit(r.Context(), op); done || err != nil {
 			return err
 		}
 	}

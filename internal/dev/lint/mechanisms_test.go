@@ -67,6 +67,35 @@ func TestMechanisms_HaveOneVersion(t *testing.T) {
 	}
 }
 
+// stateMachineUsers are the packages that can call the state machine directly.
+var stateMachineUsers = []string{
+	"internal/testutil/memregion",
+	"region", "region/state", "region/store", // test the state machine and its storage
+	"registry",        // memregion imports it
+	"federation/feed", // disables rules of the state machine, to show that they are necessary
+}
+
+func TestMechanisms_TestsShareOneRegion(t *testing.T) {
+	tr, _ := loadAll(t)
+	var callers []string
+	for _, f := range tr.files {
+		if !slices.Contains(imports(f.ast), module+"region/state") {
+			continue
+		}
+		for n := range ast.Preorder(f.ast) {
+			if call, ok := n.(*ast.CallExpr); ok && strings.HasPrefix(types.ExprString(call.Fun), "state.Apply") {
+				callers = append(callers, f.pkg)
+			}
+		}
+	}
+	for _, pkg := range difference(callers, stateMachineUsers) {
+		t.Errorf("%s: use internal/testutil/memregion instead of state.Apply", pkg)
+	}
+	for _, pkg := range difference(stateMachineUsers, callers) {
+		t.Errorf("%s no longer needs its exception from memregion", pkg)
+	}
+}
+
 // An invalid pattern would otherwise panic only when an import first uses it.
 func TestLazyPatterns_Compile(t *testing.T) {
 	eachCall(t, "Regexp", func(path string, call *ast.CallExpr) {

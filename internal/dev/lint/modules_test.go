@@ -45,6 +45,18 @@ func TestModules_AreListed(t *testing.T) {
 	}
 }
 
+// Many test binaries include these packages, and would take longer to link with Raft and the storage engine.
+func TestModules_SharedPackagesOmitRaft(t *testing.T) {
+	loadAll(t) // so that the test cache sees the sources
+	for _, pkg := range []string{"api/core", "internal/testutil/memregion"} {
+		for _, path := range linkedModules(t, pkg) {
+			if strings.Contains(path, "lni/dragonboat") || strings.Contains(path, "cockroachdb/pebble") {
+				t.Errorf("%s links %s: import internal/regioninfo instead of region", pkg, path)
+			}
+		}
+	}
+}
+
 // linkedModules returns the other modules that a package links on any release platform, sorted.
 // It compiles nothing, and ignores the host's platform, build tags and workspace.
 func linkedModules(t *testing.T, pkg string) []string {

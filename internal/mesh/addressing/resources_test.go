@@ -15,7 +15,7 @@ func TestFrontends_LastWriteWins(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		got := ""
-		for _, d := range Frontends(s.view, "default") {
+		for _, d := range Frontends(s.View(), "default") {
 			got += fmt.Sprintf("%v:%d=%s/%s:%s ", d.Addresses, d.Port, d.Service.Namespace, d.Service.Name, d.PortName)
 		}
 		if _, announced := s.changes.Addresses["default"]; got != want || !announced || s.changes.IsEmpty() {
@@ -27,7 +27,7 @@ func TestFrontends_LastWriteWins(t *testing.T) {
 	expect(alone)
 	s.check(s.put(`frontend {namespace: "team" name: "new" service: "db" addresses: "::ffff:10.96.0.1" ports {port: 80}}`))
 	expect("[fd00::1]:80=default/web: [10.96.0.1 fd00::1]:81=default/web:admin [10.96.0.1]:80=team/db: ")
-	op, err := registry.DeleteResourceOp(s.view, registry.RefTo(record.KindFrontend, "", "team", "new"), 0, registry.Write{})
+	op, err := registry.DeleteResourceOp(s.View(), registry.RefTo(record.KindFrontend, "", "team", "new"), 0, registry.Write{})
 	s.check(err)
 	s.do(op)
 	expect(alone)
@@ -89,7 +89,7 @@ func TestOutboundOf(t *testing.T) {
 		for _, op := range ops {
 			s.do(op)
 		}
-		if o := OutboundOf(s.view, registry.ServiceOf("", "team", "web")); fmt.Sprint(o.Deny, o.Networks) != c.want {
+		if o := OutboundOf(s.View(), registry.ServiceOf("", "team", "web")); fmt.Sprint(o.Deny, o.Networks) != c.want {
 			t.Errorf("%+v: got %t %v", c, o.Deny, o.Networks)
 		}
 	}

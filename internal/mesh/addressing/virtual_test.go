@@ -48,20 +48,20 @@ func TestAddressOf_RandomHistories(t *testing.T) {
 	for seed := range uint64(40) {
 		random, s, prompt := rand.New(rand.NewPCG(seed, 1)), newStore(t, record.LevelRecovery), seed%2 == 0
 		for range 60 {
-			old := s.view
+			old := s.View()
 			before := addresses(t, old)
 			if op, needed := SettleOp(old, record.Writer{}); needed && (prompt || random.IntN(8) == 0) {
 				s.do(op)
-				if len(addresses(t, s.view)) != len(slices.Collect(s.view.AllServices())) {
+				if len(addresses(t, s.View())) != len(slices.Collect(s.View().AllServices())) {
 					t.Fatalf("seed %d: a service has no address after settling", seed)
 				}
 			} else {
 				namespace := []string{"", "", "", "team"}[random.IntN(4)]
 				s.toggle(registry.ServiceOf("", namespace, colliding[random.IntN(len(colliding))]), fmt.Sprint("i", random.IntN(2)))
 			}
-			after := addresses(t, s.view)
+			after := addresses(t, s.View())
 			for k, a := range before {
-				if _, exists := s.view.Service(k); prompt && exists && after[k] != a {
+				if _, exists := s.View().Service(k); prompt && exists && after[k] != a {
 					t.Fatalf("seed %d: %v moved from %s to %s", seed, k, a.IPv4(), after[k].IPv4())
 				}
 			}
@@ -78,19 +78,19 @@ func TestAddressOf_RandomHistories(t *testing.T) {
 func TestAddressOf_SurvivesRecreation(t *testing.T) {
 	s, first, second := newStore(t, record.LevelRecovery), service(colliding[1]), service(colliding[0])
 	s.toggle(first, "a")
-	if _, needed := SettleOp(s.view, record.Writer{}); needed {
+	if _, needed := SettleOp(s.View(), record.Writer{}); needed {
 		t.Fatal("a service without a collision causes a write")
 	}
 	s.toggle(second, "a")
-	op, _ := SettleOp(s.view, record.Writer{})
+	op, _ := SettleOp(s.View(), record.Writer{})
 	if s.do(op); s.try(op) == nil {
 		t.Error("a former leader can overwrite a pin")
 	}
-	want := addresses(t, s.view)
+	want := addresses(t, s.View())
 	for _, k := range []registry.ServiceKey{first, second, second, first} {
 		s.toggle(k, "a")
 	}
-	if got := addresses(t, s.view); !maps.Equal(got, want) {
+	if got := addresses(t, s.View()); !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if s.toggle(first, "b"); len(s.changes.Addresses) > 0 {
@@ -101,7 +101,7 @@ func TestAddressOf_SurvivesRecreation(t *testing.T) {
 func TestSettleOp_RemovesSurplusPins(t *testing.T) {
 	s := newStore(t, record.LevelRecovery)
 	s.toggle(service("p0"), "a")
-	tenant, _ := s.view.Tenant("default")
+	tenant, _ := s.View().Tenant("default")
 	pin := func(tenant uint32, n int) {
 		p := vip.Pin{Slot: vip.SlotOf(tenant, 254<<24+vip.Address(n)), Service: vip.Service{Namespace: "default", Name: fmt.Sprint("p", n)}}
 		s.do(record.Op{Type: record.OpTxn, Txn: &record.Txn{Then: []record.TxnOp{{Type: record.TxnPut, Key: p.Key(), Value: p.Value()}}}})
@@ -110,9 +110,9 @@ func TestSettleOp_RemovesSurplusPins(t *testing.T) {
 		pin(tenant.GetId(), n)
 	}
 	pin(tenant.GetId()+1, 0)
-	op, _ := SettleOp(s.view, record.Writer{})
+	op, _ := SettleOp(s.View(), record.Writer{})
 	s.do(op)
-	pins := registry.VirtualAddresses(s.view).Pins()
+	pins := registry.VirtualAddresses(s.View()).Pins()
 	if len(pins) != maxIdlePins+1 || pins[0].Service.Name != "p0" || pins[1].Service.Name != fmt.Sprint("p", maxPinChanges) {
 		t.Errorf("%d pins remain, starting with %v", len(pins), pins[:2])
 	}
@@ -122,11 +122,11 @@ func TestVirtual_Ports(t *testing.T) {
 	s := newStore(t, record.LevelRecovery)
 	s.check(s.put(`service {name: "web" ports: [{name: "metrics" port: 9090}, {name: "admin"}, {name: "http" port: 8000}, {name: "raw" port: 8001 protocol: PROTOCOL_TCP}]}`))
 	ports := map[string]uint32{"metrics": 31000, "admin": 8081, "debug": 9090, "http": 80, "raw": 80}
-	op, _, err := registry.RegisterOp(s.view, &pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80, Ports: ports}, registry.Write{})
+	op, _, err := registry.RegisterOp(s.View(), &pb.Instance{Service: "web", Address: "10.0.0.1", Port: 80, Ports: ports}, registry.Write{})
 	s.check(err)
 	s.do(op)
 	got := ""
-	for _, d := range Destinations(s.view, "default") {
+	for _, d := range Destinations(s.View(), "default") {
 		got += fmt.Sprintf("%d=%s ", d.Port, d.PortName)
 	}
 	if want := "8001=raw 8081=admin 9090=metrics 0= "; got != want {

@@ -130,13 +130,20 @@ func (r *Region) apply(ops []record.Op, extra []record.Event) (Applied, error) {
 // Inject commits events of one shard without the state machine, for records that a local write cannot create, such as those
 // of other regions. The events reach the view and the commit stream, but reads of the store do not return them.
 func (r *Region) Inject(events ...record.Event) registry.Changes {
+	return r.InjectAs(record.Writer{}, events...)
+}
+
+// InjectAs is Inject with the writer of the commit. Without events, it makes an empty commit in the data shard.
+func (r *Region) InjectAs(writer record.Writer, events ...record.Event) registry.Changes {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var c record.Commit
+	c := record.Commit{Position: record.Position{Shard: record.ShardData}, Writer: writer}
+	if len(events) > 0 {
+		c.Position.Shard = events[0].Record.Key.Shard
+	}
 	r.editHead(func(h *record.Head) {
-		shard := events[0].Record.Key.Shard
-		c.Position = record.Position{Shard: shard, Revision: h.Positions.Of(shard) + 1}
-		h.Positions = h.Positions.With(shard, c.Position.Revision)
+		c.Position.Revision = h.Positions.Of(c.Position.Shard) + 1
+		h.Positions = h.Positions.With(c.Position.Shard, c.Position.Revision)
 	})
 	addEvents(&c, events)
 	return r.publish([]record.Commit{c})
