@@ -65,7 +65,7 @@ func (r *region) counts() (proposals, statuses int) {
 	for _, c := range r.Commits()[r.counted:] {
 		r.counted++
 		for _, e := range c.Events {
-			if e.Record.Key.Kind == record.KindCheckStatus && e.Type == record.EventPut {
+			if e.Record.Key.Kind == record.KindCheckStatus && e.Type == record.EventPut && e.Record.Key.Scope == record.ScopeRegion {
 				statuses++
 			}
 		}
