@@ -24,7 +24,7 @@ func TestSlots_AnExpiredCertificateReplacesNoOtherVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, ca, slot := newRegistry(t), testca.New(), resources.SlotName(listener, 0)
-		r.Gateway(t, testxds.HttpsListener("web", 443, &pb.ServedCertificate{Certificate: "shop"}))
+		r.Gateway(t, testxds.HTTPSListener("web", 443, &pb.ServedCertificate{Certificate: "shop"}))
 		store := func(lifetime time.Duration) {
 			r.Certificate(t, key, "shop", ca.Issue(testca.Names("shop.example"), testca.Valid(time.Now(), time.Now().Add(lifetime))))
 		}

@@ -30,7 +30,7 @@ func TestGRPC_HashAndTimeoutOfARoute(t *testing.T) {
 	r.Routing(t, "calls", &pb.Route{
 		Hosts: []string{"greeter"}, Service: "greeter", Timeouts: &pb.Timeouts{Total: durationpb.New(time.Minute)},
 	})
-	r.Attach(t, onRoute, "calls", testxds.Hashing(&pb.Hash{Header: "X-User"}))
+	r.Attach(t, pb.TargetKind_TARGET_KIND_ROUTE, "calls", testxds.Hashing(&pb.Hash{Header: "X-User"}))
 	s := start(t, r)
 	c, used := testxds.GRPCClient(t, "greeter", s.address), map[string]bool{}
 	for user := range 24 {
@@ -51,10 +51,3 @@ func TestGRPC_HashAndTimeoutOfARoute(t *testing.T) {
 	}
 	testxds.RequireNoNacks(t, s)
 }
-
-const (
-	onNamespace = pb.TargetKind_TARGET_KIND_NAMESPACE
-	onGateway   = pb.TargetKind_TARGET_KIND_GATEWAY
-	onService   = pb.TargetKind_TARGET_KIND_SERVICE
-	onRoute     = pb.TargetKind_TARGET_KIND_ROUTE
-)

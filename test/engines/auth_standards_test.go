@@ -167,7 +167,8 @@ func TestEnvoy_LoadsEveryAcceptedAccessPolicy(t *testing.T) {
 	}
 	r, accepted := newRegistry(t), map[string]*pb.Access{}
 	for n, m := range candidates {
-		if m.Name, m.Target = fmt.Sprintf("p%d", n), testxds.Everywhere; registry.CheckWrite(m) == nil {
+		m.Name, m.Target = fmt.Sprintf("p%d", n), testxds.Everywhere
+		if registry.CheckWrite(m) == nil {
 			accepted[m.GetName()] = m
 		}
 	}

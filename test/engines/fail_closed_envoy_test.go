@@ -141,7 +141,7 @@ func TestEnvoy_ListenerFailsClosed(t *testing.T) {
 	}
 	defer taken.Close()
 	port := freePort(t)
-	l := testxds.HttpsListener("web", port, issuedFiles(t.TempDir(), ca, "shop.example"))
+	l := testxds.HTTPSListener("web", port, issuedFiles(t.TempDir(), ca, "shop.example"))
 	r.Gateway(t, l)
 	s := start(t, r)
 	runEnvoyWith(t, resources.EnvoyBootstrapOptions{ID: "edge-1", Servers: []string{s.address}, Region: "dc1", Gateway: "edge"})

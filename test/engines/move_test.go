@@ -15,11 +15,7 @@ import (
 	"supercluster/xds"
 )
 
-const (
-	rolloutRuns       = pb.RolloutState_ROLLOUT_STATE_RUNNING
-	rolloutPromoted   = pb.RolloutState_ROLLOUT_STATE_PROMOTED
-	rolloutRolledBack = pb.RolloutState_ROLLOUT_STATE_ROLLED_BACK
-)
+const rolloutRuns = pb.RolloutState_ROLLOUT_STATE_RUNNING
 
 // Nobody could roll a candidate back while there is no leader, so a node withdraws it by itself.
 func TestVariants_WithoutALeader(t *testing.T) {

@@ -116,7 +116,7 @@ func TestEnvoy_GatewayChangesKeepConnections(t *testing.T) {
 		type certificates = []*pb.ServedCertificate
 		shop, blog, file := &pb.ServedCertificate{Certificate: "shop"}, &pb.ServedCertificate{Certificate: "blog"}, issuedFiles(t.TempDir(), ca, "file.example")
 		port := freePort(t)
-		web, stream := testxds.HttpsListener("web", port, shop), testxds.HttpsListener("stream", freePort(t), shop)
+		web, stream := testxds.HTTPSListener("web", port, shop), testxds.HTTPSListener("stream", freePort(t), shop)
 		web.Http3 = true
 		stream.Protocol, stream.Forward = pb.ListenerProtocol_LISTENER_PROTOCOL_TLS, []*pb.Forward{{Service: "raw", Hosts: []string{"shop.example"}}}
 		a := &pb.GatewayListener{Name: "a", Port: uint32(freePort(t)), Address: "127.0.0.1"}
@@ -189,7 +189,7 @@ func TestEnvoy_WrongCertificateHarmsNoOther(t *testing.T) {
 	r.Register(t, "web", runBackend(t, "web").Port)
 	r.Route(t, "web", "*", "/", "web")
 	port, watched, late := freePort(t), t.TempDir(), t.TempDir()
-	l := testxds.HttpsListener("web", port, mismatchedFiles(late, ca, "wrong.example"), issuedFiles(t.TempDir(), ca, "first.example"),
+	l := testxds.HTTPSListener("web", port, mismatchedFiles(late, ca, "wrong.example"), issuedFiles(t.TempDir(), ca, "first.example"),
 		issuedFiles(watched, ca, "rots.example"))
 	all := l.Certificates
 	l.Certificates = []*pb.ServedCertificate{filesOf(late, "missing.example")}
@@ -240,9 +240,9 @@ func TestEnvoy_CertificatesAfterFailover(t *testing.T) {
 	r.Register(t, "web", runHandler(t, echoSocket))
 	r.Route(t, "web", "*", "/", "web")
 	shop := issuedFiles(dir, ca, "shop.example")
-	r.Gateway(t, testxds.HttpsListener("web", port, shop, issuedFiles(dir, ca, "blog.example")))
+	r.Gateway(t, testxds.HTTPSListener("web", port, shop, issuedFiles(dir, ca, "blog.example")))
 	first, ahead := start(t, r), &registryOf{r.Clone(t)}
-	ahead.Gateway(t, testxds.HttpsListener("web", port, shop))
+	ahead.Gateway(t, testxds.HTTPSListener("web", port, shop))
 	second := start(t, ahead, func(c *xds.Config) { c.Synced = first.isClosed })
 	runGateway(t, first, second)
 	socket := holdConnection(t, ca, port, "blog.example", true)

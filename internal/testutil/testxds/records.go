@@ -71,7 +71,7 @@ func Check(err error) {
 	}
 }
 
-func HttpsListener(name string, port int, certificates ...*pb.ServedCertificate) *pb.GatewayListener {
+func HTTPSListener(name string, port int, certificates ...*pb.ServedCertificate) *pb.GatewayListener {
 	return &pb.GatewayListener{
 		Name: name, Port: uint32(port), Address: "127.0.0.1", Protocol: pb.ListenerProtocol_LISTENER_PROTOCOL_HTTPS, Certificates: certificates,
 	}
