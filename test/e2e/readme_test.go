@@ -1,4 +1,4 @@
-package readme
+package e2e
 
 import (
 	"context"
@@ -112,7 +112,11 @@ func TestLoadBalancer(t *testing.T) {
 // run starts a development server with the given arguments, runs a script, and returns its output.
 func run(t *testing.T, server, script string, wants ...string) string {
 	t.Helper()
-	abs := prepared(t, "dig", "curl", "python3")
+	tools := []string{"curl", "python3"}
+	if strings.Contains(script, "dig @") {
+		tools = append(tools, "dig")
+	}
+	abs := prepared(t, tools...)
 	return typed(t, checkout(t, abs), os.Environ(), fmt.Sprintf(harness, server, script), wants...)
 }
 

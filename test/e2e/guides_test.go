@@ -1,4 +1,4 @@
-package readme
+package e2e
 
 import (
 	"fmt"
