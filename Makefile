@@ -14,7 +14,7 @@ RELEASE_FLAGS = -trimpath -buildvcs=false -pgo="$(PGO)"
 CHAOS = CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./chaos
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -31,7 +31,7 @@ build: ## build an optimized bin/supercluster, as in the packages
 	CGO_ENABLED=0 go build $(RELEASE_FLAGS) -o bin/supercluster \
 		-ldflags "-s -w -X main.version=$$(tools/version.sh) -X main.commit=$$(git rev-parse HEAD 2>/dev/null)" ./cmd/supercluster
 
-quick: ## vet everything, then lint and run the short tests of changed packages: BASE=COMMIT make quick
+quick: ## lint the changed packages and run their unit tests: BASE=COMMIT make quick
 	@tools/quick.sh
 
 # `make run` and the tests share one set of compiled packages, and compile them as cheaply as possible: without a
@@ -41,8 +41,11 @@ quick: ## vet everything, then lint and run the short tests of changed packages:
 # INLINED keeps inlining in the standard library, in the linters, and where a test counts allocations that depend on it.
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
-TIERS := $(addprefix tier-,long race race-suites race-servers race-federation race-operator race-commands race-controller seeds seeds-consul seeds-operator counts)
-TESTS := vet analyze lean-build released demo test test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
+# Many compilers and linkers run at once. Each uses the least CPU time with one thread, and if it collects garbage only at a limit.
+LEAN_FLAGS += '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB'
+TIERS := $(addprefix tier-,long long-commands long-node long-engines long-federation long-chaos comparisons counts \
+	race race-suites race-servers race-federation race-operator race-commands race-node race-controller seeds seeds-consul seeds-operator)
+TESTS := quick vet analyze lean-build released demo test test-integration test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -58,17 +61,20 @@ released: # the earlier releases, from which tests upgrade
 lean-flags: # for .ci/run, in which the linters and tools share these packages too
 	@echo "$(LEAN_FLAGS)"
 
-test: tools build ## test every package, also with real Envoy (12 minutes with an empty build cache, 5 with a warm one)
+test: tools build ## run the unit tests and the end-to-end suite
 	tools/test.sh
 
-test-all: test ## make test, then the slow tests, upgrades from each release, and the race detector
+test-integration: tools build ## run the integration tests; DIRS="api/server test/..." selects packages
+	tools/test.sh $(if $(DIRS),run integration $(DIRS),integration)
+
+test-all: test ## make test, then the integration tests, and the race detector on region, federation, xds and proxy
 	tools/test.sh all
 
 test-ui: tools build ## test the web UI in Chromium; SHORT=1 skips the tests that are tagged @long
 	tools/ui.sh test
 
-test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients
-	tools/clients.sh test
+test-clients: tools build ## test the Python, Node.js and Rust libraries and their packages, then run the scenarios against all four clients; SHORT=1 runs only each library's tests
+	tools/clients.sh $(if $(SHORT),short,test)
 
 test-clients-released: build ## run the tests and scenarios of the last release's client libraries against bin/supercluster; RELEASE=COMMIT selects another
 	tools/clients.sh released
@@ -90,7 +96,7 @@ test-gateway-api: tools ## run the conformance suite of the Gateway API in a rea
 clients-check: ## lint and type-check the Python, Node.js and Rust libraries
 	tools/clients.sh lint
 
-test-full: ## run every test, in parts of at most 40 minutes (as root): PART=chaos runs one part, and PART=list names them
+test-full: ## run every test, in parts of at most 40 minutes (as root): PART=chaos runs one, PART=list names them, and PART=changed BASE=COMMIT runs those that a change concerns
 	@tools/full.sh $(PART)
 
 $(TIERS): tier-%: tools build # for the parts of test-full
@@ -112,7 +118,7 @@ test-consul: build ## run the tests of Consul's Go client against bin/superclust
 	cd conformance/consul && go vet ./... && SUPERCLUSTER_BINARY=$(CURDIR)/bin/supercluster go test -count=1 -vet=off -ldflags=-w -timeout 30m -parallel 8 $(if $(SHORT),-short) -v .
 
 race: ## run the tests of one package tree with the race detector: make race PKGS=./region/...
-	go test -race -count=1 -timeout 600s $(PKGS)
+	go test -race -tags integration,full -count=1 -timeout 600s $(PKGS)
 
 lint: vet analyze ## run gofumpt, the repository checks, buf breaking, and one pass of go vet, staticcheck and the other analyzers
 

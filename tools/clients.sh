@@ -2,6 +2,7 @@
 # Checks the Python, Node.js and Rust libraries. The check.sh of each installs what it needs.
 #
 #   tools/clients.sh lint      linters and type checkers
+#   tools/clients.sh short     each library's tests
 #   tools/clients.sh test      each library's tests and package, then the scenarios with every client
 #   tools/clients.sh released  the tests and scenarios of the last release, or of the commit in RELEASE, with its four libraries and the current server
 set -euo pipefail
@@ -9,7 +10,7 @@ cd "$(dirname "$0")/.."
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 
 each() { for language in python node rust; do "client/$language/check.sh" "$1"; done; }
-scenarios() { SUPERCLUSTER_SDKS=all go test -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
+scenarios() { SUPERCLUSTER_SDKS=all go test -tags integration,full -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
 
 release=${RELEASE:-e347c32}
 
@@ -31,6 +32,7 @@ enter_release() {
 
 case "${1:-}" in
 lint) each lint ;;
+short) each test ;;
 test)
 	each test
 	each package
@@ -39,9 +41,9 @@ test)
 released)
 	"$SUPERCLUSTER_BINARY" version
 	enter_release
-	go test -count=1 -vet=off -ldflags=-w -skip '^TestScenarios$' ./client/...
+	go test -tags integration,full -count=1 -vet=off -ldflags=-w -skip '^TestScenarios$' ./client/...
 	each test
 	scenarios
 	;;
-*) echo "usage: tools/clients.sh lint|test|released" >&2 && exit 2 ;;
+*) echo "usage: tools/clients.sh lint|short|test|released" >&2 && exit 2 ;;
 esac

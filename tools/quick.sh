@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The short loop beside `make test`: vet of everything, then format, staticcheck and the short unit tests of the packages that changed.
+# The short loop beside `make test`: the linters and the unit tests of the packages that changed.
 #
 #   tools/quick.sh             what is not committed, and what this branch has and main has not; on main the last commit
 #   BASE=COMMIT tools/quick.sh what changed since that commit
@@ -25,21 +25,17 @@ base_commit() {
 
 base=$(git rev-parse --verify "${BASE:-$(base_commit)}^{commit}")
 changed=$({ git diff --name-only "$base" --; git ls-files --others --exclude-standard; } | sort -u)
-# A change of test data is one of its package; a package may be gone, and those of bench/ and kubernetes are modules of their own.
-mapfile -t packages < <(sed -e 's,/testdata/.*,/x,' <<<"$changed" | grep / | grep -v -e '^bench/' -e '^kubernetes/' -e '^api/gen/' | xargs -r -n1 dirname | sort -u |
+# A change of test data is one of its package, which may have been removed.
+mapfile -t packages < <(sed -e 's,/testdata/.*,/x,' <<<"$changed" | grep / | grep -v -e '^api/gen/' | xargs -r -n1 dirname | sort -u |
   while read -r dir; do compgen -G "$dir/*.go" >/dev/null && echo "./$dir"; done)
 mapfile -t files < <(grep '\.go$' <<<"$changed" | grep -v '^api/gen/' | while read -r file; do [ -f "$file" ] && echo "$file"; done)
 
 echo "since $(git log -1 --format='%h %s' "$base"): ${#files[@]} Go files in ${#packages[@]} packages"
-go vet ./...
 if [ ${#files[@]} -gt 0 ]; then
   unformatted=$("${tool[@]}" gofumpt -l "${files[@]}")
   [ -z "$unformatted" ] || { echo "not formatted (gofumpt):"; echo "$unformatted"; exit 1; }
 fi
 [ ${#packages[@]} -eq 0 ] || tools/lint.sh "${packages[@]}"
-go test -count=1 ./internal/dev/lint
-[ ${#packages[@]} -eq 0 ] || go test -json -short -timeout 100s "${packages[@]}" | go run ./internal/dev/testlines
-if grep -q '^kubernetes/' <<<"$changed"; then (cd kubernetes && go vet ./... && go test -short -timeout 100s ./...); fi
-
-echo "left out, and run by make lint and make test-all: the race detector, tests that skip with -short, packages that only import what changed$(
-  grep -q '^bench/' <<<"$changed" && echo ', the changes in bench/')"
+mapfile -t tested < <(for dir in "${packages[@]}"; do compgen -G "$dir/*_test.go" >/dev/null && echo "$dir"; done)
+tools/test.sh run unit internal/dev/lint "${tested[@]}" -- -short
+echo "left out, and run by make lint and make test-all: other tiers, tests that skip with -short, and packages that only import what changed"

@@ -100,7 +100,7 @@ func (b bug) find() (string, error) {
 
 // caught runs the scenario on the right build and on the one with the bug.
 func (b bug) caught(dir string) error {
-	right, wrong, err := b.build(dir, "test", "-c", b.pkg)
+	right, wrong, err := b.build(dir, "test", "-c", "-tags=integration,full", b.pkg)
 	if err != nil {
 		return err
 	}

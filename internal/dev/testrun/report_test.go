@@ -1,9 +1,18 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"supercluster/internal/testutil/bubble"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestTranslate(t *testing.T) {
 	in := `go: a line of the go command
@@ -34,16 +43,20 @@ func TestTranslate(t *testing.T) {
 	want := `go: a line of the go command
 broken.go:3: undefined: x
 SKIP: m/a TestAway: no dig: install dnsutils
-ok  	m/a	0.1s
-?   	m/none	[no test files]
+[1/3] ok  	m/a	0.1s
+[2/3] ?   	m/none	[no test files]
     b_test.go:2: 1 is not 2
 --- FAIL: TestBad (0.00s)
 panic: no end
 FAIL	m/b	0.1s
-1 tests or parts of tests did not run: see the lines with "SKIP:"
+FAILED: m/b TestBad
+1 passed, 1 failed, 1 skipped
 `
 	var got strings.Builder
-	if err := translate(strings.NewReader(in), &got); err != nil || got.String() != want {
+	p := newPrinter(&got, 3)
+	err := p.follow(strings.NewReader(in))
+	p.summarize()
+	if err != nil || got.String() != want {
 		t.Errorf("%v\n--- got\n%s--- want\n%s", err, got.String(), want)
 	}
 }
@@ -58,4 +71,20 @@ func TestTranslate_KeepsTheNewest(t *testing.T) {
 	if kept := p.kept[at]; len(kept) != maxKept || !strings.HasSuffix(kept, "the end\n") {
 		t.Errorf("%d bytes are kept", len(kept))
 	}
+}
+
+func TestFollow_ReportsProgressDuringSilence(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		in, events := io.Pipe()
+		go func() {
+			defer events.Close()
+			time.Sleep(maxSilence + time.Second)
+			fmt.Fprintln(events, `{"Action":"run","Package":"m/a","Test":"TestSlow"}`)
+			time.Sleep(maxSilence)
+		}()
+		var got strings.Builder
+		if err := newPrinter(&got, 1).follow(in); err != nil || got.String() != "[0/1] compiling\n[0/1] running TestSlow\n" {
+			t.Errorf("%v\n%s", err, &got)
+		}
+	})
 }

@@ -1,0 +1,44 @@
+//go:build integration
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestFullScript_SelectsThePartsOfChangedPaths(t *testing.T) {
+	script, err := filepath.Abs("../../../tools/full.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const repository = `set -e; git init -q; mkdir tools ui dns federation; cp "$0" tools; echo a > ui/a; git add .
+git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm base
+`
+	for _, c := range []struct{ change, concerned, leftOut string }{
+		{"true", "none", "tests ui soak"},
+		{"echo b > ui/a", "ui", "soak long-federation"},
+		{"touch federation/größe.go", "long-federation chaos-moves fuzz", "ui fuzz-rest"},
+		{"git mv ui/a dns/a", "ui conformance", "chaos-power"},
+		{"touch go.mod", "tests ui soak", "none"},
+	} {
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", repository+c.change+"; tools/full.sh changed", script)
+		cmd.Dir, cmd.Env = t.TempDir(), []string{"PATH=" + os.Getenv("PATH"), "BASE=HEAD", "DRY_RUN=1"}
+		out, err := cmd.CombinedOutput()
+		lines := strings.Split(string(out), "\n")
+		if err != nil || len(lines) < 2 {
+			t.Fatalf("%s: %v\n%s", c.change, err, out)
+		}
+		for i, parts := range []string{c.concerned, c.leftOut} {
+			for part := range strings.FieldsSeq(parts) {
+				if !slices.Contains(strings.Fields(lines[i]), part) {
+					t.Errorf("%s: %s is missing from %q", c.change, part, lines[i])
+				}
+			}
+		}
+	}
+}
