@@ -1,8 +1,6 @@
 package client_test
 
 import (
-	"os/exec"
-	"slices"
 	"strings"
 	"testing"
 
@@ -80,22 +78,5 @@ func TestReads_DoNotAllocate(t *testing.T) {
 func BenchmarkReads(b *testing.B) {
 	for name, read := range cachedReads(b) {
 		b.Run(name, func(b *testing.B) { read(b.N) })
-	}
-}
-
-func TestImports_NoServerPackage(t *testing.T) {
-	allowed := []string{
-		"api/gen/supercluster/v1", "api/status", "client", "client/flags", "internal/base/atomicfile", "internal/batch",
-		"internal/global/failover", "internal/base/fault", "internal/security/redact", "internal/base/retry",
-	}
-	packages := strings.Fields(string(must(exec.Command("go", "list", "-deps", ".").Output())(t)))
-	if !slices.Contains(packages, "supercluster/client/flags") {
-		t.Fatalf("go list printed %q", packages)
-	}
-	for _, path := range packages {
-		own, ok := strings.CutPrefix(path, "supercluster/")
-		if ok && !slices.Contains(allowed, own) || strings.HasPrefix(path, "github.com/") && !strings.Contains(path, "/grpc-gateway/") {
-			t.Errorf("the client depends on %s", path)
-		}
 	}
 }

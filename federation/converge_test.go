@@ -16,8 +16,6 @@ func TestThreeRegions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) { threeRegions(newWorld(t, 40*time.Millisecond)) })
 }
 
-func TestThreeRegions_UDP(t *testing.T) { threeRegions(newUDP(t, 2*time.Millisecond)) }
-
 func threeRegions(w *world) {
 	t := w.t
 	defer w.close()

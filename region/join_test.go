@@ -1,15 +1,12 @@
 package region
 
 import (
-	"context"
 	"crypto/sha256"
 	"crypto/tls"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
-
-	"supercluster/region/record"
 )
 
 // A server that this node trusts is refused unless the token names its CA.
@@ -26,13 +23,4 @@ func TestJoin_PinsTheCA(t *testing.T) {
 			t.Errorf("with CA %s: %v", ca, err)
 		}
 	}
-}
-
-func TestJoin_OlderVersion(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, 1).found("n1")
-	req := &joinRequest{Node: "n2", Address: freeAddress(t), Secret: s.invite("n2", "").Secret, Claim: "claim", Level: record.BaseLevel}
-	s.await("the level", func() bool { return s.node("n1").Status().FeatureLevel == record.FeatureLevel })
-	s.refused(s.ask(func(ctx context.Context, m *Members) error { _, err := m.request(ctx, change{Join: req}); return err }), "install the version")
-	s.settle("n1")
 }

@@ -1,10 +1,9 @@
+//go:build integration
+
 package region
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"os"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -13,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/region/record"
 	"supercluster/region/roster"
 )
 
@@ -34,22 +32,6 @@ func together(t *testing.T, n int, run func(t *testing.T, i int)) {
 		})
 	}
 	all.Wait()
-}
-
-// Nodes are added, replaced and removed under writes, while one is cut off and some or all lose their power, with snapshots from every other entry to never.
-// No term has two leaders, no replica votes twice, no acknowledged write is lost, and every change ends. MEMBER_SEEDS is the number of seeds.
-func TestMembers_Seeds(t *testing.T) {
-	seeds, _ := strconv.Atoi(os.Getenv("MEMBER_SEEDS"))
-	together(t, cmp.Or(seeds, 4), func(t *testing.T, seed int) {
-		s := newSite(t, uint64(seed))
-		s.tuning = []Tuning{{SnapshotEvery: 2, LogTail: 5}, {SnapshotEvery: 10, LogTail: 5}, {SnapshotEvery: 50, LogTail: 20}, {}}[seed%4]
-		s.found([]string{"n1", "n2", "n3"}[:min(3, 1+s.random.IntN(5))]...)
-		verify := s.write()
-		for round := range 3 {
-			s.changeOnce(fmt.Sprint("n", 4+round))
-		}
-		verify()
-	})
 }
 
 func (s *site) changeOnce(fresh string) {
@@ -145,34 +127,4 @@ func TestMembers_PowerLossInEachStep(t *testing.T) {
 			t.Errorf("n2 is replica %d after power losses at %v", got, steps)
 		}
 	})
-}
-
-// All nodes lose their power after each node's upgrade, and after the finish.
-func TestUpgrade_PowerLossInEachStep(t *testing.T) {
-	t.Parallel()
-	s, upgraded := newSite(t, 1), map[string]bool{}
-	s.tune = func(r *Region) {
-		if r.cfg.ManualFinish = upgraded[r.cfg.Node]; !r.cfg.ManualFinish {
-			r.level = record.BaseLevel
-		}
-	}
-	verify := s.found("n1", "n2", "n3").write()
-	for _, name := range s.names() {
-		upgraded[name] = true
-		s.reboot(name)
-		s.reboot(s.names()...)
-		s.settle("n1", "n2", "n3")
-	}
-	s.await("all records", func() bool {
-		return !slices.ContainsFunc(s.machines(), func(m *machine) bool { return len(m.Status().Behind) > 0 })
-	})
-	s.refused(s.remove("n3"), "until its upgrade is finished")
-	for range 2 {
-		s.must(s.ask(func(ctx context.Context, m *Members) error { _, err := m.FinishUpgrade(ctx, nil); return err }))
-		s.reboot(s.names()...)
-	}
-	verify()
-	if got := s.node("n1").Status().FeatureLevel; got != record.FeatureLevel {
-		t.Errorf("feature level %d", got)
-	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package server
 
 // sample is a valid request for the authorization matrix. Every method needs at least one.

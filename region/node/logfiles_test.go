@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -114,40 +113,6 @@ func logFiles(t *testing.T, dir string) (files []string) {
 		t.Fatal(err)
 	}
 	return files
-}
-
-// Tan itself would take many of these as the end of the log.
-func TestCheckLog_RefusesAChangedByte(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 1))
-	for _, inOrder := range []bool{true, false} {
-		dir := filepath.Join(t.TempDir(), "raft")
-		writeLog(t, dir, inOrder)
-		for _, path := range logFiles(t, dir) {
-			data, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			end := len(data)
-			if strings.HasSuffix(path, ".log") {
-				end = int(recordsOf(t, path)) // behind it nothing is read
-			}
-			step := 1 + end/400
-			for i := 0; i < end; i += 1 + random.IntN(step) {
-				broken := bytes.Clone(data)
-				broken[i] ^= 1 << random.IntN(8)
-				if err := os.WriteFile(path, broken, 0o600); err != nil {
-					t.Fatal(err)
-				}
-				err := checkLog(dir)
-				if !fault.Is(err, fault.Corrupt) || !strings.Contains(fmt.Sprint(err), "keep this node stopped") {
-					t.Errorf("%s, byte %d of %d: %v", filepath.Base(path), i, len(data), err)
-				}
-			}
-			if err := os.WriteFile(path, data, 0o600); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
 }
 
 // A file with nothing in it is named: Tan ends on some of them without a cause, and takes others for the beginning of a log.

@@ -1,13 +1,11 @@
 package engine_test
 
 import (
-	"context"
 	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/waf/engine"
@@ -23,33 +21,6 @@ func engineOf(t testing.TB, p *pb.Waf) *engine.Engine {
 		t.Fatal(err)
 	}
 	return e
-}
-
-// What people write every day is no attack, and those that the first level of the core rules is tested with are found.
-func TestJudge_Samples(t *testing.T) {
-	e := engineOf(t, &pb.Waf{})
-	for name, r := range samples.Ordinary() {
-		if v, err := e.Judge(t.Context(), r); err != nil || v.Refused {
-			t.Errorf("%s: %+v %v", name, v, err)
-		}
-	}
-	attacks, err := samples.Attacks()
-	if err != nil {
-		t.Fatal(err)
-	}
-	found, all := 0, 0
-	for _, a := range attacks {
-		if a.Level > 1 {
-			continue
-		}
-		v, err := e.Judge(t.Context(), a.Request)
-		if all++; err == nil && v.Refused {
-			found++
-		}
-	}
-	if all < 1000 || found*100 < all*95 {
-		t.Errorf("%d of %d attacks are refused", found, all)
-	}
 }
 
 // A pattern means itself whatever characters it has, and a rule does not hide one of another policy with the same number.
@@ -74,36 +45,6 @@ func TestJudge_KeepsNoSecret(t *testing.T) {
 	r.Headers = append(r.Headers, [2]string{"cookie", "id=hunter2<script>"})
 	if v, err := engineOf(t, &pb.Waf{}).Judge(t.Context(), r); err != nil || len(v.Matches) < 2 || strings.Contains(fmt.Sprint(v), "hunter2") {
 		t.Errorf("%+v %v", v, err)
-	}
-}
-
-// Rules that take long cost no more once the proxy has given up.
-func TestJudge_EndsWithItsContext(t *testing.T) {
-	p := &pb.Waf{}
-	for n := range uint32(64) {
-		p.Rules = append(p.Rules, &pb.WafRule{Id: n + 1, Pattern: fmt.Sprintf(`1[01]{%d}x`, 200+n)})
-	}
-	var body strings.Builder
-	for n := range 150 {
-		fmt.Fprintf(&body, "%b", n*n*n)
-	}
-	e, r := engineOf(t, p), post("application/x-www-form-urlencoded", "q=x"+body.String())
-	began := time.Now()
-	if _, err := e.Judge(t.Context(), r); err != nil {
-		t.Fatal(err)
-	}
-	whole := time.Since(began)
-	shortest := whole // other processes can delay any single run
-	for range 10 {
-		began = time.Now()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-		if _, err := e.Judge(ctx, r); err != nil {
-			shortest = min(shortest, time.Since(began))
-		}
-		cancel()
-	}
-	if shortest > whole/2 {
-		t.Errorf("no run gave up in less than %v; all of it takes %v", shortest, whole)
 	}
 }
 

@@ -1,0 +1,65 @@
+//go:build integration
+
+package move
+
+import (
+	"cmp"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+func TestProperty_Protocol(t *testing.T) {
+	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SUPERCLUSTER_MOVE_SEEDS"), "300"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		rules
+		reaches string
+	}{
+		{rules{}, "move write"},
+		{rules{takeovers: true}, "move write takeover superseded"},
+		{rules{takeovers: true, force: true}, "move write takeover superseded forced decision loss"},
+	} {
+		counts := map[string]int{}
+		for seed := range uint64(seeds) {
+			if err := simulate(seed, c.rules, counts); err != nil {
+				t.Fatalf("seed %d with %+v: %v", seed, c.rules, err)
+			}
+		}
+		for event := range strings.FieldsSeq(c.reaches) {
+			if counts[event] < seeds/10 {
+				t.Errorf("the seeds of %+v rarely reach a %s: %v", c.rules, event, counts)
+			}
+		}
+	}
+}
+
+func TestProperty_FindsSeededFaults(t *testing.T) {
+	for _, c := range []struct {
+		rules
+		want string
+	}{
+		{rules{resumeOnTimeout: true}, "two regions accept writes"},
+		{rules{forgetRefusals: true}, "two regions accept writes"},
+		{rules{acceptBehind: true}, "a move has set changes aside"},
+		{rules{forgetRequests: true}, "applied is reported as failed"},
+		{rules{takeovers: true, releaseLastChange: true}, "a condition matched"},
+		{rules{takeovers: true, forgetVotes: true}, "chains compete"},
+		{rules{takeovers: true, ignoreOutcomes: true}, "chains compete"},
+		{rules{force: true, equalJumps: true}, "a condition matched"},
+		{rules{force: true, ignoreLocal: true}, "a condition matched"},
+		{rules{force: true, onlyHomesList: true}, "reached a survivor is lost"},
+	} {
+		found := false
+		for seed := uint64(0); seed < 2000 && !found; seed++ {
+			err := simulate(seed, c.rules, map[string]int{})
+			found = err != nil && strings.Contains(err.Error(), c.want)
+		}
+		if !found {
+			t.Errorf("no seed fails with %q under %+v", c.want, c.rules)
+		}
+	}
+}
