@@ -75,7 +75,8 @@ func runOperatorSeeds(t *testing.T, seeds int) {
 			for _, a := range plan.Actions[:failure.Steps] {
 				ids = append(ids, fmt.Sprint(a.ID))
 			}
-			t.Errorf("%s\n\nrerun: SUPERCLUSTER_OPERATOR_SEEDS=%d SUPERCLUSTER_OPERATOR_ACTIONS='%s' go test ./federation -run 'TestOperatorActions/^%[2]d$'",
+			t.Errorf("%s\n\nrerun: SUPERCLUSTER_OPERATOR_SEEDS=%d SUPERCLUSTER_OPERATOR_ACTIONS='%s' "+
+				"go test -tags integration,full ./federation -run 'TestOperatorActions/^%[2]d$'",
 				failure, seed, strings.Join(ids, " "))
 		})
 	}

@@ -28,15 +28,13 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 20
-      - uses: mamba-org/setup-micromamba@v2 # for MinIO, Vault, kube-apiserver, etcdctl and Traefik
+      - uses: mamba-org/setup-micromamba@v2 # for MinIO, Vault and PostgreSQL
         with:
           init-shell: none
-      # tools/cluster.sh requires cgroup v1, which the runners do not have.
-      - run: go install sigs.k8s.io/kind@v0.30.0 && kind create cluster --kubeconfig "$RUNNER_TEMP/kubeconfig" --wait 5m
       # Network namespaces and Debian packages require root.
       - run: |
           sudo git config --system --add safe.directory '*'
-          sudo env "PATH=$PATH" "TEST_KUBECONFIG=$RUNNER_TEMP/kubeconfig" .ci/run
+          sudo env "PATH=$PATH" .ci/run
 
   vulnerabilities:
     runs-on: ubuntu-24.04

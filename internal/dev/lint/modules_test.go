@@ -10,7 +10,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the lists of modules and the summaries of the benchmarks")
 
-const updateModules = "go test ./internal/dev/lint -run TestModules -update"
+const updateModules = "go test -tags integration ./internal/dev/lint -run TestModules -update"
 
 // releasePlatforms are the default platforms of deploy/build.sh.
 var releasePlatforms = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"}
