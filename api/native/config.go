@@ -9,9 +9,9 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/internal/override"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/overrides/overrideapi"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -227,5 +227,5 @@ func (s configService) txnSources(ctx context.Context, answer *pb.TxnResponse, o
 }
 
 func (api *API) overrideService() rpc.Service {
-	return (&override.Service{Core: api.core, Region: api.cfg.Region}).Describe()
+	return (&overrideapi.Service{Core: api.core, Region: api.cfg.Region}).Describe()
 }

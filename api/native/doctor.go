@@ -9,10 +9,10 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/diagnosis"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/internal/regionloss"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/readiness"
+	"supercluster/internal/global/readiness/readinessapi"
 	"supercluster/registry/access"
 )
 
@@ -102,5 +102,5 @@ func (k clusterService) ownStatus() *pb.GetStatusResponse {
 func (api *API) readinessService() rpc.Service {
 	peers, _ := api.cfg.Federation.(readiness.Federation)
 	reporter := readiness.Reporter{Views: api.cfg.Views, Nodes: api.cfg.Region, Schedules: api.cfg.Schedules, Federation: peers}
-	return (&regionloss.Service{Reporter: reporter, AskLeader: api.askLeaderIfThere}).Describe()
+	return (&readinessapi.Service{Reporter: reporter, AskLeader: api.askLeaderIfThere}).Describe()
 }

@@ -5,8 +5,8 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/internal/past"
 	"supercluster/api/rpc"
+	"supercluster/internal/global/timeline/timelineapi"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
 )
@@ -33,7 +33,7 @@ func (a *API) Lookup(ctx context.Context, req *pb.LookupRequest) (*core.Planned,
 }
 
 func (a *API) timelineService() rpc.Service {
-	return (&past.Service{Core: a.core, Recorder: a.cfg.Timeline, Render: renderPlan}).Describe()
+	return (&timelineapi.Service{Core: a.core, Recorder: a.cfg.Timeline, Render: renderPlan}).Describe()
 }
 
 // renderPlan returns a plan as both Lookup and Explain show it to the caller.

@@ -11,8 +11,8 @@ import (
 	"supercluster/api/discovery"
 	"supercluster/api/document"
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/api/internal/drains"
 	"supercluster/api/rpc"
+	"supercluster/internal/global/drain/drainapi"
 	"supercluster/region/record"
 	"supercluster/registry/access"
 )
@@ -26,7 +26,7 @@ func (api *API) Services() []rpc.Service {
 	providers := &discovery.Service{Core: api.core, Views: api.cfg.Views, Runner: api.cfg.Discovery}
 	all = append(all, providers.Describe(), api.overrideService(), api.readinessService(), api.moveService().Describe())
 	all = append(all, api.timelineService(), api.applySets().Describe())
-	all = append(all, (&drains.Service{Drains: api.cfg.Drains, Views: api.cfg.Views, AskLeader: api.askLeader}).Describe())
+	all = append(all, (&drainapi.Service{Drains: api.cfg.Drains, Views: api.cfg.Views, AskLeader: api.askLeader}).Describe())
 	return append(all, api.cfg.Keys.Services()...)
 }
 

@@ -41,9 +41,10 @@ func rpcs(t *testing.T) []string {
 // servicesFiles list the services of the native API with their authorization rows.
 var servicesFiles = []string{
 	"api/native/services.go", "api/native/federation.go", "api/native/consumers.go", "api/kv/rows.go", "api/discovery/service.go",
-	"api/internal/past/service.go", "api/internal/batches/service.go",
+	"internal/global/timeline/timelineapi/service.go", "api/internal/batches/service.go",
 	"api/internal/applyset/service.go",
-	"api/internal/drains/service.go", "api/internal/move/service.go", "api/internal/override/service.go", "api/internal/regionloss/service.go",
+	"internal/global/drain/drainapi/service.go", "api/internal/move/service.go",
+	"internal/global/overrides/overrideapi/service.go", "internal/global/readiness/readinessapi/service.go",
 }
 
 // Every RPC has exactly one authorization row, and every row belongs to an RPC. The test reads the

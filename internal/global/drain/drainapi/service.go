@@ -1,6 +1,6 @@
-// Package drains serves DrainService. It passes calls to the leader, which has the links to the other regions.
+// Package drainapi serves DrainService. It passes calls to the leader, which has the links to the other regions.
 // A Service is safe for concurrent use.
-package drains
+package drainapi
 
 import (
 	"context"

@@ -1,6 +1,6 @@
-// Package past serves TimelineService. The caller's current permissions decide what it sees of the past.
+// Package timelineapi serves TimelineService. The caller's current permissions decide what it sees of the past.
 // A Service is safe for concurrent use.
-package past
+package timelineapi
 
 import (
 	"context"

@@ -1,6 +1,6 @@
-// Package override serves OverrideService. An override is authorized as the record that it replaces,
+// Package overrideapi serves OverrideService. An override is authorized as the record that it replaces,
 // and its calls are never forwarded to another region. A Service is safe for concurrent use.
-package override
+package overrideapi
 
 import (
 	"cmp"

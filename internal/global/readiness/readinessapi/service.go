@@ -1,5 +1,5 @@
-// Package regionloss serves ReadinessService. A Service is safe for concurrent use.
-package regionloss
+// Package readinessapi serves ReadinessService. A Service is safe for concurrent use.
+package readinessapi
 
 import (
 	"context"
