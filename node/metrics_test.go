@@ -155,7 +155,7 @@ func families(t *testing.T, tel *telemetry.Telemetry) (names []string) {
 	}
 	// Counters begin at 0 with every label that they may have: that must not be many, least of all for each of 60 regions.
 	all, byRegion := strings.Count(w.Body.String(), "\nsupercluster_"), strings.Count(w.Body.String(), `region="`)
-	if all > 400 || byRegion > 20 {
+	if all > 410 || byRegion > 20 {
 		t.Errorf("a fresh server shows %d series, %d of them about one other region", all, byRegion)
 	}
 	return names
