@@ -3,23 +3,24 @@ package node
 import (
 	"context"
 
-	"supercluster/internal/base/lifecycle"
+	"supercluster/health"
 	"supercluster/internal/certs/acme"
 	"supercluster/internal/tasks/leading"
+	"supercluster/secrets/envelope"
 )
 
-// acmePart obtains and renews certificates while this node is the leader.
-func acmePart(p *process) lifecycle.Part {
+// newACME obtains and renews certificates while this node is the leader.
+func newACME(e env, key *envelope.Key, checker *health.Runner) feature {
 	runner := acme.New(acme.Config{
-		Region: acme.Cluster{Node: p.region, Views: p.live}, Key: p.secrets,
-		AllowLinkLocal: p.config.Health.AllowLinkLocal, IsServer: p.health.IsServer, Log: p.telemetry.Log().With("part", "acme"),
+		Region: acme.Cluster{Node: e.region, Views: e.live}, Key: key,
+		AllowLinkLocal: e.config.Health.AllowLinkLocal, IsServer: checker.IsServer, Log: e.log("acme"),
 	})
-	paused := p.config.Webhooks.Paused // the copy in a restore drill must not order certificates or change DNS records
-	return lifecycle.Part{Name: "acme", Run: func(ctx context.Context) error {
+	paused := e.config.Webhooks.Paused // the copy in a restore drill must not order certificates or change DNS records
+	return task("acme", func(ctx context.Context) error {
 		if !paused {
-			leading.While(ctx, p.region.Leads, runner.Lead)
+			leading.While(ctx, e.region.Leads, runner.Lead)
 		}
 		<-ctx.Done()
 		return nil
-	}}
+	})
 }

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"os"
 
@@ -17,39 +16,30 @@ import (
 	"supercluster/registry/access"
 )
 
-// makeAudit creates the audit log, unless it is disabled.
-func (p *process) makeAudit() (err error) {
-	c, t := p.config, p.telemetry
+// newAudit creates the audit log, which is nil if it is disabled.
+func newAudit(e env) (*audit.Log, feature) {
+	c := e.config
 	if !c.Audit.Enabled {
-		return nil
+		return nil, feature{}
 	}
-	p.audit, err = audit.New(audit.Config{
-		Dir: c.AuditDir(), RegionName: c.Region, Node: c.Node, Region: auditRegion{p.region},
+	log, err := audit.New(audit.Config{
+		Dir: c.AuditDir(), RegionName: c.Region, Node: c.Node, Region: auditRegion{e.region},
 		FileSize: c.Audit.FileSize, FileAge: c.Audit.FileAge, MaxSize: c.Audit.MaxSize, Retention: c.Audit.Retention,
 		Buffer: c.Audit.Buffer, ExportFile: c.Audit.ExportFile, ExportOTLP: c.Audit.ExportOTLP, Getenv: os.Getenv,
-		Log: t.Log().With("part", "audit"), Meter: t.Meter("audit"),
+		Log: e.log("audit"), Meter: e.meter("audit"),
 	})
-	if err == nil {
-		p.region.Handle(noderpc.AuditScan, p.audit.HandleScan)
-		p.region.Handle(noderpc.AuditVerify, p.audit.HandleVerify)
+	if err != nil {
+		return nil, feature{err: err}
 	}
-	return err
-}
-
-// auditPart must start after the region, and before everything that records entries.
-func (p *process) auditPart() lifecycle.Part {
-	if p.audit == nil {
-		return lifecycle.Part{Name: "audit", Run: func(ctx context.Context) error { <-ctx.Done(); return nil }}
+	return log, feature{
+		parts: []lifecycle.Part{{Name: "audit", Run: log.Run, Ready: log.Ready()}},
+		rpcs:  rpcs{noderpc.AuditScan: log.HandleScan, noderpc.AuditVerify: log.HandleVerify},
+		api:   func(c *server.Config) { c.Audit = server.Audit{Log: log, Reads: e.config.Audit.Reads} },
 	}
-	return lifecycle.Part{Name: "audit", Run: p.audit.Run, Ready: p.audit.Ready()}
-}
-
-func (p *process) apiAudit() server.Audit {
-	return server.Audit{Log: p.audit, Reads: p.config.Audit.Reads}
 }
 
 // auditAdminSocket records `rbac init` and `rbac reset`, even if the buffer of the log is full.
-func (p *process) auditAdminSocket(event adminsocket.Event) {
+func auditAdminSocket(api *server.Server, event adminsocket.Event) {
 	e := audit.Entry{
 		Actor: adminsocket.Actor, Protocol: "socket", Method: "AdminSocket/Init", Verb: string(access.VerbCreate), Kind: record.KindToken.Name(),
 		Tenant: access.AllTenants, Outcome: audit.OutcomeOK, Revision: event.Revision, RequestID: core.MintRequestID(),
@@ -63,13 +53,13 @@ func (p *process) auditAdminSocket(event adminsocket.Event) {
 	if event.Created != "" {
 		e.Names = []string{event.Created}
 	}
-	p.api.Auditor().Record(&e)
+	api.Auditor().Record(&e)
 	e.Verb, e.Names = string(access.VerbDelete), nil
 	for _, t := range event.Revoked {
 		e.Names = append(e.Names, t.Name)
 	}
 	if len(e.Names) > 0 {
-		p.api.Auditor().Record(&e)
+		api.Auditor().Record(&e)
 	}
 }
 

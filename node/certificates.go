@@ -12,11 +12,24 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/server"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/certs/certstatus"
 	"supercluster/internal/certs/tlsfiles"
 	"supercluster/registry"
+	"supercluster/secrets/meshca"
 )
+
+// newTLSFiles reloads the certificate of this node, and reports when it and the region's CAs expire.
+func newTLSFiles(e env, authority *meshca.Authority, api *pendingAPI) feature {
+	report := expiryReport{e, authority}
+	return feature{
+		parts: []lifecycle.Part{{Name: "TLS files", Run: e.followTLS}},
+		api:   func(c *server.Config) { c.TLS, c.Certificates = e.openTLS(), report.describeCertificates },
+		err:   report.measureCertificates(api.serving),
+	}
+}
 
 // loadTLS reads the certificate of this node. One that no other node could accept is refused, now and when its files change.
 func (p *process) loadTLS(now time.Time) (err error) {
@@ -77,28 +90,32 @@ type certificate struct {
 	tlsfiles.Ends
 }
 
+// expiryReport shows the validity of certificates in the API and in metrics.
+type expiryReport struct {
+	env
+	authority *meshca.Authority
+}
+
 // certificates lists those that somebody has to renew.
-func (p *process) certificates() (all []certificate) {
-	if p.tlsFiles != nil {
-		all = append(all, certificate{"server", p.tlsFiles.Certificate()}, certificate{"client-ca", p.tlsFiles.CA()})
+func (r expiryReport) certificates() (all []certificate) {
+	if r.tlsFiles != nil {
+		all = append(all, certificate{"server", r.tlsFiles.Certificate()}, certificate{"client-ca", r.tlsFiles.CA()})
 	}
-	if p.identity != nil {
-		all = append(all, certificate{"identity-ca", tlsfiles.Ends{From: p.identity.Root.NotBefore, Until: p.identity.Root.NotAfter}})
+	if r.identity != nil {
+		all = append(all, certificate{"identity-ca", tlsfiles.Ends{From: r.identity.Root.NotBefore, Until: r.identity.Root.NotAfter}})
 	}
-	if p.mesh.CA != nil {
-		if from, until, ok := p.mesh.CA.Validity(); ok {
-			all = append(all, certificate{"workload-ca", tlsfiles.Ends{From: from, Until: until}})
-		}
+	if from, until, ok := r.authority.Validity(); ok {
+		all = append(all, certificate{"workload-ca", tlsfiles.Ends{From: from, Until: until}})
 	}
 	return all
 }
 
 // describeCertificates is certificates in the form of the API.
-func (p *process) describeCertificates() (all []*pb.Certificate) {
-	for _, c := range p.certificates() {
+func (r expiryReport) describeCertificates() (all []*pb.Certificate) {
+	for _, c := range r.certificates() {
 		d := &pb.Certificate{Use: c.use, NotAfter: timestamppb.New(c.Until), EndsSoon: c.Soon(time.Now())}
 		if c.use == "server" {
-			if err := p.tlsFiles.Refused(); err != nil {
+			if err := r.tlsFiles.Refused(); err != nil {
 				d.Problem = err.Error()
 			}
 		}
@@ -108,8 +125,8 @@ func (p *process) describeCertificates() (all []*pb.Certificate) {
 }
 
 // measureCertificates makes the metrics of certificates.
-func (p *process) measureCertificates() error {
-	m := p.telemetry.Meter("certificates")
+func (r expiryReport) measureCertificates(serving <-chan struct{}) error {
+	m := r.telemetry.Meter("certificates")
 	until, err1 := m.Int64ObservableGauge("supercluster.certificate.expiry", metric.WithUnit("s"), metric.WithDescription(
 		"Certificate expiry time in seconds since the Unix epoch, by use: server (tls.cert), client-ca (tls.client-ca), identity-ca, workload-ca."))
 	life, err2 := m.Int64ObservableGauge("supercluster.certificate.lifetime", metric.WithUnit("s"),
@@ -117,14 +134,14 @@ func (p *process) measureCertificates() error {
 	refused, err3 := m.Int64ObservableGauge("supercluster.certificate.refused",
 		metric.WithDescription("1 if the tls.* files changed but cannot be loaded, so the previous certificate is still in use; otherwise 0."))
 	_, err4 := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-		for _, c := range p.certificates() {
+		for _, c := range r.certificates() {
 			use := metric.WithAttributes(attribute.String("use", c.use))
 			o.ObserveInt64(until, c.Until.Unix(), use)
 			o.ObserveInt64(life, int64(c.Until.Sub(c.From)/time.Second), use)
 		}
-		if p.tlsFiles != nil {
+		if r.tlsFiles != nil {
 			var bad int64
-			if p.tlsFiles.Refused() != nil {
+			if r.tlsFiles.Refused() != nil {
 				bad = 1
 			}
 			o.ObserveInt64(refused, bad)
@@ -136,8 +153,8 @@ func (p *process) measureCertificates() error {
 	}
 	return certstatus.Measure(m, func() *registry.View {
 		select {
-		case <-p.serving:
-			return p.live.View()
+		case <-serving:
+			return r.live.View()
 		default:
 			return registry.Empty("")
 		}

@@ -168,12 +168,9 @@ func (p *process) etcdURL() string {
 	return "http://" + advertised(p.config.Advertise.Etcd, address)
 }
 
-// compatPart serves one of the APIs while the native API serves.
+// compatPart serves one of the APIs. It must start when the native API is ready, which reopens its listener.
 func (p *process) compatPart(api int, run func(context.Context, net.Listener) error) lifecycle.Part {
 	return lifecycle.Part{Name: compatAPIs[api].flag + " api", Run: func(ctx context.Context) error {
-		if !lifecycle.Await(ctx, p.serving) {
-			return nil
-		}
 		if p.listeners.compat[api] == nil {
 			<-ctx.Done()
 			return nil
@@ -181,9 +178,3 @@ func (p *process) compatPart(api int, run func(context.Context, net.Listener) er
 		return run(ctx, p.listeners.compat[api])
 	}}
 }
-
-func (p *process) runVault(ctx context.Context, l net.Listener) error {
-	return p.api.RunVault(ctx, l, func(ctx context.Context) bool { return p.secret.Ring.Status(ctx).Sealed != nil })
-}
-
-func (p *process) runEtcd(ctx context.Context, l net.Listener) error { return p.api.RunEtcd(ctx, l) }

@@ -9,7 +9,10 @@ import (
 
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/server"
 	"supercluster/audit"
+	"supercluster/health"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -19,6 +22,7 @@ import (
 	"supercluster/registry/discovery/etcd"
 	kube "supercluster/registry/discovery/kubernetes"
 	"supercluster/registry/discoveryspec"
+	"supercluster/secrets/store"
 )
 
 // discoveryFactories has the provider of each type of source.
@@ -29,29 +33,41 @@ var discoveryFactories = map[string]discovery.Factory{
 	discoveryspec.DNS:        dns.New,
 }
 
-// makeDiscovery creates the part that runs discovery providers.
-func (p *process) makeDiscovery() (err error) {
-	c, t := p.config, p.telemetry
-	p.discovery, err = discovery.New(discovery.Config{
-		Region: p.region, Views: p.live, Factories: discoveryFactories, Secret: p.readProviderSecret, OwnerName: firstName(c, p.identity),
-		Node: c.Node, Paused: c.Discovery.Paused, InCluster: c.Discovery.InCluster, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.isOwnServer,
-		Log: t.Log().With("part", "discovery"), Meter: t.Meter("discovery"),
+// newDiscovery runs the discovery providers.
+func newDiscovery(e env, values *store.Store, checker *health.Runner, auditLog *audit.Log) feature {
+	c, guard := e.config, providerAccess{e, values, checker, auditLog}
+	runner, err := discovery.New(discovery.Config{
+		Region: e.region, Views: e.live, Factories: discoveryFactories, Secret: guard.readProviderSecret,
+		OwnerName: firstName(c, e.identity), Node: c.Node, Paused: c.Discovery.Paused, InCluster: c.Discovery.InCluster,
+		AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: guard.isOwnServer, Log: e.log("discovery"), Meter: e.meter("discovery"),
 	})
-	p.region.Handle(discovery.Method, p.discovery.Handle)
-	return err
+	return feature{
+		parts: []lifecycle.Part{{Name: "discovery", Run: runner.Run}},
+		rpcs:  rpcs{discovery.Method: runner.Handle},
+		api:   func(c *server.Config) { c.Discovery = runner },
+		err:   err,
+	}
+}
+
+// providerAccess controls the addresses and secrets that providers use.
+type providerAccess struct {
+	env
+	values *store.Store
+	health *health.Runner
+	audit  *audit.Log // may be nil
 }
 
 // isOwnServer reports whether a server of this region listens on an address. The other regions of `dev`
 // are exempt only on loopback, which the providers of tenants cannot reach.
-func (p *process) isOwnServer(to netip.AddrPort) bool {
+func (p providerAccess) isOwnServer(to netip.AddrPort) bool {
 	samePort := func(address string) bool { return strings.HasSuffix(address, fmt.Sprint(":", to.Port())) }
 	return p.health.IsServer(to) && (!to.Addr().IsLoopback() || !slices.ContainsFunc(p.followable, samePort))
 }
 
 // readProviderSecret returns the credentials of a provider once the audit log has recorded their use.
-func (p *process) readProviderSecret(ctx context.Context, actor string, ref registry.Ref) (*pb.SecretValue, error) {
+func (p providerAccess) readProviderSecret(ctx context.Context, actor string, ref registry.Ref) (*pb.SecretValue, error) {
 	v := p.live.View()
-	value, _, err := p.secret.Store.Read(ctx, v, ref, 0)
+	value, _, err := p.values.Read(ctx, v, ref, 0)
 	if err != nil || p.audit == nil {
 		return value, err
 	}

@@ -8,5 +8,6 @@ import (
 
 // MayAdopt returns the check of adoptions that a running node would have with another configuration.
 func MayAdopt(c config.Server, n *devmode.Node) func(*federation.ForwardedCall) bool {
-	return (&process{start: start{config: c}, federation: n.Federation, live: n.Live}).mayAdopt
+	e := env{process: &process{start: start{config: c}}, live: n.Live}
+	return func(call *federation.ForwardedCall) bool { return e.mayAdopt(n.Federation, call) }
 }

@@ -37,7 +37,7 @@ func TestForwardedRole(t *testing.T) {
 	} {
 		c := config.Default()
 		c.Listen.Federation, c.Operators = tt.listen, tt.operators
-		p := &process{start: start{config: c, dev: tt.dev}}
+		p := env{process: &process{start: start{config: c, dev: tt.dev}}}
 		if tt.tls {
 			p.tlsFiles = &tlsfiles.Identity{}
 		}

@@ -66,7 +66,7 @@ func (p *process) memberConfig() region.Config {
 }
 
 // showProgress prints how far this node is for as long as it joins.
-func (p *process) showProgress(ctx context.Context) error {
+func (e env) showProgress(ctx context.Context) error {
 	tick := time.NewTicker(progressEvery)
 	defer tick.Stop()
 	for said := ""; ; {
@@ -74,19 +74,19 @@ func (p *process) showProgress(ctx context.Context) error {
 			return nil
 		}
 		text := ""
-		switch role := p.region.Members().Role(); role {
+		switch role := e.region.Members().Role(); role {
 		case "":
 		case roster.Joining:
-			text = p.region.Members().Progress(ctx)[p.config.Node]
+			text = e.region.Members().Progress(ctx)[e.config.Node]
 		default:
 			tick.Stop()
-			if role != roster.Leaving && (p.joined || said != "") {
+			if role != roster.Leaving && (e.joined || said != "") {
 				text = "is a " + string(role)
 			}
 		}
-		if text != "" && text != said && p.say != nil {
+		if text != "" && text != said && e.say != nil {
 			said = text
-			p.say(text)
+			e.say(text)
 		}
 	}
 }

@@ -5,55 +5,67 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/api/server"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/noderpc"
 	"supercluster/secrets/ca"
+	"supercluster/secrets/keyring"
 	"supercluster/secrets/meshca"
+	"supercluster/xds"
 )
 
-// makeMeshCA creates the workload CA.
-func (p *process) makeMeshCA() (err error) {
+// newMeshCA creates the workload CA.
+func newMeshCA(e env, ring *keyring.Ring, later *late) (*meshca.Authority, feature) {
 	cfg := meshca.Config{
-		Region: p.region, Views: p.live, Domain: ca.DefaultTrustDomain, LeafTTL: p.config.Mesh.LeafTTL,
-		RegionKey: p.secret.Ring.RegionKey, Keyless: p.keyless, Nodes: p.memberNames, Held: p.heldRoots,
-		Level: func() uint32 { return p.region.Status().FeatureLevel },
-		Log:   p.telemetry.Log().With("part", "mesh CA"), Meter: p.telemetry.Meter("meshca"),
+		Region: e.region, Views: e.live, Domain: ca.DefaultTrustDomain, LeafTTL: e.config.Mesh.LeafTTL,
+		RegionKey: ring.RegionKey, Keyless: func(ctx context.Context) error { return keyless(ctx, ring) },
+		Nodes: e.memberNames, Held: func() []meshca.Held { return heldRoots(later.xds) },
+		Level: e.featureLevel, Log: e.log("mesh CA"), Meter: e.meter("meshca"),
 	}
-	if p.identity != nil {
-		cfg.RegionID, cfg.Domain = ca.RegionText(p.identity.RegionID), p.identity.TrustDomain
-		cfg.Publish = func(ctx context.Context, mesh *pb.MeshTrust) error { return p.federation.PublishMeshTrust(ctx, mesh) }
+	if e.identity != nil {
+		cfg.RegionID, cfg.Domain = ca.RegionText(e.identity.RegionID), e.identity.TrustDomain
+		cfg.Publish = func(ctx context.Context, mesh *pb.MeshTrust) error {
+			return later.federation.PublishMeshTrust(ctx, mesh)
+		}
 	}
-	p.mesh.CA, err = meshca.New(cfg)
-	p.region.Handle(noderpc.MeshTrust, p.mesh.CA.Handle)
-	return err
+	authority, err := meshca.New(cfg)
+	if err != nil {
+		return nil, feature{err: err}
+	}
+	return authority, feature{
+		parts: []lifecycle.Part{{Name: "mesh CA", Run: authority.Run, Ready: authority.Ready()}},
+		rpcs:  rpcs{noderpc.MeshTrust: authority.Handle},
+		api:   func(c *server.Config) { c.Mesh.CA = authority },
+	}
 }
 
 // keyless returns the reason why this node cannot use the key ring, unless another node can.
-func (p *process) keyless(ctx context.Context) error {
-	switch why := p.secret.Ring.Unusable(ctx); {
-	case why == nil || len(p.secret.Ring.UnsealedPeers(ctx)) > 0:
+func keyless(ctx context.Context, ring *keyring.Ring) error {
+	switch why := ring.Unusable(ctx); {
+	case why == nil || len(ring.UnsealedPeers(ctx)) > 0:
 		return nil
-	case p.secret.Ring.Status(ctx).Sealed == nil: // no key has ever been configured
+	case ring.Status(ctx).Sealed == nil: // no key has ever been configured
 		return why
 	default:
 		return fault.New(fault.Unavailable, "%s: %s", meshca.AllSealed, why.Message).WithHint("%s", why.Hint)
 	}
 }
 
-func (p *process) memberNames() (names []string) {
-	for _, n := range p.region.Nodes() {
+func (e env) memberNames() (names []string) {
+	for _, n := range e.region.Nodes() {
 		if n.Self || n.FeatureLevel > 0 { // a node that has never started has no proxies
 			names = append(names, n.Name)
 		}
 	}
-	if !slices.Contains(names, p.config.Node) {
-		names = append(names, p.config.Node)
+	if !slices.Contains(names, e.config.Node) {
+		names = append(names, e.config.Node)
 	}
 	return names
 }
 
-func (p *process) heldRoots() (all []meshca.Held) {
-	for _, h := range p.xds.HeldRoots() {
+func heldRoots(proxies *xds.Server) (all []meshca.Held) {
+	for _, h := range proxies.HeldRoots() {
 		all = append(all, meshca.Held{Proxy: h.Proxy, Trust: h.Trust})
 	}
 	return all

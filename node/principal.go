@@ -4,48 +4,65 @@ import (
 	"context"
 
 	"supercluster/api/authn"
+	"supercluster/api/server"
+	"supercluster/api/sso"
+	"supercluster/federation"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/registry/access"
-	"supercluster/registry/rbac"
 )
 
+// newAuthentication identifies the callers of the API, and refreshes the keys of JWT issuers.
+func newAuthentication(e env, peers *federation.Federation) feature {
+	issuers, err := sso.NewVerifier(sso.Config{Policy: e.policy, Log: e.log("sso"), Meter: e.meter("sso")})
+	return feature{
+		parts: []lifecycle.Part{{Name: "issuer keys", Run: issuers.Run}},
+		api: func(c *server.Config) {
+			c.Issuers, c.Principal, c.ForwardedRole = issuers, e.principal(issuers, peers), e.forwardedRole()
+		},
+		err: err,
+	}
+}
+
 // principal returns the function that authenticates callers. A token, if there is one, decides.
-func (p *process) principal() func(context.Context) (access.Principal, error) {
-	failures, err := authn.NewFailures(p.telemetry.Meter("api"))
+func (e env) principal(issuers *sso.Verifier, peers *federation.Federation) func(context.Context) (access.Principal, error) {
+	failures, err := authn.NewFailures(e.telemetry.Meter("api"))
 	if err != nil {
 		failures = nil // server.New creates the same metric and reports the error
 	}
 	tokens := &authn.Tokens{
-		Policy: func() *rbac.Policy { return p.live.View().Policy() },
+		Policy: e.policy,
 		CatchUp: func(ctx context.Context) error {
-			p.recent(ctx)
+			e.recent(ctx)
 			return nil
 		},
 		Failures: failures,
-		JWT:      p.issuers.Authenticate,
+		JWT:      issuers.Authenticate,
 	}
-	return tokens.Or(p.withoutToken(failures))
+	return tokens.Or(e.withoutToken(failures, peers))
 }
 
 // withoutToken authenticates a caller that sends no token. With TLS, its certificate decides.
 // Without TLS, the API binds only to loopback, and the caller is an operator until `rbac init`.
-func (p *process) withoutToken(failures *authn.Failures) func(context.Context) (access.Principal, error) {
+func (e env) withoutToken(failures *authn.Failures, peers *federation.Federation) func(context.Context) (access.Principal, error) {
 	switch {
-	case p.dev:
+	case e.dev:
 		return authn.Dev()
-	case p.tlsFiles == nil:
-		return authn.Loopback(p.beforeInit, failures)
+	case e.tlsFiles == nil:
+		return authn.Loopback(e.beforeInit, failures)
 	default:
-		lists := authn.Lists{Operators: p.config.Operators, Readers: p.config.Readers, Proxies: p.config.Proxies, Authenticators: p.config.Authenticators}
-		return authn.WithBindings(authn.Identify(lists, p.isRegion), func() *rbac.Policy { return p.live.View().Policy() })
+		c := e.config
+		lists := authn.Lists{Operators: c.Operators, Readers: c.Readers, Proxies: c.Proxies, Authenticators: c.Authenticators}
+		isRegion := func(name string) bool { return peers != nil && peers.InRules(name) }
+		return authn.WithBindings(authn.Identify(lists, isRegion), e.policy)
 	}
 }
 
 // beforeInit reports whether `rbac init` is known not to have run. The view is empty until the node
 // has caught up with its region, which proves nothing.
-func (p *process) beforeInit() bool {
+func (e env) beforeInit() bool {
 	select {
-	case <-p.live.Ready():
-		return !p.live.View().Policy().Initialized()
+	case <-e.live.Ready():
+		return !e.live.View().Policy().Initialized()
 	default:
 		return false
 	}

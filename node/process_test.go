@@ -116,7 +116,7 @@ func TestAssemble_BadDomain(t *testing.T) {
 	c.DataDir, c.DNS.Domain = t.TempDir(), "bad..name"
 	const free = "127.0.0.1:0"
 	c.Listen = config.Listen{HTTP: free, GRPC: free, DNS: free, Raft: free, Federation: free, Probe: free, Admin: free}
-	_, err = assemble(start{config: c, dev: true, logs: io.Discard})
+	err = serve(t.Context(), start{config: c, dev: true, logs: io.Discard})
 	if !fault.Is(err, fault.Invalid) || !strings.HasPrefix(err.Error(), `dns.domain: "bad..name" is not a valid domain name`) {
 		t.Errorf("error = %v", err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
+	"supercluster/secrets/keyring"
 )
 
 // reloading is how a server takes changes of its configuration while it runs.
@@ -21,22 +22,23 @@ type reloading struct {
 	say func(string)
 }
 
-// runReload takes a reload at each signal until ctx ends.
-func (p *process) runReload(ctx context.Context) error {
+// newReload reloads the configuration at each signal.
+func newReload(p *process, ring *keyring.Ring) feature {
 	if p.reloading == nil {
-		<-ctx.Done()
+		return feature{}
+	}
+	return task("reload", func(ctx context.Context) error {
+		running := p.config
+		for lifecycle.Await(ctx, p.reloading.asked) {
+			p.reload(&running, ring)
+		}
 		return nil
-	}
-	running := p.config
-	for lifecycle.Await(ctx, p.reloading.asked) {
-		p.reload(&running)
-	}
-	return nil
+	})
 }
 
 // reload reads configuration and certificates again. What can not be used changes nothing; keys that only a start
 // reads are named.
-func (p *process) reload(running *config.Server) {
+func (p *process) reload(running *config.Server, ring *keyring.Ring) {
 	log := p.telemetry.Log()
 	next, err := p.reloading.load()
 	if err != nil {
@@ -57,7 +59,7 @@ func (p *process) reload(running *config.Server) {
 			said = append(said, fmt.Sprintf("certificate %s valid until %s", next.TLS.Cert, p.tlsFiles.Certificate().Until.UTC().Format(time.RFC3339)))
 		}
 	}
-	said = append(said, p.reloadKeys(running, next)...)
+	said = append(said, p.reloadKeys(running, next, ring)...)
 	if later := config.Changed(*running, next); len(later) > 0 {
 		log.Warn("changes to these keys require a restart", "keys", later)
 		said = append(said, "restart required for: "+strings.Join(slices.Sorted(slices.Values(later)), ", "))

@@ -1,13 +1,21 @@
 package node
 
-import "supercluster/xds/rollouts"
+import (
+	"supercluster/api/server"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/xds"
+	"supercluster/xds/rollouts"
+)
 
-// makeRollouts makes the runner of staged rollouts and gives it its methods of the node channel.
-func (p *process) makeRollouts() {
-	p.rollouts = rollouts.New(rollouts.Config{
-		Region: p.region, Node: p.config.Node, Leader: func() string { return p.region.Status().Leader }, View: p.live.View, Sample: p.xds.Sample,
-		Log: p.telemetry.Log().With("part", "rollouts"), Meter: p.telemetry.Meter("rollouts"),
+// newRollouts runs staged rollouts.
+func newRollouts(e env, proxies *xds.Server) feature {
+	runner := rollouts.New(rollouts.Config{
+		Region: e.region, Node: e.config.Node, Leader: func() string { return e.region.Status().Leader },
+		View: e.live.View, Sample: proxies.Sample, Log: e.log("rollouts"), Meter: e.meter("rollouts"),
 	})
-	p.region.Handle(rollouts.MethodSample, p.rollouts.HandleSample)
-	p.region.Handle(rollouts.MethodStatus, p.rollouts.HandleStatus)
+	return feature{
+		parts: []lifecycle.Part{{Name: "rollouts", Run: runner.Run}},
+		rpcs:  rpcs{rollouts.MethodSample: runner.HandleSample, rollouts.MethodStatus: runner.HandleStatus},
+		api:   func(c *server.Config) { c.Rollouts = runner },
+	}
 }

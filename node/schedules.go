@@ -1,34 +1,29 @@
 package node
 
 import (
-	"context"
 	"os"
 	"time"
 
+	"supercluster/api/server"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
 	"supercluster/region/archive"
 	"supercluster/region/schedule"
 )
 
-// makeSchedules makes the part that runs backup schedules.
-func (p *process) makeSchedules() (err error) {
-	c, t := p.config, p.telemetry
-	p.schedules, err = schedule.New(schedule.Config{
-		Region: p.region, Node: c.Node, Version: p.version, Paused: c.Backup.Paused, Check: region.CheckBackup,
+// newBackupSchedules runs backup schedules, and reports their backups to the API.
+func newBackupSchedules(e env, api *pendingAPI) (*schedule.Runner, feature) {
+	c := e.config
+	runner, err := schedule.New(schedule.Config{
+		Region: e.region, Node: c.Node, Version: e.version, Paused: c.Backup.Paused, Check: region.CheckBackup,
 		Access: archive.Access{Getenv: os.Getenv, File: c.Backup.Credentials},
-		Made:   func(at time.Time, size uint64, took time.Duration) { p.api.NoteBackup(at, size, took) },
-		Log:    t.Log().With("part", "backup"), Meter: t.Meter("backup"),
+		Made:   func(at time.Time, size uint64, took time.Duration) { api.server.NoteBackup(at, size, took) },
+		Log:    e.log("backup"), Meter: e.meter("backup"),
 	})
-	p.region.Handle(schedule.MethodSees, p.schedules.HandleSees)
-	p.region.Handle(schedule.MethodStatus, p.schedules.HandleStatus)
-	return err
-}
-
-// runSchedules waits for the API, which is told of backups. The part starts before the API serves, so that it stops after the last write.
-func (p *process) runSchedules(ctx context.Context) error {
-	if !lifecycle.Await(ctx, p.assembled) {
-		return nil
+	return runner, feature{
+		parts: []lifecycle.Part{{Name: "backup schedules", Run: api.after(runner.Run)}},
+		rpcs:  rpcs{schedule.MethodSees: runner.HandleSees, schedule.MethodStatus: runner.HandleStatus},
+		api:   func(c *server.Config) { c.Schedules = runner },
+		err:   err,
 	}
-	return p.schedules.Run(ctx)
 }

@@ -1,27 +1,38 @@
 package node
 
 import (
+	"supercluster/api/server"
+	"supercluster/federation"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/node/internal/sharedaccess"
 	"supercluster/secrets/replica"
 )
 
-// makeSecretReplicas creates the parts that exchange secrets, certificates and access with other
-// regions, if this region has an identity.
-func (p *process) makeSecretReplicas() (err error) {
-	if p.federation == nil || p.secret.Store == nil {
-		return nil
+// newSharedAccess sends tokens, roles and bindings to other regions. The sender is nil without federation.
+func newSharedAccess(e env, peers *federation.Federation) (*sharedaccess.Sender, feature) {
+	if peers == nil {
+		return nil, feature{}
 	}
-	if p.sharing, err = sharedaccess.New(sharedaccess.Config{
-		Region: p.region, Views: p.live, Log: p.telemetry.Log().With("part", "shared access"), Meter: p.telemetry.Meter("rbac"),
-	}); err != nil {
-		return err
-	}
-	p.secret.Replicas, err = replica.New(replica.Config{
-		Self: p.identity.RegionID, Region: p.region, Views: p.live, Store: p.secret.Store, CertificateKey: p.secrets,
-		RegionKey: p.secret.Ring.RegionKey, Publish: p.federation.PublishSecretsKey, Rejecting: p.federation.RejectingPeers,
-		Age: p.federation.Silence, AskOutdated: p.federation.AskCopyOutdated, Operator: p.federation.TenantOperator,
-		Level: func() uint32 { return p.region.Status().FeatureLevel },
-		Log:   p.telemetry.Log().With("part", "secret replication"), Meter: p.telemetry.Meter("replica"),
+	sender, err := sharedaccess.New(sharedaccess.Config{
+		Region: e.region, Views: e.live, Log: e.log("shared access"), Meter: e.meter("rbac"),
 	})
-	return err
+	return sender, feature{parts: []lifecycle.Part{{Name: "shared access", Run: sender.Run}}, err: err}
+}
+
+// newSecretReplication exchanges secrets and certificates with other regions. The runner is nil without federation.
+func newSecretReplication(e env, keys encryption, peers *federation.Federation) (*replica.Runner, feature) {
+	if peers == nil {
+		return nil, feature{}
+	}
+	runner, err := replica.New(replica.Config{
+		Self: e.identity.RegionID, Region: e.region, Views: e.live, Store: keys.store, CertificateKey: keys.envelope,
+		RegionKey: keys.ring.RegionKey, Publish: peers.PublishSecretsKey, Rejecting: peers.RejectingPeers,
+		Age: peers.Silence, AskOutdated: peers.AskCopyOutdated, Operator: peers.TenantOperator,
+		Level: e.featureLevel, Log: e.log("secret replication"), Meter: e.meter("replica"),
+	})
+	return runner, feature{
+		parts: []lifecycle.Part{{Name: "secret replication", Run: runner.Run}},
+		api:   func(c *server.Config) { c.SecretParts.Replicas = runner },
+		err:   err,
+	}
 }

@@ -4,55 +4,73 @@ import (
 	"context"
 	"slices"
 
+	"supercluster/api/server"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
+	"supercluster/secrets/envelope"
 	"supercluster/secrets/handover"
 	"supercluster/secrets/keyring"
 	"supercluster/secrets/rekey"
 	"supercluster/secrets/store"
 )
 
-// makeKeyRing creates the key ring, which the parts that decrypt certificates and webhooks need.
-func (p *process) makeKeyRing() error {
+// encryption is the key ring and what encrypts with it.
+type encryption struct {
+	ring     *keyring.Ring
+	store    *store.Store  // for secrets
+	envelope *envelope.Key // for the keys of certificates, and the secrets of webhooks
+}
+
+// newKeyRing creates the key ring and the store of secrets.
+func newKeyRing(e env, later *late) (encryption, feature) {
 	ring := keyring.New(keyring.Config{
-		Region: p.region, Load: p.keys.load, Node: p.config.Node, Peers: ringPeers{p.region}, View: p.live.View,
-		Changed: func() { p.xds.ReloadCertificates() }, Log: p.telemetry.Log().With("part", "keyring"),
+		Region: e.region, Load: e.keys.load, Node: e.config.Node, Peers: ringPeers{e.region}, View: e.live.View,
+		Changed: func() { later.xds.ReloadCertificates() }, Log: e.log("keyring"),
 	})
-	p.secret.Ring, p.secrets = ring, ring.Envelope()
-	p.region.Handle(noderpc.KeyRing, ring.Handle)
-	return ring.Measure(p.telemetry.Meter("secrets"))
-}
-
-// makeSecrets creates the parts that store and encrypt secrets.
-func (p *process) makeSecrets() error {
-	p.secret.Store = store.New(p.region, p.live, p.secret.Ring)
-	return nil
-}
-
-func (p *process) keyRingPart() lifecycle.Part {
-	return lifecycle.Part{Name: "key ring", Ready: p.secret.Ring.Ready(), Run: func(ctx context.Context) error {
-		defer p.keys.close()
-		if err := p.ensureDevKey(ctx); err != nil {
+	keys := encryption{ring, store.New(e.region, e.live, ring), ring.Envelope()}
+	run := func(ctx context.Context) error {
+		defer e.keys.close()
+		if err := e.ensureDevKey(ctx); err != nil {
 			return err
 		}
-		return p.secret.Ring.Run(ctx)
+		return ring.Run(ctx)
+	}
+	return keys, feature{
+		parts: []lifecycle.Part{{Name: "key ring", Run: run, Ready: ring.Ready()}},
+		rpcs:  rpcs{noderpc.KeyRing: ring.Handle},
+		api: func(c *server.Config) {
+			c.SecretParts.Ring, c.SecretParts.Store, c.Secrets = ring, keys.store, keys.envelope
+		},
+		err: ring.Measure(e.meter("secrets")),
+	}
+}
+
+// newKeyMaintenance logs what this node cannot decrypt at its start, removes the keys of deleted tenants, and moves leadership
+// away from this node while it is sealed.
+func newKeyMaintenance(e env, keys encryption) feature {
+	log := e.log("keyring")
+	return feature{parts: []lifecycle.Part{
+		{Name: "secrets check", Run: func(ctx context.Context) error {
+			for _, problem := range registry.SecretProblems(e.live.View(), keys.envelope) {
+				e.telemetry.Log().Error("this node cannot decrypt stored secrets", "problem", problem)
+			}
+			return rekey.New(e.region, e.live, keys.ring).Run(ctx, log)
+		}},
+		{Name: "sealed leader", Run: func(ctx context.Context) error { return handover.Run(ctx, e.region, keys.ring, log) }},
 	}}
 }
 
-// checkSecrets logs the certificates and webhooks that this node cannot decrypt at its start, and
-// then removes the keys of deleted tenants.
-func (p *process) checkSecrets(ctx context.Context) error {
-	for _, problem := range registry.SecretProblems(p.live.View(), p.secrets) {
-		p.telemetry.Log().Error("this node cannot decrypt stored secrets", "problem", problem)
-	}
-	return rekey.New(p.region, p.live, p.secret.Ring).Run(ctx, p.telemetry.Log().With("part", "keyring"))
-}
-
-// runHandover moves leadership away from this node while it is sealed.
-func (p *process) runHandover(ctx context.Context) error {
-	return handover.Run(ctx, p.region, p.secret.Ring, p.telemetry.Log().With("part", "keyring"))
+// newSecretExpiry marks the expired versions of secrets while this node is the leader.
+func newSecretExpiry(e env, values *store.Store) feature {
+	return task("secret expiry", func(ctx context.Context) error {
+		expirer, err := store.NewExpirer(values, e.region, e.log("secrets"), e.meter("secrets"))
+		if err != nil {
+			return err
+		}
+		return expirer.Run(ctx)
+	})
 }
 
 // ringPeers implements keyring.Peers.

@@ -4,32 +4,53 @@ import (
 	"context"
 
 	"supercluster/api/core"
+	"supercluster/api/server"
 	"supercluster/audit"
+	"supercluster/health"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/compat/vaultengines"
 	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/secrets/replica"
 	"supercluster/secrets/rotation"
 )
 
-// makeRotation creates the part that rotates secrets.
-func (p *process) makeRotation() (err error) {
-	c, t := p.config, p.telemetry
-	p.secret.Rotation, err = rotation.New(rotation.Config{
-		Region: p.region, View: p.live.View, Store: p.secret.Store, Copies: p.secret.Replicas, Audit: p.auditRotation,
-		Sealed:  func(ctx context.Context) *fault.Error { return p.secret.Ring.Status(ctx).Sealed },
-		Version: p.version, Paused: c.Webhooks.Paused, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.health.IsServer,
-		Log: t.Log().With("part", "rotation"), Meter: t.Meter("rotation"),
+// newSecretRotation rotates secrets, and drops the database logins whose leases have ended. The latter also runs on nodes
+// without a Vault listener, because any node can be the leader.
+func newSecretRotation(e env, keys encryption, replicas *replica.Runner, checker *health.Runner, auditLog *audit.Log) feature {
+	runner, err := rotation.New(rotation.Config{
+		Region: e.region, View: e.live.View, Store: keys.store, Copies: replicas,
+		Audit: func(ctx context.Context, event rotation.Event) error {
+			return auditRotation(ctx, auditLog, e.live.View(), event)
+		},
+		Sealed:  func(ctx context.Context) *fault.Error { return keys.ring.Status(ctx).Sealed },
+		Version: e.version, Paused: e.config.Webhooks.Paused, AllowLinkLocal: e.config.Health.AllowLinkLocal, IsServer: checker.IsServer,
+		Log: e.log("rotation"), Meter: e.meter("rotation"),
 	})
-	p.secret.Engines = vaultengines.New(p.secret.Store, p.secret.Rotation)
-	p.region.Handle(rotation.Method, p.secret.Rotation.Handle)
-	return err
+	engines := vaultengines.New(keys.store, runner)
+	reaper := vaultengines.Reaper{
+		Engines: engines, Region: e.region, Log: e.log("leases"), Meter: e.meter("leases"),
+		Audit: func(entry *audit.Entry) {
+			entry.RequestID = core.MintRequestID()
+			if auditLog != nil {
+				auditLog.Record(entry)
+			}
+		},
+	}
+	return feature{
+		parts: []lifecycle.Part{{Name: "secret rotation", Run: runner.Run}, {Name: "database leases", Run: reaper.Run}},
+		rpcs:  rpcs{rotation.Method: runner.Handle},
+		api:   func(c *server.Config) { c.SecretParts.Rotation, c.SecretParts.Engines = runner, engines },
+		err:   err,
+	}
 }
 
-func (p *process) auditRotation(ctx context.Context, event rotation.Event) error {
-	if p.audit == nil {
+func auditRotation(ctx context.Context, log *audit.Log, view *registry.View, event rotation.Event) error {
+	if log == nil {
 		return nil
 	}
-	tenant, _ := p.live.View().Tenant(event.Secret.Tenant)
+	tenant, _ := view.Tenant(event.Secret.Tenant)
 	e := audit.Entry{
 		Actor: rotation.Actor, Method: event.Method, Verb: string(event.Verb), Kind: record.KindSecret.Name(),
 		Tenant: event.Secret.Tenant, TenantUID: tenant.GetUid(), Namespace: event.Secret.Namespace, Names: []string{event.Secret.Name},
@@ -40,5 +61,5 @@ func (p *process) auditRotation(ctx context.Context, event rotation.Event) error
 	} else if event.Err != nil {
 		e.Outcome = fault.KindOf(event.Err).String()
 	}
-	return p.audit.RecordSync(ctx, &e)
+	return log.RecordSync(ctx, &e)
 }

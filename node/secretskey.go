@@ -115,7 +115,7 @@ func hasData(c config.Server) bool {
 }
 
 // reloadKeys applies the settings under secrets, and returns a remark if there is something to say.
-func (p *process) reloadKeys(running *config.Server, next config.Server) []string {
+func (p *process) reloadKeys(running *config.Server, next config.Server, ring *keyring.Ring) []string {
 	if running.Secrets == (config.Secrets{}) && next.Secrets == running.Secrets {
 		return nil
 	}
@@ -126,7 +126,7 @@ func (p *process) reloadKeys(running *config.Server, next config.Server) []strin
 	}
 	changed := running.Secrets != next.Secrets
 	running.Secrets = next.Secrets
-	p.secret.Ring.Reload()
+	ring.Reload()
 	if changed {
 		return []string{"keys for secrets reloaded"}
 	}
@@ -134,16 +134,16 @@ func (p *process) reloadKeys(running *config.Server, next config.Server) []strin
 }
 
 // ensureDevKey replaces the missing key file of dev only if nothing is encrypted with it.
-func (p *process) ensureDevKey(ctx context.Context) error {
-	if !p.dev || p.config.Secrets.Key == "" || p.keys.load().Key != nil {
+func (e env) ensureDevKey(ctx context.Context) error {
+	if !e.dev || e.config.Secrets.Key == "" || e.keys.load().Key != nil {
 		return nil
 	}
 	ring := record.Range{Shard: record.ShardSystem, Kind: record.KindAuthority, Scope: record.ScopeRegion, CountOnly: true}
-	found, _, err := p.region.Range(ctx, ring, 0, record.LevelLocal)
-	if err != nil || found.Count > 0 || len(registry.SealedRecords(p.live.View())) > 0 {
+	found, _, err := e.region.Range(ctx, ring, 0, record.LevelLocal)
+	if err != nil || found.Count > 0 || len(registry.SealedRecords(e.live.View())) > 0 {
 		return err
 	}
-	return createKeyFile(p.config.Secrets.Key)
+	return createKeyFile(e.config.Secrets.Key)
 }
 
 // createKeyFile writes a new key, unless the file exists.

@@ -9,18 +9,16 @@ import (
 
 	"supercluster/api/native"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/telemetry"
 	"supercluster/region"
 	"supercluster/region/record"
 )
 
 // apiRegion returns the region as the API uses it.
-func (p *process) apiRegion() native.Region {
-	if tracer := p.telemetry.Tracer("region"); tracer != nil {
-		return tracedRegion{p.region, tracer}
+func (e env) apiRegion() native.Region {
+	if tracer := e.telemetry.Tracer("region"); tracer != nil {
+		return tracedRegion{e.region, tracer}
 	}
-	return p.region
+	return e.region
 }
 
 // tracedRegion adds a span for each write that is part of a sampled trace.
@@ -43,8 +41,4 @@ func (r tracedRegion) Propose(ctx context.Context, op record.Op) (record.Result,
 		span.SetAttributes(attribute.Int64("supercluster.revision", int64(res.Revision)))
 	}
 	return res, err
-}
-
-func metricsExportPart(t *telemetry.Telemetry) lifecycle.Part {
-	return lifecycle.Part{Name: "metrics export", Run: t.ExportMetrics}
 }

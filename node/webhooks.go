@@ -1,15 +1,25 @@
 package node
 
-import "supercluster/webhook"
+import (
+	"supercluster/api/server"
+	"supercluster/health"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/secrets/envelope"
+	"supercluster/webhook"
+)
 
-// makeWebhooks creates the part that delivers the events of webhooks.
-func (p *process) makeWebhooks() (err error) {
-	c, t := p.config, p.telemetry
-	p.webhooks, err = webhook.New(webhook.Config{
-		Region: p.region, Views: p.live, Oldest: func() uint64 { return p.region.Status().Compacted.Data }, Secrets: p.secrets,
-		Node: c.Node, Version: p.version, Paused: c.Webhooks.Paused, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: p.health.IsServer,
-		Log: t.Log().With("part", "webhook"), Meter: t.Meter("webhook"),
+// newWebhooks delivers the events of webhooks.
+func newWebhooks(e env, key *envelope.Key, checker *health.Runner) feature {
+	c := e.config
+	runner, err := webhook.New(webhook.Config{
+		Region: e.region, Views: e.live, Oldest: func() uint64 { return e.region.Status().Compacted.Data }, Secrets: key,
+		Node: c.Node, Version: e.version, Paused: c.Webhooks.Paused, AllowLinkLocal: c.Health.AllowLinkLocal, IsServer: checker.IsServer,
+		Log: e.log("webhook"), Meter: e.meter("webhook"),
 	})
-	p.region.Handle(webhook.Method, p.webhooks.Handle)
-	return err
+	return feature{
+		parts: []lifecycle.Part{{Name: "webhooks", Run: runner.Run}},
+		rpcs:  rpcs{webhook.Method: runner.Handle},
+		api:   func(c *server.Config) { c.Webhooks = runner },
+		err:   err,
+	}
 }

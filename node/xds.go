@@ -4,35 +4,54 @@ import (
 	"supercluster/api/connections"
 	"supercluster/api/server"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
 	"supercluster/region/noderpc"
+	"supercluster/secrets/envelope"
+	"supercluster/secrets/meshca"
 	"supercluster/xds"
 	"supercluster/xds/figures"
 )
 
-// makeXDS makes the xDS server, and the table of connections that it shares with the API.
-func (p *process) makeXDS() error {
-	c, t, all := p.config, p.telemetry, connections.Default()
+// newXDS creates the xDS server, and the table of connections that it shares with the API.
+func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingAPI, reach xds.Reaches) (*xds.Server, feature) {
+	c, all := e.config, connections.Default()
 	streams, err := streamLimit(c.XDS.MaxStreams, all)
 	if err != nil {
-		return err
+		return nil, feature{err: err}
 	}
-	p.connections = connections.NewTable(all, t.Log().With("part", "api"))
+	table := connections.NewTable(all, e.log("api"))
 	cfg := xds.Config{
-		Views: p.live, Reaches: p.reaches(), Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
-		Secrets: p.secrets, Synced: p.synced, Recent: p.recent, Leaderless: p.region.Leaderless, Store: p.region,
-		Level:     func() uint32 { return p.region.Status().FeatureLevel },
-		Authority: p.mesh.CA, OpenProxy: p.openProxy, Connections: p.connections,
-		Limits:  xds.Limits{Streams: streams, NewStreams: float64(c.XDS.NewStreamRate)},
-		Figures: figures.Limits{Streams: max(streams, xds.DefaultStreams)},
-		Log:     t.Log().With("part", "xds"), Meter: t.Meter("xds"), Tracer: t.Tracer("xds"),
+		Views: e.live, Reaches: reach, Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
+		Secrets: key, Synced: e.synced, Recent: e.recent, Leaderless: e.region.Leaderless, Store: e.region,
+		Level: e.featureLevel, Authority: authority, Connections: table,
+		// Streams arrive through the API server, so it exists by then.
+		OpenProxy: func(tenant string) (release func(), err error) { return api.server.OpenProxy(tenant) },
+		Limits:    xds.Limits{Streams: streams, NewStreams: float64(c.XDS.NewStreamRate)},
+		Figures:   figures.Limits{Streams: max(streams, xds.DefaultStreams)},
+		Log:       e.log("xds"), Meter: e.meter("xds"), Tracer: e.telemetry.Tracer("xds"),
 	}
 	if c.XDS.Rebalance {
-		cfg.Nodes = p.region
+		cfg.Nodes = e.region
 	}
-	p.xds = xds.New(cfg)
-	p.connections.RejectProxiesUntil(p.xds.Ready)
-	p.region.Handle(noderpc.StreamShare, p.xds.HandleLoad)
-	return nil
+	s := xds.New(cfg)
+	table.RejectProxiesUntil(s.Ready)
+	return s, feature{
+		parts: []lifecycle.Part{{Name: "xds", Run: s.Run, Ready: s.Published()}},
+		rpcs: rpcs{
+			noderpc.StreamShare:    s.HandleLoad,
+			noderpc.ServiceGraph:   s.Calls().Handle,
+			noderpc.TrafficHistory: api.handler((*server.Server).HandleTrafficHistory),
+			server.MethodProxies:   api.handler((*server.Server).HandleProxies),
+			server.MethodTraffic:   api.handler((*server.Server).HandleTraffic),
+			server.MethodApplied:   api.handler((*server.Server).HandleApplied),
+			server.MethodPreview:   api.handler((*server.Server).HandlePreview),
+		},
+		api: func(c *server.Config) {
+			c.Proxies, c.Mesh.Calls, c.Connections = s, s.Calls(), table
+			c.ServerOptions, c.Codec = xds.ServerOptions(), xds.Codec()
+		},
+		services: s.Register,
+	}
 }
 
 // streamLimit returns the limit of xDS streams for the value of xds.max-streams and the connections of the gRPC listener.
@@ -55,14 +74,4 @@ func streamLimitWarnings(configured int) []string {
 		return []string{"the server will not start with the open-file limit of this shell: " + err.Error()}
 	}
 	return nil
-}
-
-// openProxy applies tenant quotas to xDS streams. Streams arrive through the API, so it is assembled.
-func (p *process) openProxy(tenant string) (release func(), err error) {
-	return p.api.OpenProxy(tenant)
-}
-
-// handleTenantLoad lets other nodes ask what a tenant uses on this one.
-func (p *process) handleTenantLoad() {
-	p.region.Handle(noderpc.TenantLoad, p.byAPI((*server.Server).HandleTenantLoad))
 }

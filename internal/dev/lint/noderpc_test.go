@@ -45,6 +45,7 @@ func TestNodeRPCProblems(t *testing.T) {
 		{"health", `const methodName = "GET"`, 0},
 		{"health", "func f() { r.Handle(noderpc.Ask, h); r.Call(ctx, node, MethodAsk, nil) }", 0},
 		{"health", "func f() { r.Handle(7, h); r.Call(ctx, node, 7, nil) }", 2},
+		{"node", "var f = feature{rpcs: rpcs{noderpc.Ask: h, 7: h}}", 1},
 	} {
 		f, err := parser.ParseFile(token.NewFileSet(), "p.go", "package p\n"+tt.source, 0)
 		if err != nil {
@@ -77,6 +78,12 @@ func nodeRPCProblems(pkg string, f *ast.File, listed map[uint64]string) (problem
 					problems = append(problems, listNumber(name.Name, value, listed)...)
 				} else if methodConstant.MatchString(name.Name) && isNumber(value) {
 					problems = append(problems, name.Name+" declares a method number: use a constant of "+nodeRPCList)
+				}
+			}
+		case *ast.CompositeLit:
+			for _, e := range n.Elts {
+				if kv, ok := e.(*ast.KeyValueExpr); ok && lastName(n.Type) == "rpcs" && isNumber(kv.Key) {
+					problems = append(problems, "a feature has a method number: use a constant of "+nodeRPCList)
 				}
 			}
 		case *ast.CallExpr:

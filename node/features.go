@@ -1,0 +1,78 @@
+package node
+
+import (
+	"cmp"
+	"context"
+
+	"supercluster/api/secrets"
+	"supercluster/internal/devmode"
+	"supercluster/node/internal/readdress"
+)
+
+// newFeatures returns the features of a node in the order in which they start. They stop in the reverse order.
+// A feature whose component others use is created above the list.
+func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) {
+	later := &late{}
+	e, storage := newStorage(p, later)
+	if storage.err != nil {
+		return nil, nil, storage.err
+	}
+	auditLog, auditing := newAudit(e)
+	keys, keyRing := newKeyRing(e, later)
+	authority, meshCA := newMeshCA(e, keys.ring, later)
+	checker, healthChecks := newHealth(e)
+	proxies, xdsServer := newXDS(e, keys.envelope, authority, api, later)
+	dnsServer := newDNS(e, later) // opens its port before federation does
+	schedules, backups := newBackupSchedules(e, api)
+	if err := cmp.Or(auditing.err, keyRing.err, meshCA.err, xdsServer.err, dnsServer.err, backups.err); err != nil {
+		return nil, nil, err
+	}
+	peers, federating := newFederation(e, proxies, schedules, api, later)
+	sender, sharedAccess := newSharedAccess(e, peers)
+	replicas, secretReplication := newSecretReplication(e, keys, peers)
+	controller, drains := newDrains(e, proxies, peers, later, auditLog)
+	*later = late{ring: keys.ring, xds: proxies, drains: controller, federation: peers, sharing: sender, replicas: replicas}
+
+	features := []feature{
+		task("telemetry", p.telemetry.Run),
+		newReload(p, keys.ring),
+		newTLSFiles(e, authority, api),
+		task("admin", p.serveAdmin),
+		task("probe", func(ctx context.Context) error { return serveProbe(ctx, p.listeners.probe) }),
+		newAPIAssembly(e, api),
+		task("join progress", e.showProgress),
+		storage,
+		task("region name", regionNameCheck{p.config, p.identity, e.region, peers}.run),
+		auditing, // before everything that records entries
+		keyRing,
+		meshCA,
+		newKeyMaintenance(e, keys),
+		backups, // before the API, so that they stop after its last write
+		newWebhooks(e, keys.envelope, checker),
+		newSecretExpiry(e, keys.store),
+		newOverrides(e),
+		task("virtual addresses", readdress.Task{Region: e.region, Views: e.live, Log: p.telemetry.Log()}.Run),
+		newSecretRotation(e, keys, replicas, checker, auditLog),
+		newAuthentication(e, peers),
+		newDiscovery(e, keys.store, checker, auditLog),
+		dnsServer,
+		xdsServer,
+		healthChecks, // after the slow features, because TTLs run from here and heartbeats need the API
+		newRollouts(e, proxies),
+		drains,
+		newACME(e, keys.envelope, checker),
+		newTokens(e, api), // before the API, so that `rbac init` works as soon as the node is ready
+		task("metrics export", p.telemetry.ExportMetrics),
+		newAPIListeners(p, api, keys.ring),
+		task("xds streams", proxies.Drain), // stops before the API, which would wait for streams that clients never end
+		newLimits(e),
+		federating,
+		sharedAccess,
+		secretReplication,
+		newSystemdStatus(e),
+	}
+	return features, &devmode.Node{
+		Name: p.config.Region, Telemetry: p.telemetry, Identity: p.identity, Region: e.region, Live: e.live, Federation: peers,
+		Secrets: secrets.Parts{Ring: keys.ring, Store: keys.store, Replicas: replicas}, MeshCA: authority,
+	}, nil
+}
