@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+	"google.golang.org/protobuf/encoding/protojson"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/testutil/wait"
 )
 
@@ -28,7 +30,8 @@ func TestFailover_SharesAndResidency(t *testing.T) {
 	all := startWeb(t, rate.Inf)
 	dc1, domain := all[0], "."+all[0].Config.DNS.Domain+"."
 	callers := map[string]regionCaller{
-		"Envoy": dc1.viaEnvoy("sidecar"), "gRPC": dc1.viaGRPC(), "DNS": dc1.viaDNS("web.service" + domain), "library": dc1.viaLibrary(dc1.Config.Listen.GRPC),
+		"Envoy": dc1.viaEnvoy("sidecar"), "gRPC": dc1.viaGRPC(), "DNS": dc1.viaDNS("web.service" + domain),
+		"library": dc1.viaLibrary(dc1.Config.Listen.GRPC),
 	}
 	dc1.do("service register web --id four --address 127.0.0.1 --port 9 --weight 400")
 	dc1.do("service maintenance web four --enable")
@@ -52,9 +55,7 @@ func TestFailover_SharesAndResidency(t *testing.T) {
 		"a prepared query": func() string {
 			return strings.Repeat("dc3", min(1, strings.Count(dc1.request("/v1/query/far/execute?dc=dc3", ""), "127.0.0.3")))
 		},
-		"a lookup over HTTP": func() string {
-			return strings.Repeat("dc3", 1-min(1, strings.Count(dc1.request("/api/v1/lookup/web?region=dc3", ""), "does not allow")))
-		},
+		"a lookup over HTTP": dc1.viaHTTPLookup("/api/v1/lookup/web?region=dc3"),
 	}
 	awaitShares(t, named, map[string]float64{"dc3": 100})
 	dc1.apply(tenantPolicy, "rules: [{from: [dc1, dc2], to: [dc1, dc2]}]")
@@ -74,6 +75,24 @@ func TestFailover_SharesAndResidency(t *testing.T) {
 	dc1.apply(webPolicy, "rules: [{from: [dc1], weights: {dc1: 90, dc2: 10}}]")
 	dc1.do("service register web --id one --address 127.0.0.1 --port %d", failing.Listener.Addr().(*net.TCPAddr).Port)
 	awaitShares(t, map[string]regionCaller{"Envoy": dc1.viaEnvoy("hashing")}, map[string]float64{"dc2": 100})
+}
+
+// viaHTTPLookup returns the regions of all endpoints in a response. It returns the whole response instead unless that has
+// either endpoints or the reason why a policy forbids them.
+func (r meshRegion) viaHTTPLookup(path string) regionCaller {
+	return func() (regions string) {
+		body, response := r.request(path, ""), &pb.LookupResponse{}
+		if err := protojson.Unmarshal([]byte(body), response); err != nil {
+			r.t.Fatal(err)
+		}
+		for _, e := range response.GetEndpoints() {
+			regions += e.GetRegion()
+		}
+		if forbidden := strings.Contains(body, "does not allow"); forbidden != (len(response.GetEndpoints()) == 0) {
+			return body
+		}
+		return regions
+	}
 }
 
 // request sends a GET, or a POST with a body, and returns the body of the response.
