@@ -47,7 +47,8 @@ func (r *sidecarRig) start(t *testing.T, args ...string) *procs.Process {
 func (r *sidecarRig) cli(t *testing.T, args ...string) string {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	if code := testcli.Run(t.Context(), append(args, "--server", r.server, "--timeout", "1m"), strings.NewReader(""), &out, &errOut); code != 0 {
+	args = append(args, "--server", r.server, "--timeout", "1m")
+	if code := testcli.Run(t.Context(), args, strings.NewReader(""), &out, &errOut); code != 0 {
 		t.Fatalf("%v: %s", args, &errOut)
 	}
 	return out.String()
@@ -401,7 +402,8 @@ func TestProxyRun_FrozenServer(t *testing.T) {
 	r.server = region.Leader
 	r.cli(t, "intention", "deny", "*", "api", "--name", "all")
 	var out bytes.Buffer
-	code := testcli.Run(t.Context(), []string{"traffic", "status", "intention", "all", "--wait", "5s", "--timeout", "1m", "--server", r.server}, strings.NewReader(""), &out, &out)
+	args := []string{"traffic", "status", "intention", "all", "--wait", "5s", "--timeout", "1m", "--server", r.server}
+	code := testcli.Run(t.Context(), args, strings.NewReader(""), &out, &out)
 	if got := call(); got != "" || code == 0 || !strings.Contains(out.String(), "not confirmed by default/api/a") {
 		t.Errorf("the call returned %q, and the wait exit code %d: %s", got, code, &out)
 	}

@@ -48,7 +48,8 @@ func TestDrain_FailsNoRequest(t *testing.T) {
 	const resilience = "{kind: resilience, name: web, target: {kind: service, name: web}, retry: {attempts: 0}, %s}"
 	dc1.apply(resilience, "proxy_check: {type: tcp, interval: 5s}, balance: {policy: least_request}")
 	callers := map[string]regionCaller{
-		"Envoy": dc1.viaEnvoy("sidecar"), "gRPC": dc1.viaGRPC(), "DNS": dc1.viaDNS("web.service" + domain), "library": dc1.viaLibrary(dc1.Config.Listen.GRPC),
+		"Envoy": dc1.viaEnvoy("sidecar"), "gRPC": dc1.viaGRPC(), "DNS": dc1.viaDNS("web.service" + domain),
+		"library": dc1.viaLibrary(dc1.Config.Listen.GRPC),
 	}
 	stop := keepCalling(t, callers["Envoy"], callers["gRPC"])
 	dc3.do("region drain dc1 --over 10h --detach")

@@ -44,7 +44,10 @@ func startWeb(t *testing.T, capacity rate.Limit) (all [3]meshRegion) {
 		s := &http.Server{Protocols: &http.Protocols{}, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			if !limit.Allow() {
 				w.WriteHeader(http.StatusTooManyRequests)
-			} else if w.Header().Set("Region", r.Config.Region); req.Method == http.MethodPost {
+				return
+			}
+			w.Header().Set("Region", r.Config.Region)
+			if req.Method == http.MethodPost {
 				rpc.ServeHTTP(w, req)
 			}
 		})}

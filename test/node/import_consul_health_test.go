@@ -43,7 +43,8 @@ func (c consulImport) testEditedHere(t *testing.T) {
 func (c consulImport) testRestoredRegion(t *testing.T) {
 	const imports, passing = "import consul --only services,intentions ", "health/service/shop?passing"
 	dc1, dc2, _ := startSecretSites(t)
-	here, peer, backup := consulSide{url: "http://" + dc1.Config.Listen.HTTP}, consulSide{url: "http://" + dc2.Config.Listen.HTTP, query: "dc=dc1&stale"}, t.TempDir()
+	here := consulSide{url: "http://" + dc1.Config.Listen.HTTP}
+	peer, backup := consulSide{url: "http://" + dc2.Config.Listen.HTTP, query: "dc=dc1&stale"}, t.TempDir()
 	defer c.old.deregister(t, "n-early", "n-dies", "n-gone")
 	c.old.registerShop(t, "n-early", "passing", "critical")
 	dc1.run(imports)

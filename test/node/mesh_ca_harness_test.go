@@ -64,7 +64,8 @@ func (s secretSite) startCASidecar(service, upstream string) *caSidecar {
 	s.must(err)
 	at := func(i int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[i])) }
 	c := &caSidecar{s, service, at(0), at(1), at(2), at(3)}
-	s.run(fmt.Sprintf("service register %s --id %[1]s-1 --address 127.0.0.1 --port %d --sidecar-port %d", service, devmode.Port(backend.Listener.Addr().String()), ports[0]))
+	s.run(fmt.Sprintf("service register %s --id %[1]s-1 --address 127.0.0.1 --port %d --sidecar-port %d",
+		service, devmode.Port(backend.Listener.Addr().String()), ports[0]))
 	line := fmt.Sprintf("proxy bootstrap %s-1 --service %[1]s --instance %[1]s-1 --listen %s --admin %s --upstream %s=%d --server %s",
 		service, c.listen, c.admin, upstream, ports[2], s.Config.Listen.GRPC)
 	bootstrap, err := exec.CommandContext(s.ctx, "supercluster", strings.Fields(line)...).Output()

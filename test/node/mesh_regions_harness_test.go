@@ -34,7 +34,8 @@ type meshRegion struct {
 // try runs a command with some standard input, and returns its standard output and error.
 func (r meshRegion) try(input, line string) (out, remarks string, code int) {
 	var stdout, stderr bytes.Buffer
-	code = testcli.Run(r.t.Context(), append(strings.Fields(line), "--server", r.Config.Listen.GRPC), strings.NewReader(input), &stdout, &stderr)
+	args := append(strings.Fields(line), "--server", r.Config.Listen.GRPC)
+	code = testcli.Run(r.t.Context(), args, strings.NewReader(input), &stdout, &stderr)
 	return stdout.String(), stderr.String(), code
 }
 

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testcli"
 	"supercluster/internal/testutil/testdev"
@@ -130,6 +131,7 @@ func encodings(value string) []string {
 // Region dc2 receives every record that dc1 exports and stores it unchanged, so its data directory and
 // its backup show what the federation packets contain inside TLS.
 func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
+	need.Server(t)
 	collector, receiver, out := testotlp.Start(t, nil), testreceiver.Start(t), t.TempDir()
 	ports, err := procs.FreePorts(1)
 	if err != nil {
@@ -146,7 +148,8 @@ func TestCanary_SecretValuesStayEncrypted(t *testing.T) {
 	c.cli(0, 0, c.value, "secret", "put", "db/main", "password=-", "--regions", "dc3")
 	c.cli(0, 0, "", "secret", "put", "db/main", "binary=\xff"+c.value, "--merge")
 	c.cli(0, 0, "", "secret", "rollback", "db/main")
-	if status := c.request(http.MethodPost, "http://"+d.All[0].Config.Listen.Vault+"/v1/secret/data/by-vault", `{"data": {"password": "`+c.value+`"}}`); status != http.StatusOK {
+	byVault := "http://" + d.All[0].Config.Listen.Vault + "/v1/secret/data/by-vault"
+	if status := c.request(http.MethodPost, byVault, `{"data": {"password": "`+c.value+`"}}`); status != http.StatusOK {
 		t.Fatalf("the write through the Vault API has status %d", status)
 	}
 	c.cli(0, 0, "{kind: secret, name: rotated, regions: [dc3], rotation: {password: {}}}", "apply", "-f", "-")

@@ -21,7 +21,8 @@ func startWithSecrets(t *testing.T, names ...string) (dc1, dc2, dc3 sharingSite)
 	dc1, dc2, dc3 = startSharingSites(t)
 	dc1.put("db/main", replicaCanary+"1")
 	dc1.run(dc1.applying(rotatedSecret))
-	_, _, err := dc1.Running().Secrets.Store.Update(dc1.ctx, store.Change{Ref: registry.RefTo(record.KindSecret, "", "", "db/main"), Edit: func(d *store.Draft) error {
+	ref := registry.RefTo(record.KindSecret, "", "", "db/main")
+	_, _, err := dc1.Running().Secrets.Store.Update(dc1.ctx, store.Change{Ref: ref, Edit: func(d *store.Draft) error {
 		d.Secret.Status.TenantBound = true
 		return nil
 	}})

@@ -113,7 +113,8 @@ func startVaultDev(t *testing.T) *vaultDev {
 func (d *vaultDev) cli(t *testing.T, in, command string) string {
 	t.Helper()
 	var out, errs lockedBuffer
-	if code := testcli.Run(t.Context(), append(strings.Fields(command), "--server", d.addresses["grpc"]), strings.NewReader(in), &out, &errs); code != 0 {
+	args := append(strings.Fields(command), "--server", d.addresses["grpc"])
+	if code := testcli.Run(t.Context(), args, strings.NewReader(in), &out, &errs); code != 0 {
 		t.Fatalf("%s: exit code %d: %s", command, code, errs.String())
 	}
 	return strings.TrimSpace(out.String())
