@@ -15,7 +15,7 @@ store='region/ node/ internal/regioninfo/ internal/tasks/'
 regions="$store federation/ registry/ internal/global/"
 traffic='xds/ proxy/ auth/ limits/ waf/ registry/ api/gen/ internal/routing/ internal/mesh/ internal/certs/ internal/security/'
 apis='api/ node/ region/ registry/ secrets/ health/ dns/ agent/ internal/compat/ internal/security/ internal/batch/'
-cluster='kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ tools/kubernetes.sh tools/cluster.sh internal/compat/kube internal/config/'
+cluster='kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube internal/config/'
 gateway="$cluster $traffic internal/compat/gatewayapi/ conformance/gateway-api/ tools/gateway-api.sh"
 product="$regions $traffic $apis audit/ webhook/ migrate/ client/ cmd/ internal/"
 # These concern every part.
@@ -23,13 +23,13 @@ everything='go.mod go.sum Makefile tools/test.sh tools/full.sh tools/install.sh 
 
 # Name, description, arguments of make, and the paths that concern the part.
 parts="
-tests              | the unit, end-to-end and integration tests      | test-all             | $product test/ chaos/ bench/ kubernetes/ docs/ README.md
-long               | the full tier of most packages                  | tier-long            | $product test/ chaos/ bench/ kubernetes/ docs/
+tests              | the unit, end-to-end and integration tests      | test-all             | $product test/ chaos/ bench/ kubernetes/ deploy/ docs/ README.md
+long               | the full tier of most packages                  | tier-long            | $product test/ chaos/ bench/ kubernetes/ deploy/ docs/
 long-commands      | that of test/cli, with older releases           | tier-long-commands   | $product test/cli/ docs/ tools/overlay.sh
 long-node          | that of test/node                               | tier-long-node       | $product test/node/
 long-engines       | that of test/engines                            | tier-long-engines    | $traffic test/engines/
 long-federation    | that of federation                              | tier-long-federation | $regions
-long-chaos         | rolling upgrades from older releases            | tier-long-chaos      | $regions api/ chaos/
+long-chaos         | rolling upgrades from older releases            | tier-long-chaos      | $regions api/ cmd/ chaos/
 comparisons        | comparisons with Consul, NGINX and HAProxy      | tier-comparisons     | $apis $traffic migrate/ test/differential/ test/proxies/
 race               | most packages under the race detector           | tier-race            | $product bench/
 race-suites        | the suites in test and chaos, likewise          | tier-race-suites     | $store test/ chaos/

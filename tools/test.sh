@@ -15,13 +15,16 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 export PATH="$PWD/.tools/bin:$PATH"
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
+export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released" LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
+export LEVEL6_SUPERCLUSTER="$PWD/bin/supercluster-level6" LEVEL7_SUPERCLUSTER="$PWD/bin/supercluster-level7"
 
 go build -o .tools/testrun ./internal/dev/testrun
 
 # Most tests wait for elections, timeouts and other programs, so two packages for each core keep the machine busy.
 at_once=$((2 * $(getconf _NPROCESSORS_ONLN)))
-# Most tests have heaps of a few megabytes, which the default setting collects constantly.
-export GOGC=400
+# Most tests have heaps of a few megabytes, which the default setting collects constantly. Some tests of the full tier
+# measure memory, so they keep it.
+case "${1:-}" in '' | run | integration | all) export GOGC=400 ;; *) unset GOGC ;; esac
 flags=()
 # `make lint` runs vet. Omitting debug information halves the link time.
 run() {
@@ -48,7 +51,6 @@ external=(conformance/... test/kubernetes test/programs)
 
 build_last_release() {
 	tools/released.sh bin/supercluster-level7 e347c32
-	export LEVEL7_SUPERCLUSTER="$PWD/bin/supercluster-level7"
 }
 
 build_releases() {
@@ -56,8 +58,6 @@ build_releases() {
 	tools/released.sh bin/supercluster-released 770a1c6
 	tools/released.sh bin/supercluster-level5 810831a
 	tools/released.sh bin/supercluster-level6 5ca196e
-	export RELEASED_SUPERCLUSTER="$PWD/bin/supercluster-released" LEVEL5_SUPERCLUSTER="$PWD/bin/supercluster-level5"
-	export LEVEL6_SUPERCLUSTER="$PWD/bin/supercluster-level6"
 }
 
 build_next_release() {
@@ -76,14 +76,15 @@ integration() {
 # By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
 race_core() { GORACE="atexit_sleep_ms=0 ${GORACE:-}" race unit "${core[@]}"; }
 
-# Some tests of the full tier measure memory, so they keep the default of the garbage collector.
-full() (
-	unset GOGC
-	at_once=2 run full "$@"
-)
+# race_with_server also instruments the processes that the tests start.
+race_with_server() {
+	with_cgo go build -race -ldflags=-w -o bin/supercluster-race ./cmd/supercluster
+	SUPERCLUSTER_BINARY=$PWD/bin/supercluster-race race all "$@"
+}
+
+full() { at_once=2 run full "$@"; }
 
 seeds() {
-	unset GOGC
 	SUPERCLUSTER_SDKS=all SUPERCLUSTER_SCENARIO_ENTRIES=10000 run all client/scenario
 	SUPERCLUSTER_ROTATIONS=200 run -run TestPostgres all secrets/rotation -- -run TestPostgres/load
 	SUPERCLUSTER_VAULT_SEEDS=30 run -run TestVaultAPI all test/node
@@ -91,14 +92,14 @@ seeds() {
 	SUPERCLUSTER_LEAF_ROTATIONS=1000 run -run TestMeshCA_RotationUnderLoad all test/node
 	SUPERCLUSTER_WAF_SEEDS=30 run -run TestPrefilter all waf/engine
 	SUPERCLUSTER_MOVE_SEEDS=3000 run all federation/internal/move
-	SUPERCLUSTER_ENGINE_SEEDS=40 run -run 'TestEngines_(Differential|.*Explain)' all test/engines
+	SUPERCLUSTER_ENGINE_SEEDS=40 run -run TestEngines_Differential all test/engines
+	SUPERCLUSTER_ENGINE_SEEDS=40 run -run Explain all test/engines
 	SUPERCLUSTER_PROXY_BODY_MB=5120 run all proxy/internal/httpserver
 	FEED_SEEDS=3000 run -run Property all federation/feed
 	MEMBER_SEEDS=20 run -run TestMembers_Seeds all region
 }
 
 counts() {
-	unset GOGC
 	SUPERCLUSTER_ETCD_SCALE=1 run -run TestEtcdKeys_ManyWatchersAndLeases all api/server
 	SUPERCLUSTER_ALL_SIDECARS=1 run -run TestSidecar_ChangedInstanceBuildsOnlyItsOwnResources all xds
 	SUPERCLUSTER_BLOCKING_QUERIES=5000 run -run 'TestCatalog_BlockingQueries|TestFront_BlockingQueriesEnd' all api/consul
@@ -166,8 +167,8 @@ race-federation)
 	race all federation
 	;;
 race-operator) race -run '^TestOperatorActions$' all federation ;;
-race-commands) race all test/cli ;;
-race-node) race all test/node ;;
+race-commands) race_with_server test/cli ;;
+race-node) race_with_server test/node ;;
 seeds-consul) SUPERCLUSTER_CONSUL_SEEDS=50 run -run TestDifferential_Consul all test/differential ;;
 seeds-operator) SUPERCLUSTER_OPERATOR_SEEDS=300 run -run TestOperatorActions all federation ;;
 *) echo "tools/test.sh has no command \"$1\"" >&2 && sed -n '4,13s/^#//p' tools/test.sh >&2 && exit 2 ;;

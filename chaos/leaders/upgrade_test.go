@@ -48,7 +48,7 @@ func binaries(t *testing.T, variable string) (released, current string) {
 	t.Helper()
 	current, released = need.Server(t), os.Getenv(variable)
 	if _, err := os.Stat(released); err != nil {
-		t.Skipf("SKIP: %s names no server of a released version: build one with tools/released.sh", variable)
+		need.Missing(t, "%s names no server of a released version: run `make released`", variable)
 	}
 	current, err := filepath.Abs(current)
 	if err != nil {

@@ -23,6 +23,7 @@ func enterRepository(t *testing.T) {
 		"a/b_test.go":             testFile("integration && !race", "TestTagged", `t.Skip("SKIP: absent")`),
 		"a/c_test.go":             testFile("full", "TestFull", "t.Fail()"),
 		"a/testdata/a_test.go":    testFile("", "TestIgnored", ""),
+		"a/support_test.go":       testFile("overlay", "notATest", ""),
 		"bench/go.mod":            {Data: []byte("module m/bench\n")},
 		"bench/b/b_test.go":       testFile("", "TestOtherModule", ""),
 		"test/e2e/a_test.go":      testFile("", "TestReadme", ""),

@@ -113,8 +113,12 @@ func testsIn(repository fs.FS, file string) ([]test, error) {
 		return err == nil
 	})
 	var tests []test
+	var unknownTag string
 	for line := range strings.Lines(string(source)) {
 		if match := testFunction.FindStringSubmatch(line); match != nil && match[1] != "TestMain" {
+			if unknownTag != "" {
+				return nil, fmt.Errorf("%s: no tier runs the build tag %q: use integration or full", file, unknownTag)
+			}
 			t.name = match[1]
 			tests = append(tests, t)
 		}
@@ -126,7 +130,7 @@ func testsIn(repository fs.FS, file string) ([]test, error) {
 			if tagged := tier(slices.Index(tierNames, tag)); tagged >= integration {
 				t.tier = max(t.tier, tagged)
 			} else if !platformTag.MatchString(tag) {
-				return nil, fmt.Errorf("%s: no tier runs the build tag %q: use integration or full", file, tag)
+				unknownTag = tag
 			}
 		}
 	}
