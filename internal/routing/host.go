@@ -9,7 +9,7 @@ var hostBytes = alphanumericAnd("-._~!$&'()*+,;=:[]")
 
 // SplitPort splits a Host header. The port includes its colon.
 func SplitPort(authority string) (name, port string) {
-	if at := strings.LastIndexByte(authority, ':'); at > strings.LastIndexByte(authority, ']') {
+	if at := strings.LastIndexByte(authority, ':'); at >= 0 && at > strings.LastIndexByte(authority, ']') {
 		return authority[:at], authority[at:]
 	}
 	return authority, ""
