@@ -98,10 +98,10 @@ func PathWarnings(v *registry.View, in registry.NamespaceKey, q Request, all ite
 	at := &Mesh{}
 	_, byHost := routesFor(q.Host, all)
 	for n := 0; n < len(byHost) && !coverAll(h.Routes); n++ {
-		for _, r := range ordered(byHost[n]) {
-			r.Policies = at.routed(v, TargetsOf(in, r.Rule))
-			h.Routes = append(h.Routes, r)
-		}
+		h.inherit(ordered(byHost[n]))
+	}
+	for n := range h.Routes {
+		h.Routes[n].Policies = at.routed(v, TargetsOf(in, h.Routes[n].Rule))
 	}
 	rejection := h.spellingWarnings(q.routed())
 	return append(rejection, guessWarnings(h.Routes, q, len(rejection) > 0)...)

@@ -22,14 +22,17 @@ func guessWarnings(routes []Route, q Request, rejected bool) []string {
 	if sent.path == merged.path {
 		return nil
 	}
-	first := func(matches func(Route) bool) string {
+	first := func(matches func(Route) bool) Route {
 		if at := slices.IndexFunc(routes, matches); at >= 0 {
-			return routes[at].Name
+			return routes[at]
 		}
-		return ""
+		return Route{}
 	}
 	guessed := first(func(r Route) bool { return r.withAnySlashes().matches(sent) })
-	if guessed == first(func(r Route) bool { return !rejected && r.matches(merged) }) {
+	selected := first(func(r Route) bool { return !rejected && r.matches(merged) })
+	// If the path selects the backend of a split, Envoy never trusts its guess.
+	hashesPath := len(guessed.Rule.GetBackends()) > 1 && guessed.Policies.Resilience.GetBalance().GetHash().GetHeader() == ":path"
+	if guessed.Name == selected.Name && !hashesPath {
 		return nil
 	}
 	response := "307 to " + merged.target
