@@ -9974,7 +9974,7 @@ components:
                         type: string
                     description: |-
                         The request headers. The keys `:listener` and `:client` give the gateway listener and the client's
-                         IP address instead.
+                         IP address instead. A line feed separates the values of a repeated header.
                 read:
                     $ref: '#/components/schemas/ReadOptions'
                 gateway:
@@ -9990,7 +9990,7 @@ components:
                 route:
                     allOf:
                         - $ref: '#/components/schemas/MatchingRoute'
-                    description: The selected route. Absent if no route matches, in which case proxies respond with status 404.
+                    description: The selected route, or the gateway if its listener redirects to HTTPS. Absent if proxies respond with status 404.
                 others:
                     type: array
                     items:
@@ -10014,7 +10014,7 @@ components:
                     description: The namespace to which the gateway assigns the host, if it differs from the gateway's own.
                 result:
                     type: string
-                    description: The location of a redirect, or the path and query that the service receives after a rewrite.
+                    description: The location of a redirect, or the path and query that the service receives after a rewrite or normalization.
         ExplainedEndpoint:
             type: object
             properties:

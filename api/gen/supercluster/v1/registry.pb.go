@@ -3699,7 +3699,7 @@ type ExplainRouteRequest struct {
 	// Default: `GET`.
 	Method string `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
 	// The request headers. The keys `:listener` and `:client` give the gateway listener and the client's
-	// IP address instead.
+	// IP address instead. A line feed separates the values of a repeated header.
 	Headers map[string]string `protobuf:"bytes,6,rep,name=headers,proto3" json:"headers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Read    *ReadOptions      `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
 	// The gateway in the namespace through which the request arrives. If omitted, gateway policies
@@ -3798,7 +3798,7 @@ func (x *ExplainRouteRequest) GetGateway() string {
 type ExplainRouteResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ReadHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The selected route. Absent if no route matches, in which case proxies respond with status 404.
+	// The selected route, or the gateway if its listener redirects to HTTPS. Absent if proxies respond with status 404.
 	Route *MatchingRoute `protobuf:"bytes,2,opt,name=route,proto3" json:"route,omitempty"`
 	// Up to 20 other matching routes, in order of precedence.
 	Others []*MatchingRoute `protobuf:"bytes,3,rep,name=others,proto3" json:"others,omitempty"`
@@ -3810,7 +3810,7 @@ type ExplainRouteResponse struct {
 	Tenant string `protobuf:"bytes,6,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// The namespace to which the gateway assigns the host, if it differs from the gateway's own.
 	Namespace string `protobuf:"bytes,7,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	// The location of a redirect, or the path and query that the service receives after a rewrite.
+	// The location of a redirect, or the path and query that the service receives after a rewrite or normalization.
 	Result        string `protobuf:"bytes,8,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

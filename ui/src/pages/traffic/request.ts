@@ -11,7 +11,7 @@ const lines = (text: string): string[] =>
     .map((line) => line.trim())
     .filter(Boolean);
 
-/** Parses one header per line. Repeated headers are joined with commas, as Envoy matches them. */
+/** Parses one header per line. The API separates the values of a repeated header with line feeds. */
 export function parseHeaders(text: string): Map<string, string> {
   const headers = new Map<string, string>();
   for (const line of lines(text)) {
@@ -21,7 +21,7 @@ export function parseHeaders(text: string): Map<string, string> {
       throw new ApiError({ kind: "invalid", message: `${JSON.stringify(line)} is not a valid header`, hint });
     }
     const [name, value] = [line.slice(0, colon).trim().toLowerCase(), line.slice(colon + 1).trim()];
-    headers.set(name, headers.has(name) ? `${headers.get(name)},${value}` : value);
+    headers.set(name, headers.has(name) ? `${headers.get(name)}\n${value}` : value);
   }
   return headers;
 }
