@@ -19,7 +19,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
-	"supercluster/internal/batch"
+	"supercluster/internal/protocol/batch"
 )
 
 const (

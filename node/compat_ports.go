@@ -10,7 +10,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 )
 
 // The indexes of compatAPIs.

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 )
 
 // DevOptions are the settings of NewDev.

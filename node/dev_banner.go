@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 )
 
 // printReady prints the addresses of a region. next, if not empty, replaces the suggested commands.

@@ -17,7 +17,7 @@ import (
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/region/record"
 	"supercluster/registry"
 )

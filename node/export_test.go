@@ -3,7 +3,7 @@ package node
 import (
 	"supercluster/federation"
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 )
 
 // MayAdopt returns the check of adoptions that a running node would have with another configuration.

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"supercluster/api/secrets"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/node/internal/readdress"
 )
 

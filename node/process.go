@@ -15,7 +15,7 @@ import (
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/certs/tlsfiles"
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/telemetry"
 	"supercluster/secrets/ca"
 )

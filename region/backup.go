@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/backup"
 	"supercluster/region/record"
 	"supercluster/region/state"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/region/wire"

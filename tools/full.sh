@@ -11,10 +11,10 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # Groups of paths. Each path is a prefix.
-store='region/ node/ internal/regioninfo/ internal/tasks/'
+store='region/ node/ internal/protocol/regioninfo/ internal/tasks/'
 regions="$store federation/ registry/ internal/global/"
 traffic='xds/ proxy/ auth/ limits/ waf/ registry/ api/gen/ internal/routing/ internal/mesh/ internal/certs/ internal/security/'
-apis='api/ node/ region/ registry/ secrets/ health/ dns/ agent/ internal/compat/ internal/security/ internal/batch/'
+apis='api/ node/ region/ registry/ secrets/ health/ dns/ agent/ internal/compat/ internal/security/ internal/protocol/batch/'
 cluster='kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube internal/config/'
 gateway="$cluster $traffic internal/compat/gatewayapi/ conformance/gateway-api/ tools/gateway-api.sh"
 product="$regions $traffic $apis audit/ webhook/ migrate/ client/ cmd/ internal/"
@@ -46,7 +46,7 @@ counts             | many watchers, leases, endpoints and imports    | tier-coun
 fuzz               | fuzz targets in packages a to l, 30 s each      | fuzz FUZZTIME=30s FUZZ=^[a-l]  | [a-l].*\.go$ tools/fuzz.sh
 fuzz-rest          | the other fuzz targets, likewise                | fuzz FUZZTIME=30s FUZZ=^[^a-l] | [^a-l].*\.go$ tools/fuzz.sh
 ui                 | all browser tests                               | test-ui              | ui/ api/ cmd/supercluster/demo/ tools/ui.sh
-clients            | the client libraries and their scenarios        | test-clients         | client/ api/ internal/batch/ internal/global/ tools/clients.sh
+clients            | the client libraries and their scenarios        | test-clients         | client/ api/ internal/protocol/batch/ internal/global/ tools/clients.sh
 clients-released   | those of 0.4.0, against the current server      | test-clients-released | $apis tools/clients.sh
 clients-older      | those of 0.3.0, likewise                        | test-clients-released RELEASE=5ca196e | $apis tools/clients.sh
 programs           | third-party programs                            | test-programs        | $apis migrate/ test/programs/ test/node/ tools/third-party.sh

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"supercluster/api/consul/wire"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/roster"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/federation"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/registry/plan"

@@ -10,7 +10,7 @@ import (
 
 	"supercluster/api/core"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
 )
 

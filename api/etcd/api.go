@@ -11,7 +11,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/keyspace"
 	"supercluster/api/rpc"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 )
 
 // MaxRequestBytes is etcd's default limit on the size of a request.

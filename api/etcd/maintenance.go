@@ -13,7 +13,7 @@ import (
 	"supercluster/api/core"
 	"supercluster/api/rpc"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 	"supercluster/registry/access"

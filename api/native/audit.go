@@ -12,7 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/audit"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -18,7 +18,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/status"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/batch"
+	"supercluster/internal/protocol/batch"
 )
 
 func batchedPut(request *pb.PutConfigRequest) *pb.BatchedWrite {

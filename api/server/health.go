@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	grpcstatus "google.golang.org/grpc/status"
 
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 )
 
 // healthPoll is how often a watcher of health is looked after. Health of a node changes rarely.

@@ -18,7 +18,7 @@ import (
 
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 )
 
 // Time limits. They bound how long a peer that is gone, or hostile, can hold resources.

@@ -8,7 +8,7 @@ import (
 
 	mdns "github.com/miekg/dns"
 
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 )
 
 func TestRegions_PreparedQueryFailover(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/wait"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/wait"
 )
 

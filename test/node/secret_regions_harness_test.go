@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/need"
 	"supercluster/internal/testutil/testdev"
 	"supercluster/internal/testutil/wait"

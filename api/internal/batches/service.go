@@ -18,7 +18,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
-	"supercluster/internal/batch"
+	"supercluster/internal/protocol/batch"
 	"supercluster/registry/access"
 )
 

@@ -9,7 +9,7 @@ import (
 	"supercluster/api/core"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
-	"supercluster/internal/batch"
+	"supercluster/internal/protocol/batch"
 	"supercluster/internal/testutil/bubble"
 )
 

@@ -13,7 +13,7 @@ import (
 	"supercluster/federation/adoption"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/failover"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )

@@ -8,7 +8,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/failover"
-	"supercluster/internal/regioninfo"
+	"supercluster/internal/protocol/regioninfo"
 	"supercluster/registry/access"
 )
 

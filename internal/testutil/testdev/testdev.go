@@ -7,7 +7,7 @@ import (
 	"maps"
 	"testing"
 
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/internal/testutil/procs"
 	"supercluster/internal/testutil/testlog"
 	"supercluster/node"

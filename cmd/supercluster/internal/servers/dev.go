@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"supercluster/cmd/supercluster/cli"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 	"supercluster/node"
 )
 

@@ -14,7 +14,7 @@ import (
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 )
 
 // devControl is a command that calls the control of the same name on the admin listener.

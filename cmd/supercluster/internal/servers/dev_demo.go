@@ -10,7 +10,7 @@ import (
 	"supercluster/cmd/supercluster/demo"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/config"
-	"supercluster/internal/devmode"
+	"supercluster/internal/protocol/devmode"
 )
 
 // demoGatewayOffset is the distance from the HTTP port of the first region to the demo's gateway.
