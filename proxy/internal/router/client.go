@@ -35,7 +35,8 @@ func (h *handler) describeClient(r *message.Request) {
 	if r.Conn.TLS != nil {
 		scheme = "https"
 	}
-	if r.Client = remote; h.settings.GetTrustedHops() > 0 || h.trusted.Contain(remote.Addr()) {
+	r.Client = remote
+	if h.settings.GetTrustedHops() > 0 || h.trusted.Contain(remote.Addr()) {
 		if addr := h.statedClient(r, hops); addr.IsValid() {
 			r.Client = netip.AddrPortFrom(addr, 0)
 		}

@@ -112,7 +112,8 @@ func (f *forwarding) send(q *message.Request, cluster string, to forward.Destina
 		if mirror.Cluster == nil || !happens(m.GetRuntimeFraction().GetDefaultValue()) {
 			continue
 		}
-		if name, port := routing.SplitPort(q.Authority); !m.GetDisableShadowHostSuffixAppend() {
+		if !m.GetDisableShadowHostSuffixAppend() {
+			name, port := routing.SplitPort(q.Authority)
 			mirror.Authority = name + "-shadow" + port
 		}
 		to.Mirrors = append(to.Mirrors, mirror)
@@ -141,7 +142,8 @@ func (f *forwarding) choose(to forward.Destination) *share {
 func (f *forwarding) edit(q *message.Request) bool {
 	if host := f.host.Expand(q); host != "" {
 		q.Header.Add("x-envoy-original-host", q.Authority)
-		if q.Authority = host; !routing.ValidAuthority(host) {
+		q.Authority = host
+		if !routing.ValidAuthority(host) {
 			return false
 		}
 	}
