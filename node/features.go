@@ -1,8 +1,8 @@
 package node
 
 import (
-	"cmp"
 	"context"
+	"errors"
 
 	"supercluster/api/secrets"
 	"supercluster/internal/protocol/devmode"
@@ -22,12 +22,18 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 	authority, meshCA := newMeshCA(e, keys.ring, later)
 	checker, healthChecks := newHealth(e)
 	proxies, xdsServer := newXDS(e, keys.envelope, authority, api, later)
-	dnsServer := newDNS(e, later) // opens its port before federation does
 	schedules, backups := newBackupSchedules(e, api)
-	if err := cmp.Or(auditing.err, keyRing.err, meshCA.err, xdsServer.err, dnsServer.err, backups.err); err != nil {
+	if err := errors.Join(auditing.err, keyRing.err, meshCA.err, xdsServer.err, backups.err); err != nil {
 		return nil, nil, err
 	}
+	dnsServer := newDNS(e, later) // opens its port before federation does
+	if dnsServer.err != nil {
+		return nil, nil, dnsServer.err
+	}
 	peers, federating := newFederation(e, proxies, schedules, api, later)
+	if federating.err != nil {
+		return nil, nil, federating.err
+	}
 	sender, sharedAccess := newSharedAccess(e, peers)
 	replicas, secretReplication := newSecretReplication(e, keys, peers)
 	controller, drains := newDrains(e, proxies, peers, later, auditLog)

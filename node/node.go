@@ -27,8 +27,11 @@ type Options struct {
 	Load   func() (config.Server, error)
 }
 
-// Run runs a node until ctx ends or a component fails.
+// Run runs a node until ctx ends or a component fails. It rejects an invalid configuration, as LoadConfig does.
 func Run(ctx context.Context, c config.Server, o Options) error {
+	if err := c.Check(); err != nil {
+		return err
+	}
 	if o.Report == nil {
 		o.Report = func(string) {}
 	}
