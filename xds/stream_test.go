@@ -219,14 +219,17 @@ func TestStream_AClientThatNeverReadsIsEnded(t *testing.T) {
 
 func TestStream_AClientThatNeverAcknowledgesIsEnded(t *testing.T) {
 	s := start(t, shop(t), func(c *Config) { c.Limits.Acknowledge = 50 * time.Millisecond })
-	stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
-	if err := stream.Send(testxds.Hello(nil)); err != nil {
-		t.Fatal(err)
-	}
-	_, err := stream.Recv()
-	if err == nil { // on a busy machine, the limit can pass before the response is written
+	var err error
+	// On a busy machine, the limit can pass before the first response is written.
+	wait.For(t, patience, "a stream that receives a response", func() bool {
+		stream := testxds.OpenDelta(t, testxds.Dial(t, s.address))
+		if err := stream.Send(testxds.Hello(nil)); err != nil {
+			t.Fatal(err)
+		}
+		_, first := stream.Recv()
 		_, err = stream.Recv()
-	}
+		return first == nil
+	})
 	if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "did not acknowledge") {
 		t.Errorf("got %v", err)
 	}
