@@ -38,6 +38,7 @@ func (n name) topLevel() bool { return n.test != "" && !strings.Contains(n.test,
 type printer struct {
 	out             io.Writer
 	kept            map[name]string // the output of the tests that have not ended
+	running         map[name]bool   // false while a parallel test waits for its turn
 	results         map[string]int  // the number of top-level tests by their last action
 	failures        []name
 	ended, packages int
@@ -45,7 +46,10 @@ type printer struct {
 }
 
 func newPrinter(out io.Writer, packages int) *printer {
-	return &printer{out: out, packages: packages, kept: map[name]string{}, results: map[string]int{}, silence: time.NewTimer(maxSilence)}
+	return &printer{
+		out: out, packages: packages, silence: time.NewTimer(maxSilence),
+		kept: map[name]string{}, running: map[name]bool{}, results: map[string]int{},
+	}
 }
 
 // follow reports the events of one `go test`.
@@ -85,8 +89,8 @@ func (p *printer) progress(text string) {
 func (p *printer) activity() string {
 	const most = 4
 	var running []string
-	for at := range p.kept {
-		if at.topLevel() {
+	for at, active := range p.running {
+		if active && at.topLevel() {
 			running = append(running, at.test)
 		}
 	}
@@ -110,6 +114,7 @@ func (p *printer) summarize() {
 // count records the end of a test or a package. A package that fails without a failed test, for
 // example because it does not compile, counts as one failure.
 func (p *printer) count(at name, action string) {
+	delete(p.running, at)
 	if at.topLevel() {
 		p.results[action]++
 	} else if at.test == "" {
@@ -132,8 +137,8 @@ func (p *printer) line(line string) {
 		p.count(at, e.Action)
 	}
 	switch {
-	case e.Action == "run":
-		p.kept[at] = ""
+	case e.Action == "run" || e.Action == "cont" || e.Action == "pause":
+		p.running[at] = e.Action != "pause"
 	case e.Action == "build-output":
 		p.print(e.Output)
 	case e.Action == "output":
