@@ -47,10 +47,15 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	if err := checkListener(v.View, ns, req.GetGateway(), req.GetHeaders()[":listener"]); err != nil {
 		return nil, err
 	}
-	resp, gateway := &pb.ExplainRouteResponse{Header: header}, receivingGateway(v.View, ns, req)
+	resp := &pb.ExplainRouteResponse{Header: header}
+	gateway, ambiguity := receivingGateway(v.View, ns, req)
+	owner := ns
+	if len(by) > 0 && gateway != nil && !explain.RedirectsToHTTPS(gateway.Message, req.GetHeaders()[":listener"]) {
+		owner, _ = v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost()))
+	}
 	if len(by) == 0 {
 		resp.Warnings = v.NotServedNaming(ns, []string{ir.PlainHost(req.GetHost())}, mayName(ctx, ns.Tenant, record.KindGateway))
-	} else if owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost())); owner != ns {
+	} else if owner != ns {
 		if owner.Tenant == "" {
 			resp.Warnings = []string{"the host belongs to another tenant, and a gateway serves other tenants only in the region where it was written"}
 			return resp, nil
@@ -77,7 +82,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	if d.Rejection != nil {
 		return nil, d.Rejection
 	}
-	resp.Result, resp.Warnings = d.Result, append(resp.Warnings, d.Warnings...)
+	resp.Result, resp.Warnings = d.Result, slices.Concat(resp.Warnings, ambiguity, d.Warnings)
 	if gateway != nil && d.Listener.GetRedirectHttps() {
 		resp.Tenant, resp.Namespace = "", ""
 		resp.Route = httpsRedirect(gateway, d.Listener, v.Placed(gateway.Origin, gateway.ModifyRevision))
@@ -105,14 +110,20 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 }
 
 // receivingGateway returns the gateway that a request names, or else the first that has its listener, or nil.
-func receivingGateway(v *registry.View, ns registry.NamespaceKey, req *pb.ExplainRouteRequest) *registry.GatewayView {
+// It warns if several have that listener.
+func receivingGateway(v *registry.View, ns registry.NamespaceKey, req *pb.ExplainRouteRequest) (*registry.GatewayView, []string) {
+	var first *registry.GatewayView
 	isNamed := func(l *pb.GatewayListener) bool { return l.GetName() == req.GetHeaders()[":listener"] }
 	for g := range v.Gateways(ns.Tenant, ns.Namespace) {
 		if g.Message.GetName() == req.GetGateway() || req.GetGateway() == "" && slices.ContainsFunc(g.Message.GetListeners(), isNamed) {
-			return g
+			if first != nil {
+				return first, []string{"this result is for gateway " + first.Message.GetName() + ", but gateway " + g.Message.GetName() +
+					" has a listener of the same name: select one with --gateway"}
+			}
+			first = g
 		}
 	}
-	return nil
+	return first, nil
 }
 
 // httpsRedirect describes a listener with redirect_https as a route whose record is the gateway.

@@ -5,6 +5,7 @@
 package explain
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -83,7 +84,11 @@ func firstOf(all []Decision) Decision {
 	}
 	if len(others) > 0 {
 		const text = "this result is for listener %s, and differs on %s: select one with --listener"
-		d.Warnings = append(d.Warnings, fmt.Sprintf(text, d.Listener.GetName(), strings.Join(others, ", ")))
+		warning := fmt.Sprintf(text, d.Listener.GetName(), strings.Join(others, ", "))
+		d.Warnings = append(d.Warnings, warning)
+		if rejection, ok := errors.AsType[*fault.Error](d.Rejection); ok {
+			d.Rejection = rejection.WithHint("%s; %s", rejection.Hint, warning)
+		}
 	}
 	return d
 }
@@ -132,4 +137,11 @@ func forwardedTarget(q ir.Request, slashes routing.Slashes) (string, error) {
 			WithHint("write a percent sign as %%25")
 	}
 	return forwarded, nil
+}
+
+// RedirectsToHTTPS reports whether a listener of a gateway redirects every request, regardless of the routes of its host.
+// Without a name, it reports whether all listeners do.
+func RedirectsToHTTPS(g *pb.Gateway, listener string) bool {
+	listeners := httpListeners(g, listener)
+	return len(listeners) > 0 && !slices.ContainsFunc(listeners, func(l *pb.GatewayListener) bool { return !l.GetRedirectHttps() })
 }
