@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -110,7 +112,7 @@ const metricsPage = `# Metrics
 
 Every server exposes these metrics in the Prometheus text format at ` + "`GET /metrics`" + `, together with Go runtime, process and Dragonboat metrics.
 A metric that has no value yet is omitted.
-This page is generated from the registered metrics (` + "`go test ./node -run TestMetrics -update`" + `).
+This page is generated from the registered metrics (` + "`go test -tags integration ./node -run TestMetrics -update`" + `).
 
 [alerts.yaml](alerts.yaml) contains alerting rules, and [runbook.md](operations/runbook.md) describes how to respond to them. The rules require one scrape job per region,
 with all of its nodes as targets, and no target labels named ` + "`region` or `node`" + `, because Prometheus would then rename the metrics' own labels. The instance label must

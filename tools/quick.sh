@@ -37,5 +37,6 @@ if [ ${#files[@]} -gt 0 ]; then
 fi
 [ ${#packages[@]} -eq 0 ] || tools/lint.sh "${packages[@]}"
 mapfile -t tested < <(for dir in "${packages[@]}"; do compgen -G "$dir/*_test.go" >/dev/null && echo "$dir"; done)
-tools/test.sh run unit internal/dev/lint "${tested[@]}" -- -short
+go test -vet=off ./internal/dev/lint
+if [ ${#tested[@]} -gt 0 ] && [ -n "$(tools/test.sh run -list unit "${tested[@]}")" ]; then tools/test.sh run unit "${tested[@]}" -- -short; fi
 echo "left out, and run by make lint and make test-all: other tiers, tests that skip with -short, and packages that only import what changed"

@@ -50,6 +50,7 @@ var directoryTiers = map[string]tier{
 	"chaos":             integration,
 	"bench":             integration,
 	"kubernetes":        integration,
+	"internal/dev/lint": integration, // `make lint` runs it too
 	"test/differential": full,
 	"test/kubernetes":   full,
 	"test/programs":     full,
