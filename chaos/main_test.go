@@ -27,10 +27,11 @@ func TestScenes_AreInAPartOfTestFull(t *testing.T) {
 	}
 	parts, recipes := read("../tools/full.sh"), ""
 	for _, rule := range regexp.MustCompile(`(?m)^([a-z-]+):.*\n((?:\t.*\n)+)`).FindAllStringSubmatch(read("../Makefile"), -1) {
-		if regexp.MustCompile(`\| make ` + rule[1] + `\s`).MatchString(parts) {
+		if regexp.MustCompile(`(?m)^[^|\n]+\|[^|\n]+\| ` + rule[1] + `\s`).MatchString(parts) {
 			recipes += strings.ReplaceAll(rule[2], "\n", " ")
 		}
 	}
+	recipes = strings.ReplaceAll(recipes, "$(CHAOS)", "./chaos")
 	for _, s := range scenes {
 		if s.about != "" && !strings.Contains(recipes, "./chaos "+s.name+" ") {
 			t.Errorf("no part in tools/full.sh runs the scenario %s", s.name)
