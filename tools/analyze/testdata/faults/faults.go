@@ -54,7 +54,7 @@ func Objects(r io.Reader) bool {
 	return err == io.EOF
 }
 
-// OldCode ignores an error on a line whose text is in release 0.2.0.
-func OldCode(cancel func() error) {
+// CatchUp ignores an error on a line that a function of this name has in release 0.2.0.
+func CatchUp(cancel func() error) {
 	defer cancel()
 }
