@@ -49,13 +49,9 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	}
 	resp := &pb.ExplainRouteResponse{Header: header}
 	gateway, ambiguity := receivingGateway(v.View, ns, req)
-	owner := ns
-	if len(by) > 0 && gateway != nil && !explain.RedirectsToHTTPS(gateway.Message, req.GetHeaders()[":listener"]) {
-		owner, _ = v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost()))
-	}
 	if len(by) == 0 {
 		resp.Warnings = v.NotServedNaming(ns, []string{ir.PlainHost(req.GetHost())}, mayName(ctx, ns.Tenant, record.KindGateway))
-	} else if owner != ns {
+	} else if owner := respondingNamespace(v.View, ns, gateway, req); owner != ns {
 		if owner.Tenant == "" {
 			resp.Warnings = []string{"the host belongs to another tenant, and a gateway serves other tenants only in the region where it was written"}
 			return resp, nil
@@ -124,6 +120,17 @@ func receivingGateway(v *registry.View, ns registry.NamespaceKey, req *pb.Explai
 		}
 	}
 	return first, nil
+}
+
+// respondingNamespace returns the namespace that owns the host on a gateway of ns, or ns if the listener responds itself.
+func respondingNamespace(
+	v *registry.View, ns registry.NamespaceKey, g *registry.GatewayView, req *pb.ExplainRouteRequest,
+) registry.NamespaceKey {
+	if g != nil && explain.RedirectsToHTTPS(g.Message, req.GetHeaders()[":listener"]) {
+		return ns
+	}
+	owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost()))
+	return owner
 }
 
 // httpsRedirect describes a listener with redirect_https as a route whose record is the gateway.
