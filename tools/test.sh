@@ -65,10 +65,11 @@ build_next_release() {
 	export NEXT_SUPERCLUSTER="$PWD/bin/supercluster-next"
 }
 
+# Each of these packages starts several processes, so fewer run at once.
 integration() {
 	local status=0
 	build_last_release
-	run integration "${largest[@]}" ./... "${alone[@]/#/!}" || status=$?
+	at_once=$((at_once * 3 / 4)) run integration "${largest[@]}" ./... "${alone[@]/#/!}" || status=$?
 	at_once=1 run integration "${alone[@]}" || status=$?
 	return $status
 }

@@ -23,14 +23,6 @@ func TestKilling(t *testing.T) {
 	}
 }
 
-// A tenth of `make chaos-moves`. No server is killed, so no call may fail.
-func TestMovingHome(t *testing.T) {
-	r := &runner{options: options{binary: need.Server(t), moves: 20}}
-	if err := r.run(t.Context()); err != nil || r.Failed() > 0 || r.Passed() == 0 {
-		t.Errorf("%d checks passed, %d failed: %v", r.Passed(), r.Failed(), err)
-	}
-}
-
 // The verdict on a catch-up does not depend on the speed of the machine, and each bound can fail.
 func TestCatchUpBounds(t *testing.T) {
 	for _, ms := range []time.Duration{time.Millisecond / 10, 10 * time.Millisecond} {
