@@ -176,7 +176,7 @@ func hasKeys(ctx context.Context, r *fleet.Region, keys int) error {
 		Prefix: "dc1/keys/", CountOnly: true, Read: &pb.ReadOptions{Consistency: pb.Consistency_CONSISTENCY_LOCAL},
 	})
 	if err != nil || answer.GetCount() != uint64(keys) {
-		return fmt.Errorf("%d of %d keys, %v", answer.GetCount(), keys, err)
+		return fmt.Errorf("%d of %d keys, %v", answer.GetCount(), keys, err) //nolint:errorlint // err can be nil
 	}
 	return r.Equal(ctx, patience)
 }

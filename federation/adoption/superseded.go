@@ -138,7 +138,7 @@ func (a *Adopter) SupersededChanges(in Space, prefix string, skip uint64, deleti
 	}
 	err = a.read(in, func(r state.Reader, s *space) error {
 		err := a.eachDropped(r, in, prefix, add)
-		for alias := uint32(state.AliasSelf); err == nil && int(alias) <= len(s.regions); alias++ {
+		for alias := state.AliasSelf; err == nil && int(alias) <= len(s.regions); alias++ {
 			err = state.EachHead(r, in.records(record.KindSuperseded, alias, prefix), func(head *record.Record) error {
 				one, err := superseded(r, head.Key, s.id(alias))
 				if one != nil {

@@ -48,7 +48,7 @@ func newFan(tb testing.TB, receivers int) *fan {
 	}})
 	doc := record.Channel{Name: "all", Class: record.ClassEndpoints, Projection: record.ProjectionFull}
 	created := f.Do(record.Op{Type: record.OpSetChannel, SetChannel: &record.SetChannel{Channel: doc}})
-	f.channel = feed.ChannelID{Region: self, Channel: uint32(created.ID)}
+	f.channel = feed.ChannelID{Region: self, Channel: created.ID}
 	f.backfill()
 	server, err := New(Config{
 		Here: &local.Region{
