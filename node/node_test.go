@@ -5,13 +5,19 @@ package node
 import (
 	"context"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
 
 // Without TLS, every caller is an operator, so a program that changes the configuration must not get around its checks.
 func TestRun_RejectsAnExposedPlaintextListener(t *testing.T) {
-	c, _, err := LoadConfig("", map[string][]string{"node": {"n1"}, "data-dir": {t.TempDir()}})
+	file := filepath.Join(t.TempDir(), "server.yaml")
+	if err := os.WriteFile(file, []byte("node: n1\nmembers: {n1: '127.0.0.1:8300'}\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, _, err := LoadConfig(file, map[string][]string{"data-dir": {t.TempDir()}})
 	if err != nil {
 		t.Fatal(err)
 	}
