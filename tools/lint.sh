@@ -7,6 +7,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 release=e347c32
 
+# Cached findings contain absolute paths, but with -trimpath their keys do not, so clones cannot share a cache.
+export STATICCHECK_CACHE=$PWD/.tools/analyze-cache
 analyze=$PWD/.tools/analyze
 go build -C tools -buildvcs=false -ldflags='-s -w' -o "$analyze" ./analyze
 
