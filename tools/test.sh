@@ -40,6 +40,17 @@ race() (
 )
 
 core=(region/... federation/... xds/... proxy/...)
+# These packages start no goroutines, so the race detector finds nothing in them.
+pure=(
+	api/origin api/refusal api/status client/flags cmd/supercluster/doctor cmd/supercluster/cli/auditing
+	cmd/supercluster/cli/catalog cmd/supercluster/cli/federation cmd/supercluster/cli/resource cmd/supercluster/cli/security
+	federation/feed federation/internal/move federation/link/protocol federation/liveness federation/local federation/placement
+	health/check limits/rule region/backup region/record region/roster region/state secrets/envelope internal/base/chunks
+	internal/base/fault internal/base/syntax internal/config internal/security/dialguard internal/certs/pemtext
+	internal/global/spill internal/telemetry/otelenv waf/engine xds/envoyconf xds/httpfilters xds/ir xds/resources registry
+	registry/access registry/canary registry/format registry/plan registry/policy registry/rbac registry/secretspec
+	registry/valid
+)
 # These suites count the requests that fail before a failover, so they must not compete with others for the CPU.
 alone=(chaos/demo chaos/leaders)
 # The largest suites start first, and have their own parts in the full tier.
@@ -75,7 +86,7 @@ integration() {
 }
 
 # By default, each binary waits a second at its exit for races of leftover goroutines. goleak already rejects those.
-race_core() { GORACE="atexit_sleep_ms=0 ${GORACE:-}" race unit "${core[@]}"; }
+race_core() { GORACE="atexit_sleep_ms=0 ${GORACE:-}" race unit "${core[@]}" "${pure[@]/#/!}"; }
 
 # race_with_server also instruments the processes that the tests start.
 race_with_server() {
@@ -154,7 +165,7 @@ long-engines) full test/engines ;;
 long-federation) full federation ;;
 long-chaos) at_once=1 run full "${alone[@]}" ;;
 comparisons) full "${comparisons[@]}" ;;
-race) race all '!'{test,chaos,conformance,kubernetes,internal/dev}/... '!'{api/server,xds,federation} ;;
+race) race all "${pure[@]/#/!}" '!'{test,chaos,conformance,kubernetes,internal/dev}/... '!'{api/server,xds,federation} ;;
 race-suites)
 	race all test/... chaos/... "${largest[@]/#/!}" "${alone[@]/#/!}"
 	race all chaos/leaders
