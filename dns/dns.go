@@ -245,12 +245,22 @@ func (s *Server) Run(ctx context.Context) error {
 	g.Go(func() error { return t.serve(ctx) })
 	g.Go(func() error {
 		<-ctx.Done()
-		for _, conn := range s.packets {
-			_ = conn.Close()
-		}
-		_ = s.listener.Close()
+		_ = s.Close()
 		t.closeAll()
 		return nil
 	})
 	return g.Wait()
+}
+
+// Close releases the port that Listen has opened. It is only required if Run is never called.
+func (s *Server) Close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.respond == nil {
+		return nil
+	}
+	for _, conn := range s.packets {
+		_ = conn.Close()
+	}
+	return s.listener.Close()
 }

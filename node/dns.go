@@ -16,6 +16,7 @@ func newDNS(e env, later *late) feature {
 		Consul: c.DNS.Consul, ConsulDomain: c.DNS.ConsulDomain, Tenants: c.DNS.Tenants,
 		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Trusted: trusted, Ages: later.ages, Log: e.log("dns"), Meter: e.meter("dns"),
 	})
+	e.listeners.ofFeatures = append(e.listeners.ofFeatures, s)
 	err := s.Listen()
 	if err != nil && !fault.Is(err, fault.Invalid) { // Invalid refers to the domains, not the port
 		err = portFault(err, "listen.dns", "--dns", c.Listen.DNS)

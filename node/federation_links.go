@@ -36,6 +36,7 @@ func openLinks(p *process, cfg *federation.Config) (*ca.Issuer, error) {
 	if cfg.Socket, err = new(net.ListenConfig).ListenPacket(context.Background(), "udp", address); err != nil {
 		return nil, portFault(link.ListenFault(address, err), "listen.federation", "--federation", address)
 	}
+	p.listeners.ofFeatures = append(p.listeners.ofFeatures, cfg.Socket)
 	if p.shape != nil {
 		cfg.Socket = shaper.New(cfg.Socket, p.shape)
 	}

@@ -21,6 +21,9 @@ const (
 // Join redeems a token, prepares the data directory for Run, and returns the replica ID of the node.
 // It first checks files and ports, so that a node that could not start costs no token.
 func Join(ctx context.Context, c config.Server, token *roster.Token) (_ uint64, err error) {
+	if err := c.Check(); err != nil {
+		return 0, err
+	}
 	p, now := &process{start: start{config: c}}, time.Now()
 	if p.tlsFiles, err = loadTLS(c, now); err != nil {
 		return 0, err

@@ -27,6 +27,8 @@ type listeners struct {
 	// node starts.
 	compat     [compatCount]net.Listener
 	keepCompat [compatCount]bool
+	// ofFeatures are the ports that constructors open. If the start fails, their features may never run and close them.
+	ofFeatures []io.Closer
 }
 
 // apiPort is a listener that is closed while the node starts.
@@ -124,6 +126,9 @@ func (p *process) ownAddresses() (all []netip.AddrPort) {
 
 // close closes what is open; parts that ran have closed theirs already.
 func (l *listeners) close() {
+	for _, one := range l.ofFeatures {
+		_ = one.Close()
+	}
 	for _, one := range l.all() {
 		if one != nil {
 			_ = one.Close()

@@ -15,6 +15,9 @@ import (
 func Restore(
 	ctx context.Context, c config.Server, read func(region.RestoreConfig) (region.Restored, error),
 ) (r region.Restored, warnings []string, err error) {
+	if err := c.Check(); err != nil {
+		return r, nil, err
+	}
 	identity, err := readIdentity(c, time.Now())
 	if err != nil {
 		return r, nil, err
