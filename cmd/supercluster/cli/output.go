@@ -194,4 +194,13 @@ func (a *App) Warn(kind, name string, warnings []string) {
 }
 
 // WarnRoute prints the warnings about a route on the standard error.
-func (a *App) WarnRoute(name string, warnings []string) { a.Warn("route", name, warnings) }
+// The name is empty if no route matches a request.
+func (a *App) WarnRoute(name string, warnings []string) {
+	if name != "" {
+		a.Warn("route", name, warnings)
+		return
+	}
+	for _, w := range warnings {
+		a.Remark("warning: %s", w)
+	}
+}
