@@ -14,7 +14,7 @@ RELEASE_FLAGS = -trimpath -buildvcs=false -pgo="$(PGO)"
 CHAOS = CGO_ENABLED=0 go run $(RELEASE_FLAGS) ./chaos
 
 .DEFAULT_GOAL := help
-.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
+.PHONY: help lean-flags lean-build released fuzz cover run demo build quick test test-integration test-all test-full test-etcd test-etcd-differential test-consul test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api clients-check ui ui-check screenshots race lint format-check vet analyze vulncheck generate generate-check bench pgo chaos chaos-full chaos-bugs chaos-scenes chaos-power chaos-operator chaos-moves soak tools clean
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-22s %s\n", $$1, $$2}'
@@ -45,7 +45,7 @@ LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-g
 LEAN_FLAGS += '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB'
 TIERS := $(addprefix tier-,long long-commands long-node long-engines long-federation long-chaos comparisons counts \
 	race race-suites race-servers race-federation race-operator race-commands race-node race-controller seeds seeds-consul seeds-operator)
-TESTS := quick vet analyze lean-build released demo test test-integration test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
+TESTS := quick format-check vet analyze lean-build released demo test test-integration test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
 $(TESTS): PGO := off
 $(TESTS): export GOGC := 400
 ifneq ($(LEAN),0)
@@ -122,8 +122,10 @@ race: ## run the tests of one package tree with the race detector: make race PKG
 
 lint: vet analyze ## run gofumpt, the repository checks, buf breaking, and one pass of go vet, staticcheck and the other analyzers
 
-vet: # the fast half of lint: formatting and the repository checks
+format-check:
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files '*.go' | grep -v '^api/gen/')); if [ -n "$$out" ]; then echo "not formatted (gofumpt):"; echo "$$out"; exit 1; fi
+
+vet: format-check # the fast half of lint: formatting and the repository checks
 	go test -count=1 -vet=off -ldflags=-w -tags integration,full ./internal/dev/lint
 
 analyze: # the slow half, which reads the types of the packages that the tests compile

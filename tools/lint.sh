@@ -7,8 +7,9 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 release=e347c32
 
-# Cached findings contain absolute paths, but with -trimpath their keys do not, so clones cannot share a cache.
-export STATICCHECK_CACHE=$PWD/.tools/analyze-cache
+# Cached findings contain absolute paths, but with -trimpath their keys do not. This setting allows no import. It only adds the
+# directory to the keys of our own packages, so that clones can share the results for dependencies.
+printf '# Written by tools/lint.sh.\ndot_import_whitelist = ["inherit", "clone %s"]\n' "$(pwd | cksum)" >staticcheck.conf
 analyze=$PWD/.tools/analyze
 go build -C tools -buildvcs=false -ldflags='-s -w' -o "$analyze" ./analyze
 
