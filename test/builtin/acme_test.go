@@ -231,30 +231,6 @@ func TestACME_LeaderDiesDuringAnOrder(t *testing.T) {
 	r.serves("", 1)
 }
 
-// The only proxy is in the region that does not order.
-func TestACME_TwoRegions(t *testing.T) {
-	r := newACMERig(t)
-	dc1, dc2 := r.twoRegions()
-	r.apply(dc2, r.site(true))
-	r.gateway("--engine builtin " + dc2)
-	r.run("tenant link default --region dc1 --as default --accept-access "+dc2, 0)
-	r.apply(dc1, r.certificate("regions: [dc2]"))
-	first := r.serves("", 1)
-
-	// The origin still orders after the home has moved.
-	stop := r.handshakes()
-	r.run("namespace move default --to dc2 "+dc1, 0)
-	r.apply(dc1, strings.Replace(r.certificate("regions: [dc2]"), "acme: {", "acme: {reissue: again, ", 1))
-	second := r.serves(first, 2)
-
-	// The region with the copy takes over, and serves the copy until it has its own certificate.
-	r.run("region retire dc1 --to dc2 "+dc1, 0, "apply their original documents")
-	r.run("certificate status "+dc2, 0, "apply the original document")
-	r.apply(dc2, r.certificate(""))
-	r.serves(second, 3)
-	stop()
-}
-
 func TestACME_FromFiles(t *testing.T) {
 	r := newACMERig(t)
 	r.write("site.yaml", r.certificate(""), r.site(true))

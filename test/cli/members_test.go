@@ -9,12 +9,12 @@ import (
 
 // Each command in a code block of these pages is run, word for word, by the script of the same name.
 func TestDocs_MembersAndUpgradeAreRun(t *testing.T) {
-	for _, name := range []string{"members", "upgrade"} {
+	for name, dir := range map[string]string{"members": "full", "upgrade": "script"} {
 		page, err := os.ReadFile("../../docs/operations/" + name + ".md")
 		if err != nil {
 			t.Fatal(err)
 		}
-		script, err := os.ReadFile("testdata/script/" + name + ".txtar")
+		script, err := os.ReadFile("testdata/" + dir + "/" + name + ".txtar")
 		if err != nil {
 			t.Fatal(err)
 		}
