@@ -26,6 +26,7 @@ const maxOthers = 20
 // ExplainRoute shows what proxies do with a request.
 func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteRequest) (*pb.ExplainRouteResponse, error) {
 	path := cmp.Or(req.GetPath(), "/")
+	req.Host = explain.HostAsSent(req.GetHost())
 	if !strings.HasPrefix(path, "/") {
 		return nil, fault.Field("path", "%q must start with `/`", path).WithHint("specify the host in `host`")
 	}

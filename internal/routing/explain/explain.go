@@ -10,6 +10,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"unicode"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
@@ -118,6 +119,15 @@ func (s Scope) decideOn(l *pb.GatewayListener, q ir.Request) Decision {
 		}
 	}
 	return d
+}
+
+// HostAsSent returns the Host header that clients send for a host with an optional port. They encode non-ASCII names in Punycode.
+func HostAsSent(host string) string {
+	name, _, _ := strings.Cut(host, ":")
+	if !strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return host
+	}
+	return valid.CanonicalHost(name) + host[len(name):]
 }
 
 // forwardedTarget returns what a service receives without a rewrite, or why the request is malformed.
