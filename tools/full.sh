@@ -10,16 +10,17 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# Groups of paths. Each path is a prefix.
+# Groups of paths. Each path is a regular expression for a prefix. Most suites start their servers and proxies through cmd.
 store='region/ node/ internal/protocol/regioninfo/ internal/tasks/'
 regions="$store federation/ registry/ internal/global/"
-traffic='xds/ proxy/ auth/ limits/ waf/ registry/ api/gen/ internal/routing/ internal/mesh/ internal/certs/ internal/security/'
-apis='api/ node/ region/ registry/ secrets/ health/ dns/ agent/ internal/compat/ internal/security/ internal/protocol/batch/'
-cluster='kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube internal/config/'
+traffic='cmd/ node/ xds/ proxy/ auth/ limits/ waf/ registry/ api/gen/ internal/routing/ internal/mesh/ internal/certs/ internal/security/'
+apis='cmd/ api/ node/ region/ registry/ secrets/ health/ dns/ agent/ internal/compat/ internal/security/ internal/protocol/batch/'
+cluster='cmd/ client/.*\.go$ kubernetes/ deploy/ test/kubernetes/ docs/kubernetes/ tools/kubernetes.sh tools/cluster.sh tools/proxies.sh internal/compat/kube internal/config/'
 gateway="$cluster $traffic internal/compat/gatewayapi/ conformance/gateway-api/ tools/gateway-api.sh"
-product="$regions $traffic $apis audit/ webhook/ migrate/ client/ cmd/ internal/"
+product="$regions $traffic $apis audit/ webhook/ migrate/ client/ internal/ ui/.*\.go$"
 # These concern every part.
 everything='go.mod go.sum Makefile tools/test.sh tools/full.sh tools/install.sh tools/released.sh internal/base/ internal/testutil/'
+everything+=' internal/dev/testrun/'
 
 # Name, description, arguments of make, and the paths that concern the part.
 parts="
@@ -49,7 +50,7 @@ ui                 | all browser tests                               | test-ui  
 clients            | the client libraries and their scenarios        | test-clients         | client/ api/ internal/protocol/batch/ internal/global/ tools/clients.sh
 clients-released   | those of 0.4.0, against the current server      | test-clients-released | $apis tools/clients.sh
 clients-older      | those of 0.3.0, likewise                        | test-clients-released RELEASE=5ca196e | $apis tools/clients.sh
-programs           | third-party programs                            | test-programs        | $apis migrate/ test/programs/ test/node/ tools/third-party.sh
+programs           | third-party programs                            | test-programs        | $apis migrate/ test/programs/ test/node/ conformance/consul/ tools/third-party.sh
 conformance        | the suites of etcd and Consul                   | test-etcd test-consul test-etcd-differential | $apis conformance/ tools/etcd-
 deploy             | packages, the image and the chart               | test-deploy          | deploy/ cmd/ node/ internal/config/ docs/ tools/version.sh
 kube-mesh          | injection and the mesh in a real cluster        | test-kubernetes RUN=^TestMesh            | $cluster $traffic

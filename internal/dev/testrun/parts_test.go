@@ -24,6 +24,10 @@ git -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false com
 		{"echo b > ui/a", "ui", "soak long-federation"},
 		{"touch federation/größe.go", "long-federation chaos-moves fuzz", "ui fuzz-rest"},
 		{"git mv ui/a dns/a", "ui conformance", "chaos-power"},
+		{"mkdir cmd; touch cmd/a.go", "kube-mesh kube-gateway comparisons conformance", "long-federation"},
+		{"mkdir client; touch client/a.go", "kube-resources clients", "long-federation"},
+		{"mkdir -p conformance/consul; touch conformance/consul/a.go", "programs", "ui"},
+		{"touch ui/a.go", "tests race ui", "long-federation"},
 		{"touch go.mod", "tests ui soak", "none"},
 	} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", repository+c.change+"; tools/full.sh changed", script)
