@@ -25,8 +25,7 @@ const maxOthers = 20
 
 // ExplainRoute shows what proxies do with a request.
 func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteRequest) (*pb.ExplainRouteResponse, error) {
-	path := cmp.Or(req.GetPath(), "/")
-	req.Host = explain.HostAsSent(req.GetHost())
+	host, path := explain.HostAsSent(req.GetHost()), cmp.Or(req.GetPath(), "/")
 	if !strings.HasPrefix(path, "/") {
 		return nil, fault.Field("path", "%q must start with `/`", path).WithHint("specify the host in `host`")
 	}
@@ -51,8 +50,8 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 	resp := &pb.ExplainRouteResponse{Header: header}
 	gateway, ambiguity := receivingGateway(v.View, ns, req)
 	if len(by) == 0 {
-		resp.Warnings = v.NotServedNaming(ns, []string{ir.PlainHost(req.GetHost())}, mayName(ctx, ns.Tenant, record.KindGateway))
-	} else if owner := respondingNamespace(v.View, ns, gateway, req); owner != ns {
+		resp.Warnings = v.NotServedNaming(ns, []string{ir.PlainHost(host)}, mayName(ctx, ns.Tenant, record.KindGateway))
+	} else if owner := respondingNamespace(v.View, ns, gateway, host, req); owner != ns {
 		if owner.Tenant == "" {
 			resp.Warnings = []string{"the host belongs to another tenant, and a gateway serves other tenants only in the region where it was written"}
 			return resp, nil
@@ -66,7 +65,7 @@ func (r registryService) ExplainRoute(ctx context.Context, req *pb.ExplainRouteR
 		}
 		ns, resp.Tenant, resp.Namespace = owner, owner.Tenant, owner.Namespace
 	}
-	q := ir.Request{Host: req.GetHost(), Method: strings.ToUpper(cmp.Or(req.GetMethod(), "GET")), Path: path, Headers: req.GetHeaders()}
+	q := ir.Request{Host: host, Method: strings.ToUpper(cmp.Or(req.GetMethod(), "GET")), Path: path, Headers: req.GetHeaders()}
 	if err := readOrigin(&q); err != nil {
 		return nil, err
 	}
@@ -125,12 +124,12 @@ func receivingGateway(v *registry.View, ns registry.NamespaceKey, req *pb.Explai
 
 // respondingNamespace returns the namespace that owns the host on a gateway of ns, or ns if the listener responds itself.
 func respondingNamespace(
-	v *registry.View, ns registry.NamespaceKey, g *registry.GatewayView, req *pb.ExplainRouteRequest,
+	v *registry.View, ns registry.NamespaceKey, g *registry.GatewayView, host string, req *pb.ExplainRouteRequest,
 ) registry.NamespaceKey {
 	if g != nil && explain.RedirectsToHTTPS(g.Message, req.GetHeaders()[":listener"]) {
 		return ns
 	}
-	owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(req.GetHost()))
+	owner, _ := v.OwnersOf(registry.GatewayKey{NamespaceKey: ns, Name: req.GetGateway()}).Of(ir.PlainHost(host))
 	return owner
 }
 
