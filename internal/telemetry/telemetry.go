@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"context"
 	"io"
 	"log/slog"
 	"net/http"
@@ -49,7 +50,7 @@ type Telemetry struct {
 	local    *slog.Logger // printed, but not exported
 	level    *slog.LevelVar
 	registry *prometheus.Registry
-	meters   *sdkmetric.MeterProvider
+	meters   meterProvider
 
 	settings otelenv.Settings
 	// Each is nil if its signal is not exported.
@@ -59,6 +60,12 @@ type Telemetry struct {
 
 	mu          sync.Mutex
 	instruments map[string]Instrument
+}
+
+// meterProvider hides the generic types of the SDK, whose methods every importer of this package would compile again.
+type meterProvider interface {
+	metric.MeterProvider
+	Shutdown(context.Context) error
 }
 
 // Instrument is a metric that something of the process registered, whether it has a value yet or not.

@@ -3,12 +3,12 @@ package state
 import (
 	"bytes"
 
-	"github.com/tidwall/btree"
+	"supercluster/internal/base/tree"
 )
 
 // Memory is an in-memory KV for tests and simulations.
 type Memory struct {
-	rows *btree.BTreeG[row]
+	rows *tree.Set[row]
 }
 
 type row struct{ key, value []byte }
@@ -16,24 +16,26 @@ type row struct{ key, value []byte }
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory {
 	less := func(a, b row) bool { return bytes.Compare(a.key, b.key) < 0 }
-	return &Memory{rows: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
+	return &Memory{rows: tree.NewSet(less)}
 }
 
 // Snapshot returns a copy that later writes do not change. It is cheap.
-func (m *Memory) Snapshot() *Memory { return &Memory{rows: m.rows.Copy()} }
+func (m *Memory) Snapshot() *Memory {
+	return &Memory{rows: (*tree.Set[row])(tree.Items(m.rows).Copy())}
+}
 
 // Len returns the number of rows.
-func (m *Memory) Len() int { return m.rows.Len() }
+func (m *Memory) Len() int { return tree.Items(m.rows).Len() }
 
 // Get implements Reader.
 func (m *Memory) Get(key []byte) ([]byte, bool, error) {
-	r, ok := m.rows.Get(row{key: key})
+	r, ok := tree.Items(m.rows).Get(row{key: key})
 	return r.value, ok, nil
 }
 
 // First implements Reader.
 func (m *Memory) First(from, to []byte) (key, value []byte, found bool, err error) {
-	m.rows.Ascend(row{key: from}, func(r row) bool {
+	tree.Items(m.rows).Ascend(row{key: from}, func(r row) bool {
 		if to == nil || bytes.Compare(r.key, to) < 0 {
 			key, value, found = r.key, r.value, true
 		}
@@ -50,7 +52,7 @@ func (m *Memory) Scan(from, to []byte, reverse bool) (Iterator, error) {
 // GetAll implements KV.
 func (m *Memory) GetAll(keys [][]byte, fn func(i int, value []byte, found bool) error) error {
 	for i, key := range keys {
-		r, ok := m.rows.Get(row{key: key})
+		r, ok := tree.Items(m.rows).Get(row{key: key})
 		if err := fn(i, r.value, ok); err != nil {
 			return err
 		}
@@ -63,19 +65,19 @@ func (m *Memory) Prefetch([][]byte) error { return nil }
 
 // Set implements KV.
 func (m *Memory) Set(key, value []byte) error {
-	m.rows.Set(row{key: bytes.Clone(key), value: bytes.Clone(value)})
+	tree.Items(m.rows).Set(row{key: bytes.Clone(key), value: bytes.Clone(value)})
 	return nil
 }
 
 // Delete implements KV.
 func (m *Memory) Delete(key []byte) error {
-	m.rows.Delete(row{key: key})
+	tree.Items(m.rows).Delete(row{key: key})
 	return nil
 }
 
 // memoryIterator searches for each next row, so that writes during the iteration are safe.
 type memoryIterator struct {
-	rows     *btree.BTreeG[row]
+	rows     *tree.Set[row]
 	from, to []byte
 	reverse  bool
 	started  bool
@@ -96,15 +98,15 @@ func (it *memoryIterator) Next() bool {
 	}
 	switch {
 	case !it.reverse && it.started:
-		it.rows.Ascend(it.at, take)
+		tree.Items(it.rows).Ascend(it.at, take)
 	case !it.reverse:
-		it.rows.Ascend(row{key: it.from}, take)
+		tree.Items(it.rows).Ascend(row{key: it.from}, take)
 	case it.started:
-		it.rows.Descend(it.at, take)
+		tree.Items(it.rows).Descend(it.at, take)
 	case it.to == nil:
-		it.rows.Reverse(take)
+		tree.Items(it.rows).Reverse(take)
 	default:
-		it.rows.Descend(row{key: it.to}, take)
+		tree.Items(it.rows).Descend(row{key: it.to}, take)
 	}
 	it.started = it.started || found
 	return found

@@ -3,8 +3,7 @@ package store
 import (
 	"bytes"
 
-	"github.com/tidwall/btree"
-
+	"supercluster/internal/base/tree"
 	"supercluster/region/state"
 )
 
@@ -16,9 +15,9 @@ func (o *overlay) buildIndex() {
 		return
 	}
 	less := func(a, b int32) bool { return bytes.Compare(o.keyOf(a), o.keyOf(b)) < 0 }
-	o.ordered = btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
+	o.ordered = tree.NewSet(less)
 	for i := range o.writes {
-		o.ordered.Set(int32(i + 1))
+		tree.Items(o.ordered).Set(int32(i + 1))
 	}
 }
 
@@ -48,12 +47,12 @@ func (o *overlay) nearest(key []byte, exclusive, reverse bool) *write {
 	}
 	if reverse {
 		if key == nil {
-			o.ordered.Reverse(take)
+			tree.Items(o.ordered).Reverse(take)
 		} else {
-			o.ordered.Descend(probeIndex, take)
+			tree.Items(o.ordered).Descend(probeIndex, take)
 		}
 	} else {
-		o.ordered.Ascend(probeIndex, take)
+		tree.Items(o.ordered).Ascend(probeIndex, take)
 	}
 	return found
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/tidwall/btree"
 
+	"supercluster/internal/base/tree"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -26,13 +26,13 @@ type overlay struct {
 	rowCache  *rowCache
 
 	writes   []write
-	byKey    map[uint64]int32     // hash of the key -> 1 + index of the last write with that hash
-	latest   map[uint64]int32     // hash of the record's prefix -> 1 + index of its newest version among the writes; or byScan or alwaysByScan
-	stale    [][]byte             // prefixes for which the cache may have a wrong version after this Update
-	ordered  *btree.BTreeG[int32] // writes by key; nil until an ordered read
-	probeKey []byte               // key that probeIndex stands for
-	sorted   []int32              // writes in key order, made for the batch
-	absent   map[uint64][]byte    // hash of a record's prefix -> the prefix, if base has no version of it
+	byKey    map[uint64]int32  // hash of the key -> 1 + index of the last write with that hash
+	latest   map[uint64]int32  // hash of the record's prefix -> 1 + index of its newest version among the writes; or byScan or alwaysByScan
+	stale    [][]byte          // prefixes for which the cache may have a wrong version after this Update
+	ordered  *tree.Set[int32]  // writes by key; nil until an ordered read
+	probeKey []byte            // key that probeIndex stands for
+	sorted   []int32           // writes in key order, made for the batch
+	absent   map[uint64][]byte // hash of a record's prefix -> the prefix, if base has no version of it
 	seed     maphash.Seed
 	arena    arena
 }
@@ -199,7 +199,7 @@ func (o *overlay) locate(key []byte) (*write, int32) {
 	i := int32(len(o.writes))
 	o.byKey[hash] = i
 	if o.ordered != nil {
-		o.ordered.Set(i)
+		tree.Items(o.ordered).Set(i)
 	}
 	return &o.writes[i-1], i
 }

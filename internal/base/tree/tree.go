@@ -27,3 +27,14 @@ func Fork[K cmp.Ordered, V any](m *Map[K, V]) *Map[K, V] {
 	shallow := *Of(m)
 	return (*Map[K, V])(shallow.Copy())
 }
+
+// Set is a btree.BTreeG without its methods, for the same reason as Map; use Items to call them. It has no locks.
+type Set[T any] btree.BTreeG[T]
+
+// NewSet returns an empty set with an order.
+func NewSet[T any](less func(a, b T) bool) *Set[T] {
+	return (*Set[T])(btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}))
+}
+
+// Items returns s with its methods.
+func Items[T any](s *Set[T]) *btree.BTreeG[T] { return (*btree.BTreeG[T])(s) }
