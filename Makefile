@@ -42,7 +42,9 @@ quick: ## lint the changed packages and run their unit tests: BASE=COMMIT make q
 INLINED := std golang.org/x/tools/... honnef.co/... supercluster/client/flags supercluster/dns
 LEAN_FLAGS := -trimpath '-gcflags=all=-dwarf=false -l' $(foreach p,$(INLINED),-gcflags=$(p)=-dwarf=false)
 # Many compilers and linkers run at once. Each uses the least CPU time with one thread, and if it collects garbage only at a limit.
-LEAN_FLAGS += '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1GiB'
+LEAN_FLAGS += '-toolexec=env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=1500MiB'
+# gRPC's debug pages, which nothing serves, call methods by name. That makes the linker keep every method of every type.
+LEAN_FLAGS += -tags=grpcnotrace
 TIERS := $(addprefix tier-,long long-commands long-node long-engines long-federation long-chaos comparisons counts \
 	race race-suites race-servers race-federation race-operator race-commands race-node race-controller seeds seeds-consul seeds-operator)
 TESTS := quick format-check vet analyze lean-build released demo test test-integration test-all test-ui test-clients test-clients-released test-programs test-kubernetes test-story test-gateway-api test-etcd test-etcd-differential test-consul cover fuzz chaos-bugs $(TIERS)
@@ -126,7 +128,7 @@ format-check:
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files '*.go' | grep -v '^api/gen/')); if [ -n "$$out" ]; then echo "not formatted (gofumpt):"; echo "$$out"; exit 1; fi
 
 vet: format-check # the fast half of lint: formatting and the repository checks
-	go test -count=1 -vet=off -ldflags=-w -tags integration,full ./internal/dev/lint
+	go test -count=1 -vet=off -ldflags=-w -tags grpcnotrace,integration,full ./internal/dev/lint
 
 analyze: # the slow half, which reads the types of the packages that the tests compile
 	tools/lint.sh

@@ -10,7 +10,7 @@ cd "$(dirname "$0")/.."
 export SUPERCLUSTER_BINARY="$PWD/bin/supercluster"
 
 each() { for language in python node rust; do "client/$language/check.sh" "$1"; done; }
-scenarios() { SUPERCLUSTER_SDKS=all go test -tags integration,full -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
+scenarios() { SUPERCLUSTER_SDKS=all go test -tags grpcnotrace,integration,full -count=1 -vet=off -ldflags=-w -timeout 1200s ./client/scenario; }
 
 release=${RELEASE:-e347c32}
 
@@ -41,7 +41,7 @@ test)
 released)
 	"$SUPERCLUSTER_BINARY" version
 	enter_release
-	go test -tags integration,full -count=1 -vet=off -ldflags=-w -skip '^TestScenarios$' ./client/...
+	go test -tags grpcnotrace,integration,full -count=1 -vet=off -ldflags=-w -skip '^TestScenarios$' ./client/...
 	each test
 	scenarios
 	;;

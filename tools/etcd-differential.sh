@@ -7,4 +7,4 @@ if [ -z "${SUPERCLUSTER_ETCD:-}" ]; then
 	export SUPERCLUSTER_ETCD=$PWD/.tools/bench/etcd
 	(cd bench && go build -o "$SUPERCLUSTER_ETCD" ./peer/etcd)
 fi
-go test -tags integration,full -count=1 -vet=off -ldflags=-w -timeout 60m ./api/server -run '^TestEtcdDifferential_Live$' "$@"
+go test -tags grpcnotrace,integration,full -count=1 -vet=off -ldflags=-w -timeout 60m ./api/server -run '^TestEtcdDifferential_Live$' "$@"

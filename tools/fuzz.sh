@@ -28,7 +28,7 @@ fuzz() {
   local package=${1%/*} name=${1##*/}
   if [ "$built" != "$package" ]; then
     # The package may belong to another module, such as kubernetes.
-    go -C "$package" test -c -tags integration,full -vet=off -ldflags=-w -gcflags="${FUZZCOVER:-.}=-d=libfuzzer" -o "$work/fuzz.test" || return
+    go -C "$package" test -c -tags grpcnotrace,integration,full -vet=off -ldflags=-w -gcflags="${FUZZCOVER:-.}=-d=libfuzzer" -o "$work/fuzz.test" || return
     built=$package
   fi
   # By default, minimizing one new input can take a whole minute.

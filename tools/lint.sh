@@ -43,6 +43,6 @@ packages=$(for package; do package=./${package#./} && echo "$(module_of "${packa
 for module in $(cut -d ' ' -f 1 <<<"$packages" | sort -u); do
 	patterns=()
 	while read -r owner pattern; do [ "$owner" != "$module" ] || patterns+=("$pattern"); done <<<"$packages"
-	(cd "$module" && "$analyze" -tags integration,full "${patterns[@]}") || { echo "lint failed in the module $module" >&2 && status=1; }
+	(cd "$module" && "$analyze" -tags grpcnotrace,integration,full "${patterns[@]}") || { echo "lint failed in the module $module" >&2 && status=1; }
 done
 exit $status

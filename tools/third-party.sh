@@ -80,7 +80,7 @@ install() {
 
 run() {
 	go -C conformance/consul build -ldflags=-w -o "$to/go/consul-client" ./client
-	go test -tags integration,full -count=1 -vet=off -ldflags=-w -timeout 1800s -v -run '^TestThirdParty' "$@"
+	go test -tags grpcnotrace,integration,full -count=1 -vet=off -ldflags=-w -timeout 1800s -v -run '^TestThirdParty' "$@"
 }
 
 form=${1:-full}

@@ -48,8 +48,19 @@ func batches(tests, known []test) []*batch {
 	return all
 }
 
+// tagsFlag adds the tags of a tier to those in GOFLAGS, which a flag on the command line would replace.
+func tagsFlag(goFlags string, t tier) string {
+	flag := "-tags="
+	for field := range strings.FieldsSeq(goFlags) {
+		if strings.HasPrefix(field, "-tags=") {
+			flag = field + ","
+		}
+	}
+	return strings.TrimSuffix(flag+t.tags(), ",")
+}
+
 func (b *batch) run(goFlags []string, report *printer) error {
-	args := []string{"test", "-json", "-tags=" + b.tier.tags()}
+	args := []string{"test", "-json", tagsFlag(os.Getenv("GOFLAGS"), b.tier)}
 	if b.tier != unit {
 		args = append(args, "-count=1")
 	}

@@ -71,3 +71,20 @@ func TestDiscover_RejectsTagsOutsideTheTiers(t *testing.T) {
 		}
 	}
 }
+
+func TestTagsFlag(t *testing.T) {
+	for _, c := range []struct {
+		goFlags string
+		tier    tier
+		want    string
+	}{
+		{"-trimpath", unit, "-tags="},
+		{"", integration, "-tags=integration"},
+		{"-tags=a -trimpath", e2e, "-tags=a"},
+		{"-tags=a -tags=b,c", full, "-tags=b,c,integration,full"},
+	} {
+		if got := tagsFlag(c.goFlags, c.tier); got != c.want {
+			t.Errorf("tagsFlag(%q, %v) = %q, want %q", c.goFlags, c.tier, got, c.want)
+		}
+	}
+}

@@ -50,7 +50,10 @@ var directoryTiers = map[string]tier{
 	"chaos":             integration,
 	"bench":             integration,
 	"kubernetes":        integration,
-	"internal/dev/lint": integration, // `make lint` runs it too
+	"cmd":               integration,
+	"migrate":           integration,
+	"internal/dev":      integration,
+	"internal/testutil": integration,
 	"test/differential": full,
 	"test/kubernetes":   full,
 	"test/programs":     full,
