@@ -20,6 +20,7 @@ profile federation -quick -servers 1 -rate 1000 "$@"
 profile builtin -rows http,tls,http2,grpc -proxies none -rounds 1 -round 2s "$@"
 
 mapfile -d '' profiles < <(find "$work" -name '*.pprof' ! -name 'heap-*' -print0)
-go tool pprof -proto -symbolize=none "${profiles[@]}" >"$work/merged"
+# The name of the binary replaces its absolute path in the result.
+go tool pprof -proto -symbolize=none bin/supercluster "${profiles[@]}" >"$work/merged"
 cp "$work/merged" tools/server.pgo
 echo "merged ${#profiles[@]} profiles into tools/server.pgo; run 'make build' to use it"
