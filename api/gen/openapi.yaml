@@ -15550,6 +15550,12 @@ components:
                     type: string
                     description: The clock of the responding region at the time of the response.
                     format: date-time
+                cannot_commit:
+                    type: boolean
+                    description: True if the responding server cannot commit writes. Used between regions.
+                fenced:
+                    type: boolean
+                    description: True if the responding region is healing or has a clone. Used between regions.
             description: ReachRow lists the regions that one region reports as reachable.
         ReachSeen:
             type: object
@@ -16007,6 +16013,25 @@ components:
                     description: |-
                         How far the region's clock is ahead of the local clock, accurate to half a round trip. Negative
                          if it is behind, and absent if unknown.
+                frozen:
+                    type: boolean
+                    description: |-
+                        True if the health of the region's instances has not been confirmed for 8s. The region is
+                         ordered after those with current health, and its state is suspect or away.
+                frozen_for:
+                    pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                    description: The time since the region last became frozen. Absent if it never did.
+                freezes:
+                    type: integer
+                    description: The number of times the region has recently been frozen. Used between nodes.
+                    format: uint32
+                cannot_commit:
+                    type: boolean
+                    description: True if the region's feed is silent, and its server reports that it cannot commit writes.
+                fenced:
+                    type: boolean
+                    description: True if the region's feed is silent, and its server reports that it is healing or has a clone.
             description: RegionReach describes the reachability of another region from this region.
         RegionReadiness:
             type: object

@@ -7,6 +7,9 @@
 // a tier endpoints are grouped by zone. A region that is away keeps its endpoints: not hearing of it is no reason to drop
 // them. A region that is suspect stands where it stood. When this region is an island, nobody counts as away.
 //
+// A frozen region, whose health is no longer updated, follows those with current health and precedes those that are away.
+// It gets a share only if no region with newer health can serve.
+//
 // The backups of a region follow its other endpoints, in one tier for each order, and precede the next region.
 //
 // When no endpoint is healthy anywhere, the plan is of those that fail, marked as last known, unless the definition of the

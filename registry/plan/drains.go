@@ -251,7 +251,7 @@ func (b *builder) demoteDrained() {
 	const serving, drained, unreachable = 0, 1, 2
 	rank := func(t Tier) int {
 		switch r := &b.Regions[slices.IndexFunc(b.Regions, func(r Region) bool { return r.Alias == t.scope() })]; {
-		case r.Reach.State != StateUp && !b.Island:
+		case !b.countsAsUp(r) && (!b.Island || r.Reach.Frozen()):
 			return unreachable
 		case r.Drained == 1 && r.Share == 0, t.Localities[0].Drained == 1:
 			return drained

@@ -39,21 +39,32 @@ func (r *Reach) Of(id [16]byte) RegionReach {
 
 const costUnknown = -1
 
-// Compare puts the nearer region first: this one, then those that are not away, then those that are; among them by
-// cost, those whose cost is not known by name behind the others. On an island nobody counts as away: it is this region
-// that does not reach the others.
+// Demoted reports whether a region is only a last resort, because it is frozen or counts as away. r may be nil.
+func (r *Reach) Demoted(id [16]byte) bool {
+	x := r.Of(id)
+	return x.Frozen() || r.demotion(x) > 0
+}
+
+// Compare puts the preferred region first: this one, those with current health, the frozen ones by their staleness, and
+// those that are away. Equal regions are ordered by cost, and those of unknown cost follow by name. On an island, no
+// region counts as away.
 func (r *Reach) Compare(a, b Peer) int {
 	if d := cmp.Compare(elsewhere(a), elsewhere(b)); d != 0 || elsewhere(a) == 0 {
 		return d
 	}
 	x, y := r.Of(a.ID), r.Of(b.ID)
 	return cmp.Or(
-		cmp.Compare(r.demotion(x), r.demotion(y)),
+		r.CompareStates(x, y),
 		cmp.Compare(unmeasured(x), unmeasured(y)),
 		cmp.Compare(max(x.Cost, costUnknown), max(y.Cost, costUnknown)),
 		cmp.Compare(a.Name, b.Name),
 		cmp.Compare(a.Alias, b.Alias),
 	)
+}
+
+// CompareStates is the part of Compare that ignores distance.
+func (r *Reach) CompareStates(x, y RegionReach) int {
+	return cmp.Or(cmp.Compare(r.demotion(x), r.demotion(y)), cmp.Compare(x.Staleness, y.Staleness))
 }
 
 func elsewhere(p Peer) int {

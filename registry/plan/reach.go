@@ -13,7 +13,7 @@ type State uint8
 // The states of a region, the best first.
 const (
 	StateUp      State = iota // nothing speaks against it
-	StateSuspect              // not heard of for a while: still where its cost puts it, but marked
+	StateSuspect              // silent for a while, which does not change its position, or frozen
 	StateAway                 // given up for now: behind all regions that are not
 )
 
@@ -29,11 +29,25 @@ type RegionReach struct {
 	Cost time.Duration
 	// Why says what decided, for people.
 	Why string
+	// Staleness is 0 while the health of the region's instances is current. Otherwise, the region is frozen and its State
+	// is not StateUp. A region that froze earlier than another has a higher value, and ranks behind it.
+	Staleness int `json:",omitempty"`
+}
+
+// Frozen reports whether changes in the health of the region's instances have stopped arriving.
+func (r RegionReach) Frozen() bool { return r.Staleness > 0 }
+
+// Label returns "up", "suspect", "frozen" or "away".
+func (r RegionReach) Label() string {
+	if r.Frozen() && r.State != StateAway {
+		return "frozen"
+	}
+	return r.State.String()
 }
 
 // Reach is how this region can reach the others. It is immutable; a new one is made when something of it changes.
 type Reach struct {
-	// Island: this region reaches nobody. What it holds of others is frozen, and nobody is demoted.
+	// Island is set if this region reaches no other. None of them then counts as away.
 	Island  bool
 	Regions []RegionReach // in order of ID; those that are not in it are up, and their cost is not known
 	// Loads has the services whose shares currently depend on their load.

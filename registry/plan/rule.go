@@ -14,7 +14,10 @@ const ruleRegions = 8
 func (b *builder) rule() string {
 	text := b.regionsRule()
 	if b.Island && len(b.shares) > 1 {
-		text += "; this region cannot reach any other region, so none is demoted"
+		text += "; this region cannot reach any other region"
+		if b.shares[1].reach.Staleness == b.shares[len(b.shares)-1].reach.Staleness {
+			text += ", so none is demoted"
+		}
 	}
 	return text
 }
@@ -88,7 +91,7 @@ func listed(all []share) string {
 		if r.forbidden != "" {
 			b.WriteString(" (not allowed)")
 		} else if r.reach.State != StateUp {
-			fmt.Fprintf(&b, " (%s)", r.reach.State)
+			fmt.Fprintf(&b, " (%s)", r.reach.Label())
 		}
 	}
 	return b.String()

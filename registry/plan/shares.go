@@ -101,7 +101,8 @@ func (t *Tier) Weight() (sum uint64) {
 	return sum
 }
 
-// candidates returns the regions that serve and are known to be up, nearest first.
+// candidates returns the regions that serve and are known to be up, nearest first. If only frozen regions serve, it
+// returns those that froze last, so that weights and drains still apply among them.
 func (b *builder) candidates() (all []candidate) {
 	type rankIn struct {
 		scope uint32
@@ -120,7 +121,7 @@ func (b *builder) candidates() (all []candidate) {
 		if c.tier < 0 {
 			continue
 		}
-		if r.Alias != record.ScopeRegion && (b.Island || r.Reach.State != StateUp) {
+		if r.Alias != record.ScopeRegion && (b.Island || !b.countsAsUp(r)) {
 			r.Why = "it is not known to be up, so it is only a fallback"
 			continue
 		}
@@ -136,6 +137,16 @@ func (b *builder) candidates() (all []candidate) {
 		r.Usable, all = true, append(all, c)
 	}
 	return all
+}
+
+// countsAsUp reports whether a region is up, or is frozen while no region with newer health can serve.
+func (b *builder) countsAsUp(r *Region) bool {
+	if !r.Reach.Frozen() || r.Reach.State == StateAway {
+		return r.Reach.State == StateUp
+	}
+	return !slices.ContainsFunc(b.Regions, func(o Region) bool {
+		return o.Serving > 0 && o.Reach.State != StateAway && o.Reach.Staleness < r.Reach.Staleness
+	})
 }
 
 // leftBehind reports whether an endpoint is in a drained zone, so that its region does not depend on its health.

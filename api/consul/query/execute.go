@@ -60,7 +60,7 @@ func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result 
 	var res Result
 	var away []place
 	found := func(p place) bool {
-		if p.isAway(x.Reach) {
+		if x.Reach.Demoted(p.region.ID) {
 			away = append(away, p)
 			return false
 		}
@@ -82,6 +82,7 @@ func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result 
 			}
 		}
 	}
+	slices.SortStableFunc(away, func(a, b place) int { return x.Reach.CompareStates(x.Reach.Of(a.region.ID), x.Reach.Of(b.region.ID)) })
 	for i := 0; i < len(away) && len(res.Entries) == 0; i++ {
 		q.try(v, &d.Service, x, away[i], &res)
 	}
@@ -95,11 +96,6 @@ func (q *Queries) Execute(v *registry.View, d *Definition, x *Execution) Result 
 type place struct {
 	region    *registry.RegionView
 	namespace string
-}
-
-// isAway follows the rule of the plan: a region that reaches no other treats none as away.
-func (p place) isAway(reach *plan.Reach) bool {
-	return reach.Of(p.region.ID).State == plan.StateAway && !reach.Island
 }
 
 // places returns where to look after first. Like Consul, it skips regions that are not known.

@@ -89,7 +89,7 @@ type ReachState int32
 const (
 	ReachState_REACH_STATE_UNSPECIFIED ReachState = 0
 	ReachState_REACH_STATE_UP          ReachState = 1
-	// No contact for 2s.
+	// No contact for 2s, or the region is frozen.
 	ReachState_REACH_STATE_SUSPECT ReachState = 2
 	// No contact for 5s. The region is ordered after all regions that are not away.
 	ReachState_REACH_STATE_AWAY ReachState = 3
@@ -776,7 +776,18 @@ type RegionReach struct {
 	ProbeError string `protobuf:"bytes,17,opt,name=probe_error,json=probeError,proto3" json:"probe_error,omitempty"`
 	// How far the region's clock is ahead of the local clock, accurate to half a round trip. Negative
 	// if it is behind, and absent if unknown.
-	ClockOffset   *durationpb.Duration `protobuf:"bytes,18,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
+	ClockOffset *durationpb.Duration `protobuf:"bytes,18,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
+	// True if the health of the region's instances has not been confirmed for 8s. The region is
+	// ordered after those with current health, and its state is suspect or away.
+	Frozen bool `protobuf:"varint,19,opt,name=frozen,proto3" json:"frozen,omitempty"`
+	// The time since the region last became frozen. Absent if it never did.
+	FrozenFor *durationpb.Duration `protobuf:"bytes,20,opt,name=frozen_for,json=frozenFor,proto3" json:"frozen_for,omitempty"`
+	// The number of times the region has recently been frozen. Used between nodes.
+	Freezes uint32 `protobuf:"varint,21,opt,name=freezes,proto3" json:"freezes,omitempty"`
+	// True if the region's feed is silent, and its server reports that it cannot commit writes.
+	CannotCommit bool `protobuf:"varint,22,opt,name=cannot_commit,json=cannotCommit,proto3" json:"cannot_commit,omitempty"`
+	// True if the region's feed is silent, and its server reports that it is healing or has a clone.
+	Fenced        bool `protobuf:"varint,23,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -937,6 +948,41 @@ func (x *RegionReach) GetClockOffset() *durationpb.Duration {
 	return nil
 }
 
+func (x *RegionReach) GetFrozen() bool {
+	if x != nil {
+		return x.Frozen
+	}
+	return false
+}
+
+func (x *RegionReach) GetFrozenFor() *durationpb.Duration {
+	if x != nil {
+		return x.FrozenFor
+	}
+	return nil
+}
+
+func (x *RegionReach) GetFreezes() uint32 {
+	if x != nil {
+		return x.Freezes
+	}
+	return 0
+}
+
+func (x *RegionReach) GetCannotCommit() bool {
+	if x != nil {
+		return x.CannotCommit
+	}
+	return false
+}
+
+func (x *RegionReach) GetFenced() bool {
+	if x != nil {
+		return x.Fenced
+	}
+	return false
+}
+
 // ReachRow lists the regions that one region reports as reachable.
 type ReachRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -946,7 +992,11 @@ type ReachRow struct {
 	Age      *durationpb.Duration `protobuf:"bytes,3,opt,name=age,proto3" json:"age,omitempty"`
 	Seen     []*ReachSeen         `protobuf:"bytes,4,rep,name=seen,proto3" json:"seen,omitempty"`
 	// The clock of the responding region at the time of the response.
-	Clock         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=clock,proto3" json:"clock,omitempty"`
+	Clock *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=clock,proto3" json:"clock,omitempty"`
+	// True if the responding server cannot commit writes. Used between regions.
+	CannotCommit bool `protobuf:"varint,6,opt,name=cannot_commit,json=cannotCommit,proto3" json:"cannot_commit,omitempty"`
+	// True if the responding region is healing or has a clone. Used between regions.
+	Fenced        bool `protobuf:"varint,7,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1014,6 +1064,20 @@ func (x *ReachRow) GetClock() *timestamppb.Timestamp {
 		return x.Clock
 	}
 	return nil
+}
+
+func (x *ReachRow) GetCannotCommit() bool {
+	if x != nil {
+		return x.CannotCommit
+	}
+	return false
+}
+
+func (x *ReachRow) GetFenced() bool {
+	if x != nil {
+		return x.Fenced
+	}
+	return false
 }
 
 type ReachSeen struct {
@@ -5202,7 +5266,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x05nodes\x18\x05 \x03(\v2\x1a.supercluster.v1.NodeClockR\x05nodes\"R\n" +
 	"\tNodeClock\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x121\n" +
-	"\x06offset\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06offset\"\xf1\x05\n" +
+	"\x06offset\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06offset\"\x9a\a\n" +
 	"\vRegionReach\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\tR\bregionId\x121\n" +
@@ -5224,13 +5288,21 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x06steady\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x06steady\x12\x1f\n" +
 	"\vprobe_error\x18\x11 \x01(\tR\n" +
 	"probeError\x12<\n" +
-	"\fclock_offset\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\vclockOffset\"\xce\x01\n" +
+	"\fclock_offset\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\vclockOffset\x12\x16\n" +
+	"\x06frozen\x18\x13 \x01(\bR\x06frozen\x128\n" +
+	"\n" +
+	"frozen_for\x18\x14 \x01(\v2\x19.google.protobuf.DurationR\tfrozenFor\x12\x18\n" +
+	"\afreezes\x18\x15 \x01(\rR\afreezes\x12#\n" +
+	"\rcannot_commit\x18\x16 \x01(\bR\fcannotCommit\x12\x16\n" +
+	"\x06fenced\x18\x17 \x01(\bR\x06fenced\"\x8b\x02\n" +
 	"\bReachRow\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\tR\bregionId\x12+\n" +
 	"\x03age\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12.\n" +
 	"\x04seen\x18\x04 \x03(\v2\x1a.supercluster.v1.ReachSeenR\x04seen\x120\n" +
-	"\x05clock\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05clock\"\x94\x01\n" +
+	"\x05clock\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05clock\x12#\n" +
+	"\rcannot_commit\x18\x06 \x01(\bR\fcannotCommit\x12\x16\n" +
+	"\x06fenced\x18\a \x01(\bR\x06fenced\"\x94\x01\n" +
 	"\tReachSeen\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x1b\n" +
 	"\tregion_id\x18\x02 \x01(\tR\bregionId\x12\x18\n" +
@@ -5719,112 +5791,113 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	80,  // 29: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
 	80,  // 30: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
 	80,  // 31: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	80,  // 32: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
-	11,  // 33: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	78,  // 34: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	80,  // 35: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	78,  // 36: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	77,  // 37: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	80,  // 38: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	78,  // 39: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	80,  // 40: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
-	16,  // 41: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
-	18,  // 42: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
-	19,  // 43: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	80,  // 44: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
-	20,  // 45: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
-	19,  // 46: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
-	19,  // 47: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	80,  // 48: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
-	26,  // 49: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
-	18,  // 50: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
-	31,  // 51: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	80,  // 52: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	78,  // 53: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	35,  // 54: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
-	80,  // 55: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
-	34,  // 56: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
-	36,  // 57: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
-	60,  // 58: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
-	34,  // 59: supercluster.v1.JoinFederationRequest.invitation:type_name -> supercluster.v1.Invitation
-	41,  // 60: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
-	36,  // 61: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
-	60,  // 62: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
-	78,  // 63: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
-	81,  // 64: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
-	77,  // 65: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
-	60,  // 66: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
-	76,  // 67: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
-	34,  // 68: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
-	34,  // 69: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
-	14,  // 70: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
-	14,  // 71: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	80,  // 72: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	82,  // 73: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	77,  // 74: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
-	5,   // 75: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	83,  // 76: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
-	84,  // 77: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
-	60,  // 78: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
-	60,  // 79: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
-	60,  // 80: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	67,  // 81: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
-	78,  // 82: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
-	80,  // 83: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	69,  // 84: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	85,  // 85: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	86,  // 86: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
-	73,  // 87: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	44,  // 88: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
-	73,  // 89: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	43,  // 90: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
-	73,  // 91: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	77,  // 92: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,   // 93: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15,  // 94: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21,  // 95: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23,  // 96: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25,  // 97: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28,  // 98: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30,  // 99: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33,  // 100: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	46,  // 101: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	37,  // 102: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
-	39,  // 103: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
-	48,  // 104: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	50,  // 105: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	52,  // 106: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	54,  // 107: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	56,  // 108: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	58,  // 109: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	61,  // 110: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	63,  // 111: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	65,  // 112: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,   // 113: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17,  // 114: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22,  // 115: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24,  // 116: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27,  // 117: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29,  // 118: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32,  // 119: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	45,  // 120: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	47,  // 121: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	38,  // 122: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
-	40,  // 123: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
-	49,  // 124: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	51,  // 125: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	53,  // 126: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	55,  // 127: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	57,  // 128: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	59,  // 129: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	62,  // 130: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	64,  // 131: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	66,  // 132: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	113, // [113:133] is the sub-list for method output_type
-	93,  // [93:113] is the sub-list for method input_type
-	93,  // [93:93] is the sub-list for extension type_name
-	93,  // [93:93] is the sub-list for extension extendee
-	0,   // [0:93] is the sub-list for field type_name
+	80,  // 32: supercluster.v1.RegionReach.frozen_for:type_name -> google.protobuf.Duration
+	80,  // 33: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	11,  // 34: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
+	78,  // 35: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	80,  // 36: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	78,  // 37: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	77,  // 38: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	80,  // 39: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	78,  // 40: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	80,  // 41: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	16,  // 42: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
+	18,  // 43: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
+	19,  // 44: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
+	80,  // 45: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	20,  // 46: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
+	19,  // 47: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
+	19,  // 48: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
+	80,  // 49: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	26,  // 50: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
+	18,  // 51: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
+	31,  // 52: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
+	80,  // 53: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	78,  // 54: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	35,  // 55: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
+	80,  // 56: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
+	34,  // 57: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
+	36,  // 58: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
+	60,  // 59: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
+	34,  // 60: supercluster.v1.JoinFederationRequest.invitation:type_name -> supercluster.v1.Invitation
+	41,  // 61: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
+	36,  // 62: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
+	60,  // 63: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
+	78,  // 64: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
+	81,  // 65: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
+	77,  // 66: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
+	60,  // 67: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
+	76,  // 68: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
+	34,  // 69: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
+	34,  // 70: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
+	14,  // 71: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
+	14,  // 72: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
+	80,  // 73: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	82,  // 74: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	77,  // 75: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	5,   // 76: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
+	83,  // 77: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
+	84,  // 78: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	60,  // 79: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
+	60,  // 80: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
+	60,  // 81: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
+	67,  // 82: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
+	78,  // 83: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
+	80,  // 84: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	69,  // 85: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	85,  // 86: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	86,  // 87: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
+	73,  // 88: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	44,  // 89: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
+	73,  // 90: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	43,  // 91: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
+	73,  // 92: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	77,  // 93: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,   // 94: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15,  // 95: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21,  // 96: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23,  // 97: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25,  // 98: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28,  // 99: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30,  // 100: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33,  // 101: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	46,  // 102: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	37,  // 103: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
+	39,  // 104: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
+	48,  // 105: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	50,  // 106: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	52,  // 107: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	54,  // 108: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	56,  // 109: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	58,  // 110: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	61,  // 111: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	63,  // 112: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	65,  // 113: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,   // 114: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17,  // 115: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22,  // 116: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24,  // 117: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27,  // 118: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29,  // 119: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32,  // 120: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	45,  // 121: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	47,  // 122: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	38,  // 123: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
+	40,  // 124: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
+	49,  // 125: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	51,  // 126: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	53,  // 127: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	55,  // 128: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	57,  // 129: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	59,  // 130: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	62,  // 131: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	64,  // 132: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	66,  // 133: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	114, // [114:134] is the sub-list for method output_type
+	94,  // [94:114] is the sub-list for method input_type
+	94,  // [94:94] is the sub-list for extension type_name
+	94,  // [94:94] is the sub-list for extension extendee
+	0,   // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
