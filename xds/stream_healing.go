@@ -69,3 +69,9 @@ func healingWarnings(s *session) []string {
 	}
 	return []string{fmt.Sprintf("the proxy keeps its version of %d of its protected hosts while the region is fenced: see `supercluster federation status`", kept)}
 }
+
+// Recovering reports whether the region may have older data than its proxies, which should then use another region.
+func (s *Server) Recovering() bool {
+	phase, _ := outdated.GateOf(s.cfg.Store).Phase()
+	return phase.Recovering()
+}
