@@ -48,4 +48,5 @@ const (
 	Load           uint8 = 42 // federation: deliver the shares that depend on load, and get the rates of the node's clients
 	DrainSample    uint8 = 43 // drain: get the responses that the node's proxies have reported for each service
 	Timeline       uint8 = 44 // timeline: get what the node has recorded about a service
+	Recovery       uint8 = 52 // federation: get from the leader whether the region has caught up with its peers
 )
