@@ -37,6 +37,8 @@ type View struct {
 	// acme has the keys of the certificates with ACME settings, and challenges those of all regions. Both are indexed by packed key.
 	acme       *tree.Map[string, record.Key]
 	challenges *tree.Map[string, *Challenges]
+	// drainRevision is the revision of the record at DrainKey.
+	drainRevision uint64
 	// failovers is replaced with each change of a failover policy, and is nil before the first.
 	failovers *byte
 	// virtual indexes the virtual addresses of all services.

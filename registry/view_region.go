@@ -343,7 +343,7 @@ var shownSettings = Shown{
 		if r.Key != DrainKey {
 			return inPolicy.set(s, r)
 		}
-		s.next.drains, s.changes.Drains = &pb.DrainState{}, true
+		s.next.drains, s.next.drainRevision, s.changes.Drains = &pb.DrainState{}, r.ModifyRevision, true
 		return proto.Unmarshal(r.Value, s.next.drains) == nil
 	},
 	func(s *step, k record.Key, revision uint64) {
@@ -358,6 +358,9 @@ var shownSettings = Shown{
 
 // DrainsOf returns the drains of a view, the newest first. They must not be modified.
 func DrainsOf(v *View) []*pb.Drain { return v.drains.GetDrains() }
+
+// DrainRevision returns the system revision of the last change of the drains, or 0 if there has never been a drain.
+func DrainRevision(v *View) uint64 { return v.drainRevision }
 
 // WithDrains returns a view that has other drains, for a preview.
 func WithDrains(v *View, drains []*pb.Drain) *View {

@@ -9486,7 +9486,7 @@ components:
                     format: uint32
                 paused_by:
                     type: string
-                    description: The region whose callers got more errors, if that has stopped the drain.
+                    description: The region whose callers got more errors, if that has stopped the drain and returned it to its last good step.
                 replaced:
                     type: boolean
                     description: True if a later order has replaced it in some or all namespaces.
@@ -9507,6 +9507,9 @@ components:
                     items:
                         type: string
                     description: 'Only in responses: the member regions that have not confirmed the current step.'
+                verify:
+                    type: boolean
+                    description: True if errors can also undo the last step. The state then stays `draining` until that step has been verified.
             description: |-
                 Drain is an order to move traffic away from a region or a zone, or back, and its state in one region.
                  DrainService refers to regions by name. Stored drains and region documents have their IDs.
@@ -15681,7 +15684,10 @@ components:
                     type: array
                     items:
                         type: string
-                    description: 'For secrets: the first 100 names, if the caller may list the secrets of the namespace.'
+                    description: The first 100 names, if the caller may list that kind in the namespace. Keys are not named.
+                reason:
+                    type: string
+                    description: For a retirement, why these services or routes would stop working. Empty for records that have no copy.
         RecoveredIncarnation:
             type: object
             properties:
@@ -16069,7 +16075,7 @@ components:
                 services:
                     allOf:
                         - $ref: '#/components/schemas/RegionLoss'
-                    description: The services that have instances in no other region.
+                    description: The services that have instances in the region, and no healthy one in any other.
                 backup_age:
                     pattern: ^-?(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
@@ -16077,6 +16083,14 @@ components:
                 backup_error:
                     type: string
                     description: The reason why a backup may exist that `backup_age` does not reflect.
+                keys:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The keys, including those of the Consul and etcd APIs. They are never replicated, and are not named.
+                other:
+                    allOf:
+                        - $ref: '#/components/schemas/RegionLoss'
+                    description: The other records that are never replicated, such as webhooks and prepared queries. Each name starts with its kind.
             description: RegionReadiness is what the loss of one region would cost. An absent category is unknown.
         RegionSetup:
             type: object
@@ -16499,7 +16513,7 @@ components:
                     description: The name or ID of the new home.
                 force:
                     type: boolean
-                    description: Proceeds although keys or secrets exist only in this region.
+                    description: Proceeds although services or records would be lost.
                 dry_run:
                     type: boolean
                     description: Runs the checks and changes nothing.

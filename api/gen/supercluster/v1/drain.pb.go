@@ -356,7 +356,7 @@ type Drain struct {
 	FromPercent uint32 `protobuf:"varint,10,opt,name=from_percent,json=fromPercent,proto3" json:"from_percent,omitempty"`
 	// The percentage of the traffic that is moved away now.
 	Percent uint32 `protobuf:"varint,11,opt,name=percent,proto3" json:"percent,omitempty"`
-	// The region whose callers got more errors, if that has stopped the drain.
+	// The region whose callers got more errors, if that has stopped the drain and returned it to its last good step.
 	PausedBy string `protobuf:"bytes,12,opt,name=paused_by,json=pausedBy,proto3" json:"paused_by,omitempty"`
 	// True if a later order has replaced it in some or all namespaces.
 	Replaced bool `protobuf:"varint,13,opt,name=replaced,proto3" json:"replaced,omitempty"`
@@ -367,7 +367,9 @@ type Drain struct {
 	// Only in responses: `draining`, `drained`, `paused`, `undraining`, `aborted` or `ended`.
 	State string `protobuf:"bytes,16,opt,name=state,proto3" json:"state,omitempty"`
 	// Only in responses: the member regions that have not confirmed the current step.
-	Pending       []string `protobuf:"bytes,17,rep,name=pending,proto3" json:"pending,omitempty"`
+	Pending []string `protobuf:"bytes,17,rep,name=pending,proto3" json:"pending,omitempty"`
+	// True if errors can also undo the last step. The state then stays `draining` until that step has been verified.
+	Verify        bool `protobuf:"varint,18,opt,name=verify,proto3" json:"verify,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -519,6 +521,13 @@ func (x *Drain) GetPending() []string {
 		return x.Pending
 	}
 	return nil
+}
+
+func (x *Drain) GetVerify() bool {
+	if x != nil {
+		return x.Verify
+	}
+	return false
 }
 
 // DrainState is the record of the drains that a region applies to its callers. It never appears in the API.
@@ -1260,7 +1269,7 @@ const file_supercluster_v1_drain_proto_rawDesc = "" +
 	"\x0fGetDrainRequest\x12\x19\n" +
 	"\x02id\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18 R\x02id\"H\n" +
 	"\x10GetDrainResponse\x124\n" +
-	"\x06report\x18\x01 \x01(\v2\x1c.supercluster.v1.DrainReportR\x06report\"\x93\x04\n" +
+	"\x06report\x18\x01 \x01(\v2\x1c.supercluster.v1.DrainReportR\x06report\"\xab\x04\n" +
 	"\x05Drain\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x12\n" +
@@ -1281,7 +1290,8 @@ const file_supercluster_v1_drain_proto_rawDesc = "" +
 	"namespaces\x18\x0f \x03(\x06R\n" +
 	"namespaces\x12\x14\n" +
 	"\x05state\x18\x10 \x01(\tR\x05state\x12\x18\n" +
-	"\apending\x18\x11 \x03(\tR\apending\"<\n" +
+	"\apending\x18\x11 \x03(\tR\apending\x12\x16\n" +
+	"\x06verify\x18\x12 \x01(\bR\x06verify\"<\n" +
 	"\n" +
 	"DrainState\x12.\n" +
 	"\x06drains\x18\x01 \x03(\v2\x16.supercluster.v1.DrainR\x06drains\"\xae\x01\n" +

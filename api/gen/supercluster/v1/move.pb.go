@@ -331,7 +331,7 @@ type RetireRegionRequest struct {
 	Region string `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	// The name or ID of the new home.
 	To string `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
-	// Proceeds although keys or secrets exist only in this region.
+	// Proceeds although services or records would be lost.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	// Runs the checks and changes nothing.
 	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
@@ -650,8 +650,10 @@ type RecordCount struct {
 	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Kind      string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	Count     uint64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
-	// For secrets: the first 100 names, if the caller may list the secrets of the namespace.
-	Names         []string `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
+	// The first 100 names, if the caller may list that kind in the namespace. Keys are not named.
+	Names []string `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`
+	// For a retirement, why these services or routes would stop working. Empty for records that have no copy.
+	Reason        string `protobuf:"bytes,10,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +721,13 @@ func (x *RecordCount) GetNames() []string {
 		return x.Names
 	}
 	return nil
+}
+
+func (x *RecordCount) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 // MoveCall is a call between regions about one placement. It never appears in the API.
@@ -1067,13 +1076,15 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x04from\x18\x04 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x05 \x01(\tR\x02to\x12\x18\n" +
 	"\arecords\x18\x06 \x01(\x04R\arecords\x12\x0e\n" +
-	"\x02id\x18\a \x01(\x03R\x02id\"\x83\x01\n" +
+	"\x02id\x18\a \x01(\x03R\x02id\"\x9b\x01\n" +
 	"\vRecordCount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05names\x18\x05 \x03(\tR\x05names\"\xe0\x02\n" +
+	"\x05names\x18\x05 \x03(\tR\x05names\x12\x16\n" +
+	"\x06reason\x18\n" +
+	" \x01(\tR\x06reason\"\xe0\x02\n" +
 	"\bMoveCall\x128\n" +
 	"\x06action\x18\x01 \x01(\x0e2 .supercluster.v1.MoveCall.ActionR\x06action\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\fR\x06tenant\x12\x1c\n" +

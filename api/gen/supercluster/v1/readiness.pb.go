@@ -125,12 +125,16 @@ type RegionReadiness struct {
 	Certificates *RegionLoss `protobuf:"bytes,7,opt,name=certificates,proto3" json:"certificates,omitempty"`
 	// The tokens that work in no other region, except logins and expired tokens.
 	Tokens *RegionLoss `protobuf:"bytes,8,opt,name=tokens,proto3" json:"tokens,omitempty"`
-	// The services that have instances in no other region.
+	// The services that have instances in the region, and no healthy one in any other.
 	Services *RegionLoss `protobuf:"bytes,9,opt,name=services,proto3" json:"services,omitempty"`
 	// The time since the newest moment that a backup can restore. Absent if no backup is known.
 	BackupAge *durationpb.Duration `protobuf:"bytes,10,opt,name=backup_age,json=backupAge,proto3" json:"backup_age,omitempty"`
 	// The reason why a backup may exist that `backup_age` does not reflect.
-	BackupError   string `protobuf:"bytes,11,opt,name=backup_error,json=backupError,proto3" json:"backup_error,omitempty"`
+	BackupError string `protobuf:"bytes,11,opt,name=backup_error,json=backupError,proto3" json:"backup_error,omitempty"`
+	// The keys, including those of the Consul and etcd APIs. They are never replicated, and are not named.
+	Keys *RegionLoss `protobuf:"bytes,12,opt,name=keys,proto3" json:"keys,omitempty"`
+	// The other records that are never replicated, such as webhooks and prepared queries. Each name starts with its kind.
+	Other         *RegionLoss `protobuf:"bytes,13,opt,name=other,proto3" json:"other,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -242,6 +246,20 @@ func (x *RegionReadiness) GetBackupError() string {
 	return ""
 }
 
+func (x *RegionReadiness) GetKeys() *RegionLoss {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *RegionReadiness) GetOther() *RegionLoss {
+	if x != nil {
+		return x.Other
+	}
+	return nil
+}
+
 // RegionLoss counts the items of one category.
 type RegionLoss struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -304,7 +322,7 @@ const file_supercluster_v1_readiness_proto_rawDesc = "" +
 	"\x1fsupercluster/v1/readiness.proto\x12\x0fsupercluster.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\"\x15\n" +
 	"\x13GetReadinessRequest\"R\n" +
 	"\x14GetReadinessResponse\x12:\n" +
-	"\aregions\x18\x01 \x03(\v2 .supercluster.v1.RegionReadinessR\aregions\"\x88\x04\n" +
+	"\aregions\x18\x01 \x03(\v2 .supercluster.v1.RegionReadinessR\aregions\"\xec\x04\n" +
 	"\x0fRegionReadiness\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
 	"\x05local\x18\x02 \x01(\bR\x05local\x12\x14\n" +
@@ -320,7 +338,9 @@ const file_supercluster_v1_readiness_proto_rawDesc = "" +
 	"\n" +
 	"backup_age\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\tbackupAge\x12!\n" +
-	"\fbackup_error\x18\v \x01(\tR\vbackupError\"8\n" +
+	"\fbackup_error\x18\v \x01(\tR\vbackupError\x12/\n" +
+	"\x04keys\x18\f \x01(\v2\x1b.supercluster.v1.RegionLossR\x04keys\x121\n" +
+	"\x05other\x18\r \x01(\v2\x1b.supercluster.v1.RegionLossR\x05other\"8\n" +
 	"\n" +
 	"RegionLoss\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x14\n" +
@@ -350,21 +370,23 @@ var file_supercluster_v1_readiness_proto_goTypes = []any{
 	(*durationpb.Duration)(nil),  // 4: google.protobuf.Duration
 }
 var file_supercluster_v1_readiness_proto_depIdxs = []int32{
-	2, // 0: supercluster.v1.GetReadinessResponse.regions:type_name -> supercluster.v1.RegionReadiness
-	3, // 1: supercluster.v1.RegionReadiness.homes:type_name -> supercluster.v1.RegionLoss
-	3, // 2: supercluster.v1.RegionReadiness.namespaces:type_name -> supercluster.v1.RegionLoss
-	3, // 3: supercluster.v1.RegionReadiness.secrets:type_name -> supercluster.v1.RegionLoss
-	3, // 4: supercluster.v1.RegionReadiness.certificates:type_name -> supercluster.v1.RegionLoss
-	3, // 5: supercluster.v1.RegionReadiness.tokens:type_name -> supercluster.v1.RegionLoss
-	3, // 6: supercluster.v1.RegionReadiness.services:type_name -> supercluster.v1.RegionLoss
-	4, // 7: supercluster.v1.RegionReadiness.backup_age:type_name -> google.protobuf.Duration
-	0, // 8: supercluster.v1.ReadinessService.GetReadiness:input_type -> supercluster.v1.GetReadinessRequest
-	1, // 9: supercluster.v1.ReadinessService.GetReadiness:output_type -> supercluster.v1.GetReadinessResponse
-	9, // [9:10] is the sub-list for method output_type
-	8, // [8:9] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	2,  // 0: supercluster.v1.GetReadinessResponse.regions:type_name -> supercluster.v1.RegionReadiness
+	3,  // 1: supercluster.v1.RegionReadiness.homes:type_name -> supercluster.v1.RegionLoss
+	3,  // 2: supercluster.v1.RegionReadiness.namespaces:type_name -> supercluster.v1.RegionLoss
+	3,  // 3: supercluster.v1.RegionReadiness.secrets:type_name -> supercluster.v1.RegionLoss
+	3,  // 4: supercluster.v1.RegionReadiness.certificates:type_name -> supercluster.v1.RegionLoss
+	3,  // 5: supercluster.v1.RegionReadiness.tokens:type_name -> supercluster.v1.RegionLoss
+	3,  // 6: supercluster.v1.RegionReadiness.services:type_name -> supercluster.v1.RegionLoss
+	4,  // 7: supercluster.v1.RegionReadiness.backup_age:type_name -> google.protobuf.Duration
+	3,  // 8: supercluster.v1.RegionReadiness.keys:type_name -> supercluster.v1.RegionLoss
+	3,  // 9: supercluster.v1.RegionReadiness.other:type_name -> supercluster.v1.RegionLoss
+	0,  // 10: supercluster.v1.ReadinessService.GetReadiness:input_type -> supercluster.v1.GetReadinessRequest
+	1,  // 11: supercluster.v1.ReadinessService.GetReadiness:output_type -> supercluster.v1.GetReadinessResponse
+	11, // [11:12] is the sub-list for method output_type
+	10, // [10:11] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_readiness_proto_init() }
