@@ -1421,6 +1421,34 @@ paths:
                         application/json:
                             schema:
                                 $ref: '#/components/schemas/Error'
+    /api/v1/federation/members:remove:
+        post:
+            tags:
+                - FederationService
+            description: |-
+                RemovePeerEverywhere removes a peer from this region and from its other peers, each of which
+                 authorizes the caller. The response has the outcome in each region. Repeating the call continues
+                 with those that still have the peer.
+            operationId: FederationService_RemovePeerEverywhere
+            requestBody:
+                content:
+                    application/json:
+                        schema:
+                            $ref: '#/components/schemas/RemovePeerEverywhereRequest'
+                required: true
+            responses:
+                "200":
+                    description: OK
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/RemovePeerEverywhereResponse'
+                default:
+                    description: Default error response
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/Error'
     /api/v1/federation/move:
         post:
             tags:
@@ -14667,6 +14695,23 @@ components:
                     description: The age of the local copy of the peer's records. Absent if there has never been any contact.
                 quarantined:
                     type: string
+        PeerRemoval:
+            type: object
+            properties:
+                region:
+                    type: string
+                state:
+                    type: string
+                    description: One of `removed`, `would-remove`, `absent`, `refused`, `unreachable` and `unsupported`.
+                reason:
+                    type: string
+                    description: 'For the last three states: the cause, and what to do.'
+                warnings:
+                    type: array
+                    items:
+                        type: string
+                    description: What the removal hides or ends in that region.
+            description: PeerRemoval is the outcome of RemovePeerEverywhere in one region.
         PeerSetup:
             type: object
             properties:
@@ -16248,6 +16293,29 @@ components:
         RemoveMemberResponse:
             type: object
             properties: {}
+        RemovePeerEverywhereRequest:
+            type: object
+            properties:
+                region:
+                    type: string
+                    description: The name or ID of a peer, or of one that this region has already removed.
+                dry_run:
+                    type: boolean
+                    description: Reports what each region would do, without changing anything.
+        RemovePeerEverywhereResponse:
+            type: object
+            properties:
+                region_id:
+                    type: string
+                    description: The ID of the region to remove.
+                members:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/PeerRemoval'
+                    description: The outcome in each region, starting with this one.
+                complete:
+                    type: boolean
+                    description: True if none of them has the peer any more or, in a dry run, if all of them would remove it.
         RemovePeerRequest:
             type: object
             properties:
@@ -16263,6 +16331,11 @@ components:
                     description: |-
                         Warnings with the number of the peer's routes, config entries and service definitions that the
                          removal hides.
+                remaining:
+                    type: array
+                    items:
+                        type: string
+                    description: The other peers that still have the removed region as a peer, according to their last reports.
         RenameRegionRequest:
             type: object
             properties:
@@ -20248,6 +20321,11 @@ components:
                 incarnation:
                     type: string
                     description: The incarnation of `region` that `revision` belongs to. 0 if the region does not federate.
+                warning:
+                    type: string
+                    description: |-
+                        Set if the write is meant to reach other regions, but `region` is cut off from all of them. The
+                         write is committed, but can be lost with that region or set aside by a takeover.
             description: WriteHeader describes the result of a write.
         WriteOptions:
             type: object

@@ -49,4 +49,5 @@ const (
 	DrainSample    uint8 = 43 // drain: get the responses that the node's proxies have reported for each service
 	Timeline       uint8 = 44 // timeline: get what the node has recorded about a service
 	Recovery       uint8 = 52 // federation: get from the leader whether the region has caught up with its peers
+	Unimported     uint8 = 58 // federation: announce that no peer imports from the region
 )

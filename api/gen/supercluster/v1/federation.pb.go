@@ -3741,7 +3741,9 @@ type RemovePeerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Warnings with the number of the peer's routes, config entries and service definitions that the
 	// removal hides.
-	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The other peers that still have the removed region as a peer, according to their last reports.
+	Remaining     []string `protobuf:"bytes,2,rep,name=remaining,proto3" json:"remaining,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3783,6 +3785,202 @@ func (x *RemovePeerResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *RemovePeerResponse) GetRemaining() []string {
+	if x != nil {
+		return x.Remaining
+	}
+	return nil
+}
+
+type RemovePeerEverywhereRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name or ID of a peer, or of one that this region has already removed.
+	Region string `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// Reports what each region would do, without changing anything.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemovePeerEverywhereRequest) Reset() {
+	*x = RemovePeerEverywhereRequest{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemovePeerEverywhereRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemovePeerEverywhereRequest) ProtoMessage() {}
+
+func (x *RemovePeerEverywhereRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemovePeerEverywhereRequest.ProtoReflect.Descriptor instead.
+func (*RemovePeerEverywhereRequest) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *RemovePeerEverywhereRequest) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *RemovePeerEverywhereRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RemovePeerEverywhereResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the region to remove.
+	RegionId string `protobuf:"bytes,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
+	// The outcome in each region, starting with this one.
+	Members []*PeerRemoval `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
+	// True if none of them has the peer any more or, in a dry run, if all of them would remove it.
+	Complete      bool `protobuf:"varint,3,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemovePeerEverywhereResponse) Reset() {
+	*x = RemovePeerEverywhereResponse{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemovePeerEverywhereResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemovePeerEverywhereResponse) ProtoMessage() {}
+
+func (x *RemovePeerEverywhereResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemovePeerEverywhereResponse.ProtoReflect.Descriptor instead.
+func (*RemovePeerEverywhereResponse) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *RemovePeerEverywhereResponse) GetRegionId() string {
+	if x != nil {
+		return x.RegionId
+	}
+	return ""
+}
+
+func (x *RemovePeerEverywhereResponse) GetMembers() []*PeerRemoval {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *RemovePeerEverywhereResponse) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+// PeerRemoval is the outcome of RemovePeerEverywhere in one region.
+type PeerRemoval struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Region string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// One of `removed`, `would-remove`, `absent`, `refused`, `unreachable` and `unsupported`.
+	State string `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	// For the last three states: the cause, and what to do.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// What the removal hides or ends in that region.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PeerRemoval) Reset() {
+	*x = PeerRemoval{}
+	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PeerRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PeerRemoval) ProtoMessage() {}
+
+func (x *PeerRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PeerRemoval.ProtoReflect.Descriptor instead.
+func (*PeerRemoval) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *PeerRemoval) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *PeerRemoval) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *PeerRemoval) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *PeerRemoval) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type SetRegionCostRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name or ID of a peer.
@@ -3796,7 +3994,7 @@ type SetRegionCostRequest struct {
 
 func (x *SetRegionCostRequest) Reset() {
 	*x = SetRegionCostRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +4006,7 @@ func (x *SetRegionCostRequest) String() string {
 func (*SetRegionCostRequest) ProtoMessage() {}
 
 func (x *SetRegionCostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[50]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +4019,7 @@ func (x *SetRegionCostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionCostRequest.ProtoReflect.Descriptor instead.
 func (*SetRegionCostRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{50}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetRegionCostRequest) GetRegion() string {
@@ -3848,7 +4046,7 @@ type SetRegionCostResponse struct {
 
 func (x *SetRegionCostResponse) Reset() {
 	*x = SetRegionCostResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3860,7 +4058,7 @@ func (x *SetRegionCostResponse) String() string {
 func (*SetRegionCostResponse) ProtoMessage() {}
 
 func (x *SetRegionCostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[51]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3873,7 +4071,7 @@ func (x *SetRegionCostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRegionCostResponse.ProtoReflect.Descriptor instead.
 func (*SetRegionCostResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{51}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetRegionCostResponse) GetCosts() []*RegionCost {
@@ -3892,7 +4090,7 @@ type RenameRegionRequest struct {
 
 func (x *RenameRegionRequest) Reset() {
 	*x = RenameRegionRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3904,7 +4102,7 @@ func (x *RenameRegionRequest) String() string {
 func (*RenameRegionRequest) ProtoMessage() {}
 
 func (x *RenameRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[52]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3917,7 +4115,7 @@ func (x *RenameRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRegionRequest.ProtoReflect.Descriptor instead.
 func (*RenameRegionRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{52}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RenameRegionRequest) GetName() string {
@@ -3936,7 +4134,7 @@ type RenameRegionResponse struct {
 
 func (x *RenameRegionResponse) Reset() {
 	*x = RenameRegionResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4146,7 @@ func (x *RenameRegionResponse) String() string {
 func (*RenameRegionResponse) ProtoMessage() {}
 
 func (x *RenameRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[53]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4159,7 @@ func (x *RenameRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRegionResponse.ProtoReflect.Descriptor instead.
 func (*RenameRegionResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{53}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RenameRegionResponse) GetRegion() *Region {
@@ -3979,7 +4177,7 @@ type UnfenceRequest struct {
 
 func (x *UnfenceRequest) Reset() {
 	*x = UnfenceRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3991,7 +4189,7 @@ func (x *UnfenceRequest) String() string {
 func (*UnfenceRequest) ProtoMessage() {}
 
 func (x *UnfenceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[54]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4004,7 +4202,7 @@ func (x *UnfenceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceRequest.ProtoReflect.Descriptor instead.
 func (*UnfenceRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{54}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{57}
 }
 
 type UnfenceResponse struct {
@@ -4018,7 +4216,7 @@ type UnfenceResponse struct {
 
 func (x *UnfenceResponse) Reset() {
 	*x = UnfenceResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4030,7 +4228,7 @@ func (x *UnfenceResponse) String() string {
 func (*UnfenceResponse) ProtoMessage() {}
 
 func (x *UnfenceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[55]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4043,7 +4241,7 @@ func (x *UnfenceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceResponse.ProtoReflect.Descriptor instead.
 func (*UnfenceResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{55}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *UnfenceResponse) GetIncarnation() uint64 {
@@ -4077,7 +4275,7 @@ type LinkTenantRequest struct {
 
 func (x *LinkTenantRequest) Reset() {
 	*x = LinkTenantRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4089,7 +4287,7 @@ func (x *LinkTenantRequest) String() string {
 func (*LinkTenantRequest) ProtoMessage() {}
 
 func (x *LinkTenantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[56]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4102,7 +4300,7 @@ func (x *LinkTenantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkTenantRequest.ProtoReflect.Descriptor instead.
 func (*LinkTenantRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{56}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LinkTenantRequest) GetTenant() string {
@@ -4150,7 +4348,7 @@ type LinkTenantResponse struct {
 
 func (x *LinkTenantResponse) Reset() {
 	*x = LinkTenantResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4162,7 +4360,7 @@ func (x *LinkTenantResponse) String() string {
 func (*LinkTenantResponse) ProtoMessage() {}
 
 func (x *LinkTenantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[57]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4175,7 +4373,7 @@ func (x *LinkTenantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkTenantResponse.ProtoReflect.Descriptor instead.
 func (*LinkTenantResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{57}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LinkTenantResponse) GetWarnings() []string {
@@ -4220,7 +4418,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4232,7 +4430,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[58]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4245,7 +4443,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{58}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Placement) GetTenant() string {
@@ -4302,7 +4500,7 @@ type PutPlacementRequest struct {
 
 func (x *PutPlacementRequest) Reset() {
 	*x = PutPlacementRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4314,7 +4512,7 @@ func (x *PutPlacementRequest) String() string {
 func (*PutPlacementRequest) ProtoMessage() {}
 
 func (x *PutPlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[59]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4327,7 +4525,7 @@ func (x *PutPlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPlacementRequest.ProtoReflect.Descriptor instead.
 func (*PutPlacementRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{59}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *PutPlacementRequest) GetPlacement() *Placement {
@@ -4355,7 +4553,7 @@ type PutPlacementResponse struct {
 
 func (x *PutPlacementResponse) Reset() {
 	*x = PutPlacementResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4565,7 @@ func (x *PutPlacementResponse) String() string {
 func (*PutPlacementResponse) ProtoMessage() {}
 
 func (x *PutPlacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[60]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4578,7 @@ func (x *PutPlacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPlacementResponse.ProtoReflect.Descriptor instead.
 func (*PutPlacementResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{60}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *PutPlacementResponse) GetPlacement() *Placement {
@@ -4411,7 +4609,7 @@ type DeletePlacementRequest struct {
 
 func (x *DeletePlacementRequest) Reset() {
 	*x = DeletePlacementRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[61]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4423,7 +4621,7 @@ func (x *DeletePlacementRequest) String() string {
 func (*DeletePlacementRequest) ProtoMessage() {}
 
 func (x *DeletePlacementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[61]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4436,7 +4634,7 @@ func (x *DeletePlacementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePlacementRequest.ProtoReflect.Descriptor instead.
 func (*DeletePlacementRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{61}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeletePlacementRequest) GetTenant() string {
@@ -4477,7 +4675,7 @@ type DeletePlacementResponse struct {
 
 func (x *DeletePlacementResponse) Reset() {
 	*x = DeletePlacementResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[62]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4489,7 +4687,7 @@ func (x *DeletePlacementResponse) String() string {
 func (*DeletePlacementResponse) ProtoMessage() {}
 
 func (x *DeletePlacementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[62]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4502,7 +4700,7 @@ func (x *DeletePlacementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePlacementResponse.ProtoReflect.Descriptor instead.
 func (*DeletePlacementResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{62}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeletePlacementResponse) GetWarnings() []string {
@@ -4521,7 +4719,7 @@ type ListPlacementsRequest struct {
 
 func (x *ListPlacementsRequest) Reset() {
 	*x = ListPlacementsRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[63]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4533,7 +4731,7 @@ func (x *ListPlacementsRequest) String() string {
 func (*ListPlacementsRequest) ProtoMessage() {}
 
 func (x *ListPlacementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[63]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4546,7 +4744,7 @@ func (x *ListPlacementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPlacementsRequest.ProtoReflect.Descriptor instead.
 func (*ListPlacementsRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{63}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ListPlacementsRequest) GetTenant() string {
@@ -4567,7 +4765,7 @@ type ListPlacementsResponse struct {
 
 func (x *ListPlacementsResponse) Reset() {
 	*x = ListPlacementsResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[64]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4579,7 +4777,7 @@ func (x *ListPlacementsResponse) String() string {
 func (*ListPlacementsResponse) ProtoMessage() {}
 
 func (x *ListPlacementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[64]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4592,7 +4790,7 @@ func (x *ListPlacementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPlacementsResponse.ProtoReflect.Descriptor instead.
 func (*ListPlacementsResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{64}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListPlacementsResponse) GetPlacements() []*Placement {
@@ -4631,7 +4829,7 @@ type HomeChange struct {
 
 func (x *HomeChange) Reset() {
 	*x = HomeChange{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4643,7 +4841,7 @@ func (x *HomeChange) String() string {
 func (*HomeChange) ProtoMessage() {}
 
 func (x *HomeChange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[65]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4656,7 +4854,7 @@ func (x *HomeChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HomeChange.ProtoReflect.Descriptor instead.
 func (*HomeChange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{65}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *HomeChange) GetTenant() string {
@@ -4759,7 +4957,7 @@ type ForwardedCall struct {
 
 func (x *ForwardedCall) Reset() {
 	*x = ForwardedCall{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4969,7 @@ func (x *ForwardedCall) String() string {
 func (*ForwardedCall) ProtoMessage() {}
 
 func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[66]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4982,7 @@ func (x *ForwardedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedCall.ProtoReflect.Descriptor instead.
 func (*ForwardedCall) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{66}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ForwardedCall) GetPrincipal() string {
@@ -4895,7 +5093,7 @@ type ForwardedScope struct {
 
 func (x *ForwardedScope) Reset() {
 	*x = ForwardedScope{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4907,7 +5105,7 @@ func (x *ForwardedScope) String() string {
 func (*ForwardedScope) ProtoMessage() {}
 
 func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[67]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4920,7 +5118,7 @@ func (x *ForwardedScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardedScope.ProtoReflect.Descriptor instead.
 func (*ForwardedScope) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{67}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ForwardedScope) GetRole() string {
@@ -4969,7 +5167,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4981,7 +5179,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[68]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4994,7 +5192,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{68}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *JoinRequest) GetSecret() []byte {
@@ -5045,7 +5243,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5057,7 +5255,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[69]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5070,7 +5268,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{69}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *JoinResponse) GetRegion() *SignedRegion {
@@ -5108,7 +5306,7 @@ type AddressExchange struct {
 
 func (x *AddressExchange) Reset() {
 	*x = AddressExchange{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5120,7 +5318,7 @@ func (x *AddressExchange) String() string {
 func (*AddressExchange) ProtoMessage() {}
 
 func (x *AddressExchange) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[70]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5133,7 +5331,7 @@ func (x *AddressExchange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressExchange.ProtoReflect.Descriptor instead.
 func (*AddressExchange) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{70}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AddressExchange) GetRegion() *SignedRegion {
@@ -5164,7 +5362,7 @@ type SignedRegion struct {
 
 func (x *SignedRegion) Reset() {
 	*x = SignedRegion{}
-	mi := &file_supercluster_v1_federation_proto_msgTypes[71]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5176,7 +5374,7 @@ func (x *SignedRegion) String() string {
 func (*SignedRegion) ProtoMessage() {}
 
 func (x *SignedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_federation_proto_msgTypes[71]
+	mi := &file_supercluster_v1_federation_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5189,7 +5387,7 @@ func (x *SignedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignedRegion.ProtoReflect.Descriptor instead.
 func (*SignedRegion) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{71}
+	return file_supercluster_v1_federation_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SignedRegion) GetDocument() []byte {
@@ -5517,9 +5715,22 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x11ListPeersResponse\x12+\n" +
 	"\x05peers\x18\x01 \x03(\v2\x15.supercluster.v1.PeerR\x05peers\"4\n" +
 	"\x11RemovePeerRequest\x12\x1f\n" +
-	"\x06region\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06region\"0\n" +
+	"\x06region\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x10\x01R\x06region\"N\n" +
 	"\x12RemovePeerResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"v\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\x12\x1c\n" +
+	"\tremaining\x18\x02 \x03(\tR\tremaining\"Y\n" +
+	"\x1bRemovePeerEverywhereRequest\x12!\n" +
+	"\x06region\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x06region\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x8f\x01\n" +
+	"\x1cRemovePeerEverywhereResponse\x12\x1b\n" +
+	"\tregion_id\x18\x01 \x01(\tR\bregionId\x126\n" +
+	"\amembers\x18\x02 \x03(\v2\x1c.supercluster.v1.PeerRemovalR\amembers\x12\x1a\n" +
+	"\bcomplete\x18\x03 \x01(\bR\bcomplete\"o\n" +
+	"\vPeerRemoval\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"v\n" +
 	"\x14SetRegionCostRequest\x12!\n" +
 	"\x06region\x18\x01 \x01(\tB\t\xbaH\x06r\x04\x10\x01\x18?R\x06region\x12;\n" +
 	"\x04cost\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\f\xbaH\t\xaa\x01\x06\"\x02\b\n" +
@@ -5628,7 +5839,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x17REACH_STATE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eREACH_STATE_UP\x10\x01\x12\x17\n" +
 	"\x13REACH_STATE_SUSPECT\x10\x02\x12\x14\n" +
-	"\x10REACH_STATE_AWAY\x10\x032\xef\x14\n" +
+	"\x10REACH_STATE_AWAY\x10\x032\x93\x16\n" +
 	"\x11FederationService\x12z\n" +
 	"\rGetFederation\x12%.supercluster.v1.GetFederationRequest\x1a&.supercluster.v1.GetFederationResponse\"\x1a\x82\xd3\xe4\x93\x02\x14\x12\x12/api/v1/federation\x12t\n" +
 	"\tListLinks\x12!.supercluster.v1.ListLinksRequest\x1a\".supercluster.v1.ListLinksResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/federation/links\x12\x80\x01\n" +
@@ -5644,7 +5855,8 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x0eJoinFederation\x12&.supercluster.v1.JoinFederationRequest\x1a'.supercluster.v1.JoinFederationResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/federation/members:join\x12t\n" +
 	"\tListPeers\x12!.supercluster.v1.ListPeersRequest\x1a\".supercluster.v1.ListPeersResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/federation/peers\x12\x80\x01\n" +
 	"\n" +
-	"RemovePeer\x12\".supercluster.v1.RemovePeerRequest\x1a#.supercluster.v1.RemovePeerResponse\")\x82\xd3\xe4\x93\x02#*!/api/v1/federation/peers/{region}\x12\x83\x01\n" +
+	"RemovePeer\x12\".supercluster.v1.RemovePeerRequest\x1a#.supercluster.v1.RemovePeerResponse\")\x82\xd3\xe4\x93\x02#*!/api/v1/federation/peers/{region}\x12\xa1\x01\n" +
+	"\x14RemovePeerEverywhere\x12,.supercluster.v1.RemovePeerEverywhereRequest\x1a-.supercluster.v1.RemovePeerEverywhereResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/federation/members:remove\x12\x83\x01\n" +
 	"\rSetRegionCost\x12%.supercluster.v1.SetRegionCostRequest\x1a&.supercluster.v1.SetRegionCostResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/api/v1/federation/costs\x12\x7f\n" +
 	"\fRenameRegion\x12$.supercluster.v1.RenameRegionRequest\x1a%.supercluster.v1.RenameRegionResponse\"\"\x82\xd3\xe4\x93\x02\x1c:\x01*\"\x17/api/v1/federation/name\x12s\n" +
 	"\aUnfence\x12\x1f.supercluster.v1.UnfenceRequest\x1a .supercluster.v1.UnfenceResponse\"%\x82\xd3\xe4\x93\x02\x1f:\x01*\"\x1a/api/v1/federation/unfence\x12\x81\x01\n" +
@@ -5668,100 +5880,103 @@ func file_supercluster_v1_federation_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_federation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 75)
+var file_supercluster_v1_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 78)
 var file_supercluster_v1_federation_proto_goTypes = []any{
-	(Fence)(0),                       // 0: supercluster.v1.Fence
-	(ReachState)(0),                  // 1: supercluster.v1.ReachState
-	(*GetFederationRequest)(nil),     // 2: supercluster.v1.GetFederationRequest
-	(*GetFederationResponse)(nil),    // 3: supercluster.v1.GetFederationResponse
-	(*FederationProblem)(nil),        // 4: supercluster.v1.FederationProblem
-	(*Recovery)(nil),                 // 5: supercluster.v1.Recovery
-	(*StoredRecovery)(nil),           // 6: supercluster.v1.StoredRecovery
-	(*Reachability)(nil),             // 7: supercluster.v1.Reachability
-	(*NodeClock)(nil),                // 8: supercluster.v1.NodeClock
-	(*RegionReach)(nil),              // 9: supercluster.v1.RegionReach
-	(*ReachRow)(nil),                 // 10: supercluster.v1.ReachRow
-	(*ReachSeen)(nil),                // 11: supercluster.v1.ReachSeen
-	(*Healing)(nil),                  // 12: supercluster.v1.Healing
-	(*Disagreement)(nil),             // 13: supercluster.v1.Disagreement
-	(*Peer)(nil),                     // 14: supercluster.v1.Peer
-	(*ListLinksRequest)(nil),         // 15: supercluster.v1.ListLinksRequest
-	(*Link)(nil),                     // 16: supercluster.v1.Link
-	(*ListLinksResponse)(nil),        // 17: supercluster.v1.ListLinksResponse
-	(*Term)(nil),                     // 18: supercluster.v1.Term
-	(*Channel)(nil),                  // 19: supercluster.v1.Channel
-	(*ChannelStatus)(nil),            // 20: supercluster.v1.ChannelStatus
-	(*ListChannelsRequest)(nil),      // 21: supercluster.v1.ListChannelsRequest
-	(*ListChannelsResponse)(nil),     // 22: supercluster.v1.ListChannelsResponse
-	(*PutChannelRequest)(nil),        // 23: supercluster.v1.PutChannelRequest
-	(*PutChannelResponse)(nil),       // 24: supercluster.v1.PutChannelResponse
-	(*VerifyRequest)(nil),            // 25: supercluster.v1.VerifyRequest
-	(*VerifyResult)(nil),             // 26: supercluster.v1.VerifyResult
-	(*VerifyResponse)(nil),           // 27: supercluster.v1.VerifyResponse
-	(*PutImportRequest)(nil),         // 28: supercluster.v1.PutImportRequest
-	(*PutImportResponse)(nil),        // 29: supercluster.v1.PutImportResponse
-	(*ListQuarantineRequest)(nil),    // 30: supercluster.v1.ListQuarantineRequest
-	(*QuarantinedRecord)(nil),        // 31: supercluster.v1.QuarantinedRecord
-	(*ListQuarantineResponse)(nil),   // 32: supercluster.v1.ListQuarantineResponse
-	(*CreateInvitationRequest)(nil),  // 33: supercluster.v1.CreateInvitationRequest
-	(*Invitation)(nil),               // 34: supercluster.v1.Invitation
-	(*InvitationShare)(nil),          // 35: supercluster.v1.InvitationShare
-	(*MemberGrant)(nil),              // 36: supercluster.v1.MemberGrant
-	(*InviteMemberRequest)(nil),      // 37: supercluster.v1.InviteMemberRequest
-	(*InviteMemberResponse)(nil),     // 38: supercluster.v1.InviteMemberResponse
-	(*JoinFederationRequest)(nil),    // 39: supercluster.v1.JoinFederationRequest
-	(*JoinFederationResponse)(nil),   // 40: supercluster.v1.JoinFederationResponse
-	(*JoinedMember)(nil),             // 41: supercluster.v1.JoinedMember
-	(*StoredMemberInvitation)(nil),   // 42: supercluster.v1.StoredMemberInvitation
-	(*Roster)(nil),                   // 43: supercluster.v1.Roster
-	(*MemberApplication)(nil),        // 44: supercluster.v1.MemberApplication
-	(*CreateInvitationResponse)(nil), // 45: supercluster.v1.CreateInvitationResponse
-	(*AcceptInvitationRequest)(nil),  // 46: supercluster.v1.AcceptInvitationRequest
-	(*AcceptInvitationResponse)(nil), // 47: supercluster.v1.AcceptInvitationResponse
-	(*ListPeersRequest)(nil),         // 48: supercluster.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),        // 49: supercluster.v1.ListPeersResponse
-	(*RemovePeerRequest)(nil),        // 50: supercluster.v1.RemovePeerRequest
-	(*RemovePeerResponse)(nil),       // 51: supercluster.v1.RemovePeerResponse
-	(*SetRegionCostRequest)(nil),     // 52: supercluster.v1.SetRegionCostRequest
-	(*SetRegionCostResponse)(nil),    // 53: supercluster.v1.SetRegionCostResponse
-	(*RenameRegionRequest)(nil),      // 54: supercluster.v1.RenameRegionRequest
-	(*RenameRegionResponse)(nil),     // 55: supercluster.v1.RenameRegionResponse
-	(*UnfenceRequest)(nil),           // 56: supercluster.v1.UnfenceRequest
-	(*UnfenceResponse)(nil),          // 57: supercluster.v1.UnfenceResponse
-	(*LinkTenantRequest)(nil),        // 58: supercluster.v1.LinkTenantRequest
-	(*LinkTenantResponse)(nil),       // 59: supercluster.v1.LinkTenantResponse
-	(*Placement)(nil),                // 60: supercluster.v1.Placement
-	(*PutPlacementRequest)(nil),      // 61: supercluster.v1.PutPlacementRequest
-	(*PutPlacementResponse)(nil),     // 62: supercluster.v1.PutPlacementResponse
-	(*DeletePlacementRequest)(nil),   // 63: supercluster.v1.DeletePlacementRequest
-	(*DeletePlacementResponse)(nil),  // 64: supercluster.v1.DeletePlacementResponse
-	(*ListPlacementsRequest)(nil),    // 65: supercluster.v1.ListPlacementsRequest
-	(*ListPlacementsResponse)(nil),   // 66: supercluster.v1.ListPlacementsResponse
-	(*HomeChange)(nil),               // 67: supercluster.v1.HomeChange
-	(*ForwardedCall)(nil),            // 68: supercluster.v1.ForwardedCall
-	(*ForwardedScope)(nil),           // 69: supercluster.v1.ForwardedScope
-	(*JoinRequest)(nil),              // 70: supercluster.v1.JoinRequest
-	(*JoinResponse)(nil),             // 71: supercluster.v1.JoinResponse
-	(*AddressExchange)(nil),          // 72: supercluster.v1.AddressExchange
-	(*SignedRegion)(nil),             // 73: supercluster.v1.SignedRegion
-	nil,                              // 74: supercluster.v1.StoredRecovery.HeadsEntry
-	nil,                              // 75: supercluster.v1.StoredRecovery.AskedEntry
-	nil,                              // 76: supercluster.v1.MemberApplication.TenantsEntry
-	(*Region)(nil),                   // 77: supercluster.v1.Region
-	(*timestamppb.Timestamp)(nil),    // 78: google.protobuf.Timestamp
-	(*RecoveredIncarnation)(nil),     // 79: supercluster.v1.RecoveredIncarnation
-	(*durationpb.Duration)(nil),      // 80: google.protobuf.Duration
-	(*SharedTenant)(nil),             // 81: supercluster.v1.SharedTenant
-	(*RegionCost)(nil),               // 82: supercluster.v1.RegionCost
-	(*LinkAccess)(nil),               // 83: supercluster.v1.LinkAccess
-	(*Meta)(nil),                     // 84: supercluster.v1.Meta
-	(*Identity)(nil),                 // 85: supercluster.v1.Identity
-	(*SharedToken)(nil),              // 86: supercluster.v1.SharedToken
+	(Fence)(0),                           // 0: supercluster.v1.Fence
+	(ReachState)(0),                      // 1: supercluster.v1.ReachState
+	(*GetFederationRequest)(nil),         // 2: supercluster.v1.GetFederationRequest
+	(*GetFederationResponse)(nil),        // 3: supercluster.v1.GetFederationResponse
+	(*FederationProblem)(nil),            // 4: supercluster.v1.FederationProblem
+	(*Recovery)(nil),                     // 5: supercluster.v1.Recovery
+	(*StoredRecovery)(nil),               // 6: supercluster.v1.StoredRecovery
+	(*Reachability)(nil),                 // 7: supercluster.v1.Reachability
+	(*NodeClock)(nil),                    // 8: supercluster.v1.NodeClock
+	(*RegionReach)(nil),                  // 9: supercluster.v1.RegionReach
+	(*ReachRow)(nil),                     // 10: supercluster.v1.ReachRow
+	(*ReachSeen)(nil),                    // 11: supercluster.v1.ReachSeen
+	(*Healing)(nil),                      // 12: supercluster.v1.Healing
+	(*Disagreement)(nil),                 // 13: supercluster.v1.Disagreement
+	(*Peer)(nil),                         // 14: supercluster.v1.Peer
+	(*ListLinksRequest)(nil),             // 15: supercluster.v1.ListLinksRequest
+	(*Link)(nil),                         // 16: supercluster.v1.Link
+	(*ListLinksResponse)(nil),            // 17: supercluster.v1.ListLinksResponse
+	(*Term)(nil),                         // 18: supercluster.v1.Term
+	(*Channel)(nil),                      // 19: supercluster.v1.Channel
+	(*ChannelStatus)(nil),                // 20: supercluster.v1.ChannelStatus
+	(*ListChannelsRequest)(nil),          // 21: supercluster.v1.ListChannelsRequest
+	(*ListChannelsResponse)(nil),         // 22: supercluster.v1.ListChannelsResponse
+	(*PutChannelRequest)(nil),            // 23: supercluster.v1.PutChannelRequest
+	(*PutChannelResponse)(nil),           // 24: supercluster.v1.PutChannelResponse
+	(*VerifyRequest)(nil),                // 25: supercluster.v1.VerifyRequest
+	(*VerifyResult)(nil),                 // 26: supercluster.v1.VerifyResult
+	(*VerifyResponse)(nil),               // 27: supercluster.v1.VerifyResponse
+	(*PutImportRequest)(nil),             // 28: supercluster.v1.PutImportRequest
+	(*PutImportResponse)(nil),            // 29: supercluster.v1.PutImportResponse
+	(*ListQuarantineRequest)(nil),        // 30: supercluster.v1.ListQuarantineRequest
+	(*QuarantinedRecord)(nil),            // 31: supercluster.v1.QuarantinedRecord
+	(*ListQuarantineResponse)(nil),       // 32: supercluster.v1.ListQuarantineResponse
+	(*CreateInvitationRequest)(nil),      // 33: supercluster.v1.CreateInvitationRequest
+	(*Invitation)(nil),                   // 34: supercluster.v1.Invitation
+	(*InvitationShare)(nil),              // 35: supercluster.v1.InvitationShare
+	(*MemberGrant)(nil),                  // 36: supercluster.v1.MemberGrant
+	(*InviteMemberRequest)(nil),          // 37: supercluster.v1.InviteMemberRequest
+	(*InviteMemberResponse)(nil),         // 38: supercluster.v1.InviteMemberResponse
+	(*JoinFederationRequest)(nil),        // 39: supercluster.v1.JoinFederationRequest
+	(*JoinFederationResponse)(nil),       // 40: supercluster.v1.JoinFederationResponse
+	(*JoinedMember)(nil),                 // 41: supercluster.v1.JoinedMember
+	(*StoredMemberInvitation)(nil),       // 42: supercluster.v1.StoredMemberInvitation
+	(*Roster)(nil),                       // 43: supercluster.v1.Roster
+	(*MemberApplication)(nil),            // 44: supercluster.v1.MemberApplication
+	(*CreateInvitationResponse)(nil),     // 45: supercluster.v1.CreateInvitationResponse
+	(*AcceptInvitationRequest)(nil),      // 46: supercluster.v1.AcceptInvitationRequest
+	(*AcceptInvitationResponse)(nil),     // 47: supercluster.v1.AcceptInvitationResponse
+	(*ListPeersRequest)(nil),             // 48: supercluster.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),            // 49: supercluster.v1.ListPeersResponse
+	(*RemovePeerRequest)(nil),            // 50: supercluster.v1.RemovePeerRequest
+	(*RemovePeerResponse)(nil),           // 51: supercluster.v1.RemovePeerResponse
+	(*RemovePeerEverywhereRequest)(nil),  // 52: supercluster.v1.RemovePeerEverywhereRequest
+	(*RemovePeerEverywhereResponse)(nil), // 53: supercluster.v1.RemovePeerEverywhereResponse
+	(*PeerRemoval)(nil),                  // 54: supercluster.v1.PeerRemoval
+	(*SetRegionCostRequest)(nil),         // 55: supercluster.v1.SetRegionCostRequest
+	(*SetRegionCostResponse)(nil),        // 56: supercluster.v1.SetRegionCostResponse
+	(*RenameRegionRequest)(nil),          // 57: supercluster.v1.RenameRegionRequest
+	(*RenameRegionResponse)(nil),         // 58: supercluster.v1.RenameRegionResponse
+	(*UnfenceRequest)(nil),               // 59: supercluster.v1.UnfenceRequest
+	(*UnfenceResponse)(nil),              // 60: supercluster.v1.UnfenceResponse
+	(*LinkTenantRequest)(nil),            // 61: supercluster.v1.LinkTenantRequest
+	(*LinkTenantResponse)(nil),           // 62: supercluster.v1.LinkTenantResponse
+	(*Placement)(nil),                    // 63: supercluster.v1.Placement
+	(*PutPlacementRequest)(nil),          // 64: supercluster.v1.PutPlacementRequest
+	(*PutPlacementResponse)(nil),         // 65: supercluster.v1.PutPlacementResponse
+	(*DeletePlacementRequest)(nil),       // 66: supercluster.v1.DeletePlacementRequest
+	(*DeletePlacementResponse)(nil),      // 67: supercluster.v1.DeletePlacementResponse
+	(*ListPlacementsRequest)(nil),        // 68: supercluster.v1.ListPlacementsRequest
+	(*ListPlacementsResponse)(nil),       // 69: supercluster.v1.ListPlacementsResponse
+	(*HomeChange)(nil),                   // 70: supercluster.v1.HomeChange
+	(*ForwardedCall)(nil),                // 71: supercluster.v1.ForwardedCall
+	(*ForwardedScope)(nil),               // 72: supercluster.v1.ForwardedScope
+	(*JoinRequest)(nil),                  // 73: supercluster.v1.JoinRequest
+	(*JoinResponse)(nil),                 // 74: supercluster.v1.JoinResponse
+	(*AddressExchange)(nil),              // 75: supercluster.v1.AddressExchange
+	(*SignedRegion)(nil),                 // 76: supercluster.v1.SignedRegion
+	nil,                                  // 77: supercluster.v1.StoredRecovery.HeadsEntry
+	nil,                                  // 78: supercluster.v1.StoredRecovery.AskedEntry
+	nil,                                  // 79: supercluster.v1.MemberApplication.TenantsEntry
+	(*Region)(nil),                       // 80: supercluster.v1.Region
+	(*timestamppb.Timestamp)(nil),        // 81: google.protobuf.Timestamp
+	(*RecoveredIncarnation)(nil),         // 82: supercluster.v1.RecoveredIncarnation
+	(*durationpb.Duration)(nil),          // 83: google.protobuf.Duration
+	(*SharedTenant)(nil),                 // 84: supercluster.v1.SharedTenant
+	(*RegionCost)(nil),                   // 85: supercluster.v1.RegionCost
+	(*LinkAccess)(nil),                   // 86: supercluster.v1.LinkAccess
+	(*Meta)(nil),                         // 87: supercluster.v1.Meta
+	(*Identity)(nil),                     // 88: supercluster.v1.Identity
+	(*SharedToken)(nil),                  // 89: supercluster.v1.SharedToken
 }
 var file_supercluster_v1_federation_proto_depIdxs = []int32{
-	77,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
+	80,  // 0: supercluster.v1.GetFederationResponse.region:type_name -> supercluster.v1.Region
 	0,   // 1: supercluster.v1.GetFederationResponse.fence:type_name -> supercluster.v1.Fence
-	78,  // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
+	81,  // 2: supercluster.v1.GetFederationResponse.fenced_at:type_name -> google.protobuf.Timestamp
 	14,  // 3: supercluster.v1.GetFederationResponse.peers:type_name -> supercluster.v1.Peer
 	13,  // 4: supercluster.v1.GetFederationResponse.disagreements:type_name -> supercluster.v1.Disagreement
 	12,  // 5: supercluster.v1.GetFederationResponse.healing:type_name -> supercluster.v1.Healing
@@ -5770,134 +5985,137 @@ var file_supercluster_v1_federation_proto_depIdxs = []int32{
 	5,   // 8: supercluster.v1.GetFederationResponse.recovery:type_name -> supercluster.v1.Recovery
 	36,  // 9: supercluster.v1.GetFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
 	4,   // 10: supercluster.v1.Recovery.obstacles:type_name -> supercluster.v1.FederationProblem
-	74,  // 11: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
-	75,  // 12: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
-	79,  // 13: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
+	77,  // 11: supercluster.v1.StoredRecovery.heads:type_name -> supercluster.v1.StoredRecovery.HeadsEntry
+	78,  // 12: supercluster.v1.StoredRecovery.asked:type_name -> supercluster.v1.StoredRecovery.AskedEntry
+	82,  // 13: supercluster.v1.StoredRecovery.recovered:type_name -> supercluster.v1.RecoveredIncarnation
 	12,  // 14: supercluster.v1.StoredRecovery.report:type_name -> supercluster.v1.Healing
 	5,   // 15: supercluster.v1.StoredRecovery.status:type_name -> supercluster.v1.Recovery
-	80,  // 16: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
+	83,  // 16: supercluster.v1.Reachability.for:type_name -> google.protobuf.Duration
 	9,   // 17: supercluster.v1.Reachability.regions:type_name -> supercluster.v1.RegionReach
 	10,  // 18: supercluster.v1.Reachability.rows:type_name -> supercluster.v1.ReachRow
 	8,   // 19: supercluster.v1.Reachability.nodes:type_name -> supercluster.v1.NodeClock
-	80,  // 20: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
+	83,  // 20: supercluster.v1.NodeClock.offset:type_name -> google.protobuf.Duration
 	1,   // 21: supercluster.v1.RegionReach.state:type_name -> supercluster.v1.ReachState
-	80,  // 22: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
-	80,  // 23: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
-	80,  // 24: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
-	80,  // 25: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
-	80,  // 26: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
-	80,  // 27: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
-	80,  // 28: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
-	80,  // 29: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
-	80,  // 30: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
-	80,  // 31: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
-	80,  // 32: supercluster.v1.RegionReach.frozen_for:type_name -> google.protobuf.Duration
-	80,  // 33: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
+	83,  // 22: supercluster.v1.RegionReach.for:type_name -> google.protobuf.Duration
+	83,  // 23: supercluster.v1.RegionReach.cost:type_name -> google.protobuf.Duration
+	83,  // 24: supercluster.v1.RegionReach.round_trip:type_name -> google.protobuf.Duration
+	83,  // 25: supercluster.v1.RegionReach.probed:type_name -> google.protobuf.Duration
+	83,  // 26: supercluster.v1.RegionReach.heard:type_name -> google.protobuf.Duration
+	83,  // 27: supercluster.v1.RegionReach.feed:type_name -> google.protobuf.Duration
+	83,  // 28: supercluster.v1.RegionReach.known:type_name -> google.protobuf.Duration
+	83,  // 29: supercluster.v1.RegionReach.fell:type_name -> google.protobuf.Duration
+	83,  // 30: supercluster.v1.RegionReach.steady:type_name -> google.protobuf.Duration
+	83,  // 31: supercluster.v1.RegionReach.clock_offset:type_name -> google.protobuf.Duration
+	83,  // 32: supercluster.v1.RegionReach.frozen_for:type_name -> google.protobuf.Duration
+	83,  // 33: supercluster.v1.ReachRow.age:type_name -> google.protobuf.Duration
 	11,  // 34: supercluster.v1.ReachRow.seen:type_name -> supercluster.v1.ReachSeen
-	78,  // 35: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
-	80,  // 36: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
-	78,  // 37: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
-	77,  // 38: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
-	80,  // 39: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
-	78,  // 40: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
-	80,  // 41: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
+	81,  // 35: supercluster.v1.ReachRow.clock:type_name -> google.protobuf.Timestamp
+	83,  // 36: supercluster.v1.ReachSeen.round_trip:type_name -> google.protobuf.Duration
+	81,  // 37: supercluster.v1.Healing.at:type_name -> google.protobuf.Timestamp
+	80,  // 38: supercluster.v1.Peer.region:type_name -> supercluster.v1.Region
+	83,  // 39: supercluster.v1.Peer.age:type_name -> google.protobuf.Duration
+	81,  // 40: supercluster.v1.Link.since:type_name -> google.protobuf.Timestamp
+	83,  // 41: supercluster.v1.Link.round_trip:type_name -> google.protobuf.Duration
 	16,  // 42: supercluster.v1.ListLinksResponse.links:type_name -> supercluster.v1.Link
 	18,  // 43: supercluster.v1.Channel.selector:type_name -> supercluster.v1.Term
 	19,  // 44: supercluster.v1.ChannelStatus.channel:type_name -> supercluster.v1.Channel
-	80,  // 45: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
+	83,  // 45: supercluster.v1.ChannelStatus.age:type_name -> google.protobuf.Duration
 	20,  // 46: supercluster.v1.ListChannelsResponse.channels:type_name -> supercluster.v1.ChannelStatus
 	19,  // 47: supercluster.v1.PutChannelRequest.channel:type_name -> supercluster.v1.Channel
 	19,  // 48: supercluster.v1.PutChannelResponse.channel:type_name -> supercluster.v1.Channel
-	80,  // 49: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
+	83,  // 49: supercluster.v1.VerifyRequest.timeout:type_name -> google.protobuf.Duration
 	26,  // 50: supercluster.v1.VerifyResponse.results:type_name -> supercluster.v1.VerifyResult
 	18,  // 51: supercluster.v1.PutImportRequest.selector:type_name -> supercluster.v1.Term
 	31,  // 52: supercluster.v1.ListQuarantineResponse.records:type_name -> supercluster.v1.QuarantinedRecord
-	80,  // 53: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
-	78,  // 54: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	83,  // 53: supercluster.v1.CreateInvitationRequest.lifetime:type_name -> google.protobuf.Duration
+	81,  // 54: supercluster.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
 	35,  // 55: supercluster.v1.Invitation.share:type_name -> supercluster.v1.InvitationShare
-	80,  // 56: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
+	83,  // 56: supercluster.v1.InviteMemberRequest.lifetime:type_name -> google.protobuf.Duration
 	34,  // 57: supercluster.v1.InviteMemberResponse.invitation:type_name -> supercluster.v1.Invitation
 	36,  // 58: supercluster.v1.InviteMemberResponse.grants:type_name -> supercluster.v1.MemberGrant
-	60,  // 59: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
+	63,  // 59: supercluster.v1.InviteMemberResponse.placements:type_name -> supercluster.v1.Placement
 	34,  // 60: supercluster.v1.JoinFederationRequest.invitation:type_name -> supercluster.v1.Invitation
 	41,  // 61: supercluster.v1.JoinFederationResponse.members:type_name -> supercluster.v1.JoinedMember
 	36,  // 62: supercluster.v1.JoinFederationResponse.grants:type_name -> supercluster.v1.MemberGrant
-	60,  // 63: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
-	78,  // 64: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
-	81,  // 65: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
-	77,  // 66: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
-	60,  // 67: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
-	76,  // 68: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
+	63,  // 63: supercluster.v1.JoinFederationResponse.placements:type_name -> supercluster.v1.Placement
+	81,  // 64: supercluster.v1.StoredMemberInvitation.expires:type_name -> google.protobuf.Timestamp
+	84,  // 65: supercluster.v1.Roster.tenants:type_name -> supercluster.v1.SharedTenant
+	80,  // 66: supercluster.v1.Roster.regions:type_name -> supercluster.v1.Region
+	63,  // 67: supercluster.v1.Roster.placements:type_name -> supercluster.v1.Placement
+	79,  // 68: supercluster.v1.MemberApplication.tenants:type_name -> supercluster.v1.MemberApplication.TenantsEntry
 	34,  // 69: supercluster.v1.CreateInvitationResponse.invitation:type_name -> supercluster.v1.Invitation
 	34,  // 70: supercluster.v1.AcceptInvitationRequest.invitation:type_name -> supercluster.v1.Invitation
 	14,  // 71: supercluster.v1.AcceptInvitationResponse.peer:type_name -> supercluster.v1.Peer
 	14,  // 72: supercluster.v1.ListPeersResponse.peers:type_name -> supercluster.v1.Peer
-	80,  // 73: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
-	82,  // 74: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
-	77,  // 75: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
-	5,   // 76: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
-	83,  // 77: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
-	84,  // 78: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
-	60,  // 79: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
-	60,  // 80: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
-	60,  // 81: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
-	67,  // 82: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
-	78,  // 83: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
-	80,  // 84: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
-	69,  // 85: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
-	85,  // 86: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
-	86,  // 87: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
-	73,  // 88: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
-	44,  // 89: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
-	73,  // 90: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
-	43,  // 91: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
-	73,  // 92: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
-	77,  // 93: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
-	2,   // 94: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
-	15,  // 95: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
-	21,  // 96: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
-	23,  // 97: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
-	25,  // 98: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
-	28,  // 99: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
-	30,  // 100: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
-	33,  // 101: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
-	46,  // 102: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
-	37,  // 103: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
-	39,  // 104: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
-	48,  // 105: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
-	50,  // 106: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
-	52,  // 107: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
-	54,  // 108: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
-	56,  // 109: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
-	58,  // 110: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
-	61,  // 111: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
-	63,  // 112: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
-	65,  // 113: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
-	3,   // 114: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
-	17,  // 115: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
-	22,  // 116: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
-	24,  // 117: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
-	27,  // 118: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
-	29,  // 119: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
-	32,  // 120: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
-	45,  // 121: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
-	47,  // 122: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
-	38,  // 123: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
-	40,  // 124: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
-	49,  // 125: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
-	51,  // 126: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
-	53,  // 127: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
-	55,  // 128: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
-	57,  // 129: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
-	59,  // 130: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
-	62,  // 131: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
-	64,  // 132: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
-	66,  // 133: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
-	114, // [114:134] is the sub-list for method output_type
-	94,  // [94:114] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	54,  // 73: supercluster.v1.RemovePeerEverywhereResponse.members:type_name -> supercluster.v1.PeerRemoval
+	83,  // 74: supercluster.v1.SetRegionCostRequest.cost:type_name -> google.protobuf.Duration
+	85,  // 75: supercluster.v1.SetRegionCostResponse.costs:type_name -> supercluster.v1.RegionCost
+	80,  // 76: supercluster.v1.RenameRegionResponse.region:type_name -> supercluster.v1.Region
+	5,   // 77: supercluster.v1.UnfenceResponse.recovery:type_name -> supercluster.v1.Recovery
+	86,  // 78: supercluster.v1.LinkTenantRequest.access:type_name -> supercluster.v1.LinkAccess
+	87,  // 79: supercluster.v1.Placement.meta:type_name -> supercluster.v1.Meta
+	63,  // 80: supercluster.v1.PutPlacementRequest.placement:type_name -> supercluster.v1.Placement
+	63,  // 81: supercluster.v1.PutPlacementResponse.placement:type_name -> supercluster.v1.Placement
+	63,  // 82: supercluster.v1.ListPlacementsResponse.placements:type_name -> supercluster.v1.Placement
+	70,  // 83: supercluster.v1.ListPlacementsResponse.changes:type_name -> supercluster.v1.HomeChange
+	81,  // 84: supercluster.v1.HomeChange.time:type_name -> google.protobuf.Timestamp
+	83,  // 85: supercluster.v1.ForwardedCall.timeout:type_name -> google.protobuf.Duration
+	72,  // 86: supercluster.v1.ForwardedCall.scope:type_name -> supercluster.v1.ForwardedScope
+	88,  // 87: supercluster.v1.ForwardedCall.identity:type_name -> supercluster.v1.Identity
+	89,  // 88: supercluster.v1.ForwardedScope.token:type_name -> supercluster.v1.SharedToken
+	76,  // 89: supercluster.v1.JoinRequest.region:type_name -> supercluster.v1.SignedRegion
+	44,  // 90: supercluster.v1.JoinRequest.application:type_name -> supercluster.v1.MemberApplication
+	76,  // 91: supercluster.v1.JoinResponse.region:type_name -> supercluster.v1.SignedRegion
+	43,  // 92: supercluster.v1.JoinResponse.roster:type_name -> supercluster.v1.Roster
+	76,  // 93: supercluster.v1.AddressExchange.region:type_name -> supercluster.v1.SignedRegion
+	80,  // 94: supercluster.v1.AddressExchange.others:type_name -> supercluster.v1.Region
+	2,   // 95: supercluster.v1.FederationService.GetFederation:input_type -> supercluster.v1.GetFederationRequest
+	15,  // 96: supercluster.v1.FederationService.ListLinks:input_type -> supercluster.v1.ListLinksRequest
+	21,  // 97: supercluster.v1.FederationService.ListChannels:input_type -> supercluster.v1.ListChannelsRequest
+	23,  // 98: supercluster.v1.FederationService.PutChannel:input_type -> supercluster.v1.PutChannelRequest
+	25,  // 99: supercluster.v1.FederationService.Verify:input_type -> supercluster.v1.VerifyRequest
+	28,  // 100: supercluster.v1.FederationService.PutImport:input_type -> supercluster.v1.PutImportRequest
+	30,  // 101: supercluster.v1.FederationService.ListQuarantine:input_type -> supercluster.v1.ListQuarantineRequest
+	33,  // 102: supercluster.v1.FederationService.CreateInvitation:input_type -> supercluster.v1.CreateInvitationRequest
+	46,  // 103: supercluster.v1.FederationService.AcceptInvitation:input_type -> supercluster.v1.AcceptInvitationRequest
+	37,  // 104: supercluster.v1.FederationService.InviteMember:input_type -> supercluster.v1.InviteMemberRequest
+	39,  // 105: supercluster.v1.FederationService.JoinFederation:input_type -> supercluster.v1.JoinFederationRequest
+	48,  // 106: supercluster.v1.FederationService.ListPeers:input_type -> supercluster.v1.ListPeersRequest
+	50,  // 107: supercluster.v1.FederationService.RemovePeer:input_type -> supercluster.v1.RemovePeerRequest
+	52,  // 108: supercluster.v1.FederationService.RemovePeerEverywhere:input_type -> supercluster.v1.RemovePeerEverywhereRequest
+	55,  // 109: supercluster.v1.FederationService.SetRegionCost:input_type -> supercluster.v1.SetRegionCostRequest
+	57,  // 110: supercluster.v1.FederationService.RenameRegion:input_type -> supercluster.v1.RenameRegionRequest
+	59,  // 111: supercluster.v1.FederationService.Unfence:input_type -> supercluster.v1.UnfenceRequest
+	61,  // 112: supercluster.v1.FederationService.LinkTenant:input_type -> supercluster.v1.LinkTenantRequest
+	64,  // 113: supercluster.v1.FederationService.PutPlacement:input_type -> supercluster.v1.PutPlacementRequest
+	66,  // 114: supercluster.v1.FederationService.DeletePlacement:input_type -> supercluster.v1.DeletePlacementRequest
+	68,  // 115: supercluster.v1.FederationService.ListPlacements:input_type -> supercluster.v1.ListPlacementsRequest
+	3,   // 116: supercluster.v1.FederationService.GetFederation:output_type -> supercluster.v1.GetFederationResponse
+	17,  // 117: supercluster.v1.FederationService.ListLinks:output_type -> supercluster.v1.ListLinksResponse
+	22,  // 118: supercluster.v1.FederationService.ListChannels:output_type -> supercluster.v1.ListChannelsResponse
+	24,  // 119: supercluster.v1.FederationService.PutChannel:output_type -> supercluster.v1.PutChannelResponse
+	27,  // 120: supercluster.v1.FederationService.Verify:output_type -> supercluster.v1.VerifyResponse
+	29,  // 121: supercluster.v1.FederationService.PutImport:output_type -> supercluster.v1.PutImportResponse
+	32,  // 122: supercluster.v1.FederationService.ListQuarantine:output_type -> supercluster.v1.ListQuarantineResponse
+	45,  // 123: supercluster.v1.FederationService.CreateInvitation:output_type -> supercluster.v1.CreateInvitationResponse
+	47,  // 124: supercluster.v1.FederationService.AcceptInvitation:output_type -> supercluster.v1.AcceptInvitationResponse
+	38,  // 125: supercluster.v1.FederationService.InviteMember:output_type -> supercluster.v1.InviteMemberResponse
+	40,  // 126: supercluster.v1.FederationService.JoinFederation:output_type -> supercluster.v1.JoinFederationResponse
+	49,  // 127: supercluster.v1.FederationService.ListPeers:output_type -> supercluster.v1.ListPeersResponse
+	51,  // 128: supercluster.v1.FederationService.RemovePeer:output_type -> supercluster.v1.RemovePeerResponse
+	53,  // 129: supercluster.v1.FederationService.RemovePeerEverywhere:output_type -> supercluster.v1.RemovePeerEverywhereResponse
+	56,  // 130: supercluster.v1.FederationService.SetRegionCost:output_type -> supercluster.v1.SetRegionCostResponse
+	58,  // 131: supercluster.v1.FederationService.RenameRegion:output_type -> supercluster.v1.RenameRegionResponse
+	60,  // 132: supercluster.v1.FederationService.Unfence:output_type -> supercluster.v1.UnfenceResponse
+	62,  // 133: supercluster.v1.FederationService.LinkTenant:output_type -> supercluster.v1.LinkTenantResponse
+	65,  // 134: supercluster.v1.FederationService.PutPlacement:output_type -> supercluster.v1.PutPlacementResponse
+	67,  // 135: supercluster.v1.FederationService.DeletePlacement:output_type -> supercluster.v1.DeletePlacementResponse
+	69,  // 136: supercluster.v1.FederationService.ListPlacements:output_type -> supercluster.v1.ListPlacementsResponse
+	116, // [116:137] is the sub-list for method output_type
+	95,  // [95:116] is the sub-list for method input_type
+	95,  // [95:95] is the sub-list for extension type_name
+	95,  // [95:95] is the sub-list for extension extendee
+	0,   // [0:95] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_federation_proto_init() }
@@ -5915,7 +6133,7 @@ func file_supercluster_v1_federation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_federation_proto_rawDesc), len(file_supercluster_v1_federation_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   75,
+			NumMessages:   78,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -382,6 +382,33 @@ func local_request_FederationService_RemovePeer_0(ctx context.Context, marshaler
 	return msg, metadata, err
 }
 
+func request_FederationService_RemovePeerEverywhere_0(ctx context.Context, marshaler runtime.Marshaler, client FederationServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq RemovePeerEverywhereRequest
+		metadata runtime.ServerMetadata
+	)
+	if err := marshaler.NewDecoder(req.Body).Decode(&protoReq); err != nil && !errors.Is(err, io.EOF) {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	if req.Body != nil {
+		_, _ = io.Copy(io.Discard, req.Body)
+	}
+	msg, err := client.RemovePeerEverywhere(ctx, &protoReq, grpc.Header(&metadata.HeaderMD), grpc.Trailer(&metadata.TrailerMD))
+	return msg, metadata, err
+}
+
+func local_request_FederationService_RemovePeerEverywhere_0(ctx context.Context, marshaler runtime.Marshaler, server FederationServiceServer, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
+	var (
+		protoReq RemovePeerEverywhereRequest
+		metadata runtime.ServerMetadata
+	)
+	if err := marshaler.NewDecoder(req.Body).Decode(&protoReq); err != nil && !errors.Is(err, io.EOF) {
+		return nil, metadata, status.Errorf(codes.InvalidArgument, "%v", err)
+	}
+	msg, err := server.RemovePeerEverywhere(ctx, &protoReq)
+	return msg, metadata, err
+}
+
 func request_FederationService_SetRegionCost_0(ctx context.Context, marshaler runtime.Marshaler, client FederationServiceClient, req *http.Request, pathParams map[string]string) (proto.Message, runtime.ServerMetadata, error) {
 	var (
 		protoReq SetRegionCostRequest
@@ -845,6 +872,26 @@ func RegisterFederationServiceHandlerServer(ctx context.Context, mux *runtime.Se
 		}
 		forward_FederationService_RemovePeer_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
+	mux.Handle(http.MethodPost, pattern_FederationService_RemovePeerEverywhere_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		var stream runtime.ServerTransportStream
+		ctx = grpc.NewContextWithServerTransportStream(ctx, &stream)
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateIncomingContext(ctx, mux, req, "/supercluster.v1.FederationService/RemovePeerEverywhere", runtime.WithHTTPPathPattern("/api/v1/federation/members:remove"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := local_request_FederationService_RemovePeerEverywhere_0(annotatedContext, inboundMarshaler, server, req, pathParams)
+		md.HeaderMD, md.TrailerMD = metadata.Join(md.HeaderMD, stream.Header()), metadata.Join(md.TrailerMD, stream.Trailer())
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_FederationService_RemovePeerEverywhere_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
 	mux.Handle(http.MethodPost, pattern_FederationService_SetRegionCost_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
@@ -1246,6 +1293,23 @@ func RegisterFederationServiceHandlerClient(ctx context.Context, mux *runtime.Se
 		}
 		forward_FederationService_RemovePeer_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
 	})
+	mux.Handle(http.MethodPost, pattern_FederationService_RemovePeerEverywhere_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
+		ctx, cancel := context.WithCancel(req.Context())
+		defer cancel()
+		inboundMarshaler, outboundMarshaler := runtime.MarshalerForRequest(mux, req)
+		annotatedContext, err := runtime.AnnotateContext(ctx, mux, req, "/supercluster.v1.FederationService/RemovePeerEverywhere", runtime.WithHTTPPathPattern("/api/v1/federation/members:remove"))
+		if err != nil {
+			runtime.HTTPError(ctx, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		resp, md, err := request_FederationService_RemovePeerEverywhere_0(annotatedContext, inboundMarshaler, client, req, pathParams)
+		annotatedContext = runtime.NewServerMetadataContext(annotatedContext, md)
+		if err != nil {
+			runtime.HTTPError(annotatedContext, mux, outboundMarshaler, w, req, err)
+			return
+		}
+		forward_FederationService_RemovePeerEverywhere_0(annotatedContext, mux, outboundMarshaler, w, req, resp, mux.GetForwardResponseOptions()...)
+	})
 	mux.Handle(http.MethodPost, pattern_FederationService_SetRegionCost_0, func(w http.ResponseWriter, req *http.Request, pathParams map[string]string) {
 		ctx, cancel := context.WithCancel(req.Context())
 		defer cancel()
@@ -1369,47 +1433,49 @@ func RegisterFederationServiceHandlerClient(ctx context.Context, mux *runtime.Se
 }
 
 var (
-	pattern_FederationService_GetFederation_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "federation"}, ""))
-	pattern_FederationService_ListLinks_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "links"}, ""))
-	pattern_FederationService_ListChannels_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "channels"}, ""))
-	pattern_FederationService_PutChannel_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "channels"}, ""))
-	pattern_FederationService_Verify_0           = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "verify"}, ""))
-	pattern_FederationService_PutImport_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "imports"}, ""))
-	pattern_FederationService_ListQuarantine_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "quarantine"}, ""))
-	pattern_FederationService_CreateInvitation_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "invitations"}, ""))
-	pattern_FederationService_AcceptInvitation_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "invitations"}, "accept"))
-	pattern_FederationService_InviteMember_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "members"}, "invite"))
-	pattern_FederationService_JoinFederation_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "members"}, "join"))
-	pattern_FederationService_ListPeers_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "peers"}, ""))
-	pattern_FederationService_RemovePeer_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3, 1, 0, 4, 1, 5, 4}, []string{"api", "v1", "federation", "peers", "region"}, ""))
-	pattern_FederationService_SetRegionCost_0    = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "costs"}, ""))
-	pattern_FederationService_RenameRegion_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "name"}, ""))
-	pattern_FederationService_Unfence_0          = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "unfence"}, ""))
-	pattern_FederationService_LinkTenant_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "tenant-links"}, ""))
-	pattern_FederationService_PutPlacement_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "placements"}, ""))
-	pattern_FederationService_DeletePlacement_0  = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "placements"}, "delete"))
-	pattern_FederationService_ListPlacements_0   = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "placements"}, ""))
+	pattern_FederationService_GetFederation_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2}, []string{"api", "v1", "federation"}, ""))
+	pattern_FederationService_ListLinks_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "links"}, ""))
+	pattern_FederationService_ListChannels_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "channels"}, ""))
+	pattern_FederationService_PutChannel_0           = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "channels"}, ""))
+	pattern_FederationService_Verify_0               = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "verify"}, ""))
+	pattern_FederationService_PutImport_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "imports"}, ""))
+	pattern_FederationService_ListQuarantine_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "quarantine"}, ""))
+	pattern_FederationService_CreateInvitation_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "invitations"}, ""))
+	pattern_FederationService_AcceptInvitation_0     = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "invitations"}, "accept"))
+	pattern_FederationService_InviteMember_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "members"}, "invite"))
+	pattern_FederationService_JoinFederation_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "members"}, "join"))
+	pattern_FederationService_ListPeers_0            = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "peers"}, ""))
+	pattern_FederationService_RemovePeer_0           = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3, 1, 0, 4, 1, 5, 4}, []string{"api", "v1", "federation", "peers", "region"}, ""))
+	pattern_FederationService_RemovePeerEverywhere_0 = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "members"}, "remove"))
+	pattern_FederationService_SetRegionCost_0        = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "costs"}, ""))
+	pattern_FederationService_RenameRegion_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "name"}, ""))
+	pattern_FederationService_Unfence_0              = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "unfence"}, ""))
+	pattern_FederationService_LinkTenant_0           = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "tenant-links"}, ""))
+	pattern_FederationService_PutPlacement_0         = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "placements"}, ""))
+	pattern_FederationService_DeletePlacement_0      = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "placements"}, "delete"))
+	pattern_FederationService_ListPlacements_0       = runtime.MustPattern(runtime.NewPattern(1, []int{2, 0, 2, 1, 2, 2, 2, 3}, []string{"api", "v1", "federation", "placements"}, ""))
 )
 
 var (
-	forward_FederationService_GetFederation_0    = runtime.ForwardResponseMessage
-	forward_FederationService_ListLinks_0        = runtime.ForwardResponseMessage
-	forward_FederationService_ListChannels_0     = runtime.ForwardResponseMessage
-	forward_FederationService_PutChannel_0       = runtime.ForwardResponseMessage
-	forward_FederationService_Verify_0           = runtime.ForwardResponseMessage
-	forward_FederationService_PutImport_0        = runtime.ForwardResponseMessage
-	forward_FederationService_ListQuarantine_0   = runtime.ForwardResponseMessage
-	forward_FederationService_CreateInvitation_0 = runtime.ForwardResponseMessage
-	forward_FederationService_AcceptInvitation_0 = runtime.ForwardResponseMessage
-	forward_FederationService_InviteMember_0     = runtime.ForwardResponseMessage
-	forward_FederationService_JoinFederation_0   = runtime.ForwardResponseMessage
-	forward_FederationService_ListPeers_0        = runtime.ForwardResponseMessage
-	forward_FederationService_RemovePeer_0       = runtime.ForwardResponseMessage
-	forward_FederationService_SetRegionCost_0    = runtime.ForwardResponseMessage
-	forward_FederationService_RenameRegion_0     = runtime.ForwardResponseMessage
-	forward_FederationService_Unfence_0          = runtime.ForwardResponseMessage
-	forward_FederationService_LinkTenant_0       = runtime.ForwardResponseMessage
-	forward_FederationService_PutPlacement_0     = runtime.ForwardResponseMessage
-	forward_FederationService_DeletePlacement_0  = runtime.ForwardResponseMessage
-	forward_FederationService_ListPlacements_0   = runtime.ForwardResponseMessage
+	forward_FederationService_GetFederation_0        = runtime.ForwardResponseMessage
+	forward_FederationService_ListLinks_0            = runtime.ForwardResponseMessage
+	forward_FederationService_ListChannels_0         = runtime.ForwardResponseMessage
+	forward_FederationService_PutChannel_0           = runtime.ForwardResponseMessage
+	forward_FederationService_Verify_0               = runtime.ForwardResponseMessage
+	forward_FederationService_PutImport_0            = runtime.ForwardResponseMessage
+	forward_FederationService_ListQuarantine_0       = runtime.ForwardResponseMessage
+	forward_FederationService_CreateInvitation_0     = runtime.ForwardResponseMessage
+	forward_FederationService_AcceptInvitation_0     = runtime.ForwardResponseMessage
+	forward_FederationService_InviteMember_0         = runtime.ForwardResponseMessage
+	forward_FederationService_JoinFederation_0       = runtime.ForwardResponseMessage
+	forward_FederationService_ListPeers_0            = runtime.ForwardResponseMessage
+	forward_FederationService_RemovePeer_0           = runtime.ForwardResponseMessage
+	forward_FederationService_RemovePeerEverywhere_0 = runtime.ForwardResponseMessage
+	forward_FederationService_SetRegionCost_0        = runtime.ForwardResponseMessage
+	forward_FederationService_RenameRegion_0         = runtime.ForwardResponseMessage
+	forward_FederationService_Unfence_0              = runtime.ForwardResponseMessage
+	forward_FederationService_LinkTenant_0           = runtime.ForwardResponseMessage
+	forward_FederationService_PutPlacement_0         = runtime.ForwardResponseMessage
+	forward_FederationService_DeletePlacement_0      = runtime.ForwardResponseMessage
+	forward_FederationService_ListPlacements_0       = runtime.ForwardResponseMessage
 )

@@ -21,26 +21,27 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	FederationService_GetFederation_FullMethodName    = "/supercluster.v1.FederationService/GetFederation"
-	FederationService_ListLinks_FullMethodName        = "/supercluster.v1.FederationService/ListLinks"
-	FederationService_ListChannels_FullMethodName     = "/supercluster.v1.FederationService/ListChannels"
-	FederationService_PutChannel_FullMethodName       = "/supercluster.v1.FederationService/PutChannel"
-	FederationService_Verify_FullMethodName           = "/supercluster.v1.FederationService/Verify"
-	FederationService_PutImport_FullMethodName        = "/supercluster.v1.FederationService/PutImport"
-	FederationService_ListQuarantine_FullMethodName   = "/supercluster.v1.FederationService/ListQuarantine"
-	FederationService_CreateInvitation_FullMethodName = "/supercluster.v1.FederationService/CreateInvitation"
-	FederationService_AcceptInvitation_FullMethodName = "/supercluster.v1.FederationService/AcceptInvitation"
-	FederationService_InviteMember_FullMethodName     = "/supercluster.v1.FederationService/InviteMember"
-	FederationService_JoinFederation_FullMethodName   = "/supercluster.v1.FederationService/JoinFederation"
-	FederationService_ListPeers_FullMethodName        = "/supercluster.v1.FederationService/ListPeers"
-	FederationService_RemovePeer_FullMethodName       = "/supercluster.v1.FederationService/RemovePeer"
-	FederationService_SetRegionCost_FullMethodName    = "/supercluster.v1.FederationService/SetRegionCost"
-	FederationService_RenameRegion_FullMethodName     = "/supercluster.v1.FederationService/RenameRegion"
-	FederationService_Unfence_FullMethodName          = "/supercluster.v1.FederationService/Unfence"
-	FederationService_LinkTenant_FullMethodName       = "/supercluster.v1.FederationService/LinkTenant"
-	FederationService_PutPlacement_FullMethodName     = "/supercluster.v1.FederationService/PutPlacement"
-	FederationService_DeletePlacement_FullMethodName  = "/supercluster.v1.FederationService/DeletePlacement"
-	FederationService_ListPlacements_FullMethodName   = "/supercluster.v1.FederationService/ListPlacements"
+	FederationService_GetFederation_FullMethodName        = "/supercluster.v1.FederationService/GetFederation"
+	FederationService_ListLinks_FullMethodName            = "/supercluster.v1.FederationService/ListLinks"
+	FederationService_ListChannels_FullMethodName         = "/supercluster.v1.FederationService/ListChannels"
+	FederationService_PutChannel_FullMethodName           = "/supercluster.v1.FederationService/PutChannel"
+	FederationService_Verify_FullMethodName               = "/supercluster.v1.FederationService/Verify"
+	FederationService_PutImport_FullMethodName            = "/supercluster.v1.FederationService/PutImport"
+	FederationService_ListQuarantine_FullMethodName       = "/supercluster.v1.FederationService/ListQuarantine"
+	FederationService_CreateInvitation_FullMethodName     = "/supercluster.v1.FederationService/CreateInvitation"
+	FederationService_AcceptInvitation_FullMethodName     = "/supercluster.v1.FederationService/AcceptInvitation"
+	FederationService_InviteMember_FullMethodName         = "/supercluster.v1.FederationService/InviteMember"
+	FederationService_JoinFederation_FullMethodName       = "/supercluster.v1.FederationService/JoinFederation"
+	FederationService_ListPeers_FullMethodName            = "/supercluster.v1.FederationService/ListPeers"
+	FederationService_RemovePeer_FullMethodName           = "/supercluster.v1.FederationService/RemovePeer"
+	FederationService_RemovePeerEverywhere_FullMethodName = "/supercluster.v1.FederationService/RemovePeerEverywhere"
+	FederationService_SetRegionCost_FullMethodName        = "/supercluster.v1.FederationService/SetRegionCost"
+	FederationService_RenameRegion_FullMethodName         = "/supercluster.v1.FederationService/RenameRegion"
+	FederationService_Unfence_FullMethodName              = "/supercluster.v1.FederationService/Unfence"
+	FederationService_LinkTenant_FullMethodName           = "/supercluster.v1.FederationService/LinkTenant"
+	FederationService_PutPlacement_FullMethodName         = "/supercluster.v1.FederationService/PutPlacement"
+	FederationService_DeletePlacement_FullMethodName      = "/supercluster.v1.FederationService/DeletePlacement"
+	FederationService_ListPlacements_FullMethodName       = "/supercluster.v1.FederationService/ListPlacements"
 )
 
 // FederationServiceClient is the client API for FederationService service.
@@ -79,6 +80,10 @@ type FederationServiceClient interface {
 	ListPeers(ctx context.Context, in *ListPeersRequest, opts ...grpc.CallOption) (*ListPeersResponse, error)
 	// RemovePeer stops replication with a region and hides the records imported from it.
 	RemovePeer(ctx context.Context, in *RemovePeerRequest, opts ...grpc.CallOption) (*RemovePeerResponse, error)
+	// RemovePeerEverywhere removes a peer from this region and from its other peers, each of which
+	// authorizes the caller. The response has the outcome in each region. Repeating the call continues
+	// with those that still have the peer.
+	RemovePeerEverywhere(ctx context.Context, in *RemovePeerEverywhereRequest, opts ...grpc.CallOption) (*RemovePeerEverywhereResponse, error)
 	// SetRegionCost sets the cost of reaching another region, overriding the measured round-trip
 	// time. A request without a cost removes the override.
 	SetRegionCost(ctx context.Context, in *SetRegionCostRequest, opts ...grpc.CallOption) (*SetRegionCostResponse, error)
@@ -238,6 +243,16 @@ func (c *federationServiceClient) RemovePeer(ctx context.Context, in *RemovePeer
 	return out, nil
 }
 
+func (c *federationServiceClient) RemovePeerEverywhere(ctx context.Context, in *RemovePeerEverywhereRequest, opts ...grpc.CallOption) (*RemovePeerEverywhereResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RemovePeerEverywhereResponse)
+	err := c.cc.Invoke(ctx, FederationService_RemovePeerEverywhere_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *federationServiceClient) SetRegionCost(ctx context.Context, in *SetRegionCostRequest, opts ...grpc.CallOption) (*SetRegionCostResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SetRegionCostResponse)
@@ -344,6 +359,10 @@ type FederationServiceServer interface {
 	ListPeers(context.Context, *ListPeersRequest) (*ListPeersResponse, error)
 	// RemovePeer stops replication with a region and hides the records imported from it.
 	RemovePeer(context.Context, *RemovePeerRequest) (*RemovePeerResponse, error)
+	// RemovePeerEverywhere removes a peer from this region and from its other peers, each of which
+	// authorizes the caller. The response has the outcome in each region. Repeating the call continues
+	// with those that still have the peer.
+	RemovePeerEverywhere(context.Context, *RemovePeerEverywhereRequest) (*RemovePeerEverywhereResponse, error)
 	// SetRegionCost sets the cost of reaching another region, overriding the measured round-trip
 	// time. A request without a cost removes the override.
 	SetRegionCost(context.Context, *SetRegionCostRequest) (*SetRegionCostResponse, error)
@@ -411,6 +430,9 @@ func (UnimplementedFederationServiceServer) ListPeers(context.Context, *ListPeer
 }
 func (UnimplementedFederationServiceServer) RemovePeer(context.Context, *RemovePeerRequest) (*RemovePeerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RemovePeer not implemented")
+}
+func (UnimplementedFederationServiceServer) RemovePeerEverywhere(context.Context, *RemovePeerEverywhereRequest) (*RemovePeerEverywhereResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RemovePeerEverywhere not implemented")
 }
 func (UnimplementedFederationServiceServer) SetRegionCost(context.Context, *SetRegionCostRequest) (*SetRegionCostResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetRegionCost not implemented")
@@ -688,6 +710,24 @@ func _FederationService_RemovePeer_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _FederationService_RemovePeerEverywhere_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RemovePeerEverywhereRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FederationServiceServer).RemovePeerEverywhere(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: FederationService_RemovePeerEverywhere_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FederationServiceServer).RemovePeerEverywhere(ctx, req.(*RemovePeerEverywhereRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _FederationService_SetRegionCost_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SetRegionCostRequest)
 	if err := dec(in); err != nil {
@@ -872,6 +912,10 @@ var FederationService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RemovePeer",
 			Handler:    _FederationService_RemovePeer_Handler,
+		},
+		{
+			MethodName: "RemovePeerEverywhere",
+			Handler:    _FederationService_RemovePeerEverywhere_Handler,
 		},
 		{
 			MethodName: "SetRegionCost",

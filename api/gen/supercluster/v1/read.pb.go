@@ -332,7 +332,10 @@ type WriteHeader struct {
 	// True if the region that received the request forwarded it to `region`.
 	Forwarded bool `protobuf:"varint,5,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	// The incarnation of `region` that `revision` belongs to. 0 if the region does not federate.
-	Incarnation   uint64 `protobuf:"varint,6,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Incarnation uint64 `protobuf:"varint,6,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// Set if the write is meant to reach other regions, but `region` is cut off from all of them. The
+	// write is committed, but can be lost with that region or set aside by a takeover.
+	Warning       *string `protobuf:"bytes,7,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -409,6 +412,13 @@ func (x *WriteHeader) GetIncarnation() uint64 {
 	return 0
 }
 
+func (x *WriteHeader) GetWarning() string {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return ""
+}
+
 var File_supercluster_v1_read_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_read_proto_rawDesc = "" +
@@ -430,14 +440,17 @@ const file_supercluster_v1_read_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tB\a\xbaH\x04r\x02(@R\trequestId\x12#\n" +
 	"\rseen_revision\x18\x02 \x01(\x04R\fseenRevision\x12\"\n" +
-	"\amessage\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80\bR\amessage\"\xc4\x01\n" +
+	"\amessage\x18\x03 \x01(\tB\b\xbaH\x05r\x03(\x80\bR\amessage\"\xef\x01\n" +
 	"\vWriteHeader\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tduplicate\x18\x02 \x01(\bR\tduplicate\x12\x16\n" +
 	"\x06region\x18\x03 \x01(\tR\x06region\x12#\n" +
 	"\rsession_token\x18\x04 \x01(\tR\fsessionToken\x12\x1c\n" +
 	"\tforwarded\x18\x05 \x01(\bR\tforwarded\x12 \n" +
-	"\vincarnation\x18\x06 \x01(\x04R\vincarnation*\xa7\x01\n" +
+	"\vincarnation\x18\x06 \x01(\x04R\vincarnation\x12\x1d\n" +
+	"\awarning\x18\a \x01(\tH\x00R\awarning\x88\x01\x01B\n" +
+	"\n" +
+	"\b_warning*\xa7\x01\n" +
 	"\vConsistency\x12\x1b\n" +
 	"\x17CONSISTENCY_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CONSISTENCY_LOCAL\x10\x01\x12\x1c\n" +
@@ -485,6 +498,7 @@ func file_supercluster_v1_read_proto_init() {
 	if File_supercluster_v1_read_proto != nil {
 		return
 	}
+	file_supercluster_v1_read_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
