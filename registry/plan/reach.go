@@ -32,6 +32,9 @@ type RegionReach struct {
 	// Staleness is 0 while the health of the region's instances is current. Otherwise, the region is frozen and its State
 	// is not StateUp. A region that froze earlier than another has a higher value, and ranks behind it.
 	Staleness int `json:",omitempty"`
+	// Lost is set for a frozen region if more than its link has failed: it cannot commit, it was taken over, or another
+	// region cannot reach it either. It does not affect plans; see Abandoned.
+	Lost bool `json:",omitempty"`
 }
 
 // Frozen reports whether changes in the health of the region's instances have stopped arriving.
