@@ -14007,6 +14007,9 @@ components:
                     description: |-
                         How often a new sidecar should report its statistics. It grows with the number of sidecars in
                          the region. Unset, which means 5 s, while the region has a server of an earlier release.
+                guests:
+                    type: boolean
+                    description: True if the server can serve the proxies of other regions. A server of an earlier release never sets it.
         MatchingRoute:
             type: object
             properties:
@@ -14994,6 +14997,9 @@ components:
                 transparent:
                     type: boolean
                     description: True if the sidecar accepts redirected connections.
+                guest_from:
+                    type: string
+                    description: The proxy's own region, if it has failed over from there. Empty for a proxy of this region.
             description: Proxy is a connected xDS client.
         ProxyCheck:
             type: object
@@ -15925,6 +15931,13 @@ components:
                     items:
                         $ref: '#/components/schemas/Drain'
                     description: The drains that the region has ordered or follows.
+                self_contained_tenants:
+                    type: array
+                    items:
+                        type: string
+                    description: |-
+                        The tenants whose namespace `default` is not federated, and has nothing that the proxies of their
+                         federated namespaces depend on. Peers can serve those proxies without it.
             description: Region describes this region or one of its peers.
         RegionCapacity:
             type: object

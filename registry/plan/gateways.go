@@ -34,6 +34,10 @@ func MeshGatewaysOf(v *registry.View, in registry.NamespaceKey, alias uint32) Me
 	if alias == record.ScopeRegion {
 		return MeshGateways{}
 	}
+	return registeredGateways(v, in, alias)
+}
+
+func registeredGateways(v *registry.View, in registry.NamespaceKey, alias uint32) MeshGateways {
 	all := instancesIn(v, in.Service(MeshGatewayService), alias)
 	if len(all) == 0 && in.Namespace != registry.DefaultNamespace {
 		all = instancesIn(v, registry.ServiceOf(in.Tenant, registry.DefaultNamespace, MeshGatewayService), alias)
@@ -60,15 +64,18 @@ func instancesIn(v *registry.View, k registry.ServiceKey, alias uint32) []*regis
 // findPaths determines how proxies reach each of the other regions.
 func (b *builder) findPaths(v *registry.View) {
 	if b.Query.Via == Direct {
-		for n := 1; n < len(b.shares) && (b.drains != nil || b.Failover.Splits()); n++ {
-			b.shares[n].private = MeshGatewaysOf(v, b.service.Key.In(), b.shares[n].scope).Registered > 0
+		for n := 0; n < len(b.shares) && (b.drains != nil || b.Failover.Splits()); n++ {
+			r := &b.shares[n]
+			r.private = r.scope != b.own && registeredGateways(v, b.service.Key.In(), r.scope).Registered > 0
 		}
 		return
 	}
-	for n := 1; n < len(b.shares); n++ {
+	for n := range b.shares {
 		r := &b.shares[n]
-		r.gateways = MeshGatewaysOf(v, b.service.Key.In(), r.scope)
-		r.untrusted = b.Query.Trust != nil && !trusts(b.Query.Trust, r.reach.ID, b.service.Key.Tenant)
+		if r.scope != b.own {
+			r.gateways = registeredGateways(v, b.service.Key.In(), r.scope)
+		}
+		r.untrusted = r.scope != record.ScopeRegion && b.Query.Trust != nil && !trusts(b.Query.Trust, r.reach.ID, b.service.Key.Tenant)
 	}
 }
 

@@ -38,7 +38,7 @@ func For(v *registry.View, reach *Reach, c Client, q Query) (Plan, bool) {
 			return Plan{}, false
 		}
 	}
-	if b.shares = regions(v, s, reach); q.MeshOnly {
+	if b.shares = b.locate(v, reach); q.MeshOnly {
 		b.shares = b.shares[:1]
 	} else { // the callers of a mesh gateway have applied their own rules
 		b.Failover, b.load = FailoverOf(v, q.Service, q.Origin), reach.LoadOf(q.Service)
@@ -78,6 +78,7 @@ type builder struct {
 	service *registry.ServiceView
 	client  Client
 	only    *registry.RegionView // the one region asked for; nil: all
+	own     uint32               // the alias of the region in which the client runs, or 0 if that is unknown
 	shares  []share
 	load    *Load
 	drains  Drains
@@ -111,9 +112,6 @@ type share struct {
 func regions(v *registry.View, s *registry.ServiceView, reach *Reach) []share {
 	mine := s.Local()
 	out := []share{{scope: record.ScopeRegion, region: v.Region(), reach: RegionReach{Region: v.Region()}, instances: mine}}
-	if s.Key.Name == registry.AuthService { // it is asked by the names of tenants, which may be other tenants in another region
-		return out
-	}
 	for rest := s.Instances[len(mine):]; len(rest) > 0; {
 		scope := rest[0].Key.Scope
 		n := sort.Search(len(rest), func(n int) bool { return rest[n].Key.Scope > scope })

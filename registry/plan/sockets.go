@@ -1,14 +1,12 @@
 package plan
 
-import "supercluster/region/record"
-
 // Paths is a set of absolute paths. Its values must be comparable.
 type Paths interface{ Allows(path string) bool }
 
 // noSocket returns the reason if the client cannot use an endpoint that is a Unix socket.
 func (b *builder) noSocket(e *Endpoint) string {
 	switch q := &b.Query; {
-	case e.Scope != record.ScopeRegion:
+	case e.Scope != b.own:
 		return "the instance is a Unix socket in another region"
 	case q.Datagrams:
 		return "the instance is a Unix socket, which cannot receive UDP"

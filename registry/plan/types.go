@@ -45,6 +45,9 @@ type Query struct {
 	// Origin is the region of a client that has failed over from another one, or UnknownOrigin. It selects the
 	// rules of failover policies.
 	Origin string
+	// Guest is set for a proxy that runs in Origin. It reaches the instances there directly, and prefers them while
+	// their health is current.
+	Guest bool
 }
 
 func (q *Query) matchesTag(i *registry.InstanceView) bool {

@@ -1612,7 +1612,9 @@ type Proxy struct {
 	// The services that a sidecar with a listen address receives. Unset for other proxies.
 	WorkingSet *WorkingSet `protobuf:"bytes,18,opt,name=working_set,json=workingSet,proto3" json:"working_set,omitempty"`
 	// True if the sidecar accepts redirected connections.
-	Transparent   bool `protobuf:"varint,19,opt,name=transparent,proto3" json:"transparent,omitempty"`
+	Transparent bool `protobuf:"varint,19,opt,name=transparent,proto3" json:"transparent,omitempty"`
+	// The proxy's own region, if it has failed over from there. Empty for a proxy of this region.
+	GuestFrom     string `protobuf:"bytes,20,opt,name=guest_from,json=guestFrom,proto3" json:"guest_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1778,6 +1780,13 @@ func (x *Proxy) GetTransparent() bool {
 		return x.Transparent
 	}
 	return false
+}
+
+func (x *Proxy) GetGuestFrom() string {
+	if x != nil {
+		return x.GuestFrom
+	}
+	return ""
 }
 
 // WorkingSet is the part of its namespace that a sidecar receives.
@@ -2057,8 +2066,10 @@ type MakeBootstrapResponse struct {
 	// How often a new sidecar should report its statistics. It grows with the number of sidecars in
 	// the region. Unset, which means 5 s, while the region has a server of an earlier release.
 	SidecarStatsInterval *durationpb.Duration `protobuf:"bytes,8,opt,name=sidecar_stats_interval,json=sidecarStatsInterval,proto3" json:"sidecar_stats_interval,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// True if the server can serve the proxies of other regions. A server of an earlier release never sets it.
+	Guests        bool `protobuf:"varint,9,opt,name=guests,proto3" json:"guests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MakeBootstrapResponse) Reset() {
@@ -2145,6 +2156,13 @@ func (x *MakeBootstrapResponse) GetSidecarStatsInterval() *durationpb.Duration {
 		return x.SidecarStatsInterval
 	}
 	return nil
+}
+
+func (x *MakeBootstrapResponse) GetGuests() bool {
+	if x != nil {
+		return x.Guests
+	}
+	return false
 }
 
 var File_supercluster_v1_operate_proto protoreflect.FileDescriptor
@@ -2278,7 +2296,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\tnack_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\bnackTime\x12\x14\n" +
 	"\x05nacks\x18\n" +
 	" \x01(\x04R\x05nacks\x12>\n" +
-	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\xfd\x04\n" +
+	"\theld_back\x18\v \x03(\v2!.supercluster.v1.TrafficRejectionR\bheldBack\"\x9c\x05\n" +
 	"\x05Proxy\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12\x12\n" +
@@ -2301,7 +2319,9 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\binstance\x18\x11 \x01(\tR\binstance\x12<\n" +
 	"\vworking_set\x18\x12 \x01(\v2\x1b.supercluster.v1.WorkingSetR\n" +
 	"workingSet\x12 \n" +
-	"\vtransparent\x18\x13 \x01(\bR\vtransparent\"\x8f\x01\n" +
+	"\vtransparent\x18\x13 \x01(\bR\vtransparent\x12\x1d\n" +
+	"\n" +
+	"guest_from\x18\x14 \x01(\tR\tguestFrom\"\x8f\x01\n" +
 	"\n" +
 	"WorkingSet\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x12\n" +
@@ -2317,7 +2337,7 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\xbaH\ar\x05\x10\x01\x18\x80\x02R\x02id\"D\n" +
 	"\x10GetProxyResponse\x120\n" +
 	"\aproxies\x18\x01 \x03(\v2\x16.supercluster.v1.ProxyR\aproxies\"\x16\n" +
-	"\x14MakeBootstrapRequest\"\x99\x02\n" +
+	"\x14MakeBootstrapRequest\"\xb1\x02\n" +
 	"\x15MakeBootstrapResponse\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
 	"\aservers\x18\x02 \x03(\tR\aservers\x12\x10\n" +
@@ -2326,7 +2346,8 @@ const file_supercluster_v1_operate_proto_rawDesc = "" +
 	"\x04mesh\x18\x05 \x01(\bR\x04mesh\x12!\n" +
 	"\fmesh_problem\x18\x06 \x01(\tR\vmeshProblem\x12 \n" +
 	"\vtransparent\x18\a \x01(\bR\vtransparent\x12O\n" +
-	"\x16sidecar_stats_interval\x18\b \x01(\v2\x19.google.protobuf.DurationR\x14sidecarStatsInterval*k\n" +
+	"\x16sidecar_stats_interval\x18\b \x01(\v2\x19.google.protobuf.DurationR\x14sidecarStatsInterval\x12\x16\n" +
+	"\x06guests\x18\t \x01(\bR\x06guests*k\n" +
 	"\tTrafficBy\x12\x1a\n" +
 	"\x16TRAFFIC_BY_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12TRAFFIC_BY_SERVICE\x10\x01\x12\x14\n" +

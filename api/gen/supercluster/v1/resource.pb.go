@@ -2894,9 +2894,12 @@ type Region struct {
 	// The tenants that the region shares through `federation invite` or `federation join`.
 	SharedTenants []*SharedTenant `protobuf:"bytes,30,rep,name=shared_tenants,json=sharedTenants,proto3" json:"shared_tenants,omitempty"`
 	// The drains that the region has ordered or follows.
-	Drains        []*Drain `protobuf:"bytes,31,rep,name=drains,proto3" json:"drains,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Drains []*Drain `protobuf:"bytes,31,rep,name=drains,proto3" json:"drains,omitempty"`
+	// The tenants whose namespace `default` is not federated, and has nothing that the proxies of their
+	// federated namespaces depend on. Peers can serve those proxies without it.
+	SelfContainedTenants []string `protobuf:"bytes,45,rep,name=self_contained_tenants,json=selfContainedTenants,proto3" json:"self_contained_tenants,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *Region) Reset() {
@@ -3044,6 +3047,13 @@ func (x *Region) GetSharedTenants() []*SharedTenant {
 func (x *Region) GetDrains() []*Drain {
 	if x != nil {
 		return x.Drains
+	}
+	return nil
+}
+
+func (x *Region) GetSelfContainedTenants() []string {
+	if x != nil {
+		return x.SelfContainedTenants
 	}
 	return nil
 }
@@ -3932,7 +3942,7 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\rfeature_level\x18\b \x01(\rR\ffeatureLevel\x12#\n" +
 	"\rvault_address\x18\t \x01(\tR\fvaultAddress\x12!\n" +
 	"\fetcd_address\x18\n" +
-	" \x01(\tR\vetcdAddress\"\x88\a\n" +
+	" \x01(\tR\vetcdAddress\"\xbe\a\n" +
 	"\x06Region\x12%\n" +
 	"\x02id\x18\x01 \x01(\tB\x15\xbaH\x12r\x102\x0e^[0-9a-f]{32}$R\x02id\x12>\n" +
 	"\x04name\x18\x02 \x01(\tB*\xbaH'r%\x10\x01\x18?2\x1f^[a-z0-9]([-a-z0-9]*[a-z0-9])?$R\x04name\x12*\n" +
@@ -3955,7 +3965,8 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"milestones\x18\x14 \x03(\v2 .supercluster.v1.RegionMilestoneR\n" +
 	"milestones\x12D\n" +
 	"\x0eshared_tenants\x18\x1e \x03(\v2\x1d.supercluster.v1.SharedTenantR\rsharedTenants\x12.\n" +
-	"\x06drains\x18\x1f \x03(\v2\x16.supercluster.v1.DrainR\x06drains\"\xe5\x01\n" +
+	"\x06drains\x18\x1f \x03(\v2\x16.supercluster.v1.DrainR\x06drains\x124\n" +
+	"\x16self_contained_tenants\x18- \x03(\tR\x14selfContainedTenants\"\xe5\x01\n" +
 	"\fSharedTenant\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\tR\x03uid\x12D\n" +
