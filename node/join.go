@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/config"
 	"supercluster/region"
@@ -40,7 +41,7 @@ func Join(ctx context.Context, c config.Server, token *roster.Token) (_ uint64, 
 		return 0, err
 	}
 	p.listeners.close()
-	ctx, cancel := context.WithTimeout(ctx, joinWithin)
+	ctx, cancel := context.WithTimeout(ctx, election.Timeout(c.RaftElectionTimeout).Extend(joinWithin, 3))
 	defer cancel()
 	return region.Join(ctx, p.memberConfig(), token)
 }
@@ -52,6 +53,7 @@ func (p *process) memberConfig() region.Config {
 		Region: firstName(c, p.identity), ID: p.regionID(), Node: c.Node, Members: c.Members, DataDir: c.DataDir,
 		ServerTLS: p.serverTLS(), ClientTLS: p.clientTLS(), NodeCAs: p.nodeCAs(),
 		Standby: roster.Role(c.Role) == roster.Standby, ManualFinish: c.Upgrade.Finish == "manual",
+		ElectionTimeout: c.RaftElectionTimeout,
 	}
 	if cfg.Standby {
 		cfg.TakeOverAfter = c.Standby.After

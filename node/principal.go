@@ -30,7 +30,7 @@ func (e env) principal(issuers *sso.Verifier, peers *federation.Federation) func
 		failures = nil // server.New creates the same metric and reports the error
 	}
 	tokens := &authn.Tokens{
-		Policy: e.policy,
+		Policy: e.policy, ElectionTimeout: e.config.RaftElectionTimeout,
 		CatchUp: func(ctx context.Context) error {
 			e.recent(ctx)
 			return nil

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"supercluster/api/server"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/internal/global/timeline"
 	"supercluster/region"
@@ -45,7 +46,7 @@ func newStorage(p *process, later *late) (env, feature) {
 	})
 	return e, feature{
 		parts: []lifecycle.Part{
-			{Name: "region", Run: r.Run, Ready: r.Ready(), StopWithin: 15 * time.Second},
+			{Name: "region", Run: r.Run, Ready: r.Ready(), StopWithin: election.Of(r).Extend(15*time.Second, 4)},
 			{Name: "live view", Run: e.live.Run, Ready: e.live.Ready()},
 			{Name: "timeline", Run: recorder.Run, Ready: recorder.Ready()},
 		},

@@ -1,8 +1,11 @@
 package node
 
 import (
+	"time"
+
 	"supercluster/api/connections"
 	"supercluster/api/server"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/noderpc"
@@ -30,6 +33,7 @@ func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingA
 		Figures:   figures.Limits{Streams: max(streams, xds.DefaultStreams)},
 		Log:       e.log("xds"), Meter: e.meter("xds"), Tracer: e.telemetry.Tracer("xds"),
 	}
+	cfg.Limits.CatchUp = election.Of(e.region).Extend(time.Second, 0.5)
 	if c.XDS.Rebalance {
 		cfg.Nodes = e.region
 	}

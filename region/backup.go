@@ -89,7 +89,7 @@ func (r *Region) StateHash(ctx context.Context) (h Hashes, err error) {
 const pinWithin = 10 * time.Second
 
 func (r *Region) linearized(ctx context.Context) (state.Reader, func(), error) {
-	ctx, cancel := context.WithTimeout(ctx, pinWithin)
+	ctx, cancel := context.WithTimeout(ctx, r.timeout().Extend(pinWithin, 3))
 	defer cancel()
 	if _, err := r.reach(ctx, record.LevelLinearizable); err != nil {
 		return nil, nil, err

@@ -47,7 +47,7 @@ func (c *historyCheck) otherRegion(w wire.ProbeAnswer, history []byte, refusal e
 	return nil
 }
 
-// sureWithin bounds how long a probe may wait for the leader. The node that probes waits for a second.
+// sureWithin bounds how long a probe may wait for the leader. The node that probes waits twice as long.
 const sureWithin = 500 * time.Millisecond
 
 // probeAnswer answers the probes of other nodes.
@@ -64,7 +64,7 @@ func (r *Region) probeAnswer(p *parts) func(ctx context.Context, name string) wi
 			return wire.ProbeAnswer{Restored: true}
 		}
 		// This node may have been away when the other one came: the region may know it all the same.
-		ctx, cancel := context.WithTimeout(ctx, sureWithin)
+		ctx, cancel := context.WithTimeout(ctx, r.timeout().Extend(sureWithin, 1))
 		defer cancel()
 		if p.node.Linearize(ctx) != nil {
 			return wire.ProbeAnswer{Unsure: true}

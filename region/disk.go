@@ -102,10 +102,11 @@ const (
 // has led for long enough to know.
 func (r *Region) disarm(ctx context.Context, p *parts, led time.Duration) {
 	sum, err := p.store.Summary()
-	if err != nil || led < goneAfter || len(sum.Alarms) == 0 {
+	after := r.timeout().Extend(goneAfter, 1)
+	if err != nil || led < after || len(sum.Alarms) == 0 {
 		return
 	}
-	for _, replica := range goneNodes(sum.Alarms, p.folder.Members(), r.LastHeard) {
+	for _, replica := range goneNodes(sum.Alarms, p.folder.Members(), after, r.LastHeard) {
 		r.log.Warn("clearing the disk alarm of an unavailable node", "replica", replica)
 		r.duty(ctx, "clearing the disk alarm of an unavailable node", record.Op{Type: record.OpAlarm, Alarm: &record.Alarm{
 			Kind: record.AlarmNoSpace, Replica: replica, Raised: false,
@@ -113,13 +114,13 @@ func (r *Region) disarm(ctx context.Context, p *parts, led time.Duration) {
 	}
 }
 
-// goneNodes lists the replicas with a raised alarm that were not heard for goneAfter, or never.
-func goneNodes(alarms []state.Alarm, members map[string]uint64, heard func(string) (time.Duration, bool)) []uint64 {
+// goneNodes lists the replicas with a raised alarm that were not heard for some time, or never.
+func goneNodes(alarms []state.Alarm, members map[string]uint64, after time.Duration, heard func(string) (time.Duration, bool)) []uint64 {
 	var gone []uint64
 	for _, a := range alarms {
 		alive := false
 		for name, replica := range members {
-			if ago, ok := heard(name); replica == a.Replica && ok && ago < goneAfter {
+			if ago, ok := heard(name); replica == a.Replica && ok && ago < after {
 				alive = true
 			}
 		}

@@ -26,7 +26,7 @@ func TestGoneNodes(t *testing.T) {
 	for _, replica := range []uint64{1, 2, 3, 9} {
 		alarms = append(alarms, state.Alarm{Kind: record.AlarmNoSpace, Replica: replica})
 	}
-	if got := goneNodes(alarms, members, heard); !slices.Equal(got, []uint64{2, 3, 9}) {
+	if got := goneNodes(alarms, members, goneAfter, heard); !slices.Equal(got, []uint64{2, 3, 9}) {
 		t.Errorf("gone are %v, want [2 3 9]: the one heard long ago, the one never heard and the one that is no member", got)
 	}
 }

@@ -136,7 +136,7 @@ func (r *Region) nodeTxn(p *parts) (*record.Txn, error) {
 func (r *Region) again(ctx context.Context, what string, do func(context.Context) error) bool {
 	last := fault.Kind(255)
 	for {
-		attempt, cancel := context.WithTimeout(ctx, dutyTimeout)
+		attempt, cancel := context.WithTimeout(ctx, r.timeout().Extend(dutyTimeout, 3))
 		err := do(attempt)
 		cancel()
 		if err == nil {
@@ -166,7 +166,7 @@ func (r *Region) refresh(ctx context.Context, p *parts) error {
 		if p.age() < refreshEvery/2 {
 			continue
 		}
-		attempt, cancel := context.WithTimeout(ctx, refreshEvery)
+		attempt, cancel := context.WithTimeout(ctx, r.timeout().Extend(refreshEvery, 1))
 		_ = p.node.Linearize(attempt) // the age itself tells that it did not work
 		cancel()
 	}

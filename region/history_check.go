@@ -94,7 +94,7 @@ func (c *historyCheck) Check(ctx context.Context, m wire.Meeting) error {
 
 // announce tells the members that this node has caught up. The others learn it when they connect.
 func (c *historyCheck) announce(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, announceWait)
+	ctx, cancel := context.WithTimeout(ctx, c.r.timeout().Extend(announceWait, 0.5))
 	defer cancel()
 	var calls sync.WaitGroup
 	for _, name := range c.r.wire.Alive() {

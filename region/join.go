@@ -38,7 +38,7 @@ func Join(ctx context.Context, cfg Config, token *roster.Token) (uint64, error) 
 	}
 	w, err := wire.New(wire.Config{
 		Region: cfg.Region, Node: cfg.Node, Members: cfg.Members, Server: cfg.ServerTLS, Client: pinned(cfg.ClientTLS, token.CAs),
-		Roots: cfg.NodeCAs, Faults: cfg.Faults,
+		Roots: cfg.NodeCAs, Faults: cfg.Faults, ElectionTimeout: cfg.ElectionTimeout,
 	})
 	if err != nil {
 		return 0, err

@@ -149,7 +149,7 @@ func (r *Region) purge(ctx context.Context, p *parts) (more bool) {
 
 // duty proposes one operation of background work. That it failed is said once and made up for by the next one.
 func (r *Region) duty(ctx context.Context, what string, op record.Op) bool {
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.timeout().Extend(dutyTimeout, 3))
 	defer cancel()
 	_, err := r.Propose(ctx, op)
 	if err != nil && ctx.Err() == nil && !fault.Is(err, fault.Compacted) {

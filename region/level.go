@@ -107,7 +107,7 @@ func (r *Region) askLevel(ctx context.Context, member string) (_ uint32, manual 
 // levels are those of all members: what they answer, and of one that is away what it said last. manual: one of them wants the
 // level to rise by hand only.
 func (r *Region) levels(ctx context.Context, p *parts) (levels map[string]uint32, manual bool) {
-	ctx, cancel := context.WithTimeout(ctx, levelWait)
+	ctx, cancel := context.WithTimeout(ctx, r.timeout().Extend(levelWait, 1))
 	defer cancel()
 	levels = map[string]uint32{}
 	for name, replica := range p.folder.Members() {
@@ -184,7 +184,7 @@ func (a *raising) step(ctx context.Context) (done bool) {
 
 func (a *raising) raise(ctx context.Context, from, to uint32) error {
 	op := record.Op{Type: record.OpRaise, Raise: &record.Raise{Level: to}}
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, a.r.timeout().Extend(dutyTimeout, 3))
 	defer cancel()
 	result, err := a.p.node.Propose(ctx, op) // not Region.Propose, which refuses what the region does not have yet
 	if err == nil {

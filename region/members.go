@@ -143,7 +143,7 @@ func (m *Members) follow(ctx context.Context, p *parts) error {
 		if at, ok := p.store.Published(); ok && at.Positions.System != seen && m.adoptStored(p) {
 			seen = at.Positions.System
 		}
-		if p.self().Leaving || p.age() > 2*refreshEvery && time.Since(asked) > askEvery {
+		if p.self().Leaving || p.age() > m.r.timeout().Extend(2*refreshEvery, 1) && time.Since(asked) > askEvery {
 			m.askAround(ctx, p)
 			asked = time.Now()
 		}
@@ -169,7 +169,7 @@ type rosterRequest struct {
 
 // askAround asks the members, and the addresses of the configuration, for their rosters.
 func (m *Members) askAround(ctx context.Context, p *parts) {
-	ctx, cancel := context.WithTimeout(ctx, askEvery)
+	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(askEvery, 1))
 	defer cancel()
 	have := p.folder.Roster()
 	names := map[string]string{} // by address

@@ -76,7 +76,7 @@ func (m *Members) request(ctx context.Context, c change) (answer changed, err er
 	if m.r.cfg.Dev && c.Finish == nil {
 		return answer, fault.New(fault.Unsupported, "a development region supports only one node").WithHint("use `supercluster server` to run a region with more nodes")
 	}
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(dutyTimeout, 3))
 	defer cancel()
 	leader, _ := p.node.Leader()
 	name := p.nameOf(leader)

@@ -129,7 +129,7 @@ func (m *Members) hasWork(list *roster.Roster) bool {
 // step takes the next step, if there is one. Silence counts from began at the earliest: before that this node may have been the one
 // that was cut off.
 func (m *Members) step(ctx context.Context, p *parts, began time.Time) (step roster.Step, err error) {
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(dutyTimeout, 3))
 	defer cancel()
 	actor := "node " + m.r.cfg.Node
 	err = m.edit(ctx, p, func(d *draft) error {
@@ -164,14 +164,14 @@ func (m *Members) drain(ctx context.Context, member roster.Member, reports roste
 	if !reports[member.Replica].UpToDate || member.Name == m.r.cfg.Node {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, rosterEvery)
+	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(rosterEvery, 0.5))
 	defer cancel()
 	_, _ = m.r.wire.Call(ctx, member.Name, wire.MethodHold, nil) // otherwise its clients retry
 }
 
 // reports asks members how they are.
 func (m *Members) reports(ctx context.Context, members []roster.Member) roster.Reports {
-	ctx, cancel := context.WithTimeout(ctx, reportWithin)
+	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(reportWithin, 1))
 	defer cancel()
 	all := make([]roster.Report, len(members))
 	var asked sync.WaitGroup
@@ -197,7 +197,7 @@ func (m *Members) tellReport(ctx context.Context, _ string, payload []byte) ([]b
 	if p == nil || decode(payload, &replica) != nil || replica != p.folder.Replica() {
 		return nil, errStarting
 	}
-	ctx, cancel := context.WithTimeout(ctx, upToDateWithin)
+	ctx, cancel := context.WithTimeout(ctx, m.r.timeout().Extend(upToDateWithin, 0.75))
 	defer cancel()
 	report := roster.Report{Answers: true, Received: p.node.Received(), TakeOverNanos: int64(m.r.cfg.TakeOverAfter), AsReplica: m.r.cfg.Replica}
 	if _, once := p.node.Age(); once && p.node.Linearize(ctx) == nil {

@@ -74,13 +74,13 @@ func (r *Region) measure(m metric.Meter) error {
 		}
 		return nil
 	}, leaderless, up, full, free, reserve, level, version, members)
-	return errors.Join(err, r.leases.Measure(m))
+	return errors.Join(err, r.leases.Measure(m), r.measureElections(m))
 }
 
 // hears reports whether a node gave a sign of life lately.
 func (r *Region) hears(name string) bool {
 	ago, ok := r.wire.LastHeard(name)
-	return ok && ago < wireDead
+	return ok && ago < r.wire.DeadAfter()
 }
 
 func one(yes bool) int64 {

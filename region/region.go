@@ -79,6 +79,8 @@ type Config struct {
 	Bootstrap bool
 	// Dev is for one node on a desk: short elections, and the first start needs no Bootstrap.
 	Dev bool
+	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
+	ElectionTimeout time.Duration
 
 	Log    *slog.Logger
 	Meter  metric.Meter
@@ -141,6 +143,7 @@ func New(cfg Config) (*Region, error) {
 	w, err := wire.New(wire.Config{
 		Region: cfg.Region, Node: cfg.Node, Members: cfg.Members, Listen: cfg.Listen, Listener: cfg.Listener,
 		Server: cfg.ServerTLS, Client: cfg.ClientTLS, Roots: cfg.NodeCAs, Faults: cfg.Faults, Log: cfg.Log, Meter: cfg.Meter,
+		ElectionTimeout: cfg.ElectionTimeout,
 	})
 	if err != nil {
 		return nil, err
@@ -254,7 +257,7 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 	folder, err := node.OpenFolder(ctx, node.FolderConfig{
 		Dir: r.cfg.DataDir, Region: r.cfg.Region, Node: r.cfg.Node, Members: slices.Collect(maps.Keys(r.cfg.Members)),
 		RegionID: r.cfg.ID, Bootstrap: r.cfg.Bootstrap, Standby: r.cfg.Standby, Dev: r.cfg.Dev, Log: r.log,
-		Probe: r.probe, AnswerProbes: answerProbes, Announce: r.check.beginning.Store,
+		Probe: r.probe, AnswerProbes: answerProbes, Announce: r.check.beginning.Store, ElectionTimeout: r.cfg.ElectionTimeout,
 	})
 	if err != nil {
 		return nil, err
@@ -272,7 +275,7 @@ func (r *Region) open(ctx context.Context, answerProbes func(node.ProbeResult)) 
 		}
 		p.node, err = node.New(node.Config{
 			Node: r.cfg.Node, Dev: r.cfg.Dev, Folder: folder, Transport: r.wire.Transport(), Reachable: r.wire.Reachable,
-			Quiet:   r.quiet,
+			Quiet: r.quiet, ElectionTimeout: r.cfg.ElectionTimeout,
 			Machine: p.store, Tuning: r.cfg.Tuning, Log: r.log, Meter: r.cfg.Meter,
 		})
 	}
@@ -316,7 +319,7 @@ func (r *Region) Handle(method uint8, fn func(ctx context.Context, from string, 
 	r.wire.Handle(method, fn)
 }
 
-// Alive lists the nodes heard within 2 s, this one included, by name. Nodes that are joining are left out: they take no work yet.
+// Alive lists the nodes heard recently, this one included, by name. Nodes that are joining are left out: they take no work yet.
 func (r *Region) Alive() []string {
 	alive, p := r.wire.Alive(), r.parts.Load()
 	if p == nil {

@@ -49,6 +49,7 @@ func (r *Region) Status() Status {
 }
 
 // OutageAfter is how long the region may be without a leader before it refuses writes and linearizable reads at once.
+// A longer election timeout extends it.
 const OutageAfter = node.OutageAfter
 
 // Leaderless says for how long this node has known no leader; 0 while it knows one, and before it runs.
@@ -83,7 +84,7 @@ func (r *Region) Nodes() []NodeStatus {
 	for _, m := range members {
 		n := NodeStatus{Name: m.Name, Replica: m.Replica, Role: m.Shown(), Raft: r.members.address(m), Self: m.Name == r.cfg.Node}
 		if ago, ok := r.wire.LastHeard(m.Name); ok {
-			n.LastHeard, n.Alive = ago, ago < wireDead
+			n.LastHeard, n.Alive = ago, ago < r.wire.DeadAfter()
 		}
 		if p != nil {
 			n.Leader, n.FeatureLevel = m.Replica == leader.Replica, p.saidLevel(m.Name, m.Replica)
@@ -96,9 +97,6 @@ func (r *Region) Nodes() []NodeStatus {
 	slices.SortFunc(nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Name, b.Name) })
 	return nodes
 }
-
-// wireDead is after how long without a sign of life a node counts as gone.
-const wireDead = 2 * time.Second
 
 // NodeKey is the key of a node's record.
 func NodeKey(name string) record.Key {

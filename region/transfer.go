@@ -15,7 +15,7 @@ func (r *Region) TransferLeadership(ctx context.Context, candidates []string) (t
 	if leads, _ := r.Leads(); p == nil || !leads {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, dutyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.timeout().Extend(dutyTimeout, 3))
 	defer cancel()
 	err = r.members.edit(ctx, p, func(d *draft) error { // no membership change starts meanwhile
 		if d.observed || d.Changing() {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/election"
 	"supercluster/region/record"
 	"supercluster/registry"
 	"supercluster/xds/ir"
@@ -23,7 +24,7 @@ const appliedCatchUp = 500 * time.Millisecond
 // Applied counts for records of one tenant the clients of this server that they concern and those that have them, and lists who rejects
 // something of them. It fails if this server does not have the newest writes in time. Neither the publisher nor streams wait for it.
 func (s *Server) Applied(ctx context.Context, all []*pb.TrafficStatus) error {
-	ctx, cancel := context.WithTimeout(ctx, appliedCatchUp)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(s.cfg.Store).Extend(appliedCatchUp, 0.2))
 	defer cancel()
 	if !s.catchUp(ctx) || !s.publisher.ready() {
 		return errNotReady()

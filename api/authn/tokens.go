@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
@@ -22,6 +23,8 @@ type Tokens struct {
 	Policy func() *rbac.Policy
 	// CatchUp waits until Policy covers all acknowledged writes. It may be nil.
 	CatchUp func(context.Context) error
+	// ElectionTimeout extends the wait for CatchUp. Zero means the default.
+	ElectionTimeout time.Duration
 	// JWT authenticates a bearer token that is a JWT. If it is nil, JWTs are rejected.
 	JWT func(ctx context.Context, token string) (access.Principal, error)
 	// Failures may be nil.
@@ -140,7 +143,7 @@ func (t *Tokens) authenticateRecent(ctx context.Context, token string) (access.P
 	if t.limits.exhausted(source) {
 		return access.Principal{}, t.limited(ctx)
 	}
-	bounded, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	bounded, cancel := context.WithTimeout(ctx, election.Timeout(t.ElectionTimeout).Extend(catchUpTimeout, 0.5))
 	defer cancel()
 	select {
 	case <-bounded.Done():

@@ -78,7 +78,7 @@ const (
 var gauges = []string{
 	diskFree, diskReserve, maxFiles, openFiles, rbacInitialized, administratorExpiry, rotationFailing,
 	meshRotationWait, meshUnconfirmed, meshRejectedPeers, discoveryFailing, discoveryHeld, overridesActive,
-	gatewayExpiring, gatewayFailing, gatewayExpired, gatewayMissing,
+	gatewayExpiring, gatewayFailing, gatewayExpired, gatewayMissing, electionTimeout, roundTrip, recentElections,
 }
 
 // gauge finds the first sample of a metric.

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
 )
@@ -30,6 +31,8 @@ const (
 type Sources struct {
 	// Node is the name of this node.
 	Node string
+	// ElectionTimeout is that of this node. Zero means the default.
+	ElectionTimeout time.Duration
 	// Own describes this node without asking any other.
 	Own func() *pb.GetStatusResponse
 	// Metrics serves this node's /metrics. It may be nil.
@@ -78,10 +81,10 @@ func (v *Surveyor) collect(ctx context.Context) *Survey {
 	s := &Survey{Now: time.Now(), By: v.from.Node}
 	var calls sync.WaitGroup
 	var statusErr error
-	calls.Go(func() { s.Status, statusErr = ask(ctx, v.from.Status) })
-	calls.Go(func() { s.Federation, s.FederationErr = ask(ctx, v.from.Federation) })
-	calls.Go(func() { s.Schedules, s.SchedulesErr = ask(ctx, v.from.Schedules) })
-	members, err := ask(ctx, v.from.Members)
+	calls.Go(func() { s.Status, statusErr = ask(ctx, v.timeout(), v.from.Status) })
+	calls.Go(func() { s.Federation, s.FederationErr = ask(ctx, v.timeout(), v.from.Federation) })
+	calls.Go(func() { s.Schedules, s.SchedulesErr = ask(ctx, v.timeout(), v.from.Schedules) })
+	members, err := ask(ctx, v.timeout(), v.from.Members)
 	s.Nodes = make([]Node, len(members.GetMembers()))
 	for i, m := range members.GetMembers() {
 		s.Nodes[i].Member = m
@@ -94,15 +97,19 @@ func (v *Surveyor) collect(ctx context.Context) *Survey {
 	return s
 }
 
-func ask[T any](ctx context.Context, question func(context.Context) (*T, error)) (*T, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (v *Surveyor) timeout() time.Duration {
+	return election.Timeout(v.from.ElectionTimeout).Extend(askTimeout, 0.25)
+}
+
+func ask[T any](ctx context.Context, within time.Duration, question func(context.Context) (*T, error)) (*T, error) {
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	answer, err := question(ctx)
 	switch {
 	case err == nil:
 		return answer, nil
 	case ctx.Err() != nil:
-		return nil, fault.New(fault.Unavailable, "no response within %v", askTimeout)
+		return nil, fault.New(fault.Unavailable, "no response within %v", within)
 	}
 	// A finding leaves the process, so it omits the cause of an error as every response does.
 	if e, ok := fault.As(err); ok {
@@ -113,7 +120,7 @@ func ask[T any](ctx context.Context, question func(context.Context) (*T, error))
 
 func (v *Surveyor) surveyNode(ctx context.Context, n *Node) {
 	n.Sent = time.Now()
-	answer, err := ask(ctx, func(ctx context.Context) (*pb.NodeSurvey, error) {
+	answer, err := ask(ctx, v.timeout(), func(ctx context.Context) (*pb.NodeSurvey, error) {
 		if n.Name() == v.from.Node {
 			return v.own(ctx), nil
 		}

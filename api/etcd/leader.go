@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 )
@@ -38,7 +39,7 @@ func (api *API) accept(ctx context.Context, invalid error) error {
 func (api *API) endWithoutLeader(ctx context.Context, end context.CancelCauseFunc) {
 	ticker := time.NewTicker(leaderCheck)
 	defer ticker.Stop()
-	for api.cfg.Keys.Leaderless() < leaderlessLimit {
+	for api.cfg.Keys.Leaderless() < election.Of(api.cfg.Keys).Extend(leaderlessLimit, 3) {
 		if !lifecycle.Await(ctx, ticker.C) {
 			return
 		}

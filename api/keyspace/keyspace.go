@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"supercluster/api/core"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/region/lease"
 	"supercluster/region/record"
@@ -51,6 +52,9 @@ func (k *Keys) Revision() uint64 {
 	}
 	return k.cfg.Region.Freshness().Positions.Data
 }
+
+// ElectionTimeout returns the election timeout of this node.
+func (k *Keys) ElectionTimeout() time.Duration { return election.Of(k.cfg.Region).Duration() }
 
 // Leaderless returns for how long this node has known no leader, or 0 if it knows one.
 func (k *Keys) Leaderless() time.Duration {

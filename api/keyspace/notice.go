@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/region/record"
 )
 
@@ -77,7 +78,7 @@ func (h *hub) notify(c *record.Commit) {
 
 // notifyLeaderless fires all notices if the node has had no leader for a while.
 func (h *hub) notifyLeaderless() {
-	if h.region.Leaderless() < leaderlessNotice {
+	if h.region.Leaderless() < election.Of(h.region).Extend(leaderlessNotice, 2) {
 		return
 	}
 	h.mu.Lock()

@@ -41,7 +41,8 @@ func (k clusterService) GetStatus(ctx context.Context, req *pb.GetStatusRequest)
 		Revision: st.Positions.Data, CompactedRevision: st.Compacted.Data, PurgedRevision: st.Purged.Data,
 		Age: durationpb.New(st.Age), Keys: st.Keys, Bytes: st.Bytes,
 		Started: timestamppb.New(k.api.started), Dev: k.api.cfg.Dev,
-		Proxies: uint32(k.api.proxies(peerTimeout).LocalCount()), FeatureLevel: st.FeatureLevel, Backup: k.api.backups.status(),
+		Proxies: uint32(k.api.proxies(k.api.peerTimeout()).LocalCount()), FeatureLevel: st.FeatureLevel,
+		Backup:       k.api.backups.status(),
 		Certificates: k.certificates(), VersionLevel: st.VersionLevel, NodesBehind: st.Behind, ManualFinish: st.ManualFinish,
 	}
 	resp.Secrets = k.secretsStatus(ctx)
@@ -92,7 +93,7 @@ func (k clusterService) ListMembers(ctx context.Context, _ *pb.ListMembersReques
 	if members := k.api.cfg.Members; members != nil {
 		asking.Go(func() { progress = members.Progress(ctx) })
 	}
-	connected := k.api.proxies(peerTimeout).Counts(ctx)
+	connected := k.api.proxies(k.api.peerTimeout()).Counts(ctx)
 	asking.Wait()
 	resp := &pb.ListMembersResponse{}
 	for _, n := range k.api.cfg.Region.Nodes() {

@@ -10,6 +10,7 @@ import (
 	"supercluster/api/diagnosis"
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/api/rpc"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/global/readiness"
 	"supercluster/internal/global/readiness/readinessapi"
@@ -52,6 +53,7 @@ func (api *API) newSurveyor() *diagnosis.Surveyor {
 	cluster := clusterService{api: api}
 	return diagnosis.NewSurveyor(diagnosis.Sources{
 		Node: api.cfg.Node, Own: cluster.ownStatus, Metrics: api.cfg.Metrics, Federation: api.surveyFederation,
+		ElectionTimeout: election.Of(api.cfg.Region).Duration(),
 		Call: func(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error) {
 			return api.cfg.Region.Call(ctx, node, method, payload)
 		},

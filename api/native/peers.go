@@ -9,17 +9,20 @@ import (
 
 	"supercluster/api/authn"
 	"supercluster/api/core"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
 )
 
 // peerTimeout bounds a question to the other nodes. One that is late is left out of the answer.
-const peerTimeout = time.Second
+func (api *API) peerTimeout() time.Duration {
+	return election.Of(api.cfg.Region).Extend(time.Second, 0.25)
+}
 
 // askPeers calls all other live nodes concurrently and passes each response to take, one at a time.
 // It omits nodes that time out or do not support the method.
 func (api *API) askPeers(ctx context.Context, method uint8, question []byte, take func(node string, answer []byte) error) {
-	api.askPeersWithin(ctx, peerTimeout, method, question, take)
+	api.askPeersWithin(ctx, api.peerTimeout(), method, question, take)
 }
 
 // AskAllPeers is askPeers for a sum over the region. It returns the members that did not contribute,

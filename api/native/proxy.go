@@ -97,7 +97,7 @@ func (api *API) HandleProxies(_ context.Context, _ string, question []byte) ([]b
 	if string(question) == outdatedQuestion {
 		return proto.Marshal(&pb.ListProxiesResponse{Proxies: api.outdatedProxies()})
 	}
-	return api.proxies(peerTimeout).Answer(question)
+	return api.proxies(api.peerTimeout()).Answer(question)
 }
 
 // listTimeout bounds the wait for a node's part of a list of proxies. It allows for a node that is busy with their reconnection.
@@ -112,5 +112,5 @@ func (api *API) proxies(timeout time.Duration) proxylist.Region {
 
 // allProxies lists the proxies of every node that responds, in the same order on every node.
 func (p proxyService) allProxies(ctx context.Context) []*pb.Proxy {
-	return slices.Collect(p.api.proxies(peerTimeout).From(ctx, ""))
+	return slices.Collect(p.api.proxies(p.api.peerTimeout()).From(ctx, ""))
 }

@@ -79,7 +79,7 @@ func (x rolloutService) ListRollouts(ctx context.Context, req *pb.ListRolloutsRe
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, x.api.peerTimeout())
 	defer cancel()
 	statuses := map[string]func() *pb.RolloutStatus{} // by position in the list; only one page is evaluated
 	for _, r := range all {

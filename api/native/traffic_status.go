@@ -103,7 +103,7 @@ func (p proxyService) hideForeignRejections(ctx context.Context, v *registry.Vie
 
 // catchUp waits a moment for the writes that other nodes acknowledged. Without a quorum there are none.
 func (p proxyService) catchUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.api.peerTimeout())
 	defer cancel()
 	if err := p.api.core.Reads.CatchUp(ctx); err != nil {
 		p.api.cfg.Log.Debug("reporting traffic status from a stale view", "error", err)

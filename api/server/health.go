@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	grpcstatus "google.golang.org/grpc/status"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/protocol/regioninfo"
 )
 
@@ -35,7 +36,7 @@ func (s *Server) notReady() []string {
 // so it names no node.
 func (s *Server) leaderless() []string {
 	d := s.cfg.Region.Leaderless()
-	if d < regioninfo.OutageAfter {
+	if d < regioninfo.OutageLimit(election.Of(s.cfg.Region)) {
 		return nil
 	}
 	return []string{"the region has had no leader for " + d.Round(time.Second).String() + ": it cannot accept writes"}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
@@ -55,7 +56,7 @@ func (s *Service) findStart(ctx context.Context) (st start, err error) {
 // node has no leader.
 func (s *Service) linearize(ctx context.Context) (at record.Positions, linearized bool, err error) {
 	for s.cfg.Region.Leaderless() < leaderWait {
-		attempt, cancel := context.WithTimeout(ctx, leaderWait)
+		attempt, cancel := context.WithTimeout(ctx, election.Of(s.cfg.Region).Extend(leaderWait, 0.5))
 		at, err = s.cfg.Region.Linearize(attempt)
 		timedOut := attempt.Err() != nil
 		cancel()

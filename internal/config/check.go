@@ -36,6 +36,7 @@ func (s *Server) Check() error {
 	c.rest()
 	c.audit()
 	c.timeline()
+	c.raft()
 	c.ui()
 	if len(c.problems) == 0 {
 		return nil

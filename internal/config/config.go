@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"supercluster/internal/base/election"
 )
 
 // Server is the configuration of one server.
@@ -44,6 +46,8 @@ type Server struct {
 	Limits         Limits
 	Log            Log
 	OTLP           OTLP
+
+	RaftElectionTimeout time.Duration
 }
 
 // Standby says when a standby takes the place of a dead voter.
@@ -148,6 +152,8 @@ func Default() Server {
 		UI:         UI{Enabled: true},
 		Consul:     Consul{Enabled: true, BlockingQueries: 16_384, DeadNodeTimeout: 72 * time.Hour},
 		Log:        Log{Level: "info", Format: "text"},
+
+		RaftElectionTimeout: election.Default,
 	}
 }
 

@@ -57,7 +57,8 @@ func EnvName(key string) string {
 
 // Fields lists every key in the order in which it is printed.
 func Fields() []Field {
-	return slices.Concat(identityFields(), listenFields(), accessFields(), secretsFields(), meshFields(), xdsFields(), uiFields(), consulFields(), serviceFields(), auditFields(), timelineFields())
+	return slices.Concat(identityFields(), listenFields(), accessFields(), secretsFields(), meshFields(), xdsFields(), uiFields(),
+		consulFields(), serviceFields(), auditFields(), timelineFields(), raftFields())
 }
 
 // Changed lists the keys in which two configurations differ.

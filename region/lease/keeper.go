@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
@@ -87,7 +88,7 @@ func (k *Keeper) Stop() { k.stop.Do(func() { close(k.stopped) }) }
 
 // ask sends a message to the leader, and repeats it across a change of leader.
 func (k *Keeper) ask(ctx context.Context, what byte, leases []record.LeaseKey) ([]Life, error) {
-	payload, giveUp := record.AppendLeaseKeys([]byte{what}, leases), time.Now().Add(patience)
+	payload, giveUp := record.AppendLeaseKeys([]byte{what}, leases), time.Now().Add(election.Of(k.node).Extend(patience, 3))
 	for {
 		response, err := k.attempt(ctx, payload)
 		switch {
@@ -123,7 +124,7 @@ func (k *Keeper) attempt(ctx context.Context, payload []byte) ([]byte, error) {
 	if leader == "" {
 		return nil, errNotLeading
 	}
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(k.node).Extend(attemptTimeout, 1))
 	defer cancel()
 	go func() {
 		select {

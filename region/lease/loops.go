@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 )
@@ -44,7 +45,7 @@ func (t *term) pause(woken <-chan struct{}) bool {
 }
 
 func (t *term) propose(ctx context.Context, op record.Op) (record.Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(t.node).Extend(proposeTimeout, 1))
 	defer cancel()
 	return t.node.Propose(ctx, op)
 }

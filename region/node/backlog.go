@@ -7,6 +7,7 @@ import (
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
+	"supercluster/internal/base/election"
 	"supercluster/region/roster"
 )
 
@@ -18,7 +19,8 @@ const backlogValid = 5 * time.Second
 // Every member tells the leader when its unapplied entries exceed maxLogMemory, and Dragonboat then rejects all proposals.
 // A replica hides that, and bounds its memory by dropping further entries instead. Raft sends them again, or a snapshot.
 type backlog struct {
-	fullAt atomic.Pointer[time.Time]
+	fullAt  atomic.Pointer[time.Time]
+	timeout election.Timeout
 }
 
 // hide changes the messages that this node sends.
@@ -45,7 +47,7 @@ func mayLag(m *roster.Member) bool {
 
 // shed filters the messages that this node receives, in place.
 func (b *backlog) shed(messages []pb.Message) []pb.Message {
-	if at := b.fullAt.Load(); at == nil || time.Since(*at) > backlogValid {
+	if at := b.fullAt.Load(); at == nil || time.Since(*at) > b.timeout.Extend(backlogValid, 2) {
 		return messages
 	}
 	return slices.DeleteFunc(messages, func(m pb.Message) bool { return m.Type == pb.Replicate })

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/retry"
 	"supercluster/region/roster"
@@ -79,7 +80,7 @@ func (f *Folder) mayBegin(ctx context.Context, cfg FolderConfig) error {
 		if agreed.IsZero() {
 			agreed = time.Now()
 		}
-		return time.Since(agreed) >= lateAfter, nil
+		return time.Since(agreed) >= election.Timeout(cfg.ElectionTimeout).Extend(lateAfter, 1), nil
 	})
 }
 
@@ -179,7 +180,7 @@ type probed struct {
 
 // probeMembers probes all other members at the same time. The results are in the order of their names.
 func probeMembers(ctx context.Context, cfg FolderConfig) []probed {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, election.Timeout(cfg.ElectionTimeout).Extend(probeTimeout, 2))
 	defer cancel()
 	var answers []probed
 	for _, member := range slices.Sorted(slices.Values(cfg.Members)) {

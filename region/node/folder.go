@@ -16,6 +16,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"supercluster/internal/base/atomicfile"
 	"supercluster/internal/base/fault"
@@ -61,6 +62,8 @@ type FolderConfig struct {
 	// Announce, if set, is called before AnswerProbes with what this node tells the others meanwhile.
 	Announce func(*roster.History)
 	Log      *slog.Logger
+	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
+	ElectionTimeout time.Duration
 }
 
 // identity is what identity.json holds.

@@ -20,7 +20,7 @@ func (n *Node) useHost(ctx context.Context, what string, fn func(context.Context
 	if !n.hostOpen {
 		return fault.New(fault.Unavailable, "this node is starting or stopping").WithHint("retry on another node")
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTime)
+	ctx, cancel := context.WithTimeout(ctx, n.timeout().Extend(changeTime, 1))
 	defer cancel()
 	if err := fn(ctx); err != nil {
 		return fault.Wrap(fault.Unavailable, err, "the members of the Raft group could not be %s", what).WithHint(quorumHint)

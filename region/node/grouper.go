@@ -116,7 +116,7 @@ func (g *grouper) propose(ctx context.Context, op record.Op) (record.Result, err
 		return record.Result{}, fault.New(fault.TooLarge, "an operation of %d bytes exceeds the limit of %d", p.size, limit)
 	}
 	now := time.Now()
-	p.deadline = now.Add(defaultTimeout)
+	p.deadline = now.Add(g.leader.timeout.Extend(defaultTimeout, 3))
 	if deadline, bounded := ctx.Deadline(); bounded {
 		p.deadline = minTime(answerBy(deadline, now), now.Add(maxTimeout))
 	}

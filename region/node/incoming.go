@@ -18,7 +18,8 @@ type incoming struct {
 	fail    func(error)
 	log     atomic.Pointer[dragonboat.ReadonlyLogReader] // nil until the replica runs
 	// heard is set by each message that only a leader sends.
-	heard atomic.Bool
+	heard     atomic.Bool
+	elections elections
 }
 
 // watch starts the checks, with the log of the running replica.
@@ -39,6 +40,7 @@ func (in *incoming) admit(batch *pb.MessageBatch) bool {
 		if m.Type == pb.Heartbeat || m.Type == pb.Replicate || m.Type == pb.ReadIndexResp {
 			in.heard.Store(true)
 		}
+		in.elections.observe(m)
 		var err error
 		switch {
 		case m.To != in.replica:

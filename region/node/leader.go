@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/roster"
@@ -29,6 +30,8 @@ type leaderCell struct {
 	lost atomic.Pointer[time.Time]
 	// silent names the other members that do not answer this node; may be nil.
 	silent func() []string
+	// timeout extends the waits for the leader. It never changes.
+	timeout election.Timeout
 }
 
 func newLeaderCell(silent func() []string) *leaderCell {
@@ -109,7 +112,7 @@ const (
 // Hold proposes no write on this node until there is another leader, at most for holdTime, and waits until those in flight are
 // answered. The leader asks the other members for it before it hands over: a member takes leadership only when it has applied
 // all that it knows to be committed.
-func (n *Node) Hold(ctx context.Context) { n.grouper.hold(ctx, holdTime) }
+func (n *Node) Hold(ctx context.Context) { n.grouper.hold(ctx, n.timeout().Extend(holdTime, 1)) }
 
 // handOver makes another member leader before this node stops, so that writes go on without an election. A member that is
 // still applying entries refuses, and is asked again.
@@ -132,19 +135,19 @@ func (n *Node) handOverAmong(successors func() []roster.Member) {
 	if leader, _ := n.leader.get(); leader.Replica != n.cfg.Folder.Replica() {
 		return
 	}
-	quiet, cancel := context.WithTimeout(context.Background(), quietTime)
+	quiet, cancel := context.WithTimeout(context.Background(), n.timeout().Extend(quietTime, 0.5))
 	n.cfg.Quiet(quiet)
 	cancel()
-	for until := time.Now().Add(handOverTime); time.Now().Before(until); {
+	for until := time.Now().Add(n.timeout().Extend(handOverTime, 2)); time.Now().Before(until); {
 		others := successors()
 		for _, to := range others {
-			if leader, _ := n.leader.get(); leader.Replica != n.cfg.Folder.Replica() {
+			if leader, _ := n.leader.get(); leader.Replica != n.cfg.Folder.Replica() || time.Now().After(until) {
 				return
 			}
 			if err := n.host.RequestLeaderTransfer(shard, to.Replica); err != nil {
 				n.cfg.Log.Debug("leadership transfer failed", "to", to.Name, "error", err)
 			}
-			if n.ledByOther(transferTime) {
+			if n.ledByOther(n.timeout().Extend(transferTime, 1)) {
 				n.cfg.Log.Info("leadership transferred", "to", to.Name)
 				return
 			}

@@ -35,6 +35,8 @@ type Config struct {
 	// Machine is the state of this replica.
 	Machine sm.IOnDiskStateMachine
 	Tuning  Tuning
+	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
+	ElectionTimeout time.Duration
 
 	Log   *slog.Logger
 	Meter metric.Meter
@@ -74,6 +76,8 @@ func New(cfg Config) (*Node, error) {
 		cfg: cfg, leader: newLeaderCell(cfg.silent),
 		running: make(chan struct{}), failed: make(chan struct{}),
 	}
+	n.leader.timeout = n.timeout()
+	n.backlog.timeout = n.timeout()
 	n.grouper = newGrouper(cfg.Folder.Replica(), cfg.Folder.Boot(), cfg.Tuning.MaxGroups, cfg.Log, m, n.leader)
 	n.reads = newReads(n.leader, m)
 	n.tan = newTanLog(n.Fail)
@@ -174,7 +178,7 @@ const drainTime = 500 * time.Millisecond
 
 // leave finishes this node's writes and hands leadership over.
 func (n *Node) leave() {
-	draining, cancel := context.WithTimeout(context.Background(), drainTime)
+	draining, cancel := context.WithTimeout(context.Background(), n.timeout().Extend(drainTime, 0.5))
 	defer cancel()
 	n.grouper.drain(draining)
 	n.handOver()

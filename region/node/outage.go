@@ -12,7 +12,7 @@ import (
 
 // OutageAfter is how long a region may be without a leader before that is an outage. Until then writes and linearizable reads
 // wait for the next leader: an election takes less than a second, and a few on a busy machine. In an outage they are refused at
-// once, so that clients try another node: this one may be cut off from the majority.
+// once, so that clients try another node: this one may be cut off from the majority. A longer election timeout extends it.
 const OutageAfter = regioninfo.OutageAfter
 
 // known reports whether there is a leader.
@@ -28,7 +28,7 @@ func (c *leaderCell) leaderless() time.Duration {
 }
 
 // outage reports whether there has been no leader for OutageAfter.
-func (c *leaderCell) outage() bool { return c.leaderless() >= OutageAfter }
+func (c *leaderCell) outage() bool { return c.leaderless() >= regioninfo.OutageLimit(c.timeout) }
 
 // cause says how long there has been no leader, and which members do not answer.
 func (c *leaderCell) cause() string {
@@ -87,7 +87,7 @@ const (
 // watchLeader notices the loss of the leader on a member that does not vote. Raft does not, since such a member never
 // starts an election.
 func (n *Node) watchLeader(ctx context.Context) {
-	for silent := 0; lifecycle.Sleep(ctx, leaderCheck); {
+	for silent := 0; lifecycle.Sleep(ctx, n.timeout().Extend(leaderCheck, 1.0/lostAfter)); {
 		if silent++; n.incoming.heard.Swap(false) {
 			silent = 0
 		}

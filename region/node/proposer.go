@@ -124,7 +124,7 @@ func (p *proposer) commit(ctx context.Context) (back []*pending, why refusal) {
 				}
 			}
 		}
-		r, ok := p.await(retry.Pause(firstRetry, lastRetry, timeouts+1))
+		r, ok := p.await(retry.Pause(p.g.leader.timeout.Extend(firstRetry, 0.5), p.g.leader.timeout.Extend(lastRetry, 1), timeouts+1))
 		switch {
 		case ok && r.kind == replyDone:
 			p.g.metrics.group(len(p.ops), time.Since(started))

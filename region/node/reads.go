@@ -9,7 +9,8 @@ import (
 	"supercluster/internal/base/fault"
 )
 
-// readRetry is how long a ReadIndex may take before another one is sent: its message may be lost.
+// readRetry is how long a ReadIndex may take before another one is sent: its message may be lost. Later attempts wait up to
+// four times as long, or reads would never succeed over a link that is slower than expected.
 const readRetry = 250 * time.Millisecond
 
 // reads makes the local state cover every write that was acknowledged before a read arrived. One ReadIndex is in flight for all
@@ -48,7 +49,7 @@ func (r *reads) linearize(ctx context.Context) error {
 		return r.leader.noRead()
 	}
 	now := time.Now()
-	deadline := now.Add(defaultTimeout)
+	deadline := now.Add(r.leader.timeout.Extend(defaultTimeout, 3))
 	if d, ok := ctx.Deadline(); ok {
 		deadline = minTime(answerBy(d, now), now.Add(maxTimeout))
 	}
@@ -137,7 +138,8 @@ func (r *reads) close() bool {
 
 // serve sends a ReadIndex for a batch until one is answered.
 func (r *reads) serve(ctx context.Context, log groupLog, batch *readBatch) error {
-	for ctx.Err() == nil {
+	first := r.leader.timeout.Extend(readRetry, 0.5)
+	for patience := first; ctx.Err() == nil; {
 		left := time.Until(batch.deadline)
 		if left <= 0 || r.leader.outage() {
 			return r.notKnown(context.DeadlineExceeded)
@@ -157,18 +159,23 @@ func (r *reads) serve(ctx context.Context, log groupLog, batch *readBatch) error
 			}
 			continue
 		}
-		if r.await(ctx, a, batch.deadline) {
+		if r.await(ctx, a, min(patience, left)) {
 			r.fresh.Store(&started)
 			r.metrics.read(time.Since(started))
 			return nil
+		}
+		if !r.leader.known() {
+			patience = first
+		} else if time.Since(started) >= patience {
+			patience = min(2*patience, 4*first)
 		}
 	}
 	return errStopping
 }
 
 // await waits for one ReadIndex; false when another one should be sent. Dragonboat times out the one that is left.
-func (r *reads) await(ctx context.Context, a attempt, deadline time.Time) bool {
-	timer := time.NewTimer(min(readRetry, time.Until(deadline)))
+func (r *reads) await(ctx context.Context, a attempt, within time.Duration) bool {
+	timer := time.NewTimer(within)
 	defer timer.Stop()
 	stop := context.AfterFunc(ctx, r.wake)
 	defer stop()

@@ -9,18 +9,18 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 )
 
 // shard is the id of the region's only Raft group. Both revision shards of the store are in it.
 const shard = 1
 
-// Times of the Raft group: its tick, and the others in ticks. A follower stands for election after 10 to 20 ticks without a word from
-// the leader.
+// The tick and the heartbeat interval do not depend on the election timeout. Otherwise, while the setting differs between
+// nodes, a leader could send heartbeats too rarely for a follower with a shorter timeout.
 const (
-	serverTick     = 20 * time.Millisecond // elections within 0.2 to 0.4 s, a heartbeat every 40 ms
+	serverTick     = 20 * time.Millisecond // a heartbeat every 40 ms
 	devTick        = 5 * time.Millisecond  // the only node elects itself within 50 to 100 ms
-	electionTicks  = 10
 	heartbeatTicks = 2
 )
 
@@ -58,6 +58,8 @@ type Tuning struct {
 	// Sent is shown the Raft messages that this node sends.
 	Sent func([]pb.Message)
 }
+
+func (n *Node) timeout() election.Timeout { return election.Timeout(n.cfg.ElectionTimeout) }
 
 func (n *Node) tick() time.Duration {
 	if n.cfg.Dev {
@@ -99,7 +101,7 @@ func (n *Node) groupConfig() config.Config {
 		CheckQuorum:         true,
 		PreVote:             true,
 		OrderedConfigChange: true,
-		ElectionRTT:         electionTicks,
+		ElectionRTT:         uint64((n.timeout().Duration() + serverTick - 1) / serverTick),
 		HeartbeatRTT:        heartbeatTicks,
 		SnapshotEntries:     snapshotEvery,
 		CompactionOverhead:  logTail,
@@ -118,7 +120,9 @@ func (n *Node) LeaderUpdated(info raftio.LeaderInfo) {
 	if info.ShardID != shard {
 		return
 	}
-	n.leader.set(Leader{Replica: info.LeaderID, Term: info.Term})
+	leader := Leader{Replica: info.LeaderID, Term: info.Term}
+	n.incoming.elections.note(leader, time.Now())
+	n.leader.set(leader)
 	n.grouper.leaderChanged()
 	n.reads.wake()
 }

@@ -16,7 +16,7 @@ import (
 func (w *Wire) serve(ctx context.Context, accepted *inboundConn) {
 	raw := accepted.conn
 	conn := raw
-	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
+	_ = raw.SetDeadline(time.Now().Add(w.extend(handshakeTimeout)))
 	if w.cfg.Server != nil {
 		conn = tls.Server(raw, w.cfg.Server)
 	}

@@ -83,7 +83,7 @@ func (w *Wire) Alive() []string {
 	names := w.names()
 	alive := names[:0]
 	for _, name := range names {
-		if ago, ok := w.LastHeard(name); ok && ago < DeadAfter {
+		if ago, ok := w.LastHeard(name); ok && ago < w.DeadAfter() {
 			alive = append(alive, name)
 		}
 	}
@@ -113,6 +113,7 @@ type link struct {
 	// working is what the peer last said in a liveness message.
 	working atomic.Bool
 	pingNow chan struct{}
+	trips   roundTrips
 	// refusal is why the last attempt to connect failed; the same kind of error is logged once.
 	refusal atomic.Pointer[fault.Error]
 
@@ -126,7 +127,7 @@ type link struct {
 func newLink(w *Wire, peer string, at Peer) *link {
 	member, leave := context.WithCancel(context.Background())
 	return &link{
-		w: w, peer: peer, at: at, member: member, leave: leave,
+		w: w, peer: peer, at: at, member: member, leave: leave, trips: roundTrips{epoch: time.Now()},
 		up: make(chan struct{}), pingNow: make(chan struct{}, 1), waiting: map[uint64]chan response{},
 	}
 }
@@ -172,7 +173,7 @@ func (l *link) note(err error) {
 
 // use serves a new connection until it breaks.
 func (l *link) use(ctx context.Context, conn net.Conn) error {
-	s := &sender{w: l.w, to: l.peer, kind: KindNode, timeout: writeTimeout, conn: conn}
+	s := &sender{w: l.w, to: l.peer, kind: KindNode, timeout: l.w.extend(writeTimeout), conn: conn}
 	l.mu.Lock()
 	l.sender = s
 	close(l.up)
@@ -193,7 +194,7 @@ func (l *link) ping(ctx context.Context, s *sender, stop <-chan struct{}) {
 	tick := time.NewTicker(pingEvery)
 	defer tick.Stop()
 	for {
-		r := request{method: MethodLiveness, payload: l.w.livenessPayload()} // id 0: nobody waits for it
+		r := request{method: MethodLiveness, payload: l.trips.stamp(l.w.livenessPayload())} // id 0: nobody waits for it
 		if s.send(r.encode()) != nil {
 			return
 		}
@@ -209,7 +210,7 @@ func (l *link) ping(ctx context.Context, s *sender, stop <-chan struct{}) {
 }
 
 func (l *link) receive(conn net.Conn) error {
-	frames, wait := deadlines(conn, maxMessage, 2*DeadAfter)
+	frames, wait := deadlines(conn, maxMessage, 2*l.w.DeadAfter())
 	for {
 		wait()
 		t, payload, err := frames.next()
@@ -226,6 +227,7 @@ func (l *link) receive(conn net.Conn) error {
 		l.hear()
 		if r.id == 0 {
 			l.readLiveness(r.payload)
+			l.measure(r.payload)
 			continue
 		}
 		r.payload = append([]byte(nil), r.payload...)
@@ -303,10 +305,10 @@ func (l *link) awaitUp(ctx context.Context) {
 	l.mu.Lock()
 	up, connected := l.up, l.sender != nil
 	l.mu.Unlock()
-	if ago, heard := l.w.LastHeard(l.peer); connected || !heard || ago > DeadAfter {
+	if ago, heard := l.w.LastHeard(l.peer); connected || !heard || ago > l.w.DeadAfter() {
 		return
 	}
-	timer := time.NewTimer(upWait)
+	timer := time.NewTimer(l.w.timeout().Extend(upWait, 0.5))
 	defer timer.Stop()
 	select {
 	case <-up:
@@ -328,10 +330,10 @@ func (w *Wire) serveNode(ctx context.Context, conn net.Conn, l *link) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	defer cancel()
-	s := &sender{w: w, to: from, kind: KindNode, timeout: writeTimeout, conn: conn}
+	s := &sender{w: w, to: from, kind: KindNode, timeout: l.w.extend(writeTimeout), conn: conn}
 	defer s.close()
 	slots := make(chan struct{}, maxServing)
-	frames, wait := deadlines(conn, maxMessage, 2*DeadAfter)
+	frames, wait := deadlines(conn, maxMessage, 2*l.w.DeadAfter())
 	for {
 		wait()
 		t, payload, err := frames.next()
@@ -350,7 +352,7 @@ func (w *Wire) serveNode(ctx context.Context, conn net.Conn, l *link) error {
 			answer := response{id: r.id}
 			if r.id == 0 {
 				l.readLiveness(r.payload)
-				answer.payload = w.livenessPayload()
+				answer.payload = append(w.livenessPayload(), stampOf(r.payload)...)
 			}
 			if err := s.send(answer.encode()); err != nil {
 				return err

@@ -26,9 +26,9 @@ func (w *Wire) dialAt(ctx, life context.Context, node string, at Peer, kind Kind
 			return nil, welcome{}, dialFault(node, address, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout+handshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, w.extend(dialTimeout+handshakeTimeout))
 	defer cancel()
-	dialer := net.Dialer{Timeout: dialTimeout, KeepAliveConfig: net.KeepAliveConfig{
+	dialer := net.Dialer{Timeout: w.timeout().Extend(dialTimeout, 0.5), KeepAliveConfig: net.KeepAliveConfig{
 		Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3,
 	}}
 	raw, err := dialer.DialContext(ctx, "tcp", address)
@@ -57,7 +57,7 @@ func (w *Wire) dialAt(ctx, life context.Context, node string, at Peer, kind Kind
 // handshake does TLS and exchanges the first frames on a new connection.
 func (w *Wire) handshake(ctx context.Context, raw net.Conn, node string, at Peer, kind Kind) (net.Conn, welcome, error) {
 	conn := raw
-	_ = raw.SetDeadline(time.Now().Add(handshakeTimeout))
+	_ = raw.SetDeadline(time.Now().Add(w.extend(handshakeTimeout)))
 	if w.cfg.Client != nil {
 		cfg := w.cfg.Client.Clone()
 		if cfg.ServerName == "" {

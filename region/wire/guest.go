@@ -28,7 +28,7 @@ func (w *Wire) HandleGuests(answer func(context.Context, Guest) ([]byte, error))
 
 // CallAsGuest makes one call, on a connection of its own, of whichever node of the region listens at an address. It works without Run.
 func (w *Wire) CallAsGuest(ctx context.Context, node, address string, method uint8, payload []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout+guestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, w.timeout().Extend(dialTimeout+guestTimeout, 4))
 	defer cancel()
 	conn, _, err := w.dialAt(ctx, ctx, node, Peer{Address: address}, KindGuest)
 	if err != nil {
@@ -61,7 +61,7 @@ func (w *Wire) serveGuest(ctx context.Context, conn net.Conn, from string) {
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, w.timeout().Extend(guestTimeout, 3))
 	defer cancel()
 	var answer response
 	answer.payload, err = w.guests(ctx, Guest{Method: r.method, Payload: r.payload, Proves: func(address string) error {

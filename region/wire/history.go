@@ -108,7 +108,7 @@ func (w *Wire) answerHistory(ctx context.Context, conn net.Conn, h hello, refuse
 	if !w.offersHistory(h) {
 		return conn, refused
 	}
-	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	_ = conn.SetDeadline(time.Now().Add(w.extend(handshakeTimeout)))
 	ahead := &peeked{Conn: conn, r: bufio.NewReaderSize(conn, headerSize)}
 	header, err := ahead.r.Peek(headerSize)
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {

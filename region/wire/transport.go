@@ -94,7 +94,7 @@ func (c *raftConnection) connect(ctx context.Context) error {
 		return err
 	}
 	c.acks = ackFilter{}
-	c.sender = &sender{w: c.w, to: c.target, kind: KindRaft, timeout: writeTimeout, conn: conn}
+	c.sender = &sender{w: c.w, to: c.target, kind: KindRaft, timeout: c.w.extend(writeTimeout), conn: conn}
 	c.w.watch(c.sender)
 	return nil
 }
@@ -145,7 +145,7 @@ func (c *raftConnection) sendFrame(frame []byte) error {
 		return nil
 	}
 	c.sender.close()
-	ctx, cancel := context.WithTimeout(context.Background(), redialTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.w.extend(redialTimeout))
 	defer cancel()
 	if err := c.connect(ctx); err != nil {
 		return err

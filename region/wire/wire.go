@@ -32,7 +32,7 @@ const (
 	pingEvery        = 500 * time.Millisecond
 )
 
-// DeadAfter is how long a member counts as alive after its last message. Taking over from a dead node begins after that.
+// DeadAfter is how long a member counts as alive after its last message, with the default election timeout.
 const DeadAfter = regioninfo.DeadAfter
 
 // Config names this node and the other members.
@@ -53,6 +53,8 @@ type Config struct {
 	Roots func() *x509.CertPool
 	// Faults is nil outside of tests.
 	Faults Faults
+	// ElectionTimeout is the setting raft.election-timeout, which extends the other timeouts. Zero means the default.
+	ElectionTimeout time.Duration
 
 	Log   *slog.Logger
 	Meter metric.Meter

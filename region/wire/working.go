@@ -29,7 +29,7 @@ func (w *Wire) livenessPayload() []byte {
 	if w.working.Load() {
 		return []byte{flagWorking}
 	}
-	return nil
+	return []byte{0}
 }
 
 func (l *link) readLiveness(payload []byte) {

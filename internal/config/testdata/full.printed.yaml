@@ -117,3 +117,5 @@ timeline:
   enabled: true
   retention: 24h0m0s
   max-size: 512MiB
+raft:
+  election-timeout: 200ms

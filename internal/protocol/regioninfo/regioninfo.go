@@ -8,16 +8,21 @@ import (
 	"net/netip"
 	"time"
 
+	"supercluster/internal/base/election"
 	"supercluster/region/record"
 	"supercluster/region/roster"
 )
 
+// These limits apply with the default election timeout.
 const (
 	// DeadAfter is how long a member counts as alive after its last message.
 	DeadAfter = 2 * time.Second
 	// OutageAfter is how long a region can lack a leader before it rejects writes and linearizable reads immediately.
 	OutageAfter = 5 * time.Second
 )
+
+// OutageLimit returns OutageAfter for an election timeout.
+func OutageLimit(t election.Timeout) time.Duration { return t.Extend(OutageAfter, 3) }
 
 // Status is what this node knows of its region.
 type Status struct {
@@ -61,7 +66,7 @@ type NodeStatus struct {
 	Raft    string
 	GRPC    string
 	HTTP    string
-	// Alive: heard within 2 s, or self. LastHeard is how long ago, 0 for self and when never.
+	// Alive: heard recently, or self. LastHeard is how long ago, 0 for self and when never.
 	Alive     bool
 	LastHeard time.Duration
 	Leader    bool
