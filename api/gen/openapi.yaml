@@ -16163,6 +16163,14 @@ components:
                     items:
                         $ref: '#/components/schemas/PeerSetup'
                     description: The current and the removed peers.
+                secret_votes:
+                    type: object
+                    additionalProperties:
+                        type: string
+                        format: bytes
+                    description: |-
+                        The region's votes on who takes over the secrets of a lost region. The key is
+                         LOST_REGION_ID/TENANT_UID/NAMESPACE, and the value an encoded AdoptionStep.
             description: RegionSetup holds the federation settings of a region that are not in its placements or channels.
         RegionSubject:
             type: object

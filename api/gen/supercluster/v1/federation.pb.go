@@ -497,9 +497,12 @@ type StoredRecovery struct {
 	Report    *Healing                `protobuf:"bytes,8,opt,name=report,proto3" json:"report,omitempty"`
 	Status    *Recovery               `protobuf:"bytes,9,opt,name=status,proto3" json:"status,omitempty"`
 	// The IDs of the channels that did not exist in the old data.
-	Recreated     []uint32 `protobuf:"varint,10,rep,packed,name=recreated,proto3" json:"recreated,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Recreated []uint32 `protobuf:"varint,10,rep,packed,name=recreated,proto3" json:"recreated,omitempty"`
+	// The revisions at which an earlier process started, if the region has reached no peer since then.
+	IsolatedData   *uint64 `protobuf:"varint,14,opt,name=isolated_data,json=isolatedData,proto3,oneof" json:"isolated_data,omitempty"`
+	IsolatedSystem *uint64 `protobuf:"varint,15,opt,name=isolated_system,json=isolatedSystem,proto3,oneof" json:"isolated_system,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StoredRecovery) Reset() {
@@ -600,6 +603,20 @@ func (x *StoredRecovery) GetRecreated() []uint32 {
 		return x.Recreated
 	}
 	return nil
+}
+
+func (x *StoredRecovery) GetIsolatedData() uint64 {
+	if x != nil && x.IsolatedData != nil {
+		return *x.IsolatedData
+	}
+	return 0
+}
+
+func (x *StoredRecovery) GetIsolatedSystem() uint64 {
+	if x != nil && x.IsolatedSystem != nil {
+		return *x.IsolatedSystem
+	}
+	return 0
 }
 
 // Reachability is this region's view of which regions are reachable. It affects only their order: a
@@ -5435,7 +5452,7 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\brestored\x18\x01 \x01(\x04R\brestored\x12 \n" +
 	"\vunrecovered\x18\x02 \x01(\x04R\vunrecovered\x12\x18\n" +
 	"\aawaited\x18\x03 \x03(\tR\aawaited\x12@\n" +
-	"\tobstacles\x18\x04 \x03(\v2\".supercluster.v1.FederationProblemR\tobstacles\"\xcb\x04\n" +
+	"\tobstacles\x18\x04 \x03(\v2\".supercluster.v1.FederationProblemR\tobstacles\"\xc9\x05\n" +
 	"\x0eStoredRecovery\x12\x1b\n" +
 	"\tfenced_at\x18\x01 \x01(\x03R\bfencedAt\x12!\n" +
 	"\fstarted_data\x18\x02 \x01(\x04R\vstartedData\x12%\n" +
@@ -5447,7 +5464,9 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\x06report\x18\b \x01(\v2\x18.supercluster.v1.HealingR\x06report\x121\n" +
 	"\x06status\x18\t \x01(\v2\x19.supercluster.v1.RecoveryR\x06status\x12\x1c\n" +
 	"\trecreated\x18\n" +
-	" \x03(\rR\trecreated\x1a8\n" +
+	" \x03(\rR\trecreated\x12(\n" +
+	"\risolated_data\x18\x0e \x01(\x04H\x00R\fisolatedData\x88\x01\x01\x12,\n" +
+	"\x0fisolated_system\x18\x0f \x01(\x04H\x01R\x0eisolatedSystem\x88\x01\x01\x1a8\n" +
 	"\n" +
 	"HeadsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
@@ -5455,7 +5474,9 @@ const file_supercluster_v1_federation_proto_rawDesc = "" +
 	"\n" +
 	"AskedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\xec\x01\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01B\x10\n" +
+	"\x0e_isolated_dataB\x12\n" +
+	"\x10_isolated_system\"\xec\x01\n" +
 	"\fReachability\x12\x16\n" +
 	"\x06island\x18\x01 \x01(\bR\x06island\x12+\n" +
 	"\x03for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03for\x126\n" +
@@ -6126,6 +6147,7 @@ func file_supercluster_v1_federation_proto_init() {
 	file_supercluster_v1_rbac_proto_init()
 	file_supercluster_v1_resource_proto_init()
 	file_supercluster_v1_shared_access_proto_init()
+	file_supercluster_v1_federation_proto_msgTypes[4].OneofWrappers = []any{}
 	file_supercluster_v1_federation_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -3202,7 +3202,10 @@ type RegionSetup struct {
 	// The names of the tenants that are linked or have a federated namespace, by UID.
 	Tenants map[string]string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The current and the removed peers.
-	Peers         []*PeerSetup `protobuf:"bytes,2,rep,name=peers,proto3" json:"peers,omitempty"`
+	Peers []*PeerSetup `protobuf:"bytes,2,rep,name=peers,proto3" json:"peers,omitempty"`
+	// The region's votes on who takes over the secrets of a lost region. The key is
+	// LOST_REGION_ID/TENANT_UID/NAMESPACE, and the value an encoded AdoptionStep.
+	SecretVotes   map[string][]byte `protobuf:"bytes,8,rep,name=secret_votes,json=secretVotes,proto3" json:"secret_votes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3247,6 +3250,13 @@ func (x *RegionSetup) GetTenants() map[string]string {
 func (x *RegionSetup) GetPeers() []*PeerSetup {
 	if x != nil {
 		return x.Peers
+	}
+	return nil
+}
+
+func (x *RegionSetup) GetSecretVotes() map[string][]byte {
+	if x != nil {
+		return x.SecretVotes
 	}
 	return nil
 }
@@ -3978,13 +3988,17 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0fRegionMilestone\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\tR\x05event\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xc0\x01\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xd2\x02\n" +
 	"\vRegionSetup\x12C\n" +
 	"\atenants\x18\x01 \x03(\v2).supercluster.v1.RegionSetup.TenantsEntryR\atenants\x120\n" +
-	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x1a:\n" +
+	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x12P\n" +
+	"\fsecret_votes\x18\b \x03(\v2-.supercluster.v1.RegionSetup.SecretVotesEntryR\vsecretVotes\x1a:\n" +
 	"\fTenantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
+	"\x10SecretVotesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x9c\x03\n" +
 	"\tPeerSetup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -4083,7 +4097,7 @@ func file_supercluster_v1_resource_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_resource_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_supercluster_v1_resource_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_supercluster_v1_resource_proto_goTypes = []any{
 	(Protocol)(0),                 // 0: supercluster.v1.Protocol
 	(ProxyProtocol)(0),            // 1: supercluster.v1.ProxyProtocol
@@ -4126,31 +4140,32 @@ var file_supercluster_v1_resource_proto_goTypes = []any{
 	nil,                           // 38: supercluster.v1.Instance.MetadataEntry
 	nil,                           // 39: supercluster.v1.SharedTenant.MembersEntry
 	nil,                           // 40: supercluster.v1.RegionSetup.TenantsEntry
-	nil,                           // 41: supercluster.v1.PeerSetup.LinksEntry
-	nil,                           // 42: supercluster.v1.PeerSetup.AcceptsAccessEntry
-	nil,                           // 43: supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	nil,                           // 44: supercluster.v1.MeshTrust.AcknowledgedEntry
-	nil,                           // 45: supercluster.v1.MeshTrust.TenantsEntry
-	(*durationpb.Duration)(nil),   // 46: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 47: google.protobuf.Timestamp
-	(*ConsulService)(nil),         // 48: supercluster.v1.ConsulService
-	(*ConsulNode)(nil),            // 49: supercluster.v1.ConsulNode
-	(*ConsulCheck)(nil),           // 50: supercluster.v1.ConsulCheck
-	(*RouteMatch)(nil),            // 51: supercluster.v1.RouteMatch
-	(*Backend)(nil),               // 52: supercluster.v1.Backend
-	(*Rewrite)(nil),               // 53: supercluster.v1.Rewrite
-	(*Redirect)(nil),              // 54: supercluster.v1.Redirect
-	(*Answer)(nil),                // 55: supercluster.v1.Answer
-	(*Mirror)(nil),                // 56: supercluster.v1.Mirror
-	(*Timeouts)(nil),              // 57: supercluster.v1.Timeouts
-	(*Files)(nil),                 // 58: supercluster.v1.Files
-	(*Drain)(nil),                 // 59: supercluster.v1.Drain
+	nil,                           // 41: supercluster.v1.RegionSetup.SecretVotesEntry
+	nil,                           // 42: supercluster.v1.PeerSetup.LinksEntry
+	nil,                           // 43: supercluster.v1.PeerSetup.AcceptsAccessEntry
+	nil,                           // 44: supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	nil,                           // 45: supercluster.v1.MeshTrust.AcknowledgedEntry
+	nil,                           // 46: supercluster.v1.MeshTrust.TenantsEntry
+	(*durationpb.Duration)(nil),   // 47: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 48: google.protobuf.Timestamp
+	(*ConsulService)(nil),         // 49: supercluster.v1.ConsulService
+	(*ConsulNode)(nil),            // 50: supercluster.v1.ConsulNode
+	(*ConsulCheck)(nil),           // 51: supercluster.v1.ConsulCheck
+	(*RouteMatch)(nil),            // 52: supercluster.v1.RouteMatch
+	(*Backend)(nil),               // 53: supercluster.v1.Backend
+	(*Rewrite)(nil),               // 54: supercluster.v1.Rewrite
+	(*Redirect)(nil),              // 55: supercluster.v1.Redirect
+	(*Answer)(nil),                // 56: supercluster.v1.Answer
+	(*Mirror)(nil),                // 57: supercluster.v1.Mirror
+	(*Timeouts)(nil),              // 58: supercluster.v1.Timeouts
+	(*Files)(nil),                 // 59: supercluster.v1.Files
+	(*Drain)(nil),                 // 60: supercluster.v1.Drain
 }
 var file_supercluster_v1_resource_proto_depIdxs = []int32{
-	46, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
-	46, // 1: supercluster.v1.Source.home_age:type_name -> google.protobuf.Duration
-	47, // 2: supercluster.v1.Source.override_expires:type_name -> google.protobuf.Timestamp
-	46, // 3: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
+	47, // 0: supercluster.v1.Source.age:type_name -> google.protobuf.Duration
+	47, // 1: supercluster.v1.Source.home_age:type_name -> google.protobuf.Duration
+	48, // 2: supercluster.v1.Source.override_expires:type_name -> google.protobuf.Timestamp
+	47, // 3: supercluster.v1.SourcePosition.age:type_name -> google.protobuf.Duration
 	8,  // 4: supercluster.v1.SourcePosition.channels:type_name -> supercluster.v1.ChannelPosition
 	5,  // 5: supercluster.v1.Tenant.meta:type_name -> supercluster.v1.Meta
 	5,  // 6: supercluster.v1.Namespace.meta:type_name -> supercluster.v1.Meta
@@ -4168,64 +4183,65 @@ var file_supercluster_v1_resource_proto_depIdxs = []int32{
 	5,  // 18: supercluster.v1.Instance.meta:type_name -> supercluster.v1.Meta
 	2,  // 19: supercluster.v1.Instance.health:type_name -> supercluster.v1.Health
 	20, // 20: supercluster.v1.Instance.check_status:type_name -> supercluster.v1.CheckStatus
-	47, // 21: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
+	48, // 21: supercluster.v1.Instance.drain_until:type_name -> google.protobuf.Timestamp
 	6,  // 22: supercluster.v1.Instance.source:type_name -> supercluster.v1.Source
-	46, // 23: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
-	48, // 24: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
-	49, // 25: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
+	47, // 23: supercluster.v1.Instance.deregister_after:type_name -> google.protobuf.Duration
+	49, // 24: supercluster.v1.Instance.consul:type_name -> supercluster.v1.ConsulService
+	50, // 25: supercluster.v1.Instance.consul_node:type_name -> supercluster.v1.ConsulNode
 	14, // 26: supercluster.v1.Instance.origin:type_name -> supercluster.v1.InstanceOrigin
 	3,  // 27: supercluster.v1.Check.type:type_name -> supercluster.v1.CheckType
-	46, // 28: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
-	46, // 29: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
-	46, // 30: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
+	47, // 28: supercluster.v1.Check.interval:type_name -> google.protobuf.Duration
+	47, // 29: supercluster.v1.Check.timeout:type_name -> google.protobuf.Duration
+	47, // 30: supercluster.v1.Check.ttl:type_name -> google.protobuf.Duration
 	18, // 31: supercluster.v1.Check.tls:type_name -> supercluster.v1.BackendTLS
 	19, // 32: supercluster.v1.Check.udp:type_name -> supercluster.v1.UDPProbe
 	16, // 33: supercluster.v1.Check.headers:type_name -> supercluster.v1.CheckHeader
 	17, // 34: supercluster.v1.Check.alias:type_name -> supercluster.v1.CheckAlias
-	50, // 35: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
+	51, // 35: supercluster.v1.Check.consul:type_name -> supercluster.v1.ConsulCheck
 	2,  // 36: supercluster.v1.CheckStatus.health:type_name -> supercluster.v1.Health
-	47, // 37: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
-	51, // 38: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
-	52, // 39: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
-	53, // 40: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
-	54, // 41: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
-	55, // 42: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
-	56, // 43: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
+	48, // 37: supercluster.v1.CheckStatus.since:type_name -> google.protobuf.Timestamp
+	52, // 38: supercluster.v1.Route.match:type_name -> supercluster.v1.RouteMatch
+	53, // 39: supercluster.v1.Route.backends:type_name -> supercluster.v1.Backend
+	54, // 40: supercluster.v1.Route.rewrite:type_name -> supercluster.v1.Rewrite
+	55, // 41: supercluster.v1.Route.redirect:type_name -> supercluster.v1.Redirect
+	56, // 42: supercluster.v1.Route.answer:type_name -> supercluster.v1.Answer
+	57, // 43: supercluster.v1.Route.mirror:type_name -> supercluster.v1.Mirror
 	5,  // 44: supercluster.v1.Route.meta:type_name -> supercluster.v1.Meta
 	6,  // 45: supercluster.v1.Route.source:type_name -> supercluster.v1.Source
-	57, // 46: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
-	58, // 47: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
-	56, // 48: supercluster.v1.Route.mirrors:type_name -> supercluster.v1.Mirror
+	58, // 46: supercluster.v1.Route.timeouts:type_name -> supercluster.v1.Timeouts
+	59, // 47: supercluster.v1.Route.files:type_name -> supercluster.v1.Files
+	57, // 48: supercluster.v1.Route.mirrors:type_name -> supercluster.v1.Mirror
 	4,  // 49: supercluster.v1.Config.format:type_name -> supercluster.v1.Format
-	47, // 50: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
+	48, // 50: supercluster.v1.Config.time:type_name -> google.protobuf.Timestamp
 	5,  // 51: supercluster.v1.Config.meta:type_name -> supercluster.v1.Meta
 	6,  // 52: supercluster.v1.Config.source:type_name -> supercluster.v1.Source
 	5,  // 53: supercluster.v1.Schema.meta:type_name -> supercluster.v1.Meta
 	6,  // 54: supercluster.v1.Schema.source:type_name -> supercluster.v1.Source
-	47, // 55: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
+	48, // 55: supercluster.v1.Region.updated:type_name -> google.protobuf.Timestamp
 	33, // 56: supercluster.v1.Region.costs:type_name -> supercluster.v1.RegionCost
 	31, // 57: supercluster.v1.Region.mesh:type_name -> supercluster.v1.MeshTrust
 	28, // 58: supercluster.v1.Region.setup:type_name -> supercluster.v1.RegionSetup
 	30, // 59: supercluster.v1.Region.recovered:type_name -> supercluster.v1.RecoveredIncarnation
 	27, // 60: supercluster.v1.Region.milestones:type_name -> supercluster.v1.RegionMilestone
 	26, // 61: supercluster.v1.Region.shared_tenants:type_name -> supercluster.v1.SharedTenant
-	59, // 62: supercluster.v1.Region.drains:type_name -> supercluster.v1.Drain
+	60, // 62: supercluster.v1.Region.drains:type_name -> supercluster.v1.Drain
 	39, // 63: supercluster.v1.SharedTenant.members:type_name -> supercluster.v1.SharedTenant.MembersEntry
 	40, // 64: supercluster.v1.RegionSetup.tenants:type_name -> supercluster.v1.RegionSetup.TenantsEntry
 	29, // 65: supercluster.v1.RegionSetup.peers:type_name -> supercluster.v1.PeerSetup
-	41, // 66: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
-	42, // 67: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
-	43, // 68: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
-	32, // 69: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
-	44, // 70: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
-	45, // 71: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
-	46, // 72: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
-	35, // 73: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
-	74, // [74:74] is the sub-list for method output_type
-	74, // [74:74] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	41, // 66: supercluster.v1.RegionSetup.secret_votes:type_name -> supercluster.v1.RegionSetup.SecretVotesEntry
+	42, // 67: supercluster.v1.PeerSetup.links:type_name -> supercluster.v1.PeerSetup.LinksEntry
+	43, // 68: supercluster.v1.PeerSetup.accepts_access:type_name -> supercluster.v1.PeerSetup.AcceptsAccessEntry
+	44, // 69: supercluster.v1.RecoveredIncarnation.channels:type_name -> supercluster.v1.RecoveredIncarnation.ChannelsEntry
+	32, // 70: supercluster.v1.MeshTrust.domains:type_name -> supercluster.v1.TrustDomain
+	45, // 71: supercluster.v1.MeshTrust.acknowledged:type_name -> supercluster.v1.MeshTrust.AcknowledgedEntry
+	46, // 72: supercluster.v1.MeshTrust.tenants:type_name -> supercluster.v1.MeshTrust.TenantsEntry
+	47, // 73: supercluster.v1.RegionCost.cost:type_name -> google.protobuf.Duration
+	35, // 74: supercluster.v1.CapacitySummary.zones:type_name -> supercluster.v1.ZoneCapacity
+	75, // [75:75] is the sub-list for method output_type
+	75, // [75:75] is the sub-list for method input_type
+	75, // [75:75] is the sub-list for extension type_name
+	75, // [75:75] is the sub-list for extension extendee
+	0,  // [0:75] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_resource_proto_init() }
@@ -4243,7 +4259,7 @@ func file_supercluster_v1_resource_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_resource_proto_rawDesc), len(file_supercluster_v1_resource_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
