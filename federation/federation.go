@@ -45,6 +45,8 @@ type Config struct {
 	// only feeds and links show which regions are up.
 	ProbeAddresses func() []string
 	Probe          func(ctx context.Context, address string) (roundTrip time.Duration, err error)
+	// CanCommit reports whether writes on this node can commit. If it is nil, a linearizable read decides.
+	CanCommit func() bool
 	// View returns the registry view, for summaries. If it is nil none are written.
 	View func() *registry.View
 	// Rates returns the requests per second that this node's clients send to each service. It requires View, and may be nil.
@@ -184,6 +186,7 @@ func (f *Federation) makeParts() (err error) {
 	}
 	f.reach, err = reach.New(reach.Config{
 		Here: here, Peers: f.peers, Ages: f.progress.Ages, Probe: f.cfg.Probe, Ask: f.uplinks.Ask, Redial: f.uplinks.Redial,
+		CanCommit: f.cfg.CanCommit,
 	})
 	f.load = load.New(load.Config{Here: here, View: f.cfg.View, Rates: f.cfg.Rates, Reach: f.reach.Reach, Publish: f.reach.SetLoads, Ask: f.uplinks.Ask})
 	return err

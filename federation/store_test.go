@@ -27,6 +27,8 @@ type twin struct {
 	refuse   func(op *record.Op) error // fails a proposal before it is applied
 	lateness func(op *record.Op)       // runs after an operation was applied, before it is answered
 
+	minority []string // nodes that are cut off from the others
+
 	// What the entries did.
 	ops     map[record.OpType]int
 	taken   int // records imported by batches
@@ -130,7 +132,7 @@ func (r replica) Propose(ctx context.Context, op record.Op) (record.Result, erro
 
 func (r replica) Linearize(ctx context.Context) (record.Positions, error) {
 	r.mu.Lock()
-	cutOff := r.cutOff
+	cutOff := r.cutOff || slices.Contains(r.minority, r.name)
 	r.mu.Unlock()
 	if cutOff {
 		return record.Positions{}, fault.New(fault.Unavailable, "no leader")

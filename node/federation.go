@@ -25,7 +25,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 	}
 	cfg := federation.Config{
 		Store: e.region, Node: e.config.Node, Addresses: e.federationAddresses, AddressOf: e.federationAddressOf,
-		ProbeAddresses: e.probeAddresses, Probe: e.askProbe(),
+		ProbeAddresses: e.probeAddresses, Probe: e.askProbe(), CanCommit: e.region.CanCommit,
 		View: e.live.View, Rates: proxies.Rates, Forward: api.forwarded, SendOnce: !e.config.Federation.Copies,
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
 			reporter := readiness.Reporter{Views: e.live, Nodes: e.region, Schedules: schedules, Federation: later.federation.Admin()}

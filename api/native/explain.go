@@ -113,6 +113,8 @@ func (e *explainer) region(r *plan.Region) *pb.ExplainedRegion {
 		out.Why = "ordered by cost"
 	}
 	switch {
+	case r.Reach.Frozen() && (r.Reach.State != plan.StateAway || e.Plan.Island):
+		out.Why = "it is frozen, so it is ordered after all regions with newer health"
 	case r.Reach.State == plan.StateAway && e.Plan.Island:
 		out.Why += "; it is away, which is ignored while this region cannot reach any other region"
 	case r.Reach.State == plan.StateAway:

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -166,15 +165,6 @@ func (t *takeover) needsForce(format string, args ...any) error {
 	t.progress.RequiresForce = !t.Force
 	t.warn(format, args...)
 	return nil
-}
-
-func (t *takeover) checkLost(ctx context.Context) error {
-	probe, cancel := context.WithTimeout(ctx, time.Second/2)
-	defer cancel()
-	if _, err := t.cfg.Ask(probe, t.Region, rpc.Clock, nil); err == nil { // a fenced region responds, but exports nothing
-		return t.checkSilence(t.self(), -1)
-	}
-	return t.checkSilence(t.self(), t.silence(t.Region))
 }
 
 // checkSilence fails if a region has heard the lost one since the call began, and waits if it did shortly before.

@@ -180,6 +180,7 @@ func (c *connection) consider(ctx context.Context, o *feed.Offer) error {
 	if err != nil {
 		return err
 	}
+	up.ages.SetClass(name, doc.Channel.Class)
 	p := newPuller(c.u, in, name, claim)
 	in.add(name, p)
 	c.group.Go(func() error {

@@ -48,6 +48,7 @@ func newPuller(u *Uplink, in *importStream, name feed.ChannelID, c *claim) *pull
 
 // offer queues a message. It fails if the peer exceeds its credit, which bounds the memory of the queue.
 func (p *puller) offer(m *feed.Message, size int) error {
+	p.u.received(m)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bytes+size > int(p.all.here.Tuning.Credit)+feed.MaxMessageBytes+1<<20 {
@@ -162,6 +163,7 @@ func (p *puller) pull(ctx context.Context) error {
 }
 
 func (p *puller) probe(ctx context.Context) error {
+	p.u.sentProbe()
 	return p.ask(ctx, &feed.Message{Type: feed.TypeProbe, Region: p.name.Region, Channel: p.name.Channel, Stamp: p.all.ages.Stamp()})
 }
 

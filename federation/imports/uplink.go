@@ -31,6 +31,9 @@ type Uplink struct {
 	dialed  []string                     // the addresses of the peer when redialMoved last ran
 	behind  map[feed.ChannelID]bool      // channels with a backlog
 	late    map[feed.ChannelID]time.Time // when the last late answer for a channel came
+
+	// probed is when the oldest unanswered probe of any channel was sent on this connection, or zero.
+	probed time.Time
 }
 
 // handle serves a new connection until it ends.
@@ -57,18 +60,38 @@ func (u *Uplink) handle(ctx context.Context, conn *link.Conn) error {
 func (u *Uplink) up(calls *rpc.Caller, c *connection) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.calls, u.current, u.conn = calls, c, nil
+	u.calls, u.current, u.conn, u.probed = calls, c, nil, time.Time{}
 	if c != nil {
 		u.conn = c.conn
 	}
 }
 
-// quiet reports whether calls to the peer remain unanswered.
+// quiet reports whether calls or probes remain unanswered, so that the link should try another server. One that is cut
+// off from the majority of its region, or has a stalled disk, responds to calls but not to probes.
 func (u *Uplink) quiet() bool {
 	u.mu.Lock()
-	c := u.calls
+	c, probed := u.calls, u.probed
 	u.mu.Unlock()
-	return c != nil && c.Silent()
+	return c != nil && (c.Silent() || !probed.IsZero() && time.Since(probed) > quietProbes*u.all.here.Tuning.ProbeEvery)
+}
+
+// sentProbe records that the server owes a response.
+func (u *Uplink) sentProbe() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.probed.IsZero() {
+		u.probed = time.Now()
+	}
+}
+
+// received records a message of any channel. A server that may be behind still opens channels, with a negative stamp.
+func (u *Uplink) received(m *feed.Message) {
+	if m.Type == feed.TypeOpened || m.Batch != nil && m.Batch.Stamp < 0 {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.probed = time.Time{}
 }
 
 // ended reports whether there is no working connection.

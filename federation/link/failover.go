@@ -48,7 +48,9 @@ func (l *Link) quiet() bool { return l.cfg.Quiet != nil && l.cfg.Quiet() }
 // QUIC only after Limits.Idle, when another one may have taken over long before. If the network is down, no server answers,
 // and the current connection is kept.
 func (l *Link) dialOther(ctx context.Context, address string) (next *Conn, at string) {
-	for _, other := range l.cfg.Addresses() {
+	all := l.cfg.Addresses()
+	after := slices.Index(all, address) + 1 // in turn, or the link could alternate between two servers of a minority
+	for _, other := range slices.Concat(all[after:], all[:after]) {
 		if other == address {
 			continue
 		}

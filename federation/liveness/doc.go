@@ -6,9 +6,9 @@
 //
 // Invariants:
 //
-//	I1 a region whose probe listener answers here is never demoted, however old what it told is: that is kept as it was
+//	I1 a region whose health is not confirmed for 8 s is frozen, even if its probe listener responds; that removes nothing
 //	I2 a region is suspect after 2 s and away after 5 s without a sign; being away orders it last and removes nothing
-//	I3 who reaches nobody is the island: it freezes what it thought of the others and demotes nobody
+//	I3 a region that reaches no other is an island: it marks none as away, and they freeze together, keeping their order
 //	I4 of the regions at most half, and at least one, go away on this region's word alone; more need another region's row
 //	I5 a region that comes back must answer for a while, twice as long each time, so that one that flaps moves nobody
 //	I6 only times of this node's own clock are compared, and a time in which it did not look is held against nobody

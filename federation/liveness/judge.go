@@ -15,6 +15,8 @@ func (m *Machine) Step(now time.Duration) *plan.Reach {
 	}
 	m.stepped = now
 	m.judgeIsland(now)
+	m.freeze(now)
+	m.thaw(now)
 	if !m.island {
 		for _, p := range m.peers {
 			m.judge(p, now)
@@ -22,6 +24,9 @@ func (m *Machine) Step(now time.Duration) *plan.Reach {
 	}
 	for _, p := range m.peers {
 		p.settle()
+		if p.frozen && p.state != plan.StateAway && (m.island || p.reached(now)) {
+			p.why = m.whyFrozen(p, now)
+		}
 	}
 	m.publish()
 	return m.reach
@@ -128,7 +133,10 @@ func (m *Machine) judgeReached(p *peer, now time.Duration) {
 	if p.steady == never {
 		p.steady = p.way()
 	}
-	hold := p.hold()
+	hold := holdAfter(p.falls)
+	if slices.ContainsFunc(m.peers, func(o *peer) bool { return o.frozen && o.state != plan.StateAway }) {
+		hold = Return // clients may be using the frozen region in the meantime
+	}
 	if answers := p.way() - p.steady; answers < hold || now-p.feed >= Suspect && answers < hold+feedGrace {
 		p.why = fmt.Sprintf("it is responding again, and must keep responding for %v", hold)
 		return
@@ -136,10 +144,10 @@ func (m *Machine) judgeReached(p *peer, now time.Duration) {
 	p.set(plan.StateUp, now, why)
 }
 
-// hold is how long a region must answer before it is up again.
-func (p *peer) hold() time.Duration {
+// holdAfter returns how long a region must work before it is up again, after a number of recent failures.
+func holdAfter(failures int) time.Duration {
 	hold := Return
-	for range min(max(p.falls-1, 0), 10) {
+	for range min(max(failures-1, 0), 10) {
 		hold *= 2
 	}
 	return min(hold, maxReturn)
@@ -201,7 +209,7 @@ func (m *Machine) says(r *row, p *peer, now time.Duration) (Seen, bool) {
 func (m *Machine) publish() {
 	next := &plan.Reach{Island: m.island}
 	for _, p := range m.peers {
-		next.Regions = append(next.Regions, plan.RegionReach{ID: p.ID, Region: p.Name, State: p.state, Cost: p.shownCost(), Why: p.why})
+		next.Regions = append(next.Regions, m.shown(p))
 	}
 	if m.reach.Island != next.Island || !slices.Equal(m.reach.Regions, next.Regions) {
 		m.reach = next

@@ -81,6 +81,8 @@ type peer struct {
 	falls               int
 	fell                time.Duration
 
+	freshness
+
 	trips trips
 	cost  time.Duration
 }
@@ -105,7 +107,10 @@ func (m *Machine) SetPeers(now time.Duration, all []Peer) {
 }
 
 func newPeer(p Peer, now time.Duration) *peer {
-	return &peer{Peer: p, since: now, at: now, probed: never, heard: never, feed: never, steady: never, fell: never, cost: -1}
+	return &peer{
+		Peer: p, since: now, at: now, probed: never, heard: never, feed: never, steady: never, fell: never, cost: -1,
+		freshness: freshness{health: never, resumed: never, frozenAt: never},
+	}
 }
 
 func byID(a, b *peer) int { return bytes.Compare(a.ID[:], b.ID[:]) }
@@ -142,9 +147,12 @@ func (m *Machine) Heard(id [16]byte, at, roundTrip time.Duration) {
 }
 
 // Fed says that what is here of the region was the newest at a time, through whomever it came.
-func (m *Machine) Fed(id [16]byte, at time.Duration) {
+func (m *Machine) Fed(id [16]byte, at time.Duration) { m.FedHealth(id, at, at) }
+
+// FedHealth is Fed for a region whose endpoints were confirmed at another time than the newest part of its feed.
+func (m *Machine) FedHealth(id [16]byte, at, endpoints time.Duration) {
 	if p := m.find(id); p != nil {
-		p.feed = max(p.feed, at)
+		p.feed, p.health = max(p.feed, at), max(p.health, endpoints)
 	}
 }
 

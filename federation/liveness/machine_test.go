@@ -79,14 +79,14 @@ func (r *run) pass(d time.Duration) {
 	}
 }
 
-// states gives a letter for each region: up, suspect, away; and ! in front for the island.
+// states gives a letter for each region: up, suspect, frozen, away; and ! in front for the island.
 func (r *run) states() string {
 	s := ""
 	if r.m.Reach().Island {
 		s = "!"
 	}
 	for _, g := range r.m.Reach().Regions {
-		s += string("usa"[g.State])
+		s += g.Label()[:1]
 	}
 	return s
 }
@@ -134,12 +134,12 @@ func TestJudge(t *testing.T) {
 			"its probe listener and its feed are silent",
 		},
 		{
-			"the feed is silent, the probe listener answers: kept",
+			"the feed is silent, the probe listener answers: frozen",
 			[]int{2, 3},
 			func(r *run) { r.link[2], r.feed[2] = false, false },
-			[]time.Duration{time.Hour},
-			[]string{"uu"},
-			"kept unchanged",
+			[]time.Duration{Frozen - stepEvery, Frozen, time.Hour},
+			[]string{"uu", "fu", "fu"},
+			"the link is cut",
 		},
 		{
 			"the probe listener is silent, and nobody says otherwise",
@@ -189,7 +189,7 @@ func TestJudge(t *testing.T) {
 			[]int{2, 3},
 			func(r *run) { r.all(false, 2, 3) },
 			[]time.Duration{2 * time.Second, 5 * time.Second, time.Hour},
-			[]string{"!uu", "!uu", "!uu"},
+			[]string{"!uu", "!uu", "!ff"},
 			"",
 		},
 		{
@@ -197,7 +197,7 @@ func TestJudge(t *testing.T) {
 			[]int{2},
 			func(r *run) { r.all(false, 2) },
 			[]time.Duration{2 * time.Second, time.Hour},
-			[]string{"!u", "!u"},
+			[]string{"!u", "!f"},
 			"",
 		},
 		{
@@ -205,7 +205,7 @@ func TestJudge(t *testing.T) {
 			[]int{2, 3},
 			func(r *run) { r.all(false, 2); r.pass(2500 * time.Millisecond); r.all(false, 3) },
 			[]time.Duration{2 * time.Second, time.Hour},
-			[]string{"!uu", "!uu"},
+			[]string{"!uu", "!ff"},
 			"",
 		},
 		{
@@ -229,7 +229,7 @@ func TestJudge(t *testing.T) {
 			[]int{2, 3, 4, 5, 6},
 			func(r *run) { r.all(false, 2, 3, 4) },
 			[]time.Duration{time.Hour},
-			[]string{"aasuu"},
+			[]string{"aafuu"},
 			"",
 		},
 		{
@@ -309,7 +309,7 @@ func TestReturn_WaitsForTheFeed(t *testing.T) {
 	r.pass(Return + feedGrace)
 	r.want("au")
 	r.pass(stepEvery)
-	r.want("uu")
+	r.want("fu")
 }
 
 // After the island was healed, a region that stays silent has the whole time to be heard.
@@ -318,10 +318,10 @@ func TestIsland_Ends(t *testing.T) {
 	r.pass(3 * time.Second)
 	r.all(false, 2, 3)
 	r.pass(time.Minute)
-	r.want("!uu")
+	r.want("!ff")
 	r.all(true, 3)
 	r.pass(Away)
-	r.want("su")
+	r.want("fu")
 	r.pass(stepEvery)
 	r.want("au")
 }

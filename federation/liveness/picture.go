@@ -31,6 +31,11 @@ type RegionStatus struct {
 	Shown               time.Duration // the cost that plans are made with; negative: not known
 	Falls               int
 	Fell, Steady        time.Duration // ages
+
+	Frozen    bool
+	Froze     time.Duration // the age of the last freeze
+	Freezes   int
+	Condition Condition
 }
 
 // Row is what a region said that it reaches.
@@ -46,15 +51,24 @@ func (m *Machine) Picture(now time.Duration) Picture {
 	for _, p := range m.peers {
 		trip, _ := p.trips.smooth()
 		out.Regions = append(out.Regions, RegionStatus{
-			Peer: p.Peer, State: p.state, Why: p.why, For: now - p.at, Known: now - p.since, Confirmed: p.confirmed,
+			Peer: p.Peer, State: m.shown(p).State, Why: p.why, For: now - p.changedAt(), Known: now - p.since, Confirmed: p.confirmed,
 			Probed: age(p.probed, now), Heard: age(p.heard, now), Feed: age(p.feed, now), RoundTrip: trip, Shown: p.shownCost(),
 			Falls: p.falls, Fell: age(p.fell, now), Steady: age(p.steady, now),
+			Frozen: p.frozen, Froze: age(p.frozenAt, now), Freezes: p.freezes, Condition: p.condition(now),
 		})
 	}
 	for _, r := range m.rows {
 		out.Rows = append(out.Rows, Row{From: r.from, Age: now - r.at, Seen: slices.Clone(r.seen)})
 	}
 	return out
+}
+
+// changedAt returns when the region got the state that is shown.
+func (p *peer) changedAt() time.Duration {
+	if p.frozen && p.state != plan.StateAway {
+		return p.frozenAt
+	}
+	return p.at
 }
 
 func age(at, now time.Duration) time.Duration {
@@ -91,6 +105,7 @@ func (s *RegionStatus) peer(now time.Duration) *peer {
 	p.state, p.why, p.at, p.confirmed = s.State, s.Why, now-s.For, s.Confirmed
 	p.probed, p.heard, p.feed = when(s.Probed, now), when(s.Heard, now), when(s.Feed, now)
 	p.falls, p.fell, p.steady = s.Falls, when(s.Fell, now), when(s.Steady, now)
+	p.health, p.frozen, p.frozenAt, p.freezes, p.reported = p.feed, s.Frozen, when(s.Froze, now), s.Freezes, s.Condition
 	if s.RoundTrip > 0 {
 		for range enoughTrips {
 			p.trips.add(s.RoundTrip)

@@ -24,6 +24,9 @@ type Ages struct {
 	written map[feed.ChannelID]writtenHead
 	moved   chan struct{} // closed and replaced when heads change
 
+	// endpoints are the channels that carry the health of instances.
+	endpoints map[feed.ChannelID]bool
+
 	// regions is the result of snapshot; nil after fresh has changed.
 	regions atomic.Pointer[regionAges]
 }
@@ -40,7 +43,7 @@ type writtenHead struct {
 func NewAges() *Ages {
 	return &Ages{
 		began: time.Now(), fresh: map[feed.ChannelID]time.Time{}, heads: map[feed.ChannelID]coveredHead{},
-		written: map[feed.ChannelID]writtenHead{}, moved: make(chan struct{}),
+		written: map[feed.ChannelID]writtenHead{}, moved: make(chan struct{}), endpoints: map[feed.ChannelID]bool{},
 	}
 }
 
@@ -77,6 +80,7 @@ func (a *Ages) Forget(which func(feed.ChannelID) bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	maps.DeleteFunc(a.fresh, func(name feed.ChannelID, _ time.Time) bool { return which(name) })
+	maps.DeleteFunc(a.endpoints, func(name feed.ChannelID, _ bool) bool { return which(name) })
 	a.regions.Store(nil)
 }
 
@@ -143,6 +147,30 @@ func (a *Ages) Newest(id [16]byte) (time.Duration, bool) {
 		}
 	}
 	return newest.Sub(a.began), newest.After(a.began.Add(-NeverHeard))
+}
+
+// SetClass records the class of an imported channel.
+func (a *Ages) SetClass(name feed.ChannelID, class record.Class) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if class == record.ClassEndpoints {
+		a.endpoints[name] = true
+	} else {
+		delete(a.endpoints, name)
+	}
+}
+
+// NewestEndpoints is Newest for the channels that carry the health of instances. It returns false if none is imported.
+func (a *Ages) NewestEndpoints(id [16]byte) (time.Duration, bool) {
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	var newest time.Time
+	for name := range a.endpoints {
+		if name.Region == id && a.fresh[name].After(newest) {
+			newest = a.fresh[name]
+		}
+	}
+	return newest.Sub(a.began), !newest.IsZero()
 }
 
 // Silence returns the time since any channel of a region was confirmed; false if none was.

@@ -44,6 +44,8 @@ func statusMessage(s *liveness.RegionStatus) *pb.RegionReach {
 		For: durationpb.New(s.For), Why: s.Why, Cost: known(s.Shown), CostSet: s.Peer.Cost >= 0, RoundTrip: optional(s.RoundTrip),
 		Probed: known(s.Probed), Heard: known(s.Heard), Feed: known(s.Feed), Falls: uint32(s.Falls), Confirmed: s.Confirmed,
 		Known: durationpb.New(s.Known), Fell: known(s.Fell), Steady: known(s.Steady),
+		Frozen: s.Frozen, FrozenFor: known(s.Froze), Freezes: uint32(s.Freezes),
+		CannotCommit: s.Condition.CannotCommit, Fenced: s.Condition.Fenced,
 	}
 }
 
@@ -128,6 +130,8 @@ func statusOf(id [16]byte, g *pb.RegionReach) liveness.RegionStatus {
 		For: g.GetFor().AsDuration(), Known: g.GetKnown().AsDuration(), Confirmed: g.GetConfirmed(),
 		Probed: ageIn(g.GetProbed()), Heard: ageIn(g.GetHeard()), Feed: ageIn(g.GetFeed()),
 		RoundTrip: g.GetRoundTrip().AsDuration(), Shown: ageIn(g.GetCost()), Falls: int(g.GetFalls()), Fell: ageIn(g.GetFell()), Steady: ageIn(g.GetSteady()),
+		Frozen: g.GetFrozen(), Froze: ageIn(g.GetFrozenFor()), Freezes: int(g.GetFreezes()),
+		Condition: liveness.Condition{CannotCommit: g.GetCannotCommit(), Fenced: g.GetFenced()},
 	}
 	if g.GetCostSet() {
 		s.Peer.Cost = g.GetCost().AsDuration()

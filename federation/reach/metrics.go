@@ -5,8 +5,6 @@ import (
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
-
-	"supercluster/registry/plan"
 )
 
 // metrics are a counter of state changes of other regions, and gauges of the current state.
@@ -17,7 +15,7 @@ type metrics struct {
 
 func newMetrics(m metric.Meter, r *Monitor) (*metrics, error) {
 	turns, err := m.Int64Counter("supercluster.federation.region.turns",
-		metric.WithDescription("Times a region became up, suspect or away, by region and state."))
+		metric.WithDescription("Times a region became up, suspect, frozen or away, by region and state."))
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +28,12 @@ func (x *metrics) stop() { _ = x.gauges.Unregister() }
 
 func reachGauges(m metric.Meter, r *Monitor) (metric.Registration, error) {
 	state, err := m.Int64ObservableGauge("supercluster.federation.region.state",
-		metric.WithDescription("State of a region: 0 if up, 1 if suspect, 2 if away (ranked after all other regions)."))
+		metric.WithDescription("State of a region: 0 if up, 1 if suspect or frozen, 2 if away (ranked after all other regions)."))
+	if err != nil {
+		return nil, err
+	}
+	frozen, err := m.Int64ObservableGauge("supercluster.federation.region.frozen",
+		metric.WithDescription("1 if the health of a region's instances is not updated, so that it ranks after regions with current health."))
 	if err != nil {
 		return nil, err
 	}
@@ -56,14 +59,11 @@ func reachGauges(m metric.Meter, r *Monitor) (metric.Registration, error) {
 	}
 	return m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
 		now := r.Message()
-		alone := int64(0)
-		if now.GetIsland() {
-			alone = 1
-		}
-		o.ObserveInt64(island, alone)
+		o.ObserveInt64(island, oneIf(now.GetIsland()))
 		for _, g := range now.GetRegions() {
 			at := metric.WithAttributes(attribute.String("region", g.GetRegion()))
 			o.ObserveInt64(state, int64(stateOf(g.GetState())), at)
+			o.ObserveInt64(frozen, oneIf(g.GetFrozen()), at)
 			if g.GetRoundTrip() != nil {
 				o.ObserveFloat64(trip, g.GetRoundTrip().AsDuration().Seconds(), at)
 			}
@@ -78,21 +78,28 @@ func reachGauges(m metric.Meter, r *Monitor) (metric.Registration, error) {
 			o.ObserveFloat64(clock, n.GetOffset().AsDuration().Seconds(), metric.WithAttributes(attribute.String("node", n.GetNode())))
 		}
 		return nil
-	}, state, island, trip, cost, clock)
+	}, state, frozen, island, trip, cost, clock)
+}
+
+func oneIf(set bool) int64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 // met creates the counters of a region with 0: Prometheus sees no increase in a counter that appears with 1.
 func (x *metrics) met(region string) {
-	for _, s := range []plan.State{plan.StateUp, plan.StateSuspect, plan.StateAway} {
+	for _, s := range []string{"up", "suspect", "frozen", "away"} {
 		x.turns.Add(context.Background(), 0, turnOf(region, s))
 	}
 }
 
 // turned counts a change of a region's state.
-func (x *metrics) turned(region string, s plan.State) {
+func (x *metrics) turned(region, s string) {
 	x.turns.Add(context.Background(), 1, turnOf(region, s))
 }
 
-func turnOf(region string, s plan.State) metric.MeasurementOption {
-	return metric.WithAttributes(attribute.String("region", region), attribute.String("state", s.String()))
+func turnOf(region, s string) metric.MeasurementOption {
+	return metric.WithAttributes(attribute.String("region", region), attribute.String("state", s))
 }

@@ -31,6 +31,8 @@ type Config struct {
 	Ages  *progress.Ages
 	// Probe connects to a probe listener of another region and returns the round trip. If it is nil, only feeds and links show which regions are up.
 	Probe func(ctx context.Context, address string) (roundTrip time.Duration, err error)
+	// CanCommit reports whether writes on this node can commit. If it is nil, a linearizable read decides.
+	CanCommit func() bool
 	// Ask calls a region on this node's link to it. Redial tries to connect at once if that link is down.
 	Ask    func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error)
 	Redial func(region [16]byte)
@@ -147,7 +149,10 @@ func (r *Monitor) judge(ctx context.Context) {
 	now := r.stamp()
 	r.machine.SetPeers(now, all)
 	for _, p := range peers {
-		if at, ok := r.cfg.Ages.Newest(p.ID); ok {
+		at, heard := r.cfg.Ages.Newest(p.ID)
+		if endpoints, imported := r.cfg.Ages.NewestEndpoints(p.ID); heard && imported {
+			r.machine.FedHealth(p.ID, at, endpoints)
+		} else if heard {
 			r.machine.Fed(p.ID, at)
 		}
 	}
@@ -191,24 +196,24 @@ func (r *Monitor) tell(last, next *plan.Reach) {
 			r.here.Log.Info("other regions are reachable again")
 		}
 	}
-	was := map[[16]byte]plan.State{}
+	was := map[[16]byte]plan.RegionReach{}
 	for _, g := range last.Regions {
-		was[g.ID] = g.State
+		was[g.ID] = g
 	}
 	for _, g := range next.Regions {
 		before, known := was[g.ID]
 		if !known {
 			r.metrics.met(g.Region)
 		}
-		if g.State == before {
+		if g.Label() == before.Label() {
 			continue
 		}
-		r.metrics.turned(g.Region, g.State)
+		r.metrics.turned(g.Region, g.Label())
 		switch g.State {
 		case plan.StateUp:
 			r.here.Log.Info("a region is up", "region", g.Region)
 		default:
-			r.here.Log.Warn("a region is "+g.State.String(), "region", g.Region, "why", g.Why)
+			r.here.Log.Warn("a region is "+g.Label(), "region", g.Region, "why", g.Why)
 		}
 	}
 }

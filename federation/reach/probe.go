@@ -9,10 +9,13 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation/liveness"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/region/record"
+	"supercluster/region/state"
 )
 
 // Periods and timeouts of probes and of calls on the link. A probe takes two round trips, which must fit into probeWithin for the farthest region.
@@ -131,6 +134,7 @@ func (r *Monitor) askOnce(ctx context.Context, id [16]byte) {
 	}
 	r.note(func() {
 		r.machine.Heard(id, at, heard-at)
+		r.machine.Reported(id, liveness.Condition{CannotCommit: row.GetCannotCommit(), Fenced: row.GetFenced()})
 		if err == nil { // an earlier version does not know this call
 			r.machine.Told(id, at-max(row.GetAge().AsDuration(), 0), seenOf(row))
 			r.clocks.ofRegion(id, asked, answered, row.GetClock())
@@ -138,12 +142,34 @@ func (r *Monitor) askOnce(ctx context.Context, id [16]byte) {
 	})
 }
 
-// Answer returns which regions this one reaches, for a peer that asks.
+// Answer returns which regions this one reaches, and its own condition, for a peer that asks.
 func (r *Monitor) Answer() ([]byte, error) {
 	r.mu.Lock()
 	seen, at := r.machine.Row()
 	r.mu.Unlock()
 	row := rowMessage(seen, max(r.stamp()-at, 0), r.cfg.Peers.Name)
 	row.Clock = timestamppb.New(r.here.Now())
+	row.CannotCommit = !r.canCommit()
+	if row.CannotCommit {
+		return local.Encode(row) // a read could block on the disk
+	}
+	err := r.here.Read(func(rows state.Reader) error {
+		own, _, err := state.ReadFederation(rows)
+		row.Fenced = own.Fence != record.FenceNone
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
 	return local.Encode(row)
+}
+
+func (r *Monitor) canCommit() bool {
+	if r.cfg.CanCommit != nil {
+		return r.cfg.CanCommit()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), probeWithin)
+	defer cancel()
+	_, err := r.here.Store.Linearize(ctx)
+	return err == nil
 }

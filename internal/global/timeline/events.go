@@ -210,7 +210,7 @@ func (d *differ) runsIn(r *registry.RegionView, zone string) bool {
 
 func (d *differ) regions() {
 	for r := range d.now.View.Regions() {
-		if was, is := d.old.Reach.Of(r.ID).State, d.now.Reach.Of(r.ID).State; was != is && d.runsIn(r, "") {
+		if was, is := d.old.Reach.Of(r.ID).Label(), d.now.Reach.Of(r.ID).Label(); was != is && d.runsIn(r, "") {
 			d.add(TypeRegion, r.Name, r.Name, fmt.Sprintf("%s -> %s", was, is))
 		}
 	}

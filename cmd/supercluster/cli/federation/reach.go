@@ -12,6 +12,9 @@ import (
 )
 
 func reachText(g *pb.RegionReach) string {
+	if g.GetFrozen() && g.GetState() != pb.ReachState_REACH_STATE_AWAY {
+		return "frozen"
+	}
 	return strings.ToLower(strings.TrimPrefix(g.GetState().String(), "REACH_STATE_"))
 }
 

@@ -18,7 +18,7 @@ func regionAdoptCommand(a *cli.App) *cobra.Command {
 		Long: `Make this region the home of everything whose home was a lost region, from the newest copy in any region. It also
 adopts the secrets of which it has a copy. They keep their regions, and their rotation waits for ` + "`secret resume`" + `.
 
-The command fails while any region hears the lost one. It requires the votes of a majority of the regions or --force,
+The command fails while the region is heard and can commit. It requires the votes of a majority of the regions or --force,
 so with two regions it always requires --force. If the lost region returns, it follows, and the changes that only it
 had appear in ` + "`federation superseded`.",
 		Example: "  supercluster region adopt dc1 --dry-run\n  supercluster region adopt dc1", Args: cli.Args(1, 1),

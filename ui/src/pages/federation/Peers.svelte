@@ -43,7 +43,11 @@
       <td class="link">
         <div class="row">
           <Badge tone={linkTones[state]}>{peer.link === "up" ? state : peer.link || "down"}</Badge>
-          {#if reach && failover[reach.state]}<Badge tone="warning">{failover[reach.state]}</Badge>{/if}
+          {#if reach?.frozen && reach.state !== "REACH_STATE_AWAY"}
+            <Badge tone="warning">frozen: only a fallback</Badge>
+          {:else if reach && failover[reach.state]}
+            <Badge tone="warning">{failover[reach.state]}</Badge>
+          {/if}
         </div>
         {#each [reach?.why, link?.last_error] as text, i (i)}
           {#if text}<div><small class="muted"><Message {text} /></small></div>{/if}

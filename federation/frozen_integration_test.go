@@ -1,0 +1,67 @@
+//go:build integration
+
+package federation
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"supercluster/registry/plan"
+)
+
+func TestFrozen_RegionCannotCommit(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		t.Run(fmt.Sprint("force=", force), func(t *testing.T) {
+			withMembers(t, func(w *world, a, b, c *site) {
+				follower := b.start("n2")
+				w.settled()
+				b.takesOver(a, force, "still hears it")
+				a.store.cut(true)
+				a.store.Elect("")
+				w.until(9*time.Second, "the region is frozen", func() bool {
+					g := reached(follower.fed, a)
+					return g.Frozen() && strings.Contains(g.Why, "cannot commit") && reached(c.fed(), a).Frozen()
+				})
+				w.becomes(0, c, plan.StateUp, b)
+				b.takesOver(a, force, "")
+				c.awaitHome("app", b)
+				a.store.cut(false)
+				a.store.Elect("n1")
+				w.becomes(15*time.Second, a, plan.StateUp, b, c)
+				a.awaitHome("app", b)
+			})
+		})
+	}
+}
+
+// The peers are connected to a server that still responds to calls, and still takes itself for the leader.
+func TestFrozen_NotForAMinority(t *testing.T) {
+	withMembers(t, func(w *world, a, b, c *site) {
+		a.start("n2")
+		w.until(time.Minute, "the peers know both servers", func() bool {
+			return len(b.fed().peers.Find(a.id).Doc.GetAddresses()) == 2 && len(c.fed().peers.Find(a.id).Doc.GetAddresses()) == 2
+		})
+		a.store.mu.Lock()
+		a.store.minority = []string{"n1"}
+		a.store.mu.Unlock()
+		for range 150 {
+			time.Sleep(100 * time.Millisecond) // virtual
+			w.becomes(0, a, plan.StateUp, b, c)
+		}
+		b.takesOver(a, true, "still hears it")
+	})
+}
+
+func TestFrozen_NotWhileRelayed(t *testing.T) {
+	withMembers(t, func(w *world, a, b, _ *site) {
+		w.oneWay(a, b, true)
+		for range 200 {
+			time.Sleep(100 * time.Millisecond) // virtual
+			if g := reached(b.fed(), a); g.Frozen() {
+				t.Fatalf("got %+v", g)
+			}
+		}
+	})
+}
