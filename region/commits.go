@@ -12,5 +12,5 @@ const stalledAfter = 4 * time.Second
 // log and the store.
 func (r *Region) CanCommit() bool {
 	p := r.parts.Load()
-	return p != nil && p.age() < stalledAfter
+	return p != nil && p.age() < r.timeout().Extend(stalledAfter, 2)
 }
