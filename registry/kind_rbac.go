@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/hex"
 	"slices"
 
@@ -90,6 +91,27 @@ func PeerIDs(v *View, field string, names []string) (ids []string, err error) {
 	return ids, nil
 }
 
+// sharedWith is PeerIDs for a role or a binding, which may be adopted.
+func sharedWith(v *View, item rbac.Item, names []string) ([]string, error) {
+	field := item.Type + ".regions"
+	kept, peers := v.policy.KeptRegions(item, names)
+	ids, err := PeerIDs(v, field, peers)
+	if err != nil || item.Label() == "" {
+		return ids, err
+	}
+	for _, id := range kept {
+		if !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == 0 {
+		return nil, fault.Field(field, "is required for an adopted %s that does not apply in this region", item.Type)
+	}
+	position := func(id string) int { return slices.Index(names, v.policy.RegionNames([]string{id})[0]) }
+	slices.SortStableFunc(ids, func(a, b string) int { return position(a) - position(b) })
+	return ids, rbac.CheckRegions(field, "", ids)
+}
+
 // rbacMessage is a role or a binding.
 type rbacMessage interface {
 	proto.Message
@@ -111,8 +133,8 @@ type rbacKind[M rbacMessage] struct {
 func roleKind() Kind {
 	return rbacKind[*pb.Role]{
 		record.KindRole, pb.Kind_KIND_ROLE, rbac.CheckRole,
-		func(v *View, _ uint32, r *pb.Role) (err error) {
-			r.Regions, err = PeerIDs(v, "role.regions", r.GetRegions())
+		func(v *View, tenant uint32, r *pb.Role) (err error) {
+			r.Regions, err = sharedWith(v, rbac.Item{Tenant: tenant, Type: rbac.ItemRole, Name: r.GetName()}, r.GetRegions())
 			return err
 		},
 		func(v *View, r *pb.Role) { r.Regions = v.policy.RegionNames(r.GetRegions()) },
@@ -132,7 +154,7 @@ func (k rbacKind[M]) row() Kind {
 		inPolicy,
 		document[M]{"ResourceService/PutResource", title, k.check, false},
 		Watch{k.event, k.kind, shownAs(k.shown)},
-		Resource{valid.Label, k.normal, k.put, k.shown, &apart{inTenant, k.at, "", k.remove}},
+		Resource{rbac.CheckName, k.normal, k.put, k.shown, &apart{inTenant, k.at, "", k.remove}},
 		nil,
 	}
 }
@@ -150,6 +172,9 @@ func (k rbacKind[M]) at(v *View, in NamespaceKey) (record.Key, error) {
 func (k rbacKind[M]) normal(m proto.Message) (proto.Message, error) {
 	m.ProtoReflect().Clear(m.ProtoReflect().Descriptor().Fields().ByName("meta"))
 	setString(m, "tenant", inTenant(m.(M).GetTenant(), "").Tenant)
+	if b, ok := m.(*pb.Binding); ok {
+		rbac.QualifyReferences(b)
+	}
 	return m, k.check(m.(M))
 }
 
@@ -164,7 +189,7 @@ func (k rbacKind[M]) put(v *View, m proto.Message, c Condition, w Write) (record
 		return record.Op{}, nil, err
 	}
 	key := rbac.Key(k.kind, tenant, stored.GetName())
-	if err := v.policy.CheckRoom(key, stored); err != nil {
+	if err := cmp.Or(v.policy.CheckHome(key), v.policy.CheckRoom(key, stored)); err != nil {
 		return record.Op{}, nil, err
 	}
 	if err := k.store(v, tenant, stored); err != nil {
@@ -180,6 +205,7 @@ func (k rbacKind[M]) put(v *View, m proto.Message, c Condition, w Write) (record
 func (k rbacKind[M]) remove(v *View, ref Ref, w Write) (record.Op, error) {
 	key, err := k.at(v, ref.NamespaceKey)
 	key.Name += ref.Name
+	err = cmp.Or(err, v.policy.CheckHome(key))
 	if err == nil && k.kind == record.KindRole {
 		err = v.policy.CheckUnused(key)
 	}
@@ -206,7 +232,7 @@ func setString(m proto.Message, field protoreflect.Name, value string) {
 }
 
 func storeBinding(v *View, tenant uint32, b *pb.Binding) (err error) {
-	if b.Regions, err = PeerIDs(v, "binding.regions", b.GetRegions()); err != nil {
+	if b.Regions, err = sharedWith(v, rbac.Item{Tenant: tenant, Type: rbac.ItemBinding, Name: b.GetName()}, b.GetRegions()); err != nil {
 		return err
 	}
 	for i, s := range b.GetSubjects() {

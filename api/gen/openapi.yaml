@@ -14366,6 +14366,16 @@ components:
                     items:
                         $ref: '#/components/schemas/RecordCount'
                     description: The secrets whose rotation waits for a confirmation in the new home.
+                access:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SharedRecords'
+                    description: The shared tokens, roles and bindings that get the new home.
+                access_left:
+                    type: array
+                    items:
+                        $ref: '#/components/schemas/SharedRecords'
+                    description: The shared tokens, roles, bindings and certificates that do not.
             description: MoveProgress is the state of a move, a takeover or a retirement, or of its dry run.
         MovedPlacement:
             type: object
@@ -16163,6 +16173,13 @@ components:
                     items:
                         $ref: '#/components/schemas/PeerSetup'
                     description: The current and the removed peers.
+                revoked_tokens:
+                    type: string
+                    description: The fingerprints of the tokens that the region has revoked, in their stored encoding.
+                    format: bytes
+                forgotten_revocations:
+                    type: string
+                    description: The number of revocations that were dropped before their tokens expired, because the list was full.
                 secret_votes:
                     type: object
                     additionalProperties:
@@ -18290,7 +18307,27 @@ components:
                     type: integer
                     description: The number of `tokens` that this region has revoked.
                     format: uint32
+                home:
+                    type: string
+                    description: The region that has taken these records over, if any.
             description: SharedAccess counts what one region shares with a tenant of this region.
+        SharedRecords:
+            type: object
+            properties:
+                tenant:
+                    type: string
+                kind:
+                    type: string
+                count:
+                    type: string
+                names:
+                    type: array
+                    items:
+                        type: string
+                    description: The first 100 names, if the caller may list the kind in the tenant.
+                reason:
+                    type: string
+                    description: Why the records are not taken over, and what to do.
         SharedTenant:
             type: object
             properties:
@@ -19103,6 +19140,11 @@ components:
                 origin:
                     type: string
                     description: The region that created the token, if that is another region. `name` is then `NAME@ORIGIN`.
+                home:
+                    type: string
+                    description: |-
+                        The region in which a revocation applies to all regions, if that is another region. It differs from
+                         `origin` after a takeover.
             description: Token describes a token without its secret.
         Tracing:
             type: object

@@ -36,6 +36,7 @@ const (
 	Introduce Method = 17 // introduce the members of shared tenants
 
 	SecretHandover Method = 18 // adopt the secrets of the caller, which retires
+	AccessHandover Method = 29 // adopt the shared access of the caller, which retires
 
 	Readiness Method = 20 // report what the loss of the answering region would cost the linked tenants
 	Load      Method = 21 // report the demand for the services of the linked tenants

@@ -34,7 +34,7 @@ type Policy struct {
 	settings *tree.Map[string, Setting]
 	// settingsVersion is replaced whenever a setting changes.
 	settingsVersion *byte
-	// shared holds each record of another region under all of its keys.
+	// shared holds each adopted record, and each record of another region, under all of its keys.
 	shared *tree.Map[string, *sharedRecord]
 }
 
@@ -51,8 +51,9 @@ type rules struct {
 	usage *tree.Map[uint32, usage]
 	// regions lists this region and its peers.
 	regions []Region
-	// links is indexed by the names of the settings.
-	links *tree.Map[string, *link]
+	// links and adoptions are indexed by the names of the settings.
+	links     *tree.Map[string, *link]
+	adoptions *tree.Map[string, *Adoption]
 }
 
 // usage is what the bindings of a tenant count toward its limits.
@@ -106,7 +107,7 @@ func Empty(region string) *Policy {
 		rules: &rules{
 			tenantNames: &tree.Map[uint32, string]{}, tenantIDs: &tree.Map[string, uint32]{},
 			roles: &tree.Map[string, *role]{}, bindings: &tree.Map[string, *binding]{}, bySubject: &tree.Map[string, *binding]{},
-			usage: &tree.Map[uint32, usage]{}, links: &tree.Map[string, *link]{},
+			usage: &tree.Map[uint32, usage]{}, links: &tree.Map[string, *link]{}, adoptions: &tree.Map[string, *Adoption]{},
 		},
 		tokens: &tree.Map[string, *Token]{}, named: &tree.Map[string, *Token]{}, logins: &tree.Map[string, *Token]{},
 		settings: &tree.Map[string, Setting]{}, shared: &tree.Map[string, *sharedRecord]{},
@@ -127,7 +128,7 @@ func (p *Policy) ownRules() *rules {
 	if r := p.rules; !p.ownsRules {
 		p.rules = &rules{
 			tree.Fork(r.tenantNames), tree.Fork(r.tenantIDs), tree.Fork(r.roles), tree.Fork(r.bindings), tree.Fork(r.bySubject), tree.Fork(r.usage),
-			r.regions, tree.Fork(r.links),
+			r.regions, tree.Fork(r.links), tree.Fork(r.adoptions),
 		}
 		p.ownsRules = true
 	}
@@ -207,7 +208,10 @@ func (p *Policy) Put(r *record.Record) bool {
 	if r.Key.Kind == record.KindSetting {
 		tree.Of(p.settings).Set(r.Key.Name, Setting{r.Key.Name, slices.Clone(r.Value), r.ModifyRevision, r.CreateRevision})
 		p.putLink(r)
-		return true
+		return !isAdopted(r.Key) || p.PutShared(r)
+	}
+	if isAdopted(r.Key) {
+		return p.PutShared(r)
 	}
 	tenant, name, ok := SplitName(r.Key.Name)
 	if r.Key.Kind == record.KindRole {
@@ -239,12 +243,16 @@ func (p *Policy) Put(r *record.Record) bool {
 
 // Remove removes a record for which Holds is true.
 func (p *Policy) Remove(k record.Key) {
+	if isAdopted(k) {
+		p.RemoveShared(k)
+	}
 	switch {
 	case k.Kind == record.KindSetting:
 		tree.Of(p.settings).Delete(k.Name)
 		p.settingsVersion = new(byte)
 		if strings.HasPrefix(k.Name, SharingPrefix) { // a revocation changes the rights of forwarded calls too
 			tree.Of(p.ownRules().links).Delete(k.Name)
+			tree.Of(p.rules.adoptions).Delete(k.Name)
 		}
 	case k.Kind == record.KindToken:
 		p.removeToken(strings.TrimPrefix(k.Name, tokenRecords))
@@ -306,6 +314,11 @@ func (p *Policy) Orphans() []record.Key {
 	}
 	for r := range under(p.rules.roles, "") {
 		add(r.key)
+	}
+	for s := range under(p.shared, byItem) {
+		if s.alias == record.ScopeRegion && s.token == nil {
+			add(s.item.Key())
+		}
 	}
 	return keys
 }

@@ -51,8 +51,8 @@ func (p *Policy) RegionNames(ids []string) (names []string) {
 	return names
 }
 
-// sharedRecord is a token, a role or a binding of another region. Several namespaces can carry the
-// same item, and each of them adds a record.
+// sharedRecord is a token, a role, a binding or an adoption of another region, or an adopted record.
+// Several namespaces can carry the same item, and each of them adds a record.
 type sharedRecord struct {
 	item    Item
 	alias   uint32
@@ -60,9 +60,10 @@ type sharedRecord struct {
 	// keys lists its entries in Policy.shared.
 	keys []string
 
-	token   *Token
-	role    *pb.Role
-	binding *pb.Binding
+	token    *Token
+	role     *pb.Role
+	binding  *pb.Binding
+	adoption *Adoption
 }
 
 // The prefixes of the indexes in Policy.shared.
@@ -70,12 +71,14 @@ const (
 	byItem     = "item/"     // originKey, TYPE/NAME/, namespace
 	byAccessor = "accessor/" // ACCESSOR/, the key in byItem
 	byToken    = "token/"    // originKey, the name of a subject, a slash, the key of the binding in byItem
+	byAdoption = "adoption/" // the key in byItem
 )
 
 func originKey(tenant, alias uint32) string { return fmt.Sprintf("%08x/%08x/", tenant, alias) }
 
 func sharedKey(k record.Key) string {
-	return fmt.Sprintf("%s%s%s/%08x", byItem, originKey(k.Tenant, k.Scope), k.Name, k.Namespace)
+	item, _ := ItemOf(k)
+	return fmt.Sprintf("%s%s%s/%s/%08x", byItem, originKey(item.Tenant, k.Scope), item.Type, item.Name, k.Namespace)
 }
 
 // PutShared adds or replaces an access replica of another region. It returns false for an invalid
@@ -83,11 +86,11 @@ func sharedKey(k record.Key) string {
 func (p *Policy) PutShared(r *record.Record) bool {
 	p.RemoveShared(r.Key)
 	item, ok := ItemOf(r.Key)
-	if !ok || item.IsSetting() {
+	if !ok || item.Type == ItemLink || item.Type == ItemRevocation {
 		return true
 	}
 	s := &sharedRecord{item: item, alias: r.Key.Scope, keys: []string{sharedKey(r.Key)}}
-	if !valid.IsLabel(item.Name) || !s.decode(r.Value) {
+	if !s.decode(r.Value) {
 		return false
 	}
 	for _, key := range s.keys {
@@ -99,6 +102,9 @@ func (p *Policy) PutShared(r *record.Record) bool {
 
 // sharedChanged makes SameRules false if a record has an effect in this region.
 func (p *Policy) sharedChanged(s *sharedRecord) {
+	if s.item.Label() != "" && p.applies(s) {
+		p.ownRules()
+	}
 	if slices.Contains(s.regions, p.regionAt(record.ScopeRegion).ID) && p.Ceiling(s.item.Tenant, p.regionAt(s.alias).ID) != nil {
 		p.ownRules()
 	}
@@ -109,15 +115,28 @@ func validTimes(m *pb.StoredToken) bool {
 }
 
 func (s *sharedRecord) decode(value []byte) bool {
+	if CheckName("", s.item.Name) != nil {
+		return false
+	}
 	switch s.item.Type {
+	case ItemAdoption:
+		s.adoption, s.keys = decodeAdoption(s.item, value), append(s.keys, byAdoption+s.keys[0])
+		return s.adoption != nil
 	case ItemToken:
+		if s.item.Label() != "" {
+			setting := &pb.StoredSharingSetting{}
+			if proto.Unmarshal(value, setting) != nil {
+				return false
+			}
+			value = setting.GetToken()
+		}
 		m := &pb.StoredToken{}
 		if proto.Unmarshal(value, m) != nil || m.GetLogin() != nil || m.GetGrant() != nil || !validTimes(m) || !valid.IsLabel(m.GetShared().GetAccessor()) ||
 			cmp.Or(valid.Text("", m.GetDescription(), maxDescription), valid.Line("", m.GetCreator(), 8*maxClaim), CheckRegions("", "", m.GetRegions())) != nil {
 			return false
 		}
 		m.TenantId, m.Name = s.item.Tenant, s.item.Name
-		s.token, s.regions = &Token{StoredToken: m, Accessor: m.GetShared().GetAccessor(), imported: true}, m.GetRegions()
+		s.token, s.regions = &Token{StoredToken: m, Accessor: m.GetShared().GetAccessor(), imported: true, home: s.alias}, m.GetRegions()
 		s.keys = append(s.keys, byAccessor+s.token.Accessor+"/"+s.keys[0])
 	case ItemRole:
 		// It is not validated further, because a later release can have more verbs and kinds.
@@ -129,6 +148,10 @@ func (s *sharedRecord) decode(value []byte) bool {
 		if s.binding = new(pb.Binding); proto.Unmarshal(value, s.binding) != nil || CheckBinding(s.binding) != nil {
 			return false
 		}
+		if labelOf(s.binding.GetName()) != s.item.Label() {
+			return false
+		}
+		QualifyReferences(s.binding)
 		s.regions = s.binding.GetRegions()
 		for _, subject := range s.binding.GetSubjects() {
 			s.keys = append(s.keys, byToken+originKey(s.item.Tenant, s.alias)+subject.GetToken()+"/"+s.keys[0])
@@ -147,12 +170,12 @@ func (p *Policy) RemoveShared(k record.Key) {
 	}
 }
 
-// offered lists the records under a prefix that name this region, each item once.
+// offered lists the records under a prefix that apply in this region, each item once.
 func (p *Policy) offered(prefix string) iter.Seq[*sharedRecord] {
 	return func(yield func(*sharedRecord) bool) {
-		self, last := p.regionAt(record.ScopeRegion).ID, &sharedRecord{}
+		last := &sharedRecord{}
 		for s := range under(p.shared, prefix) {
-			if s.item == last.item && s.alias == last.alias || !slices.Contains(s.regions, self) {
+			if s.item == last.item && s.alias == last.alias || !p.applies(s) {
 				continue
 			}
 			if last = s; !yield(s) {
@@ -174,18 +197,26 @@ func (t *Token) revocation() Item {
 	return Item{t.GetTenantId(), ItemRevocation, t.GetShared().GetOrigin() + "/" + t.Accessor}
 }
 
-func (p *Policy) revoked(t *Token) bool {
+// Revoked reports whether a token of another region was revoked in this region only.
+func (p *Policy) Revoked(t *Token) bool {
 	_, found := p.Setting(t.revocation().Key().Name)
 	return found
 }
 
-// isToken reports whether a record is a token of the peer that sent it, and is not revoked here.
+// isToken reports whether a record is a token of the peer that sent it or of its adoption, and is not revoked here.
 func (p *Policy) isToken(s *sharedRecord) bool {
-	return s.token != nil && p.regionWithID(s.token.GetShared().GetOrigin()).Alias == s.alias && !p.revoked(s.token)
+	if s.token == nil || p.Revoked(s.token) {
+		return false
+	}
+	origin := s.token.GetShared().GetOrigin()
+	if a := p.adoptionOf(s.item); a != nil {
+		return a.Origin() == origin
+	}
+	return p.regionWithID(origin).Alias == s.alias && !p.superseded(s.token)
 }
 
 func (p *Policy) accepts(s *sharedRecord) bool {
-	return p.isToken(s) && p.Ceiling(s.item.Tenant, s.token.GetShared().GetOrigin()) != nil
+	return p.isToken(s) && p.ceilingsOf(s.token) != nil
 }
 
 // findImported returns the accepted token of another region with an accessor, or nil. Each origin
@@ -202,7 +233,7 @@ func (p *Policy) findImported(accessor string, is func(*Token) bool) *Token {
 // TokenOf returns the token with an accessor that an identity has presented, unless it was revoked.
 func (p *Policy) TokenOf(id *pb.Identity, accessor string) (*Token, bool) {
 	origin := id.GetShared().GetOrigin()
-	if t, ok := p.Token(accessor); origin == "" || ok && t.GetShared().GetOrigin() == origin {
+	if t, ok := p.Token(accessor); origin == "" || ok && t.GetShared().GetOrigin() == origin && !p.superseded(t) {
 		return t, ok && p.Supported(t)
 	}
 	tenant, bound := p.TenantID(id.GetTenant())
@@ -215,7 +246,7 @@ func (p *Policy) TokenOf(id *pb.Identity, accessor string) (*Token, bool) {
 // NameOf returns the name of a token, which is NAME@ORIGIN for that of another region.
 func (p *Policy) NameOf(t *Token) string {
 	if t.imported {
-		return t.GetName() + "@" + p.regionName(t.GetShared().GetOrigin())
+		return Qualify(t.GetName(), p.regionName(t.GetShared().GetOrigin()))
 	}
 	return cmp.Or(t.GetName(), t.GetLogin().GetName())
 }
@@ -228,12 +259,14 @@ func (p *Policy) UsableTokens(tenant uint32) iter.Seq[*Token] {
 			all = append(all, s.token)
 		}
 	}
-	if len(all) == 0 {
+	if len(all) == 0 && tree.Of(p.rules.adoptions).Len() == 0 {
 		return p.Tokens(tenant)
 	}
 	sorted := &tree.Map[string, *Token]{}
 	for _, t := range slices.AppendSeq(all, p.Tokens(tenant)) {
-		tree.Of(sorted).Set(t.SortKey(), t)
+		if !p.superseded(t) {
+			tree.Of(sorted).Set(t.SortKey(), t)
+		}
 	}
 	return under(sorted, "")
 }
@@ -241,18 +274,33 @@ func (p *Policy) UsableTokens(tenant uint32) iter.Seq[*Token] {
 // ImportedTokens returns the tokens of other regions with an accessor or a NAME@ORIGIN, whether or not
 // their link accepts them. With RegionID, an accessor matches in all tenants.
 func (p *Policy) ImportedTokens(tenant uint32, name string) (found []*Token) {
-	prefix := byAccessor + name + "/"
+	prefixes := []string{byAccessor + name + "/"}
 	if name, origin, ok := strings.Cut(name, "@"); ok {
 		region := p.findRegion(func(r Region) bool { return r.Name == origin || r.ID == origin })
-		prefix = byItem + originKey(tenant, region.Alias) + ItemToken + "/" + name + "/"
+		prefixes[0] = byItem + originKey(tenant, region.Alias) + ItemToken + "/" + name + "/"
+		for a := range p.Adoptions(tenant) {
+			if a.Item.Name == origin || a.Origin() == origin {
+				prefixes = append(prefixes, byItem+originKey(tenant, p.regionWithID(a.Home()).Alias)+ItemToken+"/"+Qualify(name, a.Item.Name)+"/")
+			}
+		}
 	}
-	for s := range p.offered(prefix) {
-		if (tenant == RegionID || s.item.Tenant == tenant) && p.isToken(s) && len(found) < record.MaxOps/2 &&
-			!slices.ContainsFunc(found, func(t *Token) bool { return t.revocation() == s.token.revocation() }) {
-			found = append(found, s.token)
+	for _, prefix := range prefixes {
+		for s := range under(p.shared, prefix) {
+			if (tenant == RegionID || s.item.Tenant == tenant) && p.revocable(s) && len(found) < record.MaxOps/2 &&
+				!slices.ContainsFunc(found, func(t *Token) bool { return t.revocation() == s.token.revocation() }) {
+				found = append(found, s.token)
+			}
 		}
 	}
 	return found
+}
+
+// revocable reports whether this region can revoke a token. Its home can, even if it is not valid there.
+func (p *Policy) revocable(s *sharedRecord) bool {
+	if s.alias == record.ScopeRegion {
+		return p.CheckHome(s.item.Key()) == nil
+	}
+	return p.applies(s) && p.isToken(s)
 }
 
 // sharedSources lists the roles that an identity has through a shared token, other than those that
@@ -265,7 +313,11 @@ func (p *Policy) sharedSources(id *pb.Identity) []access.Source {
 	switch forwarder := id.GetForwarder(); {
 	case !ok:
 	case forwarder == "" && t.imported:
-		return within(p.importedSources(t), p.Ceiling(t.GetTenantId(), t.GetShared().GetOrigin()))
+		sources := p.importedSources(t)
+		for _, ceiling := range p.ceilingsOf(t) { // TokenOf returns no token without a ceiling
+			sources = within(sources, ceiling)
+		}
+		return sources
 	case forwarder == t.GetShared().GetOrigin() || slices.Contains(t.GetRegions(), forwarder):
 		// The forwarder only claims to have seen the token. Within its own ceiling that adds no trust,
 		// because it could share such a token itself.
@@ -293,8 +345,8 @@ func within(sources []access.Source, ceiling *access.RuleSet) []access.Source {
 // exceeds the limits of a tenant, which the origin should have enforced.
 func (p *Policy) importedSources(t *Token) (sources []access.Source) {
 	tenant, exists := p.TenantName(t.GetTenantId())
-	origin := p.regionWithID(t.GetShared().GetOrigin())
-	scope, compiled, size, granted := originKey(t.GetTenantId(), origin.Alias), map[string]*access.RuleSet{}, 0, 0
+	origin := labelOf(p.NameOf(t))
+	scope, compiled, size, granted := originKey(t.GetTenantId(), t.home), map[string]*access.RuleSet{}, 0, 0
 	rulesOf := func(name string) *access.RuleSet {
 		if set := cmp.Or(access.BuiltInRules(name), compiled[name]); set != nil {
 			return set
@@ -310,9 +362,9 @@ func (p *Policy) importedSources(t *Token) (sources []access.Source) {
 		if granted += grants(s.binding); !exists || granted > maxTenantGrants {
 			break
 		}
-		source := access.Source{Tenant: tenant, Namespaces: s.binding.GetNamespaces(), Binding: s.item.Name + "@" + origin.Name}
+		source := access.Source{Tenant: tenant, Namespaces: s.binding.GetNamespaces(), Binding: Qualify(s.item.Name, origin)}
 		for _, name := range s.binding.GetRoles() {
-			if source.Role, source.Rules = name+"@"+origin.Name, rulesOf(name); source.Rules != nil {
+			if source.Role, source.Rules = Qualify(name, origin), rulesOf(name); source.Rules != nil {
 				sources = append(sources, source)
 			}
 		}
@@ -322,30 +374,4 @@ func (p *Policy) importedSources(t *Token) (sources []access.Source) {
 		}
 	}
 	return sources
-}
-
-// SharedAccess describes the peers that share something with a tenant, or whose link has a setting.
-func (p *Policy) SharedAccess(tenant uint32) (all []*pb.SharedAccess) {
-	for _, region := range p.rules.regions {
-		out := &pb.SharedAccess{Region: region.Name}
-		if l, ok := p.link(tenant, region.ID); ok {
-			out.Access = l.GetAccess()
-		}
-		for s := range p.offered(byItem + originKey(tenant, region.Alias)) {
-			switch {
-			case s.role != nil:
-				out.Roles++
-			case s.binding != nil:
-				out.Bindings++
-			default:
-				if out.Tokens++; p.revoked(s.token) {
-					out.Revoked++
-				}
-			}
-		}
-		if out.GetAccess() != nil || p.Offers(tenant, region.ID) {
-			all = append(all, out)
-		}
-	}
-	return all
 }

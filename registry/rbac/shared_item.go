@@ -20,14 +20,18 @@ type Item struct {
 	Type, Name string
 }
 
-// The types of items. Other regions only store the last two, so that a restore can recover them.
+// The types of items. Other regions only store links and revocations, so that a restore can recover them.
 const (
 	ItemToken      = "token"
 	ItemRole       = "role"
 	ItemBinding    = "binding"
-	ItemLink       = "link"    // named by the ID of a peer
-	ItemRevocation = "revoked" // named by the ID of a peer, a slash and an accessor
+	ItemLink       = "link"     // named by the ID of a peer
+	ItemRevocation = "revoked"  // named by the ID of a peer, a slash and an accessor
+	ItemAdoption   = "adoption" // named by its label
 )
+
+// adoptedPrefix starts the name of the replica of an adopted record, so that release 0.4.0 ignores it.
+const adoptedPrefix = "adopted/"
 
 // SharingPrefix starts the names of the settings of links and revocations.
 const SharingPrefix = SettingPrefix + "shared/"
@@ -49,7 +53,7 @@ func ItemOf(k record.Key) (item Item, ok bool) {
 	default:
 		return item, false
 	}
-	item.Type, item.Name, _ = strings.Cut(name, "/")
+	item.Type, item.Name, _ = strings.Cut(strings.TrimPrefix(name, adoptedPrefix), "/")
 	return item, ok && item.Tenant != RegionID && (item.IsSetting() || item.Type == ItemToken || item.Type == ItemRole || item.Type == ItemBinding)
 }
 
@@ -60,6 +64,10 @@ func SharedItem(k record.Key, value []byte) (item Item, regions []string) {
 		if m := new(pb.StoredToken); proto.Unmarshal(value, m) == nil {
 			return Item{m.GetTenantId(), ItemToken, m.GetName()}, m.GetRegions()
 		}
+	case k.Kind == record.KindSetting && isAdopted(k):
+		item, _ = ItemOf(k)
+		r, _ := DecodeReplica(item, value)
+		return item, r.Regions
 	case k.Kind == record.KindRole:
 		if m := new(pb.Role); proto.Unmarshal(value, m) == nil {
 			regions = m.GetRegions()
@@ -74,15 +82,22 @@ func SharedItem(k record.Key, value []byte) (item Item, regions []string) {
 }
 
 // String returns the name of the replica.
-func (i Item) String() string { return i.Type + "/" + i.Name }
+func (i Item) String() string {
+	if i.Label() != "" {
+		return adoptedPrefix + i.Type + "/" + i.Name
+	}
+	return i.Type + "/" + i.Name
+}
 
-// IsSetting reports whether the item is a link or a revocation.
-func (i Item) IsSetting() bool { return i.Type == ItemLink || i.Type == ItemRevocation }
+// IsSetting reports whether the item is a link, a revocation or an adoption.
+func (i Item) IsSetting() bool {
+	return i.Type == ItemLink || i.Type == ItemRevocation || i.Type == ItemAdoption
+}
 
-// Key returns the key of the record, or for a token that of its name record.
+// Key returns the key of the record, or for a token that this region created, that of its name record.
 func (i Item) Key() record.Key {
 	switch {
-	case i.IsSetting():
+	case i.IsSetting() || i.Type == ItemToken && i.Label() != "":
 		return SettingKey(SharingPrefix + scoped(i.Tenant, i.String()))
 	case i.Type == ItemToken:
 		return nameKey(i.Tenant, i.Name)
@@ -96,14 +111,15 @@ func (t *Token) Key() record.Key { return tokenKey(t.Accessor) }
 // Recover returns the operations that make the record of an item match its replica, which is nil if
 // it was withdrawn. A withdrawn token was revoked. A withdrawn role or binding may have been deleted
 // or only made local, so it loses its regions. A withdrawn link accepts nothing, and a revocation stays.
+// A withdrawn adopted record was deleted.
 func (i Item) Recover(current *record.Record, replica []byte) (ops []record.TxnOp, err error) {
 	txn := &record.Txn{}
 	switch {
-	case i.Type == ItemToken:
+	case i.Type == ItemToken && i.Label() == "":
 		err = i.recoverToken(txn, current, replica)
 	case replica != nil:
 		txn.Then = []record.TxnOp{{Type: record.TxnPut, Key: i.Key(), Value: replica}}
-	case i.Type == ItemLink:
+	case i.Type == ItemLink || i.Label() != "":
 		txn.Then = []record.TxnOp{{Type: record.TxnDelete, Key: i.Key()}}
 	case !i.IsSetting():
 		var m proto.Message = &pb.Role{}
@@ -180,7 +196,8 @@ func (p *Policy) checkSharedRoles(tenant uint32, b *pb.Binding) error {
 // escalation cannot cover it, because rules can differ between regions.
 func (p *Policy) checkSharer(writer *access.Principal, op *record.TxnOp) error {
 	item, regions := SharedItem(op.Key, op.Value)
-	if tenant, _ := p.TenantName(item.Tenant); len(regions) > 0 && !writer.Administers(tenant) {
+	shares := len(regions) > 0 || op.Type == record.TxnPut && isAdopted(op.Key)
+	if tenant, _ := p.TenantName(item.Tenant); shares && !writer.Administers(tenant) {
 		return fault.New(fault.Denied, "permission denied for %q: only an administrator of tenant %q can share a %s with other regions", writer.Name, tenant, item.Type).
 			WithHint("omit the regions, or ask a caller with the role admin")
 	}

@@ -60,7 +60,7 @@ func (p *Policy) ForgetLinkOp(l *record.Link) (record.Op, bool) {
 
 func putSetting(txn *record.Txn, item Item, m *pb.StoredSharingSetting) {
 	m.Written = timestamppb.New(time.Unix(0, txn.Writer.Time))
-	value, _ := proto.Marshal(m) // its only strings are the names of verbs and kinds
+	value, _ := proto.Marshal(m) // its strings are valid UTF-8
 	txn.Needs = record.LevelRecovery
 	txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnPut, Key: item.Key(), Value: value})
 }
@@ -108,9 +108,12 @@ func DescribeLinkAccess(a *pb.LinkAccess) string {
 		"; kinds: " + cmp.Or(strings.Join(a.GetCeilingKinds(), ","), "all except access control and audit")
 }
 
-// putLink compiles a setting if it is that of a link.
+// putLink compiles a setting if it is that of a link or an adoption.
 func (p *Policy) putLink(r *record.Record) {
 	item, ok := ItemOf(r.Key)
+	if ok && item.Type == ItemAdoption {
+		p.putAdoption(item, r)
+	}
 	l := &link{StoredSharingSetting: &pb.StoredSharingSetting{}, item: item}
 	if !ok || item.Type != ItemLink || proto.Unmarshal(r.Value, l.StoredSharingSetting) != nil {
 		return
@@ -150,10 +153,11 @@ func (p *Policy) Restricts(tenant uint32, token *pb.SharedToken) bool {
 	}
 	if token.GetOrigin() == p.regionAt(record.ScopeRegion).ID {
 		_, exists := p.Token(token.GetAccessor())
-		return !exists
+		return !exists || p.Superseded(tenant, token)
 	}
 	_, limited := p.link(tenant, token.GetOrigin())
-	return limited || p.revoked(&Token{StoredToken: &pb.StoredToken{TenantId: tenant, Shared: token}, Accessor: token.GetAccessor()})
+	return limited || p.AdoptedFrom(tenant, token.GetOrigin()) ||
+		p.Revoked(&Token{StoredToken: &pb.StoredToken{TenantId: tenant, Shared: token}, Accessor: token.GetAccessor()})
 }
 
 // ObsoleteSettings lists the links and revocations of deleted tenants, and the revocations of tokens
@@ -189,4 +193,44 @@ func (p *Policy) SharedItems(now time.Time) (all []Item) {
 		add(b.key, b.GetRegions())
 	}
 	return all
+}
+
+// SharedAccess describes the peers that share something with a tenant or whose link has a setting,
+// followed by the adoptions.
+func (p *Policy) SharedAccess(tenant uint32) (all []*pb.SharedAccess) {
+	for _, region := range p.rules.regions {
+		out := &pb.SharedAccess{Region: region.Name, Access: p.LinkAccess(tenant, region.ID)}
+		p.countShared(out, tenant, region.Alias, "")
+		if out.GetTokens() == 0 && p.AdoptedFrom(tenant, region.ID) {
+			continue
+		}
+		if out.GetAccess() != nil || out.GetTokens()+out.GetRoles()+out.GetBindings() > 0 {
+			all = append(all, out)
+		}
+	}
+	for a := range under(p.rules.adoptions, SharingPrefix+scoped(tenant, "")) {
+		out := &pb.SharedAccess{Region: a.Item.Name, Home: p.regionName(a.Home())}
+		for _, home := range a.GetHomes() {
+			out.Access = cmp.Or(out.GetAccess(), p.LinkAccess(tenant, home), a.GetCeilings()[home])
+		}
+		p.countShared(out, tenant, p.regionWithID(a.Home()).Alias, a.Item.Name)
+		all = append(all, out)
+	}
+	return all
+}
+
+func (p *Policy) countShared(out *pb.SharedAccess, tenant, alias uint32, label string) {
+	for s := range p.offered(byItem + originKey(tenant, alias)) {
+		switch {
+		case s.item.Label() != label:
+		case s.role != nil:
+			out.Roles++
+		case s.binding != nil:
+			out.Bindings++
+		case !p.superseded(s.token):
+			if out.Tokens++; p.Revoked(s.token) {
+				out.Revoked++
+			}
+		}
+	}
 }

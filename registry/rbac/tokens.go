@@ -35,8 +35,10 @@ type Token struct {
 	Revision uint64
 	// Created is the revision at which a token of this region was created.
 	Created uint64
-	// imported is set for a token of another region.
+	// imported is set for a token of another region, even if this region has adopted it. home is then
+	// the alias of the region whose record this is.
 	imported bool
+	home     uint32
 }
 
 // Expired reports whether the token has expired at a time.
@@ -66,7 +68,7 @@ func (p *Policy) indexOf(t *Token) *tree.Map[string, *Token] {
 }
 
 func (p *Policy) putToken(r *record.Record) bool {
-	t := &Token{&pb.StoredToken{}, strings.TrimPrefix(r.Key.Name, tokenRecords), r.ModifyRevision, r.CreateRevision, false}
+	t := &Token{&pb.StoredToken{}, strings.TrimPrefix(r.Key.Name, tokenRecords), r.ModifyRevision, r.CreateRevision, false, 0}
 	old, replaces := p.Token(t.Accessor)
 	p.removeToken(t.Accessor)
 	if proto.Unmarshal(r.Value, t.StoredToken) != nil {
@@ -146,7 +148,7 @@ func (p *Policy) Identity(t *Token) *pb.Identity {
 // Lookup returns the record of a token, which may have expired. It returns nil if this region
 // neither issued nor accepts the token, or if it was revoked.
 func (p *Policy) Lookup(token string) *Token {
-	if t, ok := tree.Of(p.tokens).Get(AccessorFor(token)); ok && t.matches(token) {
+	if t, ok := tree.Of(p.tokens).Get(AccessorFor(token)); ok && t.matches(token) && !p.superseded(t) {
 		if t.GetGrant().GetUnusable() || !p.Supported(t) {
 			return nil
 		}
@@ -178,7 +180,10 @@ func (p *Policy) Describe(t *Token) *pb.Token {
 		Created: t.GetCreated(), Expires: t.GetExpires(), Creator: t.GetCreator(), Login: t.IsLogin(), Regions: p.RegionNames(t.GetRegions()),
 	}
 	if t.imported {
-		out.Origin = p.regionName(t.GetShared().GetOrigin())
+		out.Origin = labelOf(out.GetName())
+	}
+	if t.home > record.ScopeRegion {
+		out.Home = p.regionAt(t.home).Name
 	}
 	for _, s := range p.Sources(p.Identity(t)) {
 		out.Roles = append(out.Roles, GrantOf(&s))
@@ -245,8 +250,12 @@ func (p *Policy) reserveName(txn *record.Txn, stored *pb.StoredToken) error {
 }
 
 // RemoveToken adds the deletion of a token to a transaction: at most two operations and one
-// comparison. A token of another region is revoked in this region only.
+// comparison. A token whose home is another region is revoked in this region only.
 func RemoveToken(txn *record.Txn, t *Token) {
+	if t.home == record.ScopeRegion {
+		txn.Then = append(txn.Then, record.TxnOp{Type: record.TxnDelete, Key: t.item().Key()})
+		return
+	}
 	if t.imported {
 		putSetting(txn, t.revocation(), &pb.StoredSharingSetting{Expires: t.GetExpires()})
 		return
@@ -275,4 +284,16 @@ func (p *Policy) Principal(t *Token) (access.Principal, bool) {
 		who.Credential.Expires = t.GetExpires().AsTime().UnixNano()
 	}
 	return who, true
+}
+
+// TokenAt returns the token of this region, or the adopted one, that is stored under a key, or nil.
+func (p *Policy) TokenAt(k record.Key) *Token {
+	if accessor, ok := AccessorOf(k.Name); ok && k.Kind == record.KindToken {
+		t, _ := p.Token(accessor)
+		return t
+	}
+	if item, ok := ItemOf(k); ok && p.adopted(item) != nil {
+		return p.adopted(item).token
+	}
+	return nil
 }

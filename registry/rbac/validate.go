@@ -48,12 +48,13 @@ func CheckTenant(field, tenant string) error {
 // CheckRole validates a role on its own.
 func CheckRole(r *pb.Role) error {
 	if err := cmp.Or(
-		CheckTenant("role.tenant", r.GetTenant()), valid.Label("role.name", r.GetName()), CheckRegions("role.regions", r.GetTenant(), r.GetRegions()),
+		CheckTenant("role.tenant", r.GetTenant()), CheckName("role.name", r.GetName()),
+		CheckRegions("role.regions", r.GetTenant(), r.GetRegions()),
 		valid.Text("role.description", r.GetDescription(), maxDescription), length("role.rules", len(r.GetRules()), 1, maxRules),
 	); err != nil {
 		return err
 	}
-	if access.BuiltInRules(r.GetName()) != nil {
+	if name, _, _ := strings.Cut(r.GetName(), "@"); access.BuiltInRules(name) != nil {
 		return fault.Field("role.name", "%q is a built-in role and cannot be changed", r.GetName()).WithHint("choose another name")
 	}
 	if combinations(r) > maxCombinations {
@@ -194,6 +195,9 @@ func checkPattern(field, name string) error {
 
 // CheckBinding validates a binding on its own.
 func CheckBinding(b *pb.Binding) error {
+	if labelOf(b.GetName()) != "" {
+		return checkAdoptedBinding(b)
+	}
 	if b.GetTenant() == access.AllTenants && len(b.GetNamespaces()) > 0 {
 		return fault.Field("binding.namespaces", "is not valid in a region-wide binding").WithHint("write a binding in each tenant instead")
 	}
@@ -293,6 +297,16 @@ func (p *Policy) CheckRoom(key record.Key, m proto.Message) error {
 			others, size = others-1, size-grants(old.Binding)
 		}
 	}
+	if isAdopted(key) { // adopted records have the same limits, but are counted separately
+		role, _ := m.(*pb.Role)
+		binding, _ := m.(*pb.Binding)
+		others, size = 0, combinations(role)+grants(binding)
+		for s := range p.adoptedOfType(tenant, key.Kind.Name()) {
+			if s.item.Key() != key {
+				others, size = others+1, size+combinations(s.role)+grants(s.binding)
+			}
+		}
+	}
 	switch plural := key.Kind.Row().Plural; {
 	case others >= most:
 		return fault.New(fault.Exhausted, "the tenant has %d %s, which is the limit", others, plural).WithHint("delete or merge some")
@@ -306,6 +320,9 @@ func (p *Policy) CheckRoom(key record.Key, m proto.Message) error {
 // CheckRoles rejects a binding that refers to a missing role. Otherwise its writer could grant
 // permissions that are only defined later.
 func (p *Policy) CheckRoles(tenant uint32, b *pb.Binding) error {
+	if labelOf(b.GetName()) != "" {
+		return p.checkAdoptedRoles(tenant, b)
+	}
 	for i, name := range b.GetRoles() {
 		if p.role(tenant, name) == nil {
 			err := fault.New(fault.NotFound, "there is no role %q", name).
@@ -322,6 +339,12 @@ func (p *Policy) CheckUnused(key record.Key) error {
 	tenant, name, _ := SplitName(key.Name)
 	if access.BuiltInRules(name) != nil {
 		return fault.Field("name", "%q is a built-in role and cannot be deleted", name)
+	}
+	for s := range p.adoptedOfType(tenant, ItemBinding) {
+		if slices.Contains(s.binding.GetRoles(), name) {
+			return fault.New(fault.Conflict, "role %q is used by binding %q", name, s.item.Name).
+				WithHint("delete the binding first, or remove the role from it")
+		}
 	}
 	prefix := scoped(tenant, "")
 	if tenant == RegionID {

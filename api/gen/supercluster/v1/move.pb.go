@@ -83,7 +83,7 @@ func (x MoveCall_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MoveCall_Action.Descriptor instead.
 func (MoveCall_Action) EnumDescriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{9, 0}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type MoveHomeRequest struct {
@@ -458,8 +458,12 @@ type MoveProgress struct {
 	Secrets []*RecordCount `protobuf:"bytes,10,rep,name=secrets,proto3" json:"secrets,omitempty"`
 	// The secrets whose rotation waits for a confirmation in the new home.
 	PausedRotations []*RecordCount `protobuf:"bytes,11,rep,name=paused_rotations,json=pausedRotations,proto3" json:"paused_rotations,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The shared tokens, roles and bindings that get the new home.
+	Access []*SharedRecords `protobuf:"bytes,20,rep,name=access,proto3" json:"access,omitempty"`
+	// The shared tokens, roles, bindings and certificates that do not.
+	AccessLeft    []*SharedRecords `protobuf:"bytes,21,rep,name=access_left,json=accessLeft,proto3" json:"access_left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MoveProgress) Reset() {
@@ -548,6 +552,98 @@ func (x *MoveProgress) GetPausedRotations() []*RecordCount {
 	return nil
 }
 
+func (x *MoveProgress) GetAccess() []*SharedRecords {
+	if x != nil {
+		return x.Access
+	}
+	return nil
+}
+
+func (x *MoveProgress) GetAccessLeft() []*SharedRecords {
+	if x != nil {
+		return x.AccessLeft
+	}
+	return nil
+}
+
+type SharedRecords struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Kind   string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Count  uint64                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	// The first 100 names, if the caller may list the kind in the tenant.
+	Names []string `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
+	// Why the records are not taken over, and what to do.
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedRecords) Reset() {
+	*x = SharedRecords{}
+	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedRecords) ProtoMessage() {}
+
+func (x *SharedRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedRecords.ProtoReflect.Descriptor instead.
+func (*SharedRecords) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SharedRecords) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SharedRecords) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *SharedRecords) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *SharedRecords) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *SharedRecords) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type MovedPlacement struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -566,7 +662,7 @@ type MovedPlacement struct {
 
 func (x *MovedPlacement) Reset() {
 	*x = MovedPlacement{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	mi := &file_supercluster_v1_move_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -578,7 +674,7 @@ func (x *MovedPlacement) String() string {
 func (*MovedPlacement) ProtoMessage() {}
 
 func (x *MovedPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[7]
+	mi := &file_supercluster_v1_move_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -591,7 +687,7 @@ func (x *MovedPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MovedPlacement.ProtoReflect.Descriptor instead.
 func (*MovedPlacement) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{7}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MovedPlacement) GetTenant() string {
@@ -660,7 +756,7 @@ type RecordCount struct {
 
 func (x *RecordCount) Reset() {
 	*x = RecordCount{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[8]
+	mi := &file_supercluster_v1_move_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +768,7 @@ func (x *RecordCount) String() string {
 func (*RecordCount) ProtoMessage() {}
 
 func (x *RecordCount) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[8]
+	mi := &file_supercluster_v1_move_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +781,7 @@ func (x *RecordCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordCount.ProtoReflect.Descriptor instead.
 func (*RecordCount) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{8}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RecordCount) GetTenant() string {
@@ -750,7 +846,7 @@ type MoveCall struct {
 
 func (x *MoveCall) Reset() {
 	*x = MoveCall{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[9]
+	mi := &file_supercluster_v1_move_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +858,7 @@ func (x *MoveCall) String() string {
 func (*MoveCall) ProtoMessage() {}
 
 func (x *MoveCall) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[9]
+	mi := &file_supercluster_v1_move_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +871,7 @@ func (x *MoveCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveCall.ProtoReflect.Descriptor instead.
 func (*MoveCall) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{9}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MoveCall) GetAction() MoveCall_Action {
@@ -863,7 +959,7 @@ type MoveReport struct {
 
 func (x *MoveReport) Reset() {
 	*x = MoveReport{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[10]
+	mi := &file_supercluster_v1_move_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -875,7 +971,7 @@ func (x *MoveReport) String() string {
 func (*MoveReport) ProtoMessage() {}
 
 func (x *MoveReport) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[10]
+	mi := &file_supercluster_v1_move_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -888,7 +984,7 @@ func (x *MoveReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveReport.ProtoReflect.Descriptor instead.
 func (*MoveReport) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{10}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MoveReport) GetHome() []byte {
@@ -981,7 +1077,7 @@ type MoveConsent struct {
 
 func (x *MoveConsent) Reset() {
 	*x = MoveConsent{}
-	mi := &file_supercluster_v1_move_proto_msgTypes[11]
+	mi := &file_supercluster_v1_move_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1089,7 @@ func (x *MoveConsent) String() string {
 func (*MoveConsent) ProtoMessage() {}
 
 func (x *MoveConsent) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_move_proto_msgTypes[11]
+	mi := &file_supercluster_v1_move_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1102,7 @@ func (x *MoveConsent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveConsent.ProtoReflect.Descriptor instead.
 func (*MoveConsent) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{11}
+	return file_supercluster_v1_move_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MoveConsent) GetFrom() []byte {
@@ -1056,7 +1152,7 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"Q\n" +
 	"\x14RetireRegionResponse\x129\n" +
-	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\xfd\x02\n" +
+	"\bprogress\x18\x01 \x01(\v2\x1d.supercluster.v1.MoveProgressR\bprogress\"\xf6\x03\n" +
 	"\fMoveProgress\x12\x12\n" +
 	"\x04done\x18\x01 \x01(\bR\x04done\x12\x18\n" +
 	"\awaiting\x18\x02 \x01(\tR\awaiting\x12?\n" +
@@ -1068,7 +1164,16 @@ const file_supercluster_v1_move_proto_rawDesc = "" +
 	"\x0erequires_force\x18\x06 \x01(\bR\rrequiresForce\x126\n" +
 	"\asecrets\x18\n" +
 	" \x03(\v2\x1c.supercluster.v1.RecordCountR\asecrets\x12G\n" +
-	"\x10paused_rotations\x18\v \x03(\v2\x1c.supercluster.v1.RecordCountR\x0fpausedRotations\"\xac\x01\n" +
+	"\x10paused_rotations\x18\v \x03(\v2\x1c.supercluster.v1.RecordCountR\x0fpausedRotations\x126\n" +
+	"\x06access\x18\x14 \x03(\v2\x1e.supercluster.v1.SharedRecordsR\x06access\x12?\n" +
+	"\vaccess_left\x18\x15 \x03(\v2\x1e.supercluster.v1.SharedRecordsR\n" +
+	"accessLeft\"\x7f\n" +
+	"\rSharedRecords\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\x04R\x05count\x12\x14\n" +
+	"\x05names\x18\x04 \x03(\tR\x05names\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xac\x01\n" +
 	"\x0eMovedPlacement\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x16\n" +
@@ -1150,7 +1255,7 @@ func file_supercluster_v1_move_proto_rawDescGZIP() []byte {
 }
 
 var file_supercluster_v1_move_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_supercluster_v1_move_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_supercluster_v1_move_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_supercluster_v1_move_proto_goTypes = []any{
 	(MoveCall_Action)(0),         // 0: supercluster.v1.MoveCall.Action
 	(*MoveHomeRequest)(nil),      // 1: supercluster.v1.MoveHomeRequest
@@ -1160,49 +1265,52 @@ var file_supercluster_v1_move_proto_goTypes = []any{
 	(*RetireRegionRequest)(nil),  // 5: supercluster.v1.RetireRegionRequest
 	(*RetireRegionResponse)(nil), // 6: supercluster.v1.RetireRegionResponse
 	(*MoveProgress)(nil),         // 7: supercluster.v1.MoveProgress
-	(*MovedPlacement)(nil),       // 8: supercluster.v1.MovedPlacement
-	(*RecordCount)(nil),          // 9: supercluster.v1.RecordCount
-	(*MoveCall)(nil),             // 10: supercluster.v1.MoveCall
-	(*MoveReport)(nil),           // 11: supercluster.v1.MoveReport
-	(*MoveConsent)(nil),          // 12: supercluster.v1.MoveConsent
-	nil,                          // 13: supercluster.v1.MoveReport.PositionsEntry
-	nil,                          // 14: supercluster.v1.MoveReport.ExportsEntry
-	nil,                          // 15: supercluster.v1.MoveReport.ImportsEntry
-	nil,                          // 16: supercluster.v1.MoveConsent.RecalledEntry
-	(*MoveState)(nil),            // 17: supercluster.v1.MoveState
-	(*durationpb.Duration)(nil),  // 18: google.protobuf.Duration
-	(*AdoptionStep)(nil),         // 19: supercluster.v1.AdoptionStep
-	(*AdoptedPosition)(nil),      // 20: supercluster.v1.AdoptedPosition
+	(*SharedRecords)(nil),        // 8: supercluster.v1.SharedRecords
+	(*MovedPlacement)(nil),       // 9: supercluster.v1.MovedPlacement
+	(*RecordCount)(nil),          // 10: supercluster.v1.RecordCount
+	(*MoveCall)(nil),             // 11: supercluster.v1.MoveCall
+	(*MoveReport)(nil),           // 12: supercluster.v1.MoveReport
+	(*MoveConsent)(nil),          // 13: supercluster.v1.MoveConsent
+	nil,                          // 14: supercluster.v1.MoveReport.PositionsEntry
+	nil,                          // 15: supercluster.v1.MoveReport.ExportsEntry
+	nil,                          // 16: supercluster.v1.MoveReport.ImportsEntry
+	nil,                          // 17: supercluster.v1.MoveConsent.RecalledEntry
+	(*MoveState)(nil),            // 18: supercluster.v1.MoveState
+	(*durationpb.Duration)(nil),  // 19: google.protobuf.Duration
+	(*AdoptionStep)(nil),         // 20: supercluster.v1.AdoptionStep
+	(*AdoptedPosition)(nil),      // 21: supercluster.v1.AdoptedPosition
 }
 var file_supercluster_v1_move_proto_depIdxs = []int32{
 	7,  // 0: supercluster.v1.MoveHomeResponse.progress:type_name -> supercluster.v1.MoveProgress
 	7,  // 1: supercluster.v1.AdoptRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
 	7,  // 2: supercluster.v1.RetireRegionResponse.progress:type_name -> supercluster.v1.MoveProgress
-	8,  // 3: supercluster.v1.MoveProgress.placements:type_name -> supercluster.v1.MovedPlacement
-	9,  // 4: supercluster.v1.MoveProgress.remaining:type_name -> supercluster.v1.RecordCount
-	9,  // 5: supercluster.v1.MoveProgress.secrets:type_name -> supercluster.v1.RecordCount
-	9,  // 6: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
-	0,  // 7: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
-	17, // 8: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
-	18, // 9: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
-	13, // 10: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
-	14, // 11: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
-	15, // 12: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
-	19, // 13: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
-	16, // 14: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
-	20, // 15: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	20, // 16: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
-	1,  // 17: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
-	3,  // 18: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
-	5,  // 19: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
-	2,  // 20: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
-	4,  // 21: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
-	6,  // 22: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	9,  // 3: supercluster.v1.MoveProgress.placements:type_name -> supercluster.v1.MovedPlacement
+	10, // 4: supercluster.v1.MoveProgress.remaining:type_name -> supercluster.v1.RecordCount
+	10, // 5: supercluster.v1.MoveProgress.secrets:type_name -> supercluster.v1.RecordCount
+	10, // 6: supercluster.v1.MoveProgress.paused_rotations:type_name -> supercluster.v1.RecordCount
+	8,  // 7: supercluster.v1.MoveProgress.access:type_name -> supercluster.v1.SharedRecords
+	8,  // 8: supercluster.v1.MoveProgress.access_left:type_name -> supercluster.v1.SharedRecords
+	0,  // 9: supercluster.v1.MoveCall.action:type_name -> supercluster.v1.MoveCall.Action
+	18, // 10: supercluster.v1.MoveReport.state:type_name -> supercluster.v1.MoveState
+	19, // 11: supercluster.v1.MoveReport.silence:type_name -> google.protobuf.Duration
+	14, // 12: supercluster.v1.MoveReport.positions:type_name -> supercluster.v1.MoveReport.PositionsEntry
+	15, // 13: supercluster.v1.MoveReport.exports:type_name -> supercluster.v1.MoveReport.ExportsEntry
+	16, // 14: supercluster.v1.MoveReport.imports:type_name -> supercluster.v1.MoveReport.ImportsEntry
+	20, // 15: supercluster.v1.MoveReport.secret_vote:type_name -> supercluster.v1.AdoptionStep
+	17, // 16: supercluster.v1.MoveConsent.recalled:type_name -> supercluster.v1.MoveConsent.RecalledEntry
+	21, // 17: supercluster.v1.MoveReport.PositionsEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	21, // 18: supercluster.v1.MoveConsent.RecalledEntry.value:type_name -> supercluster.v1.AdoptedPosition
+	1,  // 19: supercluster.v1.MoveService.MoveHome:input_type -> supercluster.v1.MoveHomeRequest
+	3,  // 20: supercluster.v1.MoveService.AdoptRegion:input_type -> supercluster.v1.AdoptRegionRequest
+	5,  // 21: supercluster.v1.MoveService.RetireRegion:input_type -> supercluster.v1.RetireRegionRequest
+	2,  // 22: supercluster.v1.MoveService.MoveHome:output_type -> supercluster.v1.MoveHomeResponse
+	4,  // 23: supercluster.v1.MoveService.AdoptRegion:output_type -> supercluster.v1.AdoptRegionResponse
+	6,  // 24: supercluster.v1.MoveService.RetireRegion:output_type -> supercluster.v1.RetireRegionResponse
+	22, // [22:25] is the sub-list for method output_type
+	19, // [19:22] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_move_proto_init() }
@@ -1217,7 +1325,7 @@ func file_supercluster_v1_move_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_move_proto_rawDesc), len(file_supercluster_v1_move_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

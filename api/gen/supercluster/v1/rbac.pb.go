@@ -1077,7 +1077,10 @@ type Token struct {
 	// The regions with which the token is shared.
 	Regions []string `protobuf:"bytes,10,rep,name=regions,proto3" json:"regions,omitempty"`
 	// The region that created the token, if that is another region. `name` is then `NAME@ORIGIN`.
-	Origin        string `protobuf:"bytes,11,opt,name=origin,proto3" json:"origin,omitempty"`
+	Origin string `protobuf:"bytes,11,opt,name=origin,proto3" json:"origin,omitempty"`
+	// The region in which a revocation applies to all regions, if that is another region. It differs from
+	// `origin` after a takeover.
+	Home          string `protobuf:"bytes,12,opt,name=home,proto3" json:"home,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1185,6 +1188,13 @@ func (x *Token) GetRegions() []string {
 func (x *Token) GetOrigin() string {
 	if x != nil {
 		return x.Origin
+	}
+	return ""
+}
+
+func (x *Token) GetHome() string {
+	if x != nil {
+		return x.Home
 	}
 	return ""
 }
@@ -2330,7 +2340,7 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	" \x01(\x04R\fownerCreated\x12\x18\n" +
 	"\adetails\x18\v \x01(\fR\adetails\x12\x1a\n" +
 	"\bunusable\x18\f \x01(\bR\bunusable\x122\n" +
-	"\x06sealed\x18\r \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\"\xf1\x02\n" +
+	"\x06sealed\x18\r \x01(\v2\x1a.supercluster.v1.SealedKeyR\x06sealed\"\x85\x03\n" +
 	"\x05Token\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -2343,7 +2353,8 @@ const file_supercluster_v1_rbac_proto_rawDesc = "" +
 	"\x05roles\x18\t \x03(\v2\x1a.supercluster.v1.RoleGrantR\x05roles\x12\x18\n" +
 	"\aregions\x18\n" +
 	" \x03(\tR\aregions\x12\x16\n" +
-	"\x06origin\x18\v \x01(\tR\x06origin\"\x8c\x01\n" +
+	"\x06origin\x18\v \x01(\tR\x06origin\x12\x12\n" +
+	"\x04home\x18\f \x01(\tR\x04home\"\x8c\x01\n" +
 	"\tRoleGrant\x12\x12\n" +
 	"\x04role\x18\x01 \x01(\tR\x04role\x12\x18\n" +
 	"\abinding\x18\x02 \x01(\tR\abinding\x12\x16\n" +

@@ -3203,6 +3203,10 @@ type RegionSetup struct {
 	Tenants map[string]string `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The current and the removed peers.
 	Peers []*PeerSetup `protobuf:"bytes,2,rep,name=peers,proto3" json:"peers,omitempty"`
+	// The fingerprints of the tokens that the region has revoked, in their stored encoding.
+	RevokedTokens []byte `protobuf:"bytes,10,opt,name=revoked_tokens,json=revokedTokens,proto3" json:"revoked_tokens,omitempty"`
+	// The number of revocations that were dropped before their tokens expired, because the list was full.
+	ForgottenRevocations uint64 `protobuf:"varint,11,opt,name=forgotten_revocations,json=forgottenRevocations,proto3" json:"forgotten_revocations,omitempty"`
 	// The region's votes on who takes over the secrets of a lost region. The key is
 	// LOST_REGION_ID/TENANT_UID/NAMESPACE, and the value an encoded AdoptionStep.
 	SecretVotes   map[string][]byte `protobuf:"bytes,8,rep,name=secret_votes,json=secretVotes,proto3" json:"secret_votes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -3252,6 +3256,20 @@ func (x *RegionSetup) GetPeers() []*PeerSetup {
 		return x.Peers
 	}
 	return nil
+}
+
+func (x *RegionSetup) GetRevokedTokens() []byte {
+	if x != nil {
+		return x.RevokedTokens
+	}
+	return nil
+}
+
+func (x *RegionSetup) GetForgottenRevocations() uint64 {
+	if x != nil {
+		return x.ForgottenRevocations
+	}
+	return 0
 }
 
 func (x *RegionSetup) GetSecretVotes() map[string][]byte {
@@ -3988,10 +4006,13 @@ const file_supercluster_v1_resource_proto_rawDesc = "" +
 	"\x0fRegionMilestone\x12\x14\n" +
 	"\x05event\x18\x01 \x01(\tR\x05event\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xd2\x02\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xae\x03\n" +
 	"\vRegionSetup\x12C\n" +
 	"\atenants\x18\x01 \x03(\v2).supercluster.v1.RegionSetup.TenantsEntryR\atenants\x120\n" +
-	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x12P\n" +
+	"\x05peers\x18\x02 \x03(\v2\x1a.supercluster.v1.PeerSetupR\x05peers\x12%\n" +
+	"\x0erevoked_tokens\x18\n" +
+	" \x01(\fR\rrevokedTokens\x123\n" +
+	"\x15forgotten_revocations\x18\v \x01(\x04R\x14forgottenRevocations\x12P\n" +
 	"\fsecret_votes\x18\b \x03(\v2-.supercluster.v1.RegionSetup.SecretVotesEntryR\vsecretVotes\x1a:\n" +
 	"\fTenantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

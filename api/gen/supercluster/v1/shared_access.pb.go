@@ -146,7 +146,8 @@ func (x *SharedToken) GetAccessor() string {
 	return ""
 }
 
-// StoredSharingSetting is the access setting of a tenant link, or the local revocation of a token.
+// StoredSharingSetting is the access setting of a tenant link, the local revocation of a token, an
+// adoption, or an adopted token.
 type StoredSharingSetting struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Written *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=written,proto3" json:"written,omitempty"`
@@ -154,8 +155,11 @@ type StoredSharingSetting struct {
 	Access *LinkAccess `protobuf:"bytes,2,opt,name=access,proto3" json:"access,omitempty"`
 	// For a link: the UID of the tenant in the other region.
 	Remote []byte `protobuf:"bytes,3,opt,name=remote,proto3" json:"remote,omitempty"`
-	// For a revocation: the expiry of the token, if it has one.
-	Expires       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires,proto3" json:"expires,omitempty"`
+	// For a revocation or an adopted token: the expiry of the token, if it has one.
+	Expires *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires,proto3" json:"expires,omitempty"`
+	// For an adopted token: an encoded StoredToken.
+	Token         []byte          `protobuf:"bytes,5,opt,name=token,proto3" json:"token,omitempty"`
+	Adoption      *AccessAdoption `protobuf:"bytes,6,opt,name=adoption,proto3" json:"adoption,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -218,6 +222,191 @@ func (x *StoredSharingSetting) GetExpires() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *StoredSharingSetting) GetToken() []byte {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *StoredSharingSetting) GetAdoption() *AccessAdoption {
+	if x != nil {
+		return x.Adoption
+	}
+	return nil
+}
+
+// AccessAdoption gives a new home to what one region shared with a tenant. It never appears in the API.
+type AccessAdoption struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the origin, followed by that of each later home.
+	Homes []string `protobuf:"bytes,1,rep,name=homes,proto3" json:"homes,omitempty"`
+	// When the last home took over, in Unix nanoseconds, and who ordered it.
+	Time      int64  `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
+	Principal string `protobuf:"bytes,3,opt,name=principal,proto3" json:"principal,omitempty"`
+	// The sorted accessors of the tokens that were taken from the origin, including those revoked since.
+	Accessors []string `protobuf:"bytes,4,rep,name=accessors,proto3" json:"accessors,omitempty"`
+	// The shared certificates that the home may replace, as NAMESPACE/NAME.
+	Certificates []string `protobuf:"bytes,5,rep,name=certificates,proto3" json:"certificates,omitempty"`
+	// The last access settings of the storing region's links to the homes, by region ID.
+	Ceilings map[string]*LinkAccess `protobuf:"bytes,6,rep,name=ceilings,proto3" json:"ceilings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Set in the origin until it has deleted its own records.
+	Releasing     bool `protobuf:"varint,7,opt,name=releasing,proto3" json:"releasing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessAdoption) Reset() {
+	*x = AccessAdoption{}
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessAdoption) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessAdoption) ProtoMessage() {}
+
+func (x *AccessAdoption) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessAdoption.ProtoReflect.Descriptor instead.
+func (*AccessAdoption) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AccessAdoption) GetHomes() []string {
+	if x != nil {
+		return x.Homes
+	}
+	return nil
+}
+
+func (x *AccessAdoption) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *AccessAdoption) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *AccessAdoption) GetAccessors() []string {
+	if x != nil {
+		return x.Accessors
+	}
+	return nil
+}
+
+func (x *AccessAdoption) GetCertificates() []string {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+func (x *AccessAdoption) GetCeilings() map[string]*LinkAccess {
+	if x != nil {
+		return x.Ceilings
+	}
+	return nil
+}
+
+func (x *AccessAdoption) GetReleasing() bool {
+	if x != nil {
+		return x.Releasing
+	}
+	return false
+}
+
+// AccessHandover asks a peer to adopt the shared access of a tenant from the caller, which retires. The
+// response is the reason why it cannot take all of it, or empty. It never appears in the API.
+type AccessHandover struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The UID of the caller's tenant.
+	Tenant    []byte `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Principal string `protobuf:"bytes,2,opt,name=principal,proto3" json:"principal,omitempty"`
+	DryRun    bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// A hash of the records that the caller shares.
+	Digest        []byte `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessHandover) Reset() {
+	*x = AccessHandover{}
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessHandover) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessHandover) ProtoMessage() {}
+
+func (x *AccessHandover) ProtoReflect() protoreflect.Message {
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessHandover.ProtoReflect.Descriptor instead.
+func (*AccessHandover) Descriptor() ([]byte, []int) {
+	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AccessHandover) GetTenant() []byte {
+	if x != nil {
+		return x.Tenant
+	}
+	return nil
+}
+
+func (x *AccessHandover) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *AccessHandover) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *AccessHandover) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
 type ListSharedAccessRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -227,7 +416,7 @@ type ListSharedAccessRequest struct {
 
 func (x *ListSharedAccessRequest) Reset() {
 	*x = ListSharedAccessRequest{}
-	mi := &file_supercluster_v1_shared_access_proto_msgTypes[3]
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -239,7 +428,7 @@ func (x *ListSharedAccessRequest) String() string {
 func (*ListSharedAccessRequest) ProtoMessage() {}
 
 func (x *ListSharedAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_shared_access_proto_msgTypes[3]
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -252,7 +441,7 @@ func (x *ListSharedAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSharedAccessRequest.ProtoReflect.Descriptor instead.
 func (*ListSharedAccessRequest) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{3}
+	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListSharedAccessRequest) GetTenant() string {
@@ -272,7 +461,7 @@ type ListSharedAccessResponse struct {
 
 func (x *ListSharedAccessResponse) Reset() {
 	*x = ListSharedAccessResponse{}
-	mi := &file_supercluster_v1_shared_access_proto_msgTypes[4]
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -284,7 +473,7 @@ func (x *ListSharedAccessResponse) String() string {
 func (*ListSharedAccessResponse) ProtoMessage() {}
 
 func (x *ListSharedAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_shared_access_proto_msgTypes[4]
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -297,7 +486,7 @@ func (x *ListSharedAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSharedAccessResponse.ProtoReflect.Descriptor instead.
 func (*ListSharedAccessResponse) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{4}
+	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListSharedAccessResponse) GetOrigins() []*SharedAccess {
@@ -316,14 +505,16 @@ type SharedAccess struct {
 	Roles    uint32                 `protobuf:"varint,4,opt,name=roles,proto3" json:"roles,omitempty"`
 	Bindings uint32                 `protobuf:"varint,5,opt,name=bindings,proto3" json:"bindings,omitempty"`
 	// The number of `tokens` that this region has revoked.
-	Revoked       uint32 `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	Revoked uint32 `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"`
+	// The region that has taken these records over, if any.
+	Home          string `protobuf:"bytes,7,opt,name=home,proto3" json:"home,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SharedAccess) Reset() {
 	*x = SharedAccess{}
-	mi := &file_supercluster_v1_shared_access_proto_msgTypes[5]
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -335,7 +526,7 @@ func (x *SharedAccess) String() string {
 func (*SharedAccess) ProtoMessage() {}
 
 func (x *SharedAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_supercluster_v1_shared_access_proto_msgTypes[5]
+	mi := &file_supercluster_v1_shared_access_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -348,7 +539,7 @@ func (x *SharedAccess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedAccess.ProtoReflect.Descriptor instead.
 func (*SharedAccess) Descriptor() ([]byte, []int) {
-	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{5}
+	return file_supercluster_v1_shared_access_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SharedAccess) GetRegion() string {
@@ -393,6 +584,13 @@ func (x *SharedAccess) GetRevoked() uint32 {
 	return 0
 }
 
+func (x *SharedAccess) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
 var File_supercluster_v1_shared_access_proto protoreflect.FileDescriptor
 
 const file_supercluster_v1_shared_access_proto_rawDesc = "" +
@@ -405,23 +603,42 @@ const file_supercluster_v1_shared_access_proto_rawDesc = "" +
 	"\rceiling_kinds\x18\x03 \x03(\tR\fceilingKinds\"A\n" +
 	"\vSharedToken\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
-	"\baccessor\x18\x02 \x01(\tR\baccessor\"\xcf\x01\n" +
+	"\baccessor\x18\x02 \x01(\tR\baccessor\"\xa2\x02\n" +
 	"\x14StoredSharingSetting\x124\n" +
 	"\awritten\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\awritten\x123\n" +
 	"\x06access\x18\x02 \x01(\v2\x1b.supercluster.v1.LinkAccessR\x06access\x12\x16\n" +
 	"\x06remote\x18\x03 \x01(\fR\x06remote\x124\n" +
-	"\aexpires\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\":\n" +
+	"\aexpires\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x14\n" +
+	"\x05token\x18\x05 \x01(\fR\x05token\x12;\n" +
+	"\badoption\x18\x06 \x01(\v2\x1f.supercluster.v1.AccessAdoptionR\badoption\"\xdd\x02\n" +
+	"\x0eAccessAdoption\x12\x14\n" +
+	"\x05homes\x18\x01 \x03(\tR\x05homes\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x1c\n" +
+	"\tprincipal\x18\x03 \x01(\tR\tprincipal\x12\x1c\n" +
+	"\taccessors\x18\x04 \x03(\tR\taccessors\x12\"\n" +
+	"\fcertificates\x18\x05 \x03(\tR\fcertificates\x12I\n" +
+	"\bceilings\x18\x06 \x03(\v2-.supercluster.v1.AccessAdoption.CeilingsEntryR\bceilings\x12\x1c\n" +
+	"\treleasing\x18\a \x01(\bR\treleasing\x1aX\n" +
+	"\rCeilingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x121\n" +
+	"\x05value\x18\x02 \x01(\v2\x1b.supercluster.v1.LinkAccessR\x05value:\x028\x01\"w\n" +
+	"\x0eAccessHandover\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\fR\x06tenant\x12\x1c\n" +
+	"\tprincipal\x18\x02 \x01(\tR\tprincipal\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
+	"\x06digest\x18\x04 \x01(\fR\x06digest\":\n" +
 	"\x17ListSharedAccessRequest\x12\x1f\n" +
 	"\x06tenant\x18\x01 \x01(\tB\a\xbaH\x04r\x02\x18?R\x06tenant\"S\n" +
 	"\x18ListSharedAccessResponse\x127\n" +
-	"\aorigins\x18\x01 \x03(\v2\x1d.supercluster.v1.SharedAccessR\aorigins\"\xbf\x01\n" +
+	"\aorigins\x18\x01 \x03(\v2\x1d.supercluster.v1.SharedAccessR\aorigins\"\xd3\x01\n" +
 	"\fSharedAccess\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x123\n" +
 	"\x06access\x18\x02 \x01(\v2\x1b.supercluster.v1.LinkAccessR\x06access\x12\x16\n" +
 	"\x06tokens\x18\x03 \x01(\rR\x06tokens\x12\x14\n" +
 	"\x05roles\x18\x04 \x01(\rR\x05roles\x12\x1a\n" +
 	"\bbindings\x18\x05 \x01(\rR\bbindings\x12\x18\n" +
-	"\arevoked\x18\x06 \x01(\rR\arevokedB\xba\x01\n" +
+	"\arevoked\x18\x06 \x01(\rR\arevoked\x12\x12\n" +
+	"\x04home\x18\a \x01(\tR\x04homeB\xba\x01\n" +
 	"\x13com.supercluster.v1B\x11SharedAccessProtoP\x01Z3supercluster/api/gen/supercluster/v1;superclusterv1\xa2\x02\x03SXX\xaa\x02\x0fSupercluster.V1\xca\x02\x0fSupercluster\\V1\xe2\x02\x1bSupercluster\\V1\\GPBMetadata\xea\x02\x10Supercluster::V1b\x06proto3"
 
 var (
@@ -436,27 +653,33 @@ func file_supercluster_v1_shared_access_proto_rawDescGZIP() []byte {
 	return file_supercluster_v1_shared_access_proto_rawDescData
 }
 
-var file_supercluster_v1_shared_access_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_supercluster_v1_shared_access_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_supercluster_v1_shared_access_proto_goTypes = []any{
 	(*LinkAccess)(nil),               // 0: supercluster.v1.LinkAccess
 	(*SharedToken)(nil),              // 1: supercluster.v1.SharedToken
 	(*StoredSharingSetting)(nil),     // 2: supercluster.v1.StoredSharingSetting
-	(*ListSharedAccessRequest)(nil),  // 3: supercluster.v1.ListSharedAccessRequest
-	(*ListSharedAccessResponse)(nil), // 4: supercluster.v1.ListSharedAccessResponse
-	(*SharedAccess)(nil),             // 5: supercluster.v1.SharedAccess
-	(*timestamppb.Timestamp)(nil),    // 6: google.protobuf.Timestamp
+	(*AccessAdoption)(nil),           // 3: supercluster.v1.AccessAdoption
+	(*AccessHandover)(nil),           // 4: supercluster.v1.AccessHandover
+	(*ListSharedAccessRequest)(nil),  // 5: supercluster.v1.ListSharedAccessRequest
+	(*ListSharedAccessResponse)(nil), // 6: supercluster.v1.ListSharedAccessResponse
+	(*SharedAccess)(nil),             // 7: supercluster.v1.SharedAccess
+	nil,                              // 8: supercluster.v1.AccessAdoption.CeilingsEntry
+	(*timestamppb.Timestamp)(nil),    // 9: google.protobuf.Timestamp
 }
 var file_supercluster_v1_shared_access_proto_depIdxs = []int32{
-	6, // 0: supercluster.v1.StoredSharingSetting.written:type_name -> google.protobuf.Timestamp
+	9, // 0: supercluster.v1.StoredSharingSetting.written:type_name -> google.protobuf.Timestamp
 	0, // 1: supercluster.v1.StoredSharingSetting.access:type_name -> supercluster.v1.LinkAccess
-	6, // 2: supercluster.v1.StoredSharingSetting.expires:type_name -> google.protobuf.Timestamp
-	5, // 3: supercluster.v1.ListSharedAccessResponse.origins:type_name -> supercluster.v1.SharedAccess
-	0, // 4: supercluster.v1.SharedAccess.access:type_name -> supercluster.v1.LinkAccess
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	9, // 2: supercluster.v1.StoredSharingSetting.expires:type_name -> google.protobuf.Timestamp
+	3, // 3: supercluster.v1.StoredSharingSetting.adoption:type_name -> supercluster.v1.AccessAdoption
+	8, // 4: supercluster.v1.AccessAdoption.ceilings:type_name -> supercluster.v1.AccessAdoption.CeilingsEntry
+	7, // 5: supercluster.v1.ListSharedAccessResponse.origins:type_name -> supercluster.v1.SharedAccess
+	0, // 6: supercluster.v1.SharedAccess.access:type_name -> supercluster.v1.LinkAccess
+	0, // 7: supercluster.v1.AccessAdoption.CeilingsEntry.value:type_name -> supercluster.v1.LinkAccess
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_supercluster_v1_shared_access_proto_init() }
@@ -470,7 +693,7 @@ func file_supercluster_v1_shared_access_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_supercluster_v1_shared_access_proto_rawDesc), len(file_supercluster_v1_shared_access_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
