@@ -151,8 +151,8 @@ func (p *Policy) CheckHome(key record.Key) error {
 	case item.Label() == "":
 		return nil
 	case a == nil:
-		return fault.Field("name", "%q refers to a %s of region %q, which this region has not taken over", item.Name, item.Type, item.Label()).
-			WithHint("change it in that region, without the suffix; if the region is lost, run `supercluster region adopt %s`", item.Label())
+		return fault.Field("name", "%q belongs to region %q, which this region has not taken over", item.Name, item.Label()).
+			WithHint("change it in that region, without the suffix; if it is lost, run `supercluster region adopt %s`", item.Label())
 	case a.Home() != p.regionAt(record.ScopeRegion).ID:
 		return fault.Field("name", "the home of %s %q is region %q", item.Type, item.Name, p.regionName(a.Home())).
 			WithHint("change it in that region; if the region is lost, run `supercluster region adopt %s`", p.regionName(a.Home()))

@@ -280,7 +280,8 @@ func (p *Policy) ImportedTokens(tenant uint32, name string) (found []*Token) {
 		prefixes[0] = byItem + originKey(tenant, region.Alias) + ItemToken + "/" + name + "/"
 		for a := range p.Adoptions(tenant) {
 			if a.Item.Name == origin || a.Origin() == origin {
-				prefixes = append(prefixes, byItem+originKey(tenant, p.regionWithID(a.Home()).Alias)+ItemToken+"/"+Qualify(name, a.Item.Name)+"/")
+				home := p.regionWithID(a.Home())
+				prefixes = append(prefixes, byItem+originKey(tenant, home.Alias)+ItemToken+"/"+Qualify(name, a.Item.Name)+"/")
 			}
 		}
 	}
