@@ -228,7 +228,7 @@ groups:
           summary: "{{ $value }} records from {{ $labels.region }} are quarantined: `supercluster federation quarantine` lists them"
           runbook: docs/operations/runbook-federation.md#quarantine-and-disagreements
       - alert: FederationNeedsOperator # the excluded codes have their own alerts above
-        expr: max by (job, code) (supercluster_federation_problems{code!~"clone-fence|shared-name|quarantined-records"}) > 0
+        expr: max by (job, code) (supercluster_federation_problems{code!~"clone-fence|shared-name|quarantined-records|link-down|no-quorum"}) > 0
         for: 2m
         annotations:
           summary: "The federation needs an operator ({{ $labels.code }}): `supercluster federation status` shows the next command"

@@ -122,6 +122,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.adopter.Answer(ctx, peer, payload)
 	case rpc.Leave:
 		return nil, f.adopter.AnswerLeave(ctx, peer, payload)
+	case rpc.Remove:
+		return f.answerRemove(ctx, peer, payload)
 	case rpc.Relay:
 		return f.relays.Answer(ctx, peer, payload)
 	case rpc.Forward:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "supercluster/api/gen/supercluster/v1"
@@ -27,6 +28,8 @@ const (
 // contact watches, on the leader, whether the peers can connect to this region and accept it.
 type contact struct {
 	f *Federation
+	// unimportedUntil is the stamp until which this node assumes that no peer imports from the region.
+	unimportedUntil atomic.Int64
 
 	mu sync.Mutex
 	// imported is the last time at which a peer imported from this region, or none was expected to.
@@ -72,6 +75,9 @@ func (c *contact) run(ctx context.Context) error {
 		peers, _ := c.f.peers.List()
 		if !leads || len(peers) == 0 || served != before || !c.unserved() {
 			c.reset()
+		}
+		if leads && len(peers) > 0 {
+			c.announceUnimported(ctx)
 		}
 	}
 	return nil
@@ -174,7 +180,8 @@ func (c *contact) rejected(peer string, cause error) *pb.FederationProblem {
 		return &pb.FederationProblem{
 			Code: "peer-rejects", Region: peer, Command: "supercluster region peer invite",
 			Summary: fmt.Sprintf("region %q rejects the certificate of this region: it has removed this region, has other keys for it, "+
-				"or has a wrong clock; accept a new invitation there, with --replace-keys if this region has new keys, or remove it here too", peer),
+				"was restarted empty, or has a wrong clock; "+
+				"accept a new invitation there, with --replace-keys if this region has new keys, or remove it here too", peer),
 		}
 	}
 	return &pb.FederationProblem{

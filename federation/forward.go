@@ -14,6 +14,7 @@ import (
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/removal"
 	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"
@@ -42,6 +43,8 @@ type ForwardedCall struct {
 	// Scope, if set, replaces Role and limits the call to the linked tenant or to one of its
 	// namespaces. Releases up to 0.2.0 ignore it.
 	Scope *pb.ForwardedScope
+	// Removal is set by the receiving region for a request to remove a peer, which concerns no tenant.
+	Removal *removal.Grant
 }
 
 // Homes is what the API needs for records with a home in another region: which region that is, how far its data has arrived here, and forwarding.

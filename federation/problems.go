@@ -14,11 +14,12 @@ type problemSource func(r state.Reader) ([]*pb.FederationProblem, error)
 func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err error) {
 	for _, source := range []problemSource{
 		f.healer.Problems,
+		f.outageProblems,
 		f.adopter.Problems,
 		f.adopter.MoveProblems,
 		cloneProblem,
 		f.sharedNameProblems,
-		f.placements.DisagreementProblems,
+		f.disagreementProblems,
 		f.quarantineProblems,
 		f.contact.problems,
 		f.members.Problems,

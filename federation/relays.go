@@ -41,6 +41,11 @@ func newRelays(f *Federation, l link.Config) (r *relays, err error) {
 
 // forward sends a call from the leader.
 func (r *relays) forward(ctx context.Context, home [16]byte, call []byte) ([]byte, error) {
+	body, err := r.deliver(ctx, home, call)
+	return body, r.f.explainPeer(home, err)
+}
+
+func (r *relays) deliver(ctx context.Context, home [16]byte, call []byte) ([]byte, error) {
 	body, direct := r.f.uplinks.Forward(ctx, home, call)
 	if !errors.Is(direct, imports.ErrNoLink) {
 		return body, direct

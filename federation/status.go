@@ -64,7 +64,7 @@ func (a Admin) Status(context.Context) (*pb.GetFederationResponse, error) {
 		if out.Grants, err = a.f.members.Grants(r); err != nil {
 			return err
 		}
-		out.Disagreements, err = a.Table.Disagreements(r)
+		out.Disagreements, err = withoutTakenOver(a.f, r, a.Table.Disagreements)
 		out.Disagreements = append(a.f.peers.SharedNames(), out.Disagreements...)
 		if err != nil {
 			return err

@@ -62,6 +62,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 			federation.MethodReach:   peers.HandleReach,
 			federation.MethodForward: peers.HandleForward,
 			noderpc.Load:             peers.HandleLoad,
+			noderpc.Unimported:       peers.HandleUnimported,
 		},
 		api: func(c *server.Config) {
 			c.Federation, c.Homes, c.Sources = peers.Admin(), peers.Homes(), peers

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"cmp"
+	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
 )
@@ -11,6 +12,7 @@ var problemResults = map[string]Result{
 	"home-disagreement": Warning, "quarantined-records": Warning, "retained-records": Warning, "shared-name": Warning,
 	"no-importers": Warning, "secret-detached": Warning, "secret-restored": Warning,
 	"access-unsent": Warning, "certificate-unsynced": Warning, "namespace-unshared": Warning, "retired": Warning,
+	"peer-down": Warning, "link-down": Warning, "region-taken-over": Warning,
 	"secret-contested": Warning, "secret-rotation-paused": Warning, "secret-superseded": Warning,
 }
 
@@ -39,4 +41,22 @@ func (s *Survey) federationProblems(c *Check, advice string) {
 	if f.GetQuarantined() > 0 {
 		c.Add(Warning, advice, "imported records in quarantine: %d", f.GetQuarantined())
 	}
+}
+
+// outageCodes are the problems that explain why a peer is silent or its link is down.
+var outageCodes = []string{"home-down", "peer-down", "link-down", "region-taken-over", "peer-rejects", "peer-keys"}
+
+// adviceFor returns the next command for a peer whose outage the server has explained, or else fallback.
+func (s *Survey) adviceFor(region, fallback string) string {
+	for _, p := range s.Federation.GetProblems() {
+		if p.GetRegion() == region && slices.Contains(outageCodes, p.GetCode()) {
+			return "next: `" + p.GetCommand() + "`"
+		}
+	}
+	return fallback
+}
+
+// lacksQuorum reports whether the surveyed node cannot commit. All its peers then seem silent.
+func (s *Survey) lacksQuorum() bool {
+	return slices.ContainsFunc(s.Federation.GetProblems(), func(p *pb.FederationProblem) bool { return p.GetCode() == "no-quorum" })
 }

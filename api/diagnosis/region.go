@@ -114,12 +114,16 @@ func (s *Survey) peers(c *Check) {
 	}
 	f := s.Federation
 	s.federationProblems(c, status)
+	if s.lacksQuorum() {
+		return
+	}
 	for _, p := range f.GetPeers() {
 		name, current := p.GetRegion().GetName(), p.GetAge() != nil && p.GetAge().AsDuration() <= maxCopyAge
-		links := "allow UDP traffic to its federation port; `supercluster federation links` shows the last error"
+		links := "check that it is running and reachable over UDP; `supercluster federation links` shows the last error"
 		if p.GetLink() == "refused" {
 			links = "one side does not trust the other; `supercluster federation links` shows the last error"
 		}
+		links = s.adviceFor(name, links)
 		if !current {
 			c.Add(Failed, links, "nothing was received from %s in the last %v", name, maxCopyAge)
 		} else if p.GetLink() != "up" {
@@ -136,7 +140,7 @@ func (s *Survey) peers(c *Check) {
 // reachability finds regions that clients cannot reach. It notices a cut sooner than the state of
 // the link does, and also while a third region relays the records. Only a server reports it.
 func (s *Survey) reachability(c *Check) {
-	const advice = "check the network path to its federation and probe ports; see `supercluster federation status`"
+	const network = "check the network path to its federation and probe ports; see `supercluster federation status`"
 	if s.By == "" {
 		return
 	}
@@ -144,10 +148,12 @@ func (s *Survey) reachability(c *Check) {
 		c.Add(Warning, "check the network of this region; see `supercluster federation status`", "this region cannot reach any other region")
 	}
 	for _, r := range s.Federation.GetReachability().GetRegions() {
-		switch r.GetState() {
-		case pb.ReachState_REACH_STATE_SUSPECT:
+		switch advice := s.adviceFor(r.GetRegion(), network); {
+		case r.GetFrozen() && r.GetState() != pb.ReachState_REACH_STATE_AWAY:
+			c.Add(Warning, advice, "region %s is frozen: %s", r.GetRegion(), r.GetWhy())
+		case r.GetState() == pb.ReachState_REACH_STATE_SUSPECT:
 			c.Add(Warning, advice, "region %s is suspect: %s", r.GetRegion(), r.GetWhy())
-		case pb.ReachState_REACH_STATE_AWAY:
+		case r.GetState() == pb.ReachState_REACH_STATE_AWAY:
 			c.Add(Warning, advice, "region %s is away, so clients use it last: %s", r.GetRegion(), r.GetWhy())
 		}
 	}

@@ -233,7 +233,11 @@ func (f federationService) RemovePeer(ctx context.Context, req *pb.RemovePeerReq
 		return nil, err
 	}
 	f.settleRegion(ctx, idText(region), false)
-	return &pb.RemovePeerResponse{Warnings: p.GetWarnings()}, nil
+	resp := &pb.RemovePeerResponse{Warnings: p.GetWarnings()}
+	if admin, ok := p.admin(); ok {
+		resp.Remaining = admin.PeersOf(region)
+	}
+	return resp, nil
 }
 
 func (f federationService) RenameRegion(ctx context.Context, req *pb.RenameRegionRequest) (*pb.RenameRegionResponse, error) {
@@ -356,6 +360,7 @@ var federationEntry = serviceEntry{
 		rpc.Row("AcceptInvitation", access.VerbCreate, access.KindRegion, core.ClassWrite, rpc.Medium, slog.LevelInfo).WithRelay(),
 		rpc.Row("ListPeers", access.VerbList, access.KindRegion, core.ClassRead, rpc.Small, slog.LevelDebug).WithRelay(),
 		rpc.Row("RemovePeer", access.VerbDelete, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
+		rpc.Row("RemovePeerEverywhere", access.VerbDelete, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),
 		rpc.Row("SetRegionCost", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
 		rpc.Row("RenameRegion", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo),
 		rpc.Row("Unfence", access.VerbAdmin, access.KindRegion, core.ClassWrite, rpc.Small, slog.LevelInfo).WithRelay(),

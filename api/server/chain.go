@@ -84,6 +84,10 @@ func (u *unaryMethod) handle(ctx context.Context, s *Server, c *call, decode fun
 		// call: the HTTP side sets the header itself.
 		_ = grpc.SetHeader(ctx, metadata.MD{requestIDHeader: []string{c.RequestID}})
 	}
+	if s.cfg.Homes != nil && c.row.Class == core.ClassWrite && !c.row.etcd {
+		before := s.cfg.Views.View()
+		defer func() { err = s.core.Writes.ReportOutage(&c.shared, before, resp, err) }()
+	}
 	resp, err = u.call(u.impl, ctx, func(req any) error {
 		c.in.msg, c.shared.Request = req, req
 		if err := decode(&c.in); err != nil {

@@ -67,6 +67,12 @@ func (s *Server) serveForwarded(ctx context.Context, f *federation.ForwardedCall
 		header.Set("Traceparent", f.TraceParent)
 	}
 	hint := func() string { return s.peers.Hint(f) }
+	if f.Removal != nil {
+		hint = func() string { return f.Removal.Hint }
+		if f.Removal.Applies { // the federation has fixed the method, and checked the peer to remove
+			p.Role = access.RoleOperator
+		}
+	}
 	h := &httpCall{requestID: cleanRequestID(f.RequestID), header: header, origin: f.OriginName, forwarded: &p, listing: hint}
 	resp, err := s.serveUnary(ctx, u, func(e *envelope) error {
 		e.size = len(f.Request)
@@ -77,6 +83,9 @@ func (s *Server) serveForwarded(ctx context.Context, f *federation.ForwardedCall
 		e.err = proto.Unmarshal(f.Request, m)
 		if e.err != nil {
 			return nil // the check says so
+		}
+		if f.Removal != nil {
+			return nil
 		}
 		return s.core.Forwards.TenantHere(m, f)
 	}, h)

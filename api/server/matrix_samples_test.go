@@ -206,6 +206,7 @@ var samples = []sample{
 	{"FederationService/JoinFederation", `{"invitation":{"region":"dc2"}}`, ""},
 	{"FederationService/ListPeers", `{}`, "list region"},
 	{"FederationService/RemovePeer", `{"region":"dc3"}`, "delete region dc3"},
+	{"FederationService/RemovePeerEverywhere", `{"region":"dc3"}`, "delete region dc3"},
 	{"FederationService/SetRegionCost", `{"region":"dc2"}`, "admin region"},
 	{"FederationService/RenameRegion", `{"name":"dc1"}`, "admin region"},
 	{"FederationService/Unfence", `{}`, "admin region"},

@@ -3,7 +3,6 @@ package adoption
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -208,36 +207,4 @@ func (a *Adopter) prune(ctx context.Context) error {
 		}
 	}
 	return a.write(ctx, deletes, record.Writer{Actor: "federation", Message: "the home has the record"})
-}
-
-// Problems lists the namespaces in which this region has set records aside.
-func (a *Adopter) Problems(r state.Reader) (all []*pb.FederationProblem, err error) {
-	err = state.EachFederated(r, func(tenant, namespace uint32, ns *record.FederatedNamespace) error {
-		in, n := Space{tenant, namespace}, 0
-		err := state.EachHead(r, in.records(record.KindSuperseded, record.ScopeRegion, ""), func(*record.Record) error {
-			n++
-			return nil
-		})
-		if err == nil {
-			err = a.eachDropped(r, in, "", func(_ record.Key, lost *Superseded) {
-				if lost != nil {
-					n++
-				}
-			})
-		}
-		if err != nil || n == 0 {
-			return err
-		}
-		return state.EachHead(r, record.Range{Shard: record.ShardSystem, Kind: record.KindTenant}, func(t *record.Record) error {
-			if uint32(t.Attributes.Flags) == tenant {
-				all = append(all, &pb.FederationProblem{
-					Code: "superseded-records", Command: fmt.Sprintf("supercluster federation superseded --tenant %s -n %s", t.Key.Name, ns.Namespace),
-					Summary: fmt.Sprintf("namespace %s/%s has records that a recovery or an adoption set aside (%d); "+
-						"apply those that you need with --restore or --export, then --discard them", t.Key.Name, ns.Namespace, n),
-				})
-			}
-			return nil
-		})
-	})
-	return all, err
 }

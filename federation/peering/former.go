@@ -62,3 +62,16 @@ func (g *Registry) CurrentOrFormer(name string) ([16]byte, error) {
 	}
 	return region, err
 }
+
+// FormerNamed returns the removed peers that last had a name, ordered by ID.
+func (g *Registry) FormerNamed(name string) (ids [][16]byte) {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	for id, last := range g.removedNames {
+		if last == name {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortFunc(ids, func(a, b [16]byte) int { return slices.Compare(a[:], b[:]) })
+	return ids
+}

@@ -41,6 +41,8 @@ const (
 	Readiness Method = 20 // report what the loss of the answering region would cost the linked tenants
 	Load      Method = 21 // report the demand for the services of the linked tenants
 	Drain     Method = 22 // report where the traffic of the shared tenants goes, and what a drain does to it
+
+	Remove Method = 32 // remove a third region, for an operator of the caller
 )
 
 // Message types on a stream of calls.

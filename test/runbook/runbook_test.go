@@ -3,6 +3,7 @@ package runbook
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -20,6 +21,7 @@ func TestFederationRunbook(t *testing.T) {
 	r.loseAndReconcile()
 	r.addRegion()
 	r.retireRegion()
+	r.removeLostRegion()
 	r.checkRoutes()
 	for _, b := range r.blocks {
 		if !b.ran {
@@ -147,15 +149,18 @@ func (r *rig) loseAndReconcile() {
 	r.sh("eu", "supercluster config put app/revoked old")
 	r.awaitValue("app/revoked", "old", "us", "ap")
 	r.crash("us", "ap")
-	r.sh("eu", "supercluster config put app/limit late; supercluster config delete app/revoked")
+	r.await("eu", "config put app/limit late", "^warning: this write has no copy")
+	r.want(r.sh("eu", "supercluster config delete app/revoked"), "^warning: this write has no copy")
 	r.crash("eu")
 	r.start("us", "ap")
 	r.awaitProxies()
+	r.await("us", "federation status", `^problem home-down: .*\n +next: supercluster region adopt eu$`)
 	r.next("Recover from a lost region", "us")
 	r.awaitHome("us", "ap")
 	r.start("eu")
 	r.awaitHome("us", "eu")
 	r.await("us", "federation superseded", `app/limit +"late".*\n.*app/revoked +\(deleted\)`)
+	r.await("us", "federation status", "^problem superseded-records: .* former home eu")
 	r.want(r.sh("us", "supercluster federation superseded app/revoked --restore"), "app/revoked deleted")
 	r.next("Reconcile a returning region", "us", "--server eu.example.org:8502", "--context eu")
 	r.awaitValue("app/limit", "late", "eu", "us", "ap")
@@ -201,4 +206,19 @@ func (r *rig) retireRegion() {
 	r.sh("sa", "supercluster config put app/limit last")
 	r.awaitValue("app/limit", "last", "us", "ap", "sa")
 	r.converge("us", "ap", "sa")
+}
+
+// removeLostRegion takes the last step for a lost region with sa, because eu has retired.
+func (r *rig) removeLostRegion() {
+	r.crash("sa")
+	r.want(r.next("Recover from a lost region", "us", "remove eu", "remove sa"), `^us +removed\nap +removed$`)
+	r.converge("us", "ap")
+}
+
+func TestLostRegionFitsOnOneScreen(t *testing.T) {
+	_, section, found := strings.Cut(readFile(t, "docs/operations/runbook-federation.md"), "\n## Recover from a lost region")
+	section, _, _ = strings.Cut(section, "\n## ")
+	if lines := strings.Count(section, "\n"); !found || lines > 30 {
+		t.Errorf("the section has %d lines, want 1 to 30", lines)
+	}
 }

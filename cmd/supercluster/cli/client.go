@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -110,7 +111,7 @@ func (a *App) dial() (*Client, error) {
 	if c.Conn, err = client.New(config); err != nil {
 		return nil, err
 	}
-	w := forwardReporter{Client: c.Conn, noForward: a.Flags.noForward, say: a.Remark, request: &c.request}
+	w := forwardReporter{Client: c.Conn, noForward: a.Flags.noForward, say: a.Remark, request: &c.request, warned: &sync.Once{}}
 	c.Writes, c.HasToken = w, config.Token != nil
 	c.Tenants, c.Registry, c.Configs = pb.NewTenantServiceClient(w), pb.NewRegistryServiceClient(w), pb.NewConfigServiceClient(w)
 	c.Resources, c.Rollouts, c.RBAC = pb.NewResourceServiceClient(w), pb.NewRolloutServiceClient(w), pb.NewRBACServiceClient(w)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -17,21 +18,30 @@ const forwardHeader = "x-forward"
 // forwardReporter tells the user that a write goes to another region, before it is forwarded. It
 // marks the write with forwardHeader: a server that would forward it rejects it and names the home,
 // so a local write costs no extra call. An older server forwards the write at once, and its
-// response names the region. It also reports a write whose --request-id was already applied.
+// response names the region. It also reports a write whose --request-id was already applied, and the
+// first one that has no copy in another region.
 type forwardReporter struct {
 	*client.Client
 	noForward bool
 	say       func(format string, args ...any)
 	request   *writeID
+	warned    *sync.Once
 }
 
 // Invoke implements grpc.ClientConnInterface.
 func (t forwardReporter) Invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
 	err := t.invoke(ctx, method, request, reply, opts...)
-	if r, ok := reply.(interface{ GetHeader() *pb.WriteHeader }); ok && err == nil && t.request.given && r.GetHeader().GetDuplicate() {
+	r, ok := reply.(interface{ GetHeader() *pb.WriteHeader })
+	if !ok || err != nil {
+		return err
+	}
+	if warning := r.GetHeader().GetWarning(); warning != "" {
+		t.warned.Do(func() { t.say("warning: %s", warning) })
+	}
+	if t.request.given && r.GetHeader().GetDuplicate() {
 		t.say("request id %q was already applied at revision %s: nothing was written", t.request.id, WrittenAt(r.GetHeader()))
 	}
-	return err
+	return nil
 }
 
 func (t forwardReporter) invoke(ctx context.Context, method string, request, reply any, opts ...grpc.CallOption) error {

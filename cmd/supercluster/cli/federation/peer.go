@@ -155,31 +155,6 @@ func peerListCommand(a *cli.App) *cobra.Command {
 	})
 }
 
-func peerRemoveCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "remove REGION", Short: "Remove a peer region and hide the records imported from it",
-		Long: `Remove a peer region. Its servers are no longer trusted, and the records imported from it are hidden. Also remove this
-region in the other region. Peering again requires a new invitation.`,
-		Example: "  supercluster region peer remove dc2", Args: cli.Args(1, 1),
-	}
-	g := newGuard(a, cmd)
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		request := &pb.RemovePeerRequest{Region: args[0]}
-		change := &pb.PreviewChangeRequest{Change: &pb.PreviewChangeRequest_RemovePeer{RemovePeer: request}}
-		return g.run(change, nil, func(ctx context.Context, c *cli.Client) error {
-			r, err := c.Federation.RemovePeer(ctx, request)
-			if err != nil {
-				return err
-			}
-			return a.Print(r, func(t *cli.Table) {
-				t.Note("region %s is no longer a peer; remove this region there too", args[0])
-				t.Notes = append(t.Notes, g.unseen(r.GetWarnings())...)
-			})
-		})
-	}
-	return cmd
-}
-
 func regionRenameCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rename NAME", Short: "Rename this region and keep the old name as an alias",

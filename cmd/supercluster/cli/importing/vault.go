@@ -132,7 +132,7 @@ func importVault(ctx context.Context, a *cli.App, settings vault.Settings, optio
 			options.Logins.Namespace = vaultNamespace(c)
 		}
 		report, err := vault.Import(ctx, source, vault.Target{
-			Conn: c.Conn, Tenant: c.Tenant, Namespace: c.Namespace, Timeout: a.Flags.Timeout, PrepareWrite: c.Conn.PrepareWrite,
+			Conn: c.Writes, Tenant: c.Tenant, Namespace: c.Namespace, Timeout: a.Flags.Timeout, PrepareWrite: c.Conn.PrepareWrite,
 			MayReveal: func(ctx context.Context, name string) bool {
 				return c.May(ctx, access.VerbReveal, "secret", c.Tenant, c.Namespace, name)
 			},

@@ -1,0 +1,83 @@
+package native
+
+import (
+	"context"
+	"slices"
+
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/federation"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/global/removal"
+	"supercluster/registry/access"
+	"supercluster/registry/rbac"
+)
+
+// RemovePeerEverywhere removes a peer here, and then asks the other peers to. Each of them serves the same
+// method as a forwarded call, which it does not pass on.
+func (f federationService) RemovePeerEverywhere(
+	ctx context.Context, req *pb.RemovePeerEverywhereRequest,
+) (*pb.RemovePeerEverywhereResponse, error) {
+	admin, complete := f.api.cfg.Federation.(federation.Admin)
+	name := req.GetRegion()
+	if id, isID := uidOf(name); isID && complete && core.CallFrom(ctx).Forwarded() {
+		name = admin.Name(id) // for roles and the audit log
+	}
+	c, _, err := f.begin(ctx, access.Request{Verb: access.VerbDelete, Kind: access.KindRegion, Name: name})
+	if err != nil {
+		return nil, err
+	}
+	if !complete {
+		return nil, fault.New(fault.Unsupported, "this server cannot remove a peer in other regions")
+	}
+	resp := &pb.RemovePeerEverywhereResponse{}
+	if !c.Forwarded() {
+		if asked, err := f.api.askLeader(ctx, c, req, resp); asked || err != nil {
+			return resp, err
+		}
+	}
+	if err := f.api.core.Reads.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	region, err := admin.RemovalTarget(req.GetRegion())
+	if err != nil {
+		return nil, err
+	}
+	own, err := f.removeHere(ctx, admin, region, req.GetDryRun())
+	if err != nil {
+		return nil, err
+	}
+	var others []*pb.PeerRemoval
+	if !c.Forwarded() {
+		others, err = admin.RemoveInPeers(ctx, region, req.GetDryRun(), &pb.ForwardedCall{
+			Principal: c.Principal.Name, Role: access.RoleOperator.String(), Groups: rbac.Groups(c.Principal.Identity), RequestId: c.ID(),
+		})
+	}
+	resp.RegionId, resp.Members = idText(region), append([]*pb.PeerRemoval{own}, others...)
+	resp.Complete = !slices.ContainsFunc(others, func(m *pb.PeerRemoval) bool { return !removal.Succeeded(m.GetState()) })
+	return resp, err
+}
+
+func (f federationService) removeHere(ctx context.Context, admin federation.Admin, region [16]byte, dryRun bool) (*pb.PeerRemoval, error) {
+	out, peer := &pb.PeerRemoval{Region: f.api.cfg.Views.View().HomeOf(nil), State: removal.Absent}, admin.Find(region)
+	if peer == nil {
+		return out, nil
+	}
+	if err := admin.CheckRemovable(peer); err != nil {
+		return nil, err
+	}
+	p := f.api.newPreview()
+	if _, err := p.removal(ctx, &pb.RemovePeerRequest{Region: idText(region)}); err != nil {
+		return nil, err
+	}
+	out.State, out.Warnings = removal.WouldRemove, p.GetWarnings()
+	if dryRun {
+		return out, nil
+	}
+	if err := admin.RemovePeer(ctx, idText(region), f.api.core.Writes.Of(ctx, core.CallFrom(ctx).Caller, nil).Writer); err != nil {
+		return nil, err
+	}
+	f.settleRegion(ctx, idText(region), false)
+	out.State = removal.Removed
+	return out, nil
+}
