@@ -190,7 +190,8 @@ func TestRestored_RegistrationWithASlowClock(t *testing.T) {
 	})
 }
 
-// If the peers' logs do not reach back to the old data, the version that loses is set aside.
+// If the peers' logs do not reach back to the old data, and the first start was too brief to be recorded, the version that
+// loses is set aside.
 func TestRestored_LogsDoNotOverlap(t *testing.T) {
 	withRecovery(t, func(_ *testing.T, w *world, a, b, c *site) {
 		old := a.store.pin()
@@ -209,6 +210,42 @@ func TestRestored_LogsDoNotOverlap(t *testing.T) {
 		w.allShow(config("app/a"), "lost", a)
 		a.listsSuperseded("added=new", "app/a=new")
 	})
+}
+
+// If the logs do not overlap, the revisions of the first start order records and settings, whatever their timestamps are.
+func TestRestored_WrongClocksWithoutOverlap(t *testing.T) {
+	for name, off := range map[string]time.Duration{"slow": -time.Hour, "fast": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			withRecovery(t, func(t *testing.T, w *world, a, b, c *site) {
+				a.writesOffBy(10*time.Second, putOf(config("ahead"), "old")) // that time has passed when the region heals
+				a.settles()
+				old := a.store.pin()
+				for i := range 20 { // the peers have the higher revisions
+					a.do(writing(putOf(config("app/a"), "lost"), putOf(config("ahead"), "lost"), putOf(instance("web/1"), "lost")))
+					a.setsCost("beta", time.Duration(i+1)*time.Millisecond)
+				}
+				b.trimsLogsOf(a)
+				c.trimsLogsOf(a)
+				a.comesBack(old)
+				time.Sleep(20 * time.Second) // virtual
+				a.writesOffBy(off, putOf(config("app/a"), "new"), putOf(config("added"), "new"), putOf(instance("web/1"), "new"))
+				cost := time.Second
+				_, err := a.fed().peers.SetCost(t.Context(), "beta", &cost, offBy(off))
+				w.ends(err, "")
+				a.restartsAndHeals()
+				for k, want := range map[record.Key]string{
+					config("app/a"): "new", config("added"): "new", instance("web/1"): "new", config("ahead"): "lost",
+				} {
+					if got, _ := a.of(a, k); got != want {
+						t.Errorf("%s is %q, want %q", k.Name, got, want)
+					}
+				}
+				if got := a.fed().peers.Costs()[b.id]; got != cost {
+					t.Errorf("the cost is %v, want %v", got, cost)
+				}
+			})
+		})
+	}
 }
 
 // A write on old data to a prefix that has moved away is set aside, even if it is dated before the move.

@@ -31,6 +31,17 @@ type cover struct {
 	rival [16]byte
 }
 
+// resumed reports whether a takeover has only returned a placement to the home that had released it. That covers no
+// secrets: other regions could not compete for the placement, and may be voting on the secrets.
+func resumed(stored *pb.StoredAdoption) bool {
+	steps := stored.GetSteps()
+	if len(steps) < 2 {
+		return false
+	}
+	release, last := steps[len(steps)-2], steps[len(steps)-1]
+	return release.GetKind() == pb.AdoptionStep_KIND_MOVE && len(release.GetAdopted()) == 0 && bytes.Equal(release.GetFrom(), last.GetHome())
+}
+
 // includes reports whether the lost region had a secret by then, and the new home has a copy.
 func (c cover) includes(status *pb.SecretStatus) bool {
 	since := status.GetCreated().AsTime().UnixNano()

@@ -33,6 +33,8 @@ type takeover struct {
 	progress *pb.MoveProgress
 	// pending are the placements to take over, and taken those that this region has taken.
 	pending, taken []*survey
+	// resuming counts the pending placements that this region had released to the lost one.
+	resuming int
 	// other is a region that has taken over some placements of the lost one.
 	other   string
 	covered map[uint32]cover // by tenant
@@ -70,7 +72,7 @@ func (t *takeover) step(ctx context.Context) error {
 	for i := 0; err == nil && i < len(t.pending); i++ {
 		err = t.check(t.pending[i])
 	}
-	if err == nil {
+	if err == nil && (t.resuming < len(t.pending) || t.DryRun) { // paused writes do not wait for a dispute about secrets
 		err = t.checkSecrets(ctx)
 	}
 	switch {
@@ -118,7 +120,7 @@ func (t *takeover) collect(s *space) error {
 	for _, p := range s.Placements {
 		last, list := lastStep(s.current(p.Prefix)), &t.pending
 		taken := isTakeover(last) && regionID(last.GetFrom()) == t.Region
-		if taken && last.GetTime() > t.covered[s.Space.Tenant].time {
+		if taken && !resumed(s.current(p.Prefix)) && last.GetTime() > t.covered[s.Space.Tenant].time {
 			c := cover{time: last.GetTime()}
 			if p.Home != state.AliasSelf {
 				c.rival = s.id(p.Home)
@@ -128,8 +130,10 @@ func (t *takeover) collect(s *space) error {
 		switch {
 		case lost == 0:
 			continue
-		case s.lostWith(p, lost, state.AliasSelf):
+		case p.Home == lost:
 			t.covered[s.Space.Tenant] = cover{time: math.MaxInt64}
+		case s.lostWith(p, lost, state.AliasSelf):
+			t.resuming++
 		case s.lostWith(p, lost, p.Home):
 			t.warn("%s was moving to the lost region; to resume its writes, run the same command in region %s", s.describe(p.Prefix), t.name(s, p.Home))
 			continue

@@ -30,7 +30,7 @@ func (s *lostSetup) costsChangedHere(r state.Reader) (map[string]bool, error) {
 		writer := cmp.Or(change.Writer, versions[i].Attributes.Writer)
 		if newer, known := s.from.order(key, change.Revision, 0); known && !newer {
 			break
-		} else if !known && !s.from.datedLater(key, writer.Time) {
+		} else if !known && !s.from.seemsLater(key, change.Revision, writer.Time) {
 			continue
 		}
 		if writer.Recovers() || writer.Message == mergedMessage || was == nil && writer.Actor == "federation" {

@@ -37,6 +37,8 @@ type Healer struct {
 	// working keeps an operator from ending a healing in the middle of a round.
 	working *semaphore.Weighted
 
+	isolation isolation
+
 	// A full disk keeps these from being stored.
 	mu      sync.Mutex
 	unkept  *pb.Healing
@@ -53,8 +55,9 @@ type Healer struct {
 
 // start is the state in which this process found the store.
 type start struct {
-	at       record.Positions
-	fencedAt int64
+	at              record.Positions
+	fencedAt        int64
+	tracksIsolation bool
 }
 
 // New returns a Healer. Begun must be called before Heal.
@@ -71,9 +74,13 @@ func (f *Healer) Begun(ctx context.Context) bool {
 			if err != nil {
 				return err
 			}
+			tracks, err := tracksIsolation(r)
+			if err != nil {
+				return err
+			}
 			at, err := state.PositionsOf(r)
 			if err == nil {
-				f.start.Store(&start{at, row.FencedAt})
+				f.start.Store(&start{at, row.FencedAt, tracks})
 			}
 			return err
 		})
@@ -108,7 +115,7 @@ func (f *Healer) Heal(ctx context.Context) error {
 		return err
 	}
 	if h == nil {
-		return errors.Join(f.keepLate(ctx), f.publishSetup(ctx))
+		return errors.Join(f.trackIsolation(ctx), f.keepLate(ctx), f.publishSetup(ctx))
 	}
 	if f.fencedAt != h.row.FencedAt {
 		f.fencedAt, f.began, f.next, f.wait, f.signed = h.row.FencedAt, time.Now(), time.Time{}, retry.Backoff{First: firstWait, Max: lastWait}, 0

@@ -37,10 +37,24 @@ func (l *loss) changedHere(r state.Reader, k record.Key, theirs uint64) (verdict
 	if newer, known := l.order(k, change.Revision, theirs); known {
 		return verdict{newer: newer}, nil
 	}
-	return verdict{newer: l.datedLater(k, change.Writer.Time), guessed: true}, nil
+	return verdict{newer: l.seemsLater(k, change.Revision, change.Writer.Time), guessed: true}, nil
 }
 
-// datedLater guesses from its timestamp whether a write is newer than the copy.
+// seemsLater reports whether a write follows the first start after which the region reached no peer. That is only a guess,
+// because the old data itself may have been copied during such an isolation.
+func (l *loss) seemsLater(k record.Key, revision uint64, written int64) bool {
+	isolated := l.h.IsolatedData
+	if k.Shard == record.ShardSystem {
+		isolated = l.h.IsolatedSystem
+	}
+	if isolated == nil {
+		return l.datedLater(k, written)
+	}
+	return revision > *isolated
+}
+
+// datedLater guesses from its timestamp whether a write is newer than the copy. It is the last resort for
+// data without peers, which can be an empty start or precede the peering, and below record.LevelSurvival.
 func (l *loss) datedLater(k record.Key, written int64) bool {
 	if k.Shard == record.ShardSystem && l.fork.shared.sequence > 0 {
 		return false // clocks have no effect on settings if the logs overlap

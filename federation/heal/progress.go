@@ -103,6 +103,9 @@ func (h *healing) begin(r state.Reader) error {
 		FencedAt: h.row.FencedAt, StartedData: start.at.Data, StartedSystem: start.at.System, Seen: h.row.Seen,
 		Report: &pb.Healing{At: timestamppb.New(h.f.here.Now()), Revision: at.Data},
 	}
+	if err := h.beginIsolation(r, start); err != nil {
+		return err
+	}
 	// The reason of every fence that a region sets itself starts with these words; see feed.Guard.
 	return h.beginLineage(start.fencedAt == h.row.FencedAt && !strings.HasPrefix(h.row.Reason, "a peer has "))
 }

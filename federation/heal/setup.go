@@ -73,6 +73,9 @@ func readSetup(r state.Reader) (*pb.RegionSetup, error) {
 		}
 		setup.Peers = append(setup.Peers, p)
 	}
+	if err := readVotes(r, setup); err != nil {
+		return nil, err
+	}
 	return setup, state.EachFederated(r, func(tenant, _ uint32, ns *record.FederatedNamespace) error {
 		setup.Tenants[hex.EncodeToString(ns.Tenant[:])] = tenants[tenant].GetName()
 		return nil
