@@ -10,6 +10,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"time"
 
 	"supercluster/internal/base/lifecycle"
 )
@@ -18,6 +19,8 @@ import (
 type Config struct {
 	Listen func() (net.Listener, error)
 	Dial   func(ctx context.Context, address string) (net.Conn, error)
+	// Delay is added in each direction.
+	Delay time.Duration
 }
 
 // LAN is the network of a region. Servers are numbers.
@@ -71,7 +74,7 @@ func (l *LAN) connect(conn net.Conn, from, to int, address string) {
 	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
 	defer conn.Close()
-	if !l.pass(ctx, from, to) {
+	if !l.pass(ctx, from, to) || !lifecycle.Sleep(ctx, 2*l.cfg.Delay) { // the TCP handshake
 		return
 	}
 	other, err := l.cfg.Dial(ctx, address)
@@ -90,8 +93,8 @@ func (l *LAN) connect(conn net.Conn, from, to int, address string) {
 // copy brings bytes from one end to the other while the way is open.
 func (l *LAN) copy(ctx context.Context, dst, src net.Conn, from, to int) {
 	b := make([]byte, 64<<10)
-	for {
-		n, err := src.Read(b)
+	for in := l.delayed(ctx, src); ; {
+		n, err := in.Read(b)
 		if n > 0 && l.pass(ctx, from, to) {
 			_, writeErr := dst.Write(b[:n])
 			if err == nil {

@@ -73,6 +73,7 @@ func TestReads_LostAndDroppedGoAgain(t *testing.T) {
 		max  time.Duration
 	}{
 		{"lost", func(n int) fate { return fate{lost: n == 1} }, readRetry},
+		{"slow", func(int) fate { return fate{after: readRetry + time.Millisecond} }, 3 * readRetry},
 		{"dropped", func(n int) fate { return fate{dropped: n < 3} }, 2 * leaderPause},
 		{"refused", func(n int) fate {
 			switch n {

@@ -70,8 +70,8 @@ func examine(a *cli.App, cmd *cobra.Command, e *examination) error {
 func DoctorCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Diagnose a region and a node's machine, and suggest fixes",
-		Long: `Check the members, ports, clocks, disk space, file limits, certificates, secrets, administrator token, peers, backups and
-versions of a region. Every live node is queried at its advertised addresses. The command changes nothing.
+		Long: `Check the members, ports, clocks, disk space, file limits, certificates, secrets, administrator token, peers, backups,
+versions and elections of a region. Every live node is queried at its advertised addresses. The command changes nothing.
 
 With --config, it also checks this machine: the configuration, time synchronization, fsync latency (by writing 200 KiB
 to a temporary file in the data directory) and ports. Run it as the server's user. Unless you specify another server,
