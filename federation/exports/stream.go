@@ -11,6 +11,7 @@ import (
 	"supercluster/federation/feed"
 	"supercluster/federation/link"
 	"supercluster/federation/progress"
+	"supercluster/internal/base/election"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
 	"supercluster/region/state"
@@ -127,7 +128,7 @@ func (o *exportStream) take(ctx context.Context, m *feed.Message) error {
 // current reports whether this node has everything that its region had committed when it was called. A follower that is cut off from its region would
 // otherwise present old rows as new.
 func (x *Server) current(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, x.here.Tuning.ProbeEvery)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(x.here.Store).Extend(x.here.Tuning.ProbeEvery, 0.5))
 	defer cancel()
 	_, err := x.here.Store.Linearize(ctx)
 	return err == nil

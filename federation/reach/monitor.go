@@ -11,6 +11,7 @@ import (
 	"supercluster/federation/peering"
 	"supercluster/federation/progress"
 	"supercluster/federation/rpc"
+	"supercluster/internal/base/election"
 	"supercluster/region/noderpc"
 	"supercluster/registry/plan"
 )
@@ -246,7 +247,7 @@ func (r *Monitor) tellNodes(ctx context.Context) {
 			continue
 		}
 		all.Go(func() {
-			call, cancel := context.WithTimeout(ctx, spreadEvery)
+			call, cancel := context.WithTimeout(ctx, election.Of(r.here.Store).Extend(spreadEvery, 0.25))
 			defer cancel()
 			asked := r.here.Now()
 			answer, err := r.here.Store.Call(call, node, MethodReach, payload) // after an error the next round sends it again

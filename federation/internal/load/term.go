@@ -13,6 +13,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/local"
 	"supercluster/federation/rpc"
+	"supercluster/internal/base/election"
 	"supercluster/internal/global/spill"
 	"supercluster/region/noderpc"
 	"supercluster/region/state"
@@ -98,7 +99,7 @@ func (t *term) collect(ctx context.Context, v *registry.View, loads plan.Loads, 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, every)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(t.cfg.Here.Store).Extend(every, 0.25))
 	defer cancel()
 	var all sync.WaitGroup
 	for _, node := range t.cfg.Here.Store.Alive() {

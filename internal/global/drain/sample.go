@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/election"
 	"supercluster/region/noderpc"
 	"supercluster/registry"
 	"supercluster/xds/figures"
@@ -55,7 +56,7 @@ func (s sample) rate(k registry.ServiceKey) float64 {
 
 // sample adds up the traffic of the nodes that respond. The proxies of the others soon report to these.
 func (c *Controller) sample(ctx context.Context, question string) sample {
-	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, election.Of(c.cfg.Region).Extend(nodeTimeout, 0.25))
 	defer cancel()
 	nodes := c.cfg.Region.Alive()
 	parts := make([][]*pb.Traffic, len(nodes))
