@@ -73,6 +73,7 @@ func newFeatures(p *process, api *pendingAPI) ([]feature, *devmode.Node, error) 
 		task("xds streams", proxies.Drain), // stops before the API, which would wait for streams that clients never end
 		newLimits(e),
 		federating,
+		newProxyDependencies(e, peers),
 		sharedAccess,
 		secretReplication,
 		newSystemdStatus(e),

@@ -16,7 +16,7 @@ import (
 )
 
 // newXDS creates the xDS server, and the table of connections that it shares with the API.
-func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingAPI, reach xds.Reaches) (*xds.Server, feature) {
+func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingAPI, later *late) (*xds.Server, feature) {
 	c, all := e.config, connections.Default()
 	streams, err := streamLimit(c.XDS.MaxStreams, all)
 	if err != nil {
@@ -24,7 +24,8 @@ func newXDS(e env, key *envelope.Key, authority *meshca.Authority, api *pendingA
 	}
 	table := connections.NewTable(all, e.log("api"))
 	cfg := xds.Config{
-		Views: e.live, Reaches: reach, Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
+		Views: e.live, Reaches: later, Domains: append([]string{c.DNS.Domain}, c.DNS.Aliases...), Region: c.Region, Node: c.Node,
+		Copies: later, CanCommit: e.region.CanCommit,
 		Secrets: key, Synced: e.synced, Recent: e.recent, Leaderless: e.region.Leaderless, Store: e.region,
 		Level: e.featureLevel, Authority: authority, Connections: table,
 		// Streams arrive through the API server, so it exists by then.

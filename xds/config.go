@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
 
+	"supercluster/internal/global/guests"
 	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/registry"
@@ -61,6 +62,10 @@ type Config struct {
 	Recent func(ctx context.Context) record.Positions
 	// Leaderless returns for how long this server has known no leader. If nil, it always knows one.
 	Leaderless func() time.Duration
+	// CanCommit reports whether this server is in contact with a working majority. If nil, it always is.
+	CanCommit func() bool
+	// Copies tells which records of its peers the region has. If nil, no proxy can fail over to it.
+	Copies guests.Copies
 	// Store tells whether the region is healing after a restore. If nil, it never is.
 	Store outdated.Store
 	// Level returns the feature level of the region. If nil, it is the newest.

@@ -60,6 +60,9 @@
 // New streams are paced (stream_admission.go), an Envoy that reconnects is sent only what it lacks (stream_resume.go), and a
 // server with more than its share of the streams moves some to the others (stream_balance.go).
 //
+// A proxy that lists several regions is sent to the next while this server is not current (stream_failover.go). There it is
+// a guest, with a variant for its own region (stream_guest.go).
+//
 // For a write that is part of a sampled trace, streams report their responses to package pushtrace
 // (stream_trace.go).
 //

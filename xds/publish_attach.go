@@ -104,6 +104,7 @@ func (p *publisher) tenantOf(name string) *tenantState {
 		t = &tenantState{mesh: ir.New(name, p.region, p.domains...)}
 		t.mesh.SetTrust(p.trust)
 		t.mesh.SetOrigin(p.dialect.Origin)
+		t.mesh.SetGuest(p.dialect.Guest)
 		t.mesh.SetSockets(p.dialect.Paths)
 		t.mesh.SetJoinDelay(p.joinDelay)
 		t.mesh.Advance(p.view, time.Now())

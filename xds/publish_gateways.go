@@ -90,7 +90,7 @@ func (g *gateway) admits(c *client) bool {
 }
 
 func admits(proxies []string, c *client) bool {
-	return c.principal == "" || len(proxies) == 0 || slices.Contains(proxies, c.principal) || slices.Contains(proxies, "*")
+	return c.principal == "" || len(proxies) == 0 || c.listedIn(proxies) || slices.Contains(proxies, "*")
 }
 
 // attachGateway returns the audience of a client that is a gateway. One that does not exist has no listeners yet.

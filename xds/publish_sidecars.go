@@ -136,7 +136,7 @@ func (p *publisher) joinInbound(b *batch, mesh *ir.Mesh, ks *kindState, c *clien
 	in := s.inbound[key]
 	in.clients[own] = struct{}{}
 	service, _ := p.view.Service(k)
-	in.read(service, key, mesh.FormerPort(k.Instance(key.id)))
+	in.read(service, key, mesh)
 	p.buildInbound(b, in, s, &ks.sidecars.templates)
 	s.trim()
 }
@@ -218,7 +218,7 @@ func (p *publisher) stepSidecars(b *batch, mesh *ir.Mesh, ks *kindState, c regis
 		}
 		service, _ := p.view.Service(k)
 		for key, in := range s.inbound {
-			if !in.read(service, key, mesh.FormerPort(k.Instance(key.id))) && !policy {
+			if !in.read(service, key, mesh) && !policy {
 				continue
 			}
 			if s.guards == nil {
@@ -260,11 +260,11 @@ func targeted(c registry.Changes, k registry.ServiceKey) bool {
 }
 
 // read takes over the current registration, and reports whether it changed. The service may be nil.
-func (in *inbound) read(s *registry.ServiceView, key inboundKey, former uint16) (changed bool) {
+func (in *inbound) read(s *registry.ServiceView, key inboundKey, mesh *ir.Mesh) (changed bool) {
 	if s == nil {
 		return false
 	}
-	i, ok := s.Instance(key.id)
+	i, former, ok := mesh.OwnInstance(s, key.id)
 	protocol, _ := s.Protocol("")
 	if !ok || i.Instance == in.record && protocol == in.protocol && s.Definition == in.definition && former == in.former {
 		return false

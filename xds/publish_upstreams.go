@@ -80,7 +80,9 @@ func (p *publisher) mayReach(c *client, u *upstream) bool {
 		u.intentions = new(intention.For(p.view, p.trust, u.Service))
 	}
 	name := workload.Name{Tenant: c.namespace.Tenant, Namespace: c.namespace.Namespace, Name: c.claim.service}
-	return slices.ContainsFunc(p.trust.All(), func(d workload.Domain) bool { return d.Local && u.intentions.Invites(name.ID(d.Name)) })
+	return slices.ContainsFunc(p.trust.All(), func(d workload.Domain) bool {
+		return c.belongsTo(d) && u.intentions.Invites(name.ID(d.Name))
+	})
 }
 
 // crossesNamespaces reports whether sidecars of another namespace use the upstream. Only their credentials matter to mayReach.

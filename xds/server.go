@@ -44,6 +44,7 @@ type Server struct {
 	admission *admission.Queue
 	started   time.Time
 	moved     movedClients
+	failover  failoverStreams
 	roots     sharedRoots
 	// streamLog and overloadLog bound the lines about streams that end, and about the lack of room.
 	streamLog   *streamLog
@@ -103,6 +104,7 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.watchdog(ctx) })
 	background.Go(func() { s.publisher.runEnds(ctx) })
 	background.Go(func() { s.publisher.runOutbound(ctx) })
+	background.Go(func() { s.runFailover(ctx) })
 	background.Go(func() { s.runVariants(ctx) })
 	background.Go(func() { s.variants.pushes.Run(ctx) })
 	if s.cfg.Nodes != nil {
@@ -118,6 +120,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	background.Go(func() { s.pacer.run(ctx) })
 	return s.cfg.Views.Follow(ctx, func(v *registry.View, c registry.Changes) error {
+		s.recheckGuests(v)
 		s.calls.Changed(c)
 		s.consumers.Step(v, c) // first, so that it has every write that is published
 		if d := s.pacer.offer(v, c); d != 0 {

@@ -35,6 +35,9 @@ func (s *Server) ProxiesWhere(wanted func(id string) bool) []*pb.Proxy {
 		p := st.proxy(now)
 		p.Warnings = append(needs.warnings(st.session.Load()), s.loadWarnings(st.session.Load().client)...)
 		p.Warnings = slices.Concat(p.Warnings, consumerClient{st}.warnings(), healingWarnings(st.session.Load()))
+		if c := st.session.Load().client; c.guest != nil {
+			p.GuestFrom, p.Warnings = c.guest.region, append(p.Warnings, s.guestWarnings(c)...)
+		}
 		s.describeIdentity(st.session.Load(), p)
 		proxies = append(proxies, p)
 	}

@@ -38,6 +38,9 @@ func (s *Server) Sample(k registry.RolloutKey) (*pb.RolloutSample, error) {
 		if c.client.role == ir.RoleGRPC || c.client.namespace.Tenant != k.Tenant && !s.serves(c.client, k.Tenant) {
 			continue
 		}
+		if c.client.guest != nil && !c.client.dialect.Builtin {
+			continue // it reports to its own region
+		}
 		row.Clients, row.Applied, row.Rejections = 0, 0, nil
 		in := q.count(c)
 		if row.GetClients() == 0 {

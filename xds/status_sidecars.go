@@ -43,7 +43,7 @@ func (s *session) inboundWarning(v *registry.View) string {
 		return ""
 	}
 	open, rejection := s.inboundListener()
-	i, registered := v.Instance(s.client.namespace.Service(claim.service).Instance(claim.instance))
+	i, registered := s.client.instance(v)
 	instance := fmt.Sprintf("instance %q of service %q", claim.instance, claim.service)
 	switch {
 	case !registered:

@@ -92,6 +92,8 @@ func (st *stream) ended(err error) {
 		if s.cfg.Connections != nil {
 			s.cfg.Connections.Moved(st.grpc.Context())
 		}
+	case errors.Is(err, errReturn) && !st.delta && s.cfg.Connections != nil: // a gRPC client would reuse its connection
+		s.cfg.Connections.Moved(st.grpc.Context())
 	case err != nil && !st.quiet.Load() && status.Code(toStatus(err)) != codes.Canceled:
 		s.streamLog.write(s.log, slog.LevelInfo, "xds: stream closed", "client", st.name(), "address", st.address, "reason", err)
 	}

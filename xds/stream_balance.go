@@ -123,10 +123,10 @@ func (s *Server) moveAway(n int) {
 }
 
 // movable reports whether a client can go to another server without losing anything. gRPC clients would return, since they
-// prefer the first of their servers.
+// prefer the first of their servers. Guests would try their own region before it has recovered.
 func (s *Server) movable(session *session) bool {
 	c := session.client
-	if c.role == ir.RoleGRPC || !session.delta {
+	if c.role == ir.RoleGRPC || !session.delta || c.guest != nil {
 		return false
 	}
 	if c.claim.instance != "" {

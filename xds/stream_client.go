@@ -36,6 +36,10 @@ type client struct {
 	version   string // of an Envoy, such as 1.40.0; empty if it is not known
 	dialect   resources.Dialect
 	flags     policyFlags
+	// otherName is a second name of its shared token, or empty; see otherTokenName.
+	otherName string
+	// guest is nil unless it has failed over from another region.
+	guest *guest
 	// claim is what it asks to be in the mesh, and identity what it has been granted; nil for none.
 	claim    meshClaim
 	identity *identity
@@ -90,6 +94,11 @@ func (c *client) kind() clientKind {
 	default:
 		return grpcClients
 	}
+}
+
+// listedIn reports whether the proxies of a gateway name the client's credential.
+func (c *client) listedIn(proxies []string) bool {
+	return slices.Contains(proxies, c.principal) || c.otherName != "" && slices.Contains(proxies, c.otherName)
 }
 
 // kindName is the kind as `proxy ls` shows it.

@@ -2,7 +2,6 @@ package xds
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"supercluster/internal/base/fault"
@@ -92,17 +91,19 @@ func (s *Server) entitlesGateway(p *access.Principal, c *client) bool {
 	if !c.isGateway() || s.trust() == nil {
 		return false
 	}
-	if p.Allows(assume(c.gatewayName())) {
-		return true
-	}
+	return p.Allows(assume(c.gatewayName())) || s.listsProxy(c)
+}
+
+// listsProxy reports whether the gateway of a client names its credential.
+func (s *Server) listsProxy(c *client) bool {
 	g, ok := s.cfg.Views.View().Gateway(registry.GatewayKey{NamespaceKey: c.namespace, Name: c.gateway})
-	return ok && c.principal != access.Wildcard && slices.Contains(g.Message.GetProxies(), c.principal)
+	return ok && c.principal != access.Wildcard && c.listedIn(g.Message.GetProxies())
 }
 
 // recheckGateway returns an error if a gateway has gained or lost its identity. That changes the form of
 // all its clusters, so it has to reconnect. Envoy keeps serving in the meantime.
 func (s *Server) recheckGateway(ctx context.Context, c *client) error {
-	if !c.isGateway() || s.trust() == nil {
+	if !c.isGateway() || s.trust() == nil || c.guest != nil {
 		return nil
 	}
 	if p := s.cfg.Authorize(ctx); s.entitlesGateway(&p, c) == (c.identity != nil) {

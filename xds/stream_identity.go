@@ -274,7 +274,7 @@ func (s *session) heldRoots() (trust *workload.Trust, subscribed bool) {
 func (s *Server) describeIdentity(session *session, p *pb.Proxy) {
 	c := session.client
 	if p.Instance = c.claim.instance; c.identity == nil {
-		if c.isGateway() && s.trust() != nil {
+		if c.isGateway() && s.trust() != nil && c.guest == nil {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the gateway has no workload identity, so it calls sidecars in plaintext and cannot call strict services: "+
 				"add %q to its `proxies`, or grant that credential `assume` on workload %q", c.principal, c.gatewayName().Short()))
 		}

@@ -37,6 +37,9 @@ type stream struct {
 
 	// asked is set once the first request is authorized, and quiet if the end of the stream is not to be logged.
 	asked, quiet atomic.Bool
+	// dismissed is set if no further response may be sent.
+	dismissed atomic.Bool
+	reader    deltaReader
 	// The receiving goroutine owns these: the end of its turn if it has one, and the types that have had theirs.
 	turn  func()
 	paced [resources.Types]bool
@@ -139,7 +142,7 @@ func (st *stream) flush(s *session) (time.Time, error) {
 	defer st.sendMu.Unlock()
 	for {
 		r, again := s.next(time.Now())
-		if r == nil {
+		if r == nil || st.dismissed.Load() {
 			st.buildHosts(s)
 			return again, nil
 		}
@@ -163,7 +166,7 @@ func (st *stream) tryFlush() {
 			return
 		}
 		r, again := s.next(time.Now())
-		if r == nil {
+		if r == nil || st.dismissed.Load() {
 			if !again.IsZero() {
 				s.wake() // the handler has the timer
 			}
@@ -256,14 +259,16 @@ func (st *stream) receiveOne() error {
 }
 
 func (st *stream) receiveDelta() error {
-	req := &deltaRequest{limit: st.server.limits.RequestBytes}
-	if err := st.grpc.RecvMsg(req); err != nil {
+	req, err := st.nextDelta()
+	if err != nil {
 		return err
 	}
 	if req.tooLarge {
 		return st.tooLarge()
 	}
+	st.reader.current = req
 	s, err := st.openSession(req.GetNode(), len(req.GetInitialResourceVersions()) > 0)
+	st.reader.current = nil
 	if err != nil {
 		return err
 	}

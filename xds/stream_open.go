@@ -33,6 +33,11 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 		return nil, err
 	}
 	c.returning, c.dialect.Origin = returning, originOf(srv.cfg.Views.View(), n)
+	if err := st.admitFailover(n, c); err != nil {
+		srv.stats.refused.Add(1)
+		return nil, err
+	}
+	c.otherName = otherTokenName(srv.cfg.Views.View(), &st.principal, c)
 	st.limitScope(&c.scope)
 	c.end, c.dialect.NamedSecrets = st.end, c.dialect.Builtin || c.gateway != "" && !st.delta
 	if st.principal.Identity != nil && c.gateway == "" { // the tables of a gateway have only what it serves
@@ -46,7 +51,12 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	if err := st.enter(c); err != nil {
 		return nil, err
 	}
-	if err := srv.grantIdentity(st.grpc.Context(), st.principal, c); err != nil {
+	if c.guest != nil {
+		err = st.keepIdentity(c)
+	} else {
+		err = srv.grantIdentity(st.grpc.Context(), st.principal, c)
+	}
+	if err != nil {
 		srv.stats.refused.Add(1)
 		return nil, err
 	}
@@ -56,6 +66,10 @@ func (st *stream) openSession(n *corev3.Node, returning bool) (*session, error) 
 	a, err := srv.variants.attach(c)
 	if err != nil {
 		srv.stats.refused.Add(1)
+		return nil, err
+	}
+	if err := st.checkGuestConsumers(c, a); err != nil {
+		a.release()
 		return nil, err
 	}
 	control := srv.control[0]

@@ -47,7 +47,7 @@ func (id *identity) adopt(version string, now time.Time) bool {
 // issued one: the Envoy keeps its own, or gets a new one.
 func (st *stream) provideCertificate(s *session, req *discoveryv3.DeltaDiscoveryRequest) error {
 	id := s.client.identity
-	if id == nil || req.GetTypeUrl() != resources.Secret.URL() {
+	if id == nil || s.client.guest != nil || req.GetTypeUrl() != resources.Secret.URL() {
 		return nil
 	}
 	if names, _ := deltaNames(req); !slices.Contains(names, resources.WorkloadSecret) {

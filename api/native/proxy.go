@@ -69,7 +69,7 @@ func (p proxyService) MakeBootstrap(ctx context.Context, _ *pb.MakeBootstrapRequ
 	if err := c.Decide(access.Request{Verb: access.VerbDiscover, Kind: access.KindBootstrap, Match: access.MatchAny}); err != nil {
 		return nil, err
 	}
-	resp := &pb.MakeBootstrapResponse{Region: p.api.cfg.RegionName, Tls: p.api.cfg.TLS, Role: c.Principal.Role.String()}
+	resp := &pb.MakeBootstrapResponse{Region: p.api.cfg.RegionName, Tls: p.api.cfg.TLS, Role: c.Principal.Role.String(), Guests: true}
 	for _, n := range p.api.cfg.Region.Nodes() {
 		if n.GRPC != "" {
 			resp.Servers = append(resp.Servers, n.GRPC)

@@ -140,7 +140,7 @@ func (c *call) beginVisit(ctx context.Context, guard *visitor.Guard) (err error)
 	} else if c.http.response != nil {
 		header = c.http.header[failoverHeader]
 	}
-	if len(header) == 0 {
+	if len(header) == 0 || c.row.discovery { // package xds admits the proxies of other regions
 		return nil
 	}
 	revisions := len(metadata.ValueFromIncomingContext(ctx, failover.RevisionsHeader)) > 0

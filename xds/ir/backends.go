@@ -27,7 +27,10 @@ func ProxyCheckOf(p *pb.Resilience) *pb.ProxyCheck {
 
 // query returns the query for a port of a service with some policies.
 func (m *Mesh) query(k registry.ServiceKey, port string, p Policies) plan.Query {
-	return plan.Query{Service: k, Port: port, Via: m.via(), Trust: m.trust, Sockets: m.sockets, Origin: m.origin, CheckPort: ProxyCheckOf(p.Resilience).GetPort()}
+	return plan.Query{
+		Service: k, Port: port, Via: m.via(), Trust: m.trust, Sockets: m.sockets, Origin: m.origin, Guest: m.guest != nil,
+		CheckPort: ProxyCheckOf(p.Resilience).GetPort(),
+	}
 }
 
 // judgeLocally sets what a cluster needs if proxies decide on the health of its endpoints themselves.

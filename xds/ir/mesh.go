@@ -26,7 +26,8 @@ type Mesh struct {
 	sockets plan.Paths          // see SetSockets
 	proxied map[string]struct{} // the clusters that send a PROXY header
 
-	origin string // see SetOrigin
+	origin string       // see SetOrigin
+	guest  *guestRegion // nil unless the clients are guests
 	// splitting are the services whose shares depend on the state and the load of the regions.
 	splitting map[registry.ServiceKey]struct{}
 
@@ -138,6 +139,7 @@ func plainDomains(domains []string) []string {
 func (m *Mesh) Step(v *registry.View, reach *plan.Reach, c registry.Changes) Diff {
 	touched := inOrder(m.touchedServices(v, c))
 	m.joins.step(v, touched, m.now)
+	m.locateGuests(v, reach)
 	m.Queue(m.reordered(v, reach))
 	m.Queue(m.reshared(reach))
 	m.reach = reach

@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"maps"
 	"slices"
 
 	"supercluster/registry"
@@ -8,12 +9,15 @@ import (
 )
 
 // withGatewayUsers adds to some services those that are reached through the mesh gateways among them.
-// Only regions whose gateways changed count, so the gateways of this region affect no service.
+// Only regions whose gateways changed count, so the gateways of this region affect only guests.
 func (m *Mesh) withGatewayUsers(v *registry.View, touched []registry.ServiceKey) []registry.ServiceKey {
 	var users []registry.ServiceKey
 	for _, k := range touched {
 		if k.Name != plan.MeshGatewayService {
 			continue
+		}
+		if m.guest != nil {
+			users = append(users, slices.SortedFunc(maps.Keys(m.ports), registry.ServiceKey.Compare)...)
 		}
 		var now []*registry.InstanceView
 		if sv, ok := v.Service(k); ok {

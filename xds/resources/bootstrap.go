@@ -216,6 +216,9 @@ func BuiltinNode(o EnvoyBootstrapOptions, version string) (*corev3.Node, error) 
 		metadata[MetadataStats] = o.Stats
 	}
 	metadata[MetadataRuleSets], metadata[MetadataSecrets] = strings.Join(o.RuleSets, ","), strconv.FormatBool(o.HasSecrets)
+	if len(o.OtherRegions) > 0 {
+		metadata[MetadataFailover] = "true"
+	}
 	text, err := json.Marshal(metadata)
 	if err != nil {
 		return nil, err

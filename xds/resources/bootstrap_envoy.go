@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -66,6 +65,8 @@ type EnvoyBootstrapOptions struct {
 	// RuleSets and HasSecrets describe --rules and --secrets. Only BuiltinNode uses them.
 	RuleSets   []string
 	HasSecrets bool
+	// OtherRegions serve the proxy while its own region cannot, in order of preference.
+	OtherRegions []RegionServers `json:",omitempty"`
 }
 
 // object is a JSON object. The bootstrap is written as plain data, as in Envoy's documentation, and then validated
@@ -136,7 +137,7 @@ func EnvoyBootstrap(o EnvoyBootstrapOptions) ([]byte, error) {
 	if o.Service != "" || role == ir.RoleMeshGateway {
 		limitConnections(bootstrap)
 	}
-	if err := o.workingSet(role, bootstrap, metadata); err != nil {
+	if err := cmp.Or(o.workingSet(role, bootstrap, metadata), o.addOtherRegions(bootstrap, metadata)); err != nil {
 		return nil, err
 	}
 	if manager := o.clusterManager(role, metadata); len(manager) > 0 {
@@ -324,50 +325,6 @@ func serverCluster(servers []string, tls *TLS, token *Token) (object, error) {
 		cluster["transport_socket"] = upstreamTLS(addresses, tls)
 	}
 	return cluster, nil
-}
-
-// ProxyALPN is a protocol that proxies offer and servers never select. It lets a server tell a proxy from an API client
-// before the expensive part of a TLS handshake.
-const ProxyALPN = "supercluster-proxy"
-
-// upstreamTLS returns the configuration of TLS to the servers. Their certificate must be valid for one of the
-// listed hosts.
-func upstreamTLS(addresses []address, tls *TLS) object {
-	var names []any
-	var seen []string
-	for _, a := range addresses {
-		if slices.Contains(seen, a.host) {
-			continue
-		}
-		seen = append(seen, a.host)
-		kind := "DNS"
-		if a.ip() {
-			kind = "IP_ADDRESS"
-		}
-		names = append(names, object{"san_type": kind, "matcher": object{"exact": a.host}})
-	}
-	context := object{
-		"@type": "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext",
-		"common_tls_context": object{
-			"alpn_protocols": []any{"h2", ProxyALPN},
-			// The servers accept only TLS 1.3. As a client, Envoy offers at most 1.2 by default.
-			"tls_params": object{"tls_maximum_protocol_version": "TLSv1_3"},
-			"validation_context": object{
-				"trusted_ca":                    object{"filename": tls.CA},
-				"match_typed_subject_alt_names": names,
-			},
-		},
-	}
-	if tls.Cert != "" {
-		context["common_tls_context"].(object)["tls_certificates"] = []any{object{
-			"certificate_chain": object{"filename": tls.Cert},
-			"private_key":       object{"filename": tls.Key},
-		}}
-	}
-	if len(seen) == 1 && !addresses[0].ip() {
-		context["sni"] = seen[0]
-	}
-	return object{"name": "envoy.transport_sockets.tls", "typed_config": context}
 }
 
 func socket(a address) object {

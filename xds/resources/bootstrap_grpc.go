@@ -40,6 +40,8 @@ type GRPCBootstrapOptions struct {
 	// Service gives the process a workload identity, whose files are in CertDir. Instance is the one that
 	// its server is registered as, if it has one.
 	Service, Instance, CertDir string
+	// Failover is set if Servers includes those of other regions.
+	Failover bool
 }
 
 // grpcFeatures are the server features in the bootstrap. With ignore_resource_deletion clients keep the resources of
@@ -83,6 +85,9 @@ func GRPCBootstrap(o GRPCBootstrapOptions) ([]byte, error) {
 		servers = append(servers, server)
 	}
 	metadata := p.metadata(ir.RoleGRPC)
+	if o.Failover {
+		metadata[MetadataFailover] = "true"
+	}
 	bootstrap := object{
 		"xds_servers": servers,
 		"node":        object{"id": o.ID, "cluster": string(ir.RoleGRPC), "metadata": metadata, "locality": p.locality()},

@@ -49,6 +49,8 @@ type Dialect struct {
 	Stats StatsLevel
 	// Origin is the ID of the clients' region, if that is a peer of this one.
 	Origin string
+	// Guest is set if they have failed over from that region.
+	Guest bool
 	// Builtin is set for built-in proxies, whose virtual hosts and listeners have no filters.
 	Builtin bool
 }

@@ -46,6 +46,9 @@ type Settings struct {
 	named []string
 }
 
+// Named returns the servers as [REGION=]ADDRESS.
+func (s Settings) Named() []string { return s.named }
+
 // target is the selected context, and the servers that the flags, the environment or that context
 // specify.
 type target struct {

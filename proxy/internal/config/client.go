@@ -136,7 +136,11 @@ func (c *Client) Run(ctx context.Context) error {
 		defer stop() // after the last change
 		parts.Go(func() { c.saver.run(saving) })
 	}
-	c.rotate(ctx)
+	if len(c.source.Bootstrap.OtherRegions) > 0 {
+		c.rotateRegions(ctx)
+	} else {
+		c.rotate(ctx)
+	}
 	return nil
 }
 
@@ -160,10 +164,8 @@ func (c *Client) rotate(ctx context.Context) {
 			return
 		}
 		c.logFailure(server, err)
-		if failed++; c.saved != nil && (failed >= len(servers) || time.Since(c.started) >= promptResponse) {
-			c.log.Warn("no server has delivered a configuration; starting with the saved copy", "dir", c.source.DataDir)
-			c.state.restore(ctx, c.saved)
-			c.saved = nil
+		if failed++; failed >= len(servers) || time.Since(c.started) >= promptResponse {
+			c.restoreSaved(ctx)
 		}
 		pause := backoff.First
 		if failed%len(servers) == 0 {
@@ -172,6 +174,15 @@ func (c *Client) rotate(ctx context.Context) {
 		if !lifecycle.Sleep(ctx, retry.Jitter(pause)) {
 			return
 		}
+	}
+}
+
+// restoreSaved applies the copy of the last run, unless the proxy has a configuration.
+func (c *Client) restoreSaved(ctx context.Context) {
+	if c.saved != nil && ctx.Err() == nil {
+		c.log.Warn("no server has delivered a configuration; starting with the saved copy", "dir", c.source.DataDir)
+		c.state.restore(ctx, c.saved)
+		c.saved = nil
 	}
 }
 

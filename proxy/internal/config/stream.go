@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc/metadata"
 
 	"supercluster/internal/base/fault"
+	"supercluster/xds/resources"
 )
 
 type (
@@ -43,7 +46,12 @@ func (c *Client) follow(ctx context.Context, server string) error {
 	slow := time.AfterFunc(patience, func() { end(errSlow) })
 	defer slow.Stop()
 
-	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
+	call := ctx
+	if o := &c.source.Bootstrap; len(o.OtherRegions) > 0 {
+		call = metadata.AppendToOutgoingContext(ctx, resources.FailoverHeader, "region "+o.Region)
+		parts.Go(func() { end(awaitFailure(ctx, conn)) })
+	}
+	stream, err := discoveryv3.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(call)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
@@ -58,7 +66,9 @@ func (c *Client) follow(ctx context.Context, server string) error {
 		delete(c.failures, server)
 		c.log.Info("receiving configuration", "server", server)
 		parts.Go(func() { c.keepReporting(ctx, "statistics", conn, c.sendStats) })
-		parts.Go(func() { c.keepReporting(ctx, "load", conn, c.sendLoad) })
+		if slices.Contains(c.source.Bootstrap.Servers, server) { // another region would count the load as that of its own callers
+			parts.Go(func() { c.keepReporting(ctx, "load", conn, c.sendLoad) })
+		}
 	})
 }
 

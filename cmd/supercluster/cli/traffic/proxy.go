@@ -152,6 +152,9 @@ func proxyTable(t *cli.Table, all []*pb.Proxy) {
 				}
 			}
 		}
+		if p.GetGuestFrom() != "" {
+			t.Note("%s is a guest from region %s, and returns when that region has recovered", p.GetId(), p.GetGuestFrom())
+		}
 		if p.GetIdentity() != "" {
 			t.Note("%s", identityText(p))
 		}

@@ -26,6 +26,7 @@ func bootstrapCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "bootstrap ID", Short: "Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client",
 		Long: `Generate a bootstrap configuration for Envoy or, with --grpc, for a gRPC client. It lists every server of the region.
+With --server eu=A,us=B, the client uses region us while eu is down; see docs/guides/proxy-failover.md.
 
 The client authenticates with a token that has the role proxy, or with a certificate that the server configuration
 lists under proxies. --proxy-token-file, --proxy-cert, --proxy-key and --proxy-ca are the paths of the token, the
@@ -114,12 +115,10 @@ func writeBootstrap(a *cli.App, path string, data []byte) error {
 	return file.WriteAs(path, string(data))
 }
 
-// generate returns the bootstrap of a client, and prints the remarks about it.
-func (b *bootstrapFlags) generate(ctx context.Context, a *cli.App, c *cli.Client, id string) ([]byte, error) {
-	r, err := c.Proxies.MakeBootstrap(ctx, &pb.MakeBootstrapRequest{})
-	if err != nil {
-		return nil, err
-	}
+// generateFrom is generate for a client of the region that r describes. It checks the credential with c.
+func (b *bootstrapFlags) generateFrom(
+	ctx context.Context, a *cli.App, c *cli.Client, id string, r *pb.MakeBootstrapResponse,
+) ([]byte, error) {
 	who, err := b.identity(ctx, a, c, id, r.GetTls())
 	if err != nil {
 		return nil, err
@@ -167,13 +166,20 @@ func renderBootstrap(a *cli.App, id string, who proxyIdentity, b *bootstrapFlags
 	if b.connect != "" {
 		r.Servers = []string{b.connect}
 	}
-	if who.token != nil && files == nil && slices.ContainsFunc(r.GetServers(), func(s string) bool { return !client.IsLoopback(s) }) {
+	servers := r.GetServers()
+	if !b.grpc || b.connect == "" { // the name of a gRPC client has the addresses of all regions
+		for _, other := range b.envoy.OtherRegions {
+			servers = slices.Concat(servers, other.Servers)
+		}
+	}
+	if who.token != nil && files == nil && slices.ContainsFunc(servers, func(s string) bool { return !client.IsLoopback(s) }) {
 		return nil, fault.New(fault.Invalid, "the servers do not use TLS, so a proxy can send a token only to a loopback address").
 			WithHint("enable TLS on the servers, or specify a loopback address with --connect")
 	}
 	if b.grpc {
 		return resources.GRPCBootstrap(resources.GRPCBootstrapOptions{
-			ID: id, Servers: r.GetServers(), Region: r.GetRegion(), Zone: b.envoy.Zone, Tenant: who.tenant, Namespace: who.namespace, TLS: files, Token: who.token,
+			ID: id, Servers: servers, Region: r.GetRegion(), Zone: b.envoy.Zone, Tenant: who.tenant, Namespace: who.namespace,
+			TLS: files, Token: who.token, Failover: len(b.envoy.OtherRegions) > 0,
 			Service: b.envoy.Service, Instance: b.envoy.Instance, CertDir: b.certDir,
 		})
 	}

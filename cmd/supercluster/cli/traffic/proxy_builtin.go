@@ -72,6 +72,7 @@ func (b *builtinRun) findServers(ctx context.Context, hasToken bool) error {
 		_, err := b.awaitBootstrap(ctx)
 		return err
 	}
+	b.savedRegions = append([]resources.RegionServers{{Region: saved.Region, Servers: saved.Servers}}, saved.OtherRegions...)
 	return b.app.Connect(func(c *cli.Client) error {
 		attempt, cancel := context.WithTimeout(ctx, min(savedAfter, b.app.Flags.Timeout))
 		defer cancel()

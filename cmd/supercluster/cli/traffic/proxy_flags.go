@@ -36,6 +36,8 @@ type bootstrapFlags struct {
 	patient bool
 	// instance is the registration of --instance, once checkSidecar has found it.
 	instance *pb.Instance
+	// savedRegions are the servers of the last run of a built-in proxy.
+	savedRegions []resources.RegionServers
 	// resolved is envoy with the settings from the servers and the credential, once renderBootstrap has run.
 	resolved resources.EnvoyBootstrapOptions
 }

@@ -1,0 +1,56 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"supercluster/federation"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/tasks/leading"
+	"supercluster/region/record"
+	"supercluster/registry"
+)
+
+// newProxyDependencies tells the peers which tenants' proxies they can serve without the default namespace.
+func newProxyDependencies(e env, peers *federation.Federation) feature {
+	const interval = 250 * time.Millisecond
+	if peers == nil {
+		return feature{}
+	}
+	publish := func(ctx context.Context) {
+		for failing := false; lifecycle.Sleep(ctx, interval); {
+			v := e.live.View()
+			if e.featureLevel() < record.LevelSurvival || !hasPeers(v) {
+				continue
+			}
+			err := peers.PublishSelfContained(ctx, v)
+			if err != nil && !failing && ctx.Err() == nil {
+				e.log("federation").Warn("cannot publish the dependencies of proxies; retrying", "error", err)
+			}
+			failing = err != nil
+		}
+	}
+	return task("proxy dependencies", func(ctx context.Context) error {
+		leading.While(ctx, e.region.Leads, publish)
+		return nil
+	})
+}
+
+func hasPeers(v *registry.View) bool {
+	for r := range v.Regions() {
+		if !r.IsLocal() {
+			return true
+		}
+	}
+	return false
+}
+
+// HasCopy implements guests.Copies.
+func (l *late) HasCopy(v *registry.View, in registry.NamespaceKey, peer [16]byte) (bool, error) {
+	return l.federation.HasCopy(v, in, peer)
+}
+
+// SameHomes implements guests.Copies.
+func (l *late) SameHomes(v *registry.View, in registry.NamespaceKey, peer [16]byte) (bool, error) {
+	return l.federation.SameHomes(v, in, peer)
+}

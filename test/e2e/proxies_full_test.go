@@ -1,0 +1,45 @@
+//go:build full
+
+package e2e
+
+import (
+	"testing"
+
+	"supercluster/internal/testutil/testxds"
+)
+
+// Both engines move to dc2, receive a route there, and return without a failed request. A third proxy starts meanwhile.
+func TestProxiesOutliveTheirRegion(t *testing.T) {
+	run(t, "dev --regions 2", "set +x\nenvoy='"+testxds.EnvoyBinary(t)+`'
+export PATH="$PWD/bin:$PATH"
+dc1=127.0.0.1:8502 dc2=127.0.0.1:8512
+proxy() { exec supercluster proxy run "$@" --server dc1=$dc1,dc2=$dc2; }
+connected() { until [ "$(supercluster proxy ls --server $1 | grep -c '^edge-')" = $2 ]; do sleep 0.5; done; }
+serves() { until curl -fso /dev/null -H "Host: $1" http://127.0.0.1:$2/; do sleep 0.5; done; }
+
+python3 -m http.server 9001 -b 127.0.0.1 -d bin 2> /dev/null &
+supercluster service register web --address 127.0.0.1 --port 9001
+supercluster route put old --host old --service web
+proxy edge-1 --listen 127.0.0.1:10000 --engine builtin &
+proxy edge-2 --listen 127.0.0.1:10001 --envoy "$envoy" &
+serves old 10000; serves old 10001; connected $dc1 2
+until supercluster lookup web --server $dc2 | grep 9001; do sleep 0.5; done
+while sleep 0.1; do
+  for port in 10000 10001; do curl -fso /dev/null -H 'Host: old' http://127.0.0.1:$port/ || touch failed; done
+done &
+
+supercluster dev kill-region dc1
+SECONDS=0; connected $dc2 2
+[ $SECONDS -le 15 ] && echo "switched in time"
+supercluster proxy status --server $dc2
+proxy edge-3 --listen 127.0.0.1:9002 --envoy "$envoy" &
+supercluster region adopt dc1 --force --server $dc2
+supercluster route put new --host new --service web --server $dc2
+for port in 10000 10001 9002; do serves new $port; done
+
+supercluster dev start-region dc1
+connected $dc1 3
+[ ! -e failed ] && echo "no request failed"`,
+		"switched in time", "edge-1 is a guest from region dc1", "edge-2 is a guest from region dc1", "region dc1 is unreachable",
+		"no request failed")
+}

@@ -1,0 +1,177 @@
+package xds
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/registry"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+// A proxy that lists several regions uses the first one that accepts it. So a server whose state may be outdated rejects
+// it, and a server of another region ends its stream once its own region has recovered.
+
+const (
+	failoverCheck = 500 * time.Millisecond
+	// returnAfter is how long a region must have published its health before its proxies are sent back.
+	returnAfter = 30 * time.Second
+	// returnsPerCheck paces their return.
+	returnsPerCheck = 50
+	// startGrace is the time in which a starting proxy loads its configuration from a server that is its last resort.
+	startGrace = 10 * time.Second
+)
+
+var (
+	errNotCurrent = fault.New(fault.Unavailable, "this server cannot commit writes, or its region is recovering").
+			WithHint("connect to another server or region")
+	errReturn = fault.New(fault.Unavailable, "the proxy's own region is available again").WithHint("connect to that region")
+)
+
+// failoverStreams are the streams of the clients that list several regions.
+type failoverStreams struct {
+	// turnedAway are the starting proxies that were rejected once.
+	turnedAway movedClients
+
+	mu  sync.Mutex
+	all map[*stream]*failoverStream
+	// guestCount spares each change a pass over the proxies of this region.
+	guestCount atomic.Int64
+}
+
+type failoverStream struct {
+	*stream
+	// guest is nil for a proxy of this region.
+	guest      *guest
+	lastResort bool
+	// steadySince is when the own region of a guest was last seen unavailable. Only steerFailover uses it.
+	steadySince time.Time
+}
+
+// add keeps a stream until it ends.
+func (f *failoverStreams) add(st *failoverStream) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.all == nil {
+		f.all = map[*stream]*failoverStream{}
+	}
+	f.all[st.stream] = st
+	if st.guest != nil {
+		f.guestCount.Add(1)
+	}
+	context.AfterFunc(st.grpc.Context(), func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.all, st.stream)
+		if st.guest != nil {
+			f.guestCount.Add(-1)
+		}
+	})
+}
+
+func (f *failoverStreams) list() []*failoverStream {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Values(f.all))
+}
+
+func (f *failoverStreams) guests() []*failoverStream {
+	if f.guestCount.Load() == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(f.list(), func(st *failoverStream) bool { return st.guest == nil })
+}
+
+// isCurrent reports whether this server has the newest state of its region, and keeps receiving changes.
+func (s *Server) isCurrent() bool {
+	return !s.Recovering() && (s.cfg.CanCommit == nil || s.cfg.CanCommit())
+}
+
+// admitFailover decides whether to serve a client that lists several regions.
+func (st *stream) admitFailover(n *corev3.Node, c *client) error {
+	if metadata(n, resources.MetadataFailover) != "true" {
+		return nil
+	}
+	s, region := st.server, strings.ToLower(n.GetLocality().GetRegion())
+	own, current := s.cfg.Views.View().IsLocalRegion(region), s.isCurrent()
+	switch {
+	case own && c.role == ir.RoleGRPC: // it would not try another server
+		return nil
+	case !current && (!own || !st.isLastResort(c)):
+		return errNotCurrent
+	case !own:
+		if err := st.admitGuest(c, truncate(region, s.limits.NodeIDBytes)); err != nil {
+			return err
+		}
+	}
+	s.failover.add(&failoverStream{stream: st, guest: c.guest, lastResort: !current, steadySince: st.connected})
+	return nil
+}
+
+// isLastResort reports whether a proxy has no configuration, and is back because no other server has accepted it.
+func (st *stream) isLastResort(c *client) bool {
+	turnedAway := &st.server.failover.turnedAway
+	if c.returning {
+		return false
+	}
+	if !turnedAway.returns(c) {
+		turnedAway.add(c, time.Now())
+		return false
+	}
+	return len(st.heldVersions(resources.Listener)) == 0
+}
+
+// dismiss ends a stream, and sends it nothing that is published afterwards.
+func (st *stream) dismiss(reason error) {
+	st.dismissed.Store(true)
+	st.end(reason)
+}
+
+func (s *Server) runFailover(ctx context.Context) {
+	for lifecycle.Sleep(ctx, failoverCheck) {
+		s.steerFailover(time.Now())
+	}
+}
+
+// steerFailover ends the streams that another region should serve.
+func (s *Server) steerFailover(now time.Time) {
+	s.failover.turnedAway.expire(now)
+	streams := s.failover.list()
+	if len(streams) == 0 {
+		return
+	}
+	current, v, budget := s.isCurrent(), s.cfg.Views.View(), returnsPerCheck
+	agreed := map[sharedNamespace]bool{}
+	for _, st := range streams {
+		switch {
+		case !current && (!st.lastResort || now.Sub(st.connected) >= startGrace):
+			st.dismiss(errNotCurrent)
+		case st.guest == nil:
+		case !s.hasRecovered(v, st.guest, agreed):
+			st.steadySince = now
+		case now.Sub(st.steadySince) >= returnAfter && budget > 0:
+			budget--
+			st.end(errReturn)
+		}
+	}
+}
+
+// hasRecovered reports whether the region of a guest publishes its health, and has followed any takeover. agreed caches
+// the latter. The region is found by its name, because a new one may have replaced it.
+func (s *Server) hasRecovered(v *registry.View, g *guest, agreed map[sharedNamespace]bool) bool {
+	r, ok := v.RegionNamed(g.region)
+	if !ok || s.cfg.Reaches != nil && s.cfg.Reaches.Reach().Demoted(r.ID) {
+		return false
+	}
+	_, differs := g.firstFailing(v, r.ID, s.cfg.Copies.SameHomes, agreed)
+	return !differs
+}

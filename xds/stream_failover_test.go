@@ -1,0 +1,261 @@
+package xds
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/global/guests"
+	"supercluster/internal/testutil/testxds"
+	"supercluster/registry"
+	"supercluster/registry/access"
+	"supercluster/registry/plan"
+	"supercluster/registry/workload"
+	"supercluster/xds/ir"
+	"supercluster/xds/resources"
+)
+
+const dc2ID = "02000000000000000000000000000000"
+
+// failoverRig is a server of dc1, whose peer is dc2.
+type failoverRig struct {
+	*running
+	t                                    *testing.T
+	registry                             *registryOf
+	stalled, unshared, frozen, takenOver atomic.Bool
+}
+
+func newFailoverRig(t *testing.T, edit ...func(*Config)) *failoverRig {
+	f := &failoverRig{t: t, registry: newRegistry(t)}
+	f.registry.Peers(t, 1)
+	f.registry.Register(t, "web", 9001)
+	f.registry.ImportedFrom(t, 2, "web", 9002)
+	f.registry.Route(t, "web", "*", "/", "web")
+	f.running = start(t, f.registry, append(edit, func(c *Config) {
+		c.Copies, c.Reaches, c.CanCommit = f, f, func() bool { return !f.stalled.Load() }
+	})...)
+	return f
+}
+
+func (f *failoverRig) HasCopy(*registry.View, registry.NamespaceKey, [16]byte) (bool, error) {
+	return !f.unshared.Load(), nil
+}
+
+func (f *failoverRig) SameHomes(*registry.View, registry.NamespaceKey, [16]byte) (bool, error) {
+	return !f.takenOver.Load(), nil
+}
+
+func (f *failoverRig) ReachChanged() <-chan struct{} { return nil }
+
+func (f *failoverRig) Reach() *plan.Reach {
+	r := testxds.ReachOf(plan.StateUp)
+	if f.frozen.Load() {
+		r.Regions[0].State, r.Regions[0].Staleness = plan.StateSuspect, 1
+	}
+	return r
+}
+
+// failoverHello returns the first request of a proxy with several regions. metadata has keys and values.
+func failoverHello(region string, metadata ...string) *discoveryv3.DeltaDiscoveryRequest {
+	hello := testxds.Hello(func(fields map[string]*structpb.Value) {
+		fields[resources.MetadataFailover] = structpb.NewStringValue("true")
+		for n := 0; n < len(metadata); n += 2 {
+			fields[metadata[n]] = structpb.NewStringValue(metadata[n+1])
+		}
+	})
+	hello.Node.Locality = &corev3.Locality{Region: region}
+	return hello
+}
+
+func holding(t resources.Type, name string) *discoveryv3.DeltaDiscoveryRequest {
+	return &discoveryv3.DeltaDiscoveryRequest{
+		TypeUrl: t.URL(), ResourceNamesSubscribe: []string{name}, InitialResourceVersions: map[string]string{name: "1"},
+	}
+}
+
+func (f *failoverRig) open(requests ...*discoveryv3.DeltaDiscoveryRequest) testxds.DeltaStream {
+	stream := testxds.OpenDelta(f.t, testxds.Dial(f.t, f.address))
+	for _, r := range requests {
+		_ = stream.Send(r) // Recv has the reason
+	}
+	return stream
+}
+
+func (f *failoverRig) served(stream testxds.DeltaStream) testxds.DeltaStream {
+	f.t.Helper()
+	if _, err := stream.Recv(); err != nil {
+		f.t.Fatal(err)
+	}
+	return stream
+}
+
+func (f *failoverRig) ended(stream testxds.DeltaStream, reason string) {
+	f.t.Helper()
+	if r, err := stream.Recv(); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), reason) {
+		f.t.Fatalf("got %v and %v, want unavailable with %q", r, err, reason)
+	}
+}
+
+func TestFailover_LeavesAServerThatCannotCommit(t *testing.T) {
+	f := newFailoverRig(t)
+	own, guest := f.served(f.open(failoverHello("dc1"))), f.served(f.open(failoverHello("dc2")))
+	f.stalled.Store(true)
+	f.ended(own, "cannot commit")
+	f.ended(guest, "cannot commit")
+	f.served(f.open(testxds.Hello(nil))) // it has only this region
+	for range 2 {
+		f.ended(f.open(failoverHello("dc2")), "cannot commit")
+		f.ended(f.open(failoverHello("dc1"), holding(resources.Listener, "l")), "cannot commit")
+	}
+	// A proxy without a configuration is accepted after it has tried the other regions.
+	f.ended(f.open(failoverHello("dc1")), "cannot commit")
+	f.served(f.open(failoverHello("dc1"), &discoveryv3.DeltaDiscoveryRequest{TypeUrl: resources.Listener.URL()}))
+}
+
+func TestFailover_GuestKeepsWhatTheRegionLacks(t *testing.T) {
+	f := newFailoverRig(t)
+	f.ended(f.open(failoverHello("dc9")), "is not a peer")
+	f.ended(f.open(failoverHello("dc2", resources.MetadataRole, "mesh-gateway")), "stay in their region")
+	gateway := failoverHello("dc2", resources.MetadataGateway, "edge")
+	f.ended(f.open(gateway), "does not exist here")
+	f.registry.Gateway(t, testxds.HTTPSListener("tls", 443, &pb.ServedCertificate{Certificate: "shop"}))
+	f.ended(f.open(gateway), `certificate "shop"`)
+
+	guest := f.served(f.open(failoverHello("dc2")))
+	if from := f.Proxies()[0].GetGuestFrom(); from != "dc2" {
+		t.Errorf("the guest is from %q", from)
+	}
+	f.unshared.Store(true)
+	f.registry.DeleteRoute(t, "web")
+	f.ended(guest, "not fully shared")
+	f.ended(f.open(failoverHello("dc2")), "not fully shared")
+}
+
+func TestFailover_GuestReturnsToASteadyRegion(t *testing.T) {
+	f := &failoverRig{registry: newRegistry(t)}
+	f.registry.Peers(t, 1)
+	s, now := New(Config{Views: f.registry, Copies: f, Reaches: f}), time.Now()
+	s.failover.all = map[*stream]*failoverStream{}
+	for range returnsPerCheck + 1 {
+		st := &stream{done: make(chan error, 1)}
+		s.failover.all[st] = &failoverStream{stream: st, guest: &guest{region: "dc2", needs: make([]registry.NamespaceKey, 1)}}
+	}
+	for _, step := range []struct {
+		after             time.Duration
+		frozen, takenOver bool
+		want              int
+	}{{time.Hour, true, false, 0}, {time.Hour, false, true, 0}, {29 * time.Second, false, false, 0}, {time.Second, false, false, 50}} {
+		f.frozen.Store(step.frozen)
+		f.takenOver.Store(step.takenOver)
+		now = now.Add(step.after)
+		s.steerFailover(now)
+		ended := 0
+		for st := range s.failover.all {
+			ended += len(st.done)
+		}
+		if ended != step.want {
+			t.Fatalf("%+v: %d guests return", step, ended)
+		}
+	}
+}
+
+func TestFailover_EndpointsFollowTheOwnRegion(t *testing.T) {
+	f, m := newFailoverRig(t), ir.New("default", "dc1")
+	m.SetOrigin(dc2ID)
+	m.SetGuest(true)
+	expect := func(c registry.Changes, want string) {
+		t.Helper()
+		m.Step(f.registry.View(), f.Reach(), c)
+		m.PlanQueued(f.registry.View(), 10)
+		var regions []string
+		for _, tier := range m.Endpoints("web").Tiers {
+			regions = append(regions, tier.Localities[0].Region)
+		}
+		if got := strings.Join(regions, " "); got != want {
+			t.Errorf("got the tiers %q, want %q", got, want)
+		}
+	}
+	f.registry.ImportedFrom(t, 2, plan.MeshGatewayService, 8443) // a guest is behind it too
+	expect(registry.Changes{All: true}, "dc2 dc1")
+	f.frozen.Store(true)
+	expect(registry.Changes{}, "dc1 dc2")
+	f.registry.Register(t, plan.MeshGatewayService, 8444)
+	gateways := registry.ServiceOf("default", "default", plan.MeshGatewayService)
+	expect(registry.Changes{Services: map[registry.ServiceKey]struct{}{gateways: {}}}, "dc2")
+}
+
+func TestFailover_GuestKeepsItsIdentity(t *testing.T) {
+	ca, theirs := testxds.NewCA(t, "one.example", "dc1"), testxds.NewCA(t, "two.example", "dc2").Domain
+	theirs.Local, theirs.RegionID = false, dc2ID
+	ca.SetTrust(&workload.Trust{Authority: "1", Domains: []workload.Domain{ca.Domain, theirs}})
+	f := newFailoverRig(t, func(c *Config) { c.Authority = ca })
+	f.registry.Put(t, registry.RegionRecordKey([16]byte{2}), 2, &pb.Region{Name: "dc2", Mesh: &pb.MeshTrust{Domains: []*pb.TrustDomain{{}}}})
+	f.registry.Gateway(t, &pb.GatewayListener{Name: "web", Port: 80})
+
+	sidecar := failoverHello("dc2", resources.MetadataRole, "sidecar", resources.MetadataService, "web")
+	f.ended(f.open(sidecar, holding(resources.Endpoint, "web"), holding(resources.Secret, "other")), "can issue its workload certificate")
+	gateway := failoverHello("dc2", resources.MetadataRole, resources.BuiltinRole, resources.MetadataGateway, "edge")
+	f.served(f.open(gateway, holding(resources.Secret, resources.WorkloadSecret)))
+	f.served(f.open(gateway, holding(resources.Secret, "other")))
+	all := f.Proxies()
+	if !strings.HasPrefix(all[0].GetIdentity(), "spiffe://two.example/") || all[1].GetIdentity() != "" || f.stats.certificates.Load() > 0 {
+		t.Errorf("%d certificates were issued to %v", f.stats.certificates.Load(), all)
+	}
+}
+
+func TestFailover_NamesOfASharedToken(t *testing.T) {
+	r := newRegistry(t)
+	expect := func(name, guestFrom, want string) {
+		t.Helper()
+		c := &client{role: ir.RoleEdge, gateway: "edge", namespace: registry.NamespaceOf("", ""), dialect: resources.Dialect{Origin: guestFrom}}
+		if guestFrom != "" {
+			c.guest = &guest{}
+		}
+		p := &access.Principal{Name: name, Identity: &pb.Identity{Shared: &pb.SharedToken{Origin: dc2ID}}}
+		if got := otherTokenName(r.View(), p, c); got != want {
+			t.Errorf("%s as a guest from %q: got %q, want %q", name, guestFrom, got, want)
+		}
+	}
+	r.Gateway(t, &pb.GatewayListener{Name: "web", Port: 80})
+	expect("token:e", "", "token:e@dc1")
+	expect("token:e@dc2", dc2ID, "token:e")
+	expect("token:e@dc2", "", "")
+	expect("token:e@dc2", "03", "")
+	r.Gateway(t, testxds.HTTPSListener("tls", 443, &pb.ServedCertificate{Certificate: "unshared"}))
+	expect("token:e@dc2", dc2ID, "")
+}
+
+func TestFailover_Dependencies(t *testing.T) {
+	r := newRegistry(t)
+	r.Tenants(t)
+	r.AddNamespace(t, 1, "pay", 3)
+	r.Peers(t, 1)
+	expect := func(want string) {
+		t.Helper()
+		needs, err := guests.Proxy{Region: [16]byte{2}, Namespace: registry.NamespaceOf("", "blog")}.Needs(r.View())
+		var names []string
+		for _, in := range needs {
+			names = append(names, in.Namespace)
+		}
+		published := guests.SelfContained(r.View(), func(tenant, namespace uint32) bool { return tenant == 1 && namespace == 2 })
+		if got := fmt.Sprintf("needs %v, publishes %v", names, published); err != nil || got != want {
+			t.Errorf("got %q and %v, want %q", got, err, want)
+		}
+	}
+	expect("needs [blog default], publishes [default]")
+	r.Put(t, registry.RegionRecordKey([16]byte{2}), 2, &pb.Region{Name: "dc2", SelfContainedTenants: []string{"default"}})
+	expect("needs [blog], publishes [default]")
+	r.Resource(t, `route {name: "pay" namespace: "blog" hosts: "*" backends {service: "pay" namespace: "pay" weight: 1}}`)
+	expect("needs [blog pay], publishes [default]")
+	r.Resource(t, `access {name: "all" target {kind: TENANT} allow {clients: "10.0.0.0/8"}}`)
+	expect("needs [blog default pay], publishes []")
+}
