@@ -52,6 +52,8 @@ type Server struct {
 	// previewing holds a token while a preview runs.
 	previewing chan struct{}
 	publishing atomic.Bool
+	// leftBehind is set while this server cannot commit, but another one of its region can.
+	leftBehind atomic.Bool
 	published  chan struct{}
 	control    [2][]byte // encoded field control_plane, for state of the world and delta
 

@@ -68,7 +68,7 @@ func (s *Server) HandleLoad(context.Context, string, []byte) ([]byte, error) {
 	s.mu.Lock()
 	load, closed := balance.Load{Streams: len(s.streams), Limit: s.limits.Streams, Started: s.started.UnixNano()}, s.closed
 	s.mu.Unlock()
-	if closed || !s.synced() || !s.publisher.ready() || s.cfg.Leaderless != nil && s.cfg.Leaderless() > 0 {
+	if closed || !s.synced() || !s.publisher.ready() || !s.canCommit() || s.cfg.Leaderless != nil && s.cfg.Leaderless() > 0 {
 		return nil, errNotReady()
 	}
 	return json.Marshal(load)
@@ -93,7 +93,7 @@ func (s *Server) rebalance(ctx context.Context) {
 	planner := balance.NewPlanner(s.cfg.Node)
 	for lifecycle.Sleep(ctx, s.limits.Rebalance); ctx.Err() == nil; lifecycle.Sleep(ctx, s.limits.Rebalance) {
 		s.moved.expire(time.Now())
-		if s.streamCount() == 0 {
+		if s.evacuate(ctx) || s.streamCount() == 0 {
 			continue
 		}
 		before := planner.GaveUp()
@@ -102,6 +102,20 @@ func (s *Server) rebalance(ctx context.Context) {
 			s.log.Warn("xds: this node has more than its share of the streams, but moving them does not help; check that the bootstraps of proxies list all nodes")
 		}
 	}
+}
+
+// evacuate sends the proxies to the other nodes if only this one cannot commit, for example because its disk has stalled.
+// It reports whether that is the case.
+func (s *Server) evacuate(ctx context.Context) bool {
+	behind := !s.canCommit() && len(s.loads(ctx)) > 0 && !s.canCommit()
+	if before := s.leftBehind.Swap(behind); behind {
+		for _, st := range s.snapshot() {
+			if st.delta && (!before || time.Since(st.connected) >= startGrace) {
+				st.end(errNotCurrent)
+			}
+		}
+	}
+	return behind
 }
 
 // moveAway ends up to n streams, chosen at random.

@@ -92,13 +92,16 @@ func (f *failoverStreams) guests() []*failoverStream {
 }
 
 // isCurrent reports whether this server has the newest state of its region, and keeps receiving changes.
-func (s *Server) isCurrent() bool {
-	return !s.Recovering() && (s.cfg.CanCommit == nil || s.cfg.CanCommit())
-}
+func (s *Server) isCurrent() bool { return !s.Recovering() && s.canCommit() }
+
+func (s *Server) canCommit() bool { return s.cfg.CanCommit == nil || s.cfg.CanCommit() }
 
 // admitFailover decides whether to serve a client that lists several regions.
 func (st *stream) admitFailover(n *corev3.Node, c *client) error {
 	if metadata(n, resources.MetadataFailover) != "true" {
+		if st.delta && st.server.leftBehind.Load() && !st.isLastResort(c) {
+			return errNotCurrent
+		}
 		return nil
 	}
 	s, region := st.server, strings.ToLower(n.GetLocality().GetRegion())

@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -119,6 +120,25 @@ func TestFailover_LeavesAServerThatCannotCommit(t *testing.T) {
 	// A proxy without a configuration is accepted after it has tried the other regions.
 	f.ended(f.open(failoverHello("dc1")), "cannot commit")
 	f.served(f.open(failoverHello("dc1"), &discoveryv3.DeltaDiscoveryRequest{TypeUrl: resources.Listener.URL()}))
+}
+
+// readyNode is another node of the region, which can commit.
+type readyNode struct{}
+
+func (readyNode) Alive() []string { return []string{"n2"} }
+
+func (readyNode) Call(context.Context, string, uint8, []byte) ([]byte, error) {
+	return []byte("{}"), nil
+}
+
+func TestFailover_LeavesTheOnlyStalledServerOfItsRegion(t *testing.T) {
+	f := newFailoverRig(t, func(c *Config) { c.Nodes, c.Limits.Rebalance = readyNode{}, 10*time.Millisecond })
+	hello := testxds.Hello(nil)
+	stream := f.served(f.open(hello))
+	f.stalled.Store(true)
+	f.ended(stream, "cannot commit")
+	hello.InitialResourceVersions = map[string]string{"web": "1"}
+	f.ended(f.open(hello), "cannot commit")
 }
 
 func TestFailover_GuestKeepsWhatTheRegionLacks(t *testing.T) {

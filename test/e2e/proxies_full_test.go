@@ -2,16 +2,12 @@
 
 package e2e
 
-import (
-	"testing"
-
-	"supercluster/internal/testutil/testxds"
-)
+import "testing"
 
 // Both engines move to dc2, receive a route there, and return without a failed request. A third proxy starts meanwhile.
 func TestProxiesOutliveTheirRegion(t *testing.T) {
-	run(t, "dev --regions 2", "set +x\nenvoy='"+testxds.EnvoyBinary(t)+`'
-export PATH="$PWD/bin:$PATH"
+	run(t, "dev --regions 2", `set +x
+export PATH="$PWD/bin:$PWD/.tools/bin:$PATH"
 dc1=127.0.0.1:8502 dc2=127.0.0.1:8512
 proxy() { exec supercluster proxy run "$@" --server dc1=$dc1,dc2=$dc2; }
 connected() { until [ "$(supercluster proxy ls --server $1 | grep -c '^edge-')" = $2 ]; do sleep 0.5; done; }
@@ -21,7 +17,7 @@ python3 -m http.server 9001 -b 127.0.0.1 -d bin 2> /dev/null &
 supercluster service register web --address 127.0.0.1 --port 9001
 supercluster route put old --host old --service web
 proxy edge-1 --listen 127.0.0.1:10000 --engine builtin &
-proxy edge-2 --listen 127.0.0.1:10001 --envoy "$envoy" &
+proxy edge-2 --listen 127.0.0.1:10001 &
 serves old 10000; serves old 10001; connected $dc1 2
 until supercluster lookup web --server $dc2 | grep 9001; do sleep 0.5; done
 while sleep 0.1; do
@@ -32,7 +28,7 @@ supercluster dev kill-region dc1
 SECONDS=0; connected $dc2 2
 [ $SECONDS -le 15 ] && echo "switched in time"
 supercluster proxy status --server $dc2
-proxy edge-3 --listen 127.0.0.1:9002 --envoy "$envoy" &
+proxy edge-3 --listen 127.0.0.1:9002 &
 supercluster region adopt dc1 --force --server $dc2
 supercluster route put new --host new --service web --server $dc2
 for port in 10000 10001 9002; do serves new $port; done
