@@ -112,7 +112,7 @@ func TestDrain_ErrorsAndCapacity(t *testing.T) {
 		}
 		return r.GetServices()[0]
 	}
-	if row := stopped("region drain dc1 --over 3m", "paused"); row.GetAfter() == 0 || row.GetResponsesBefore().GetErrors() > 0 {
+	if row := stopped("region drain dc1 --over 3m", "paused"); row.GetAfter() != 1 || row.GetResponsesBefore().GetErrors() > 0 {
 		t.Error(row)
 	}
 	dc2.do("region undrain dc1")

@@ -47,7 +47,7 @@ func (c *Controller) part(ctx context.Context, v *registry.View, q *pb.DrainQues
 		return nil, err
 	}
 	switch d := first(registry.DrainsOf(v), func(d *pb.Drain) bool { return d.GetId() == q.GetId() }); {
-	case d.GetPercent() > 0 && !d.GetReplaced(), d != nil && report.GetDrain() == nil:
+	case (d.GetPercent() > 0 || d.GetPausedBy() != "" && d.GetEnds() == nil) && !d.GetReplaced(), d != nil && report.GetDrain() == nil:
 		c.refresh(v, d, report)
 	case report.GetDrain() == nil:
 		return nil, fault.New(fault.NotFound, "drain %q not found", q.GetId()).WithHint("`supercluster region drains` lists the drains")

@@ -24,6 +24,8 @@ const (
 	maxSkew = 5 * time.Minute
 	// zoneDelay lets the mesh gateways of a region drain a zone before their callers reconnect.
 	zoneDelay = 2 * time.Second
+	// verifyFor is how long the last step can be undone. It includes noticeTime, in which a pause reaches the other members.
+	verifyFor, noticeTime = 15 * time.Second, 2 * time.Second
 	// maxPerAuthor bounds the running and the finished orders of one region, and maxPublished those in a document.
 	maxPerAuthor, maxPublished = 16, 64
 )
@@ -52,9 +54,20 @@ func finished(d *pb.Drain, now time.Time) bool {
 	return d.GetPercent() == 0 && (d.GetUndrain() || expired(d, now) || d.GetEnds() != nil && d.GetPausedBy() != "")
 }
 
-// canPause reports whether errors stop a drain. A complete one stays, because its place may be out of service.
-func canPause(d *pb.Drain, now time.Time) bool {
-	return !d.GetUndrain() && d.GetPausedBy() == "" && !expired(d, now) && (d.GetPercent() < 100 && d.GetOver() != nil || d.GetEnds() != nil)
+// verifying reports whether it is too early to tell that the last step of a drain causes no errors.
+func verifying(d *pb.Drain, now time.Time) bool {
+	return d.GetVerify() && now.Sub(d.GetIssued().AsTime()) < d.GetOver().AsDuration()+verifyFor
+}
+
+// canGoBack reports whether errors undo steps of a drain. A complete one stays, because its place may be out of service.
+func canGoBack(d *pb.Drain, now time.Time) bool {
+	switch {
+	case d.GetUndrain(), expired(d, now), d.GetPausedBy() != "" && d.GetPercent() == 0:
+		return false
+	case d.GetEnds() != nil:
+		return d.GetPausedBy() == ""
+	}
+	return d.GetPercent() < 100 && (d.GetOver() != nil || d.GetPausedBy() != "") || verifying(d, now)
 }
 
 // percentAt returns the step of an order. The first one is at its start, and the last at the end of `over`.
@@ -163,7 +176,7 @@ func inForce(v *registry.View, all []*pb.Drain, now time.Time) (next []*pb.Drain
 	return next
 }
 
-// follow adds the orders of a member, and takes over its pauses. It also accepts that member's copies of the orders
+// follow adds the orders of a member, and goes back when it does. It also accepts that member's copies of the orders
 // that this region has lost in a restore, and of the undrains of former members. Those count as the member's own.
 func (m member) follow(all []*pb.Drain, self string, former func(string) bool, now time.Time) []*pb.Drain {
 	id, theirs := idOf(m.RegionView), m.Region.GetDrains()
@@ -181,11 +194,17 @@ func (m member) follow(all []*pb.Drain, self string, former func(string) bool, n
 			all = append(all, &pb.Drain{
 				Id: d.GetId(), Region: d.GetRegion(), Zone: d.GetZone(), Undrain: d.GetUndrain(), Author: id, Principal: d.GetPrincipal(),
 				Issued: d.GetIssued(), Over: d.GetOver(), Ends: d.GetEnds(), FromPercent: from, Percent: from, PausedBy: d.GetPausedBy(),
+				Verify: d.GetVerify(),
 			})
 		}
-		if known := find(all, d); known != nil && d.GetPausedBy() == id && known.GetPausedBy() == "" && !known.GetUndrain() {
-			known.PausedBy = id
+		known := find(all, d)
+		if known == nil || known.GetUndrain() || d.GetPausedBy() == "" || d.GetPausedBy() != id && known.GetPausedBy() == "" {
+			continue
 		}
+		if canGoBack(known, now) {
+			known.Percent = min(known.GetPercent(), d.GetPercent())
+		}
+		known.PausedBy = cmp.Or(known.GetPausedBy(), id)
 	}
 	for _, d := range all {
 		if d.GetAuthor() == id {

@@ -147,7 +147,8 @@ func TestCount_ComparesWithEarlierErrors(t *testing.T) {
 		rose           bool
 	}{{0, 1, "", false}, {0, 5, "", true}, {20, 24, "", false}, {20, 35, "", true}, {0, 50, "it has nowhere to go", false}} {
 		row := &pb.DrainedService{Name: "web", Kept: c.kept, ResponsesBefore: &pb.ResponseSummary{Responses: 100, Errors: c.before}}
-		w := watch{report: &pb.DrainReport{Services: []*pb.DrainedService{row}}, excess: map[registry.ServiceKey]float64{}}
+		w := newWatch(time.Time{})
+		w.report.Services = []*pb.DrainedService{row}
 		rose := w.count(sample{responses: map[registry.ServiceKey]*pb.ResponseSummary{serviceOf(row): {Responses: 100, Errors: c.during}}}, time.Minute)
 		if (rose != nil) != c.rose || row.GetResponsesDuring().GetErrors() != 60*c.during {
 			t.Errorf("%+v: got %v", c, row)

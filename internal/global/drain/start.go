@@ -55,6 +55,7 @@ func (c *Controller) Start(ctx context.Context, req Request) (*pb.DrainReport, e
 		if err := overloads(d, report); err != nil {
 			return err
 		}
+		d.Verify = needsVerifying(v, d, report)
 		return c.step(ctx, proto.CloneOf(d))
 	}); err != nil {
 		return nil, err
@@ -62,12 +63,32 @@ func (c *Controller) Start(ctx context.Context, req Request) (*pb.DrainReport, e
 	return c.present(c.cfg.Views.View(), d, report), nil
 }
 
-// overloads rejects a drain that does not fit, if it can neither yield to the load nor stop when errors rise.
+// needsVerifying reports whether the last step of a drain may have responses to evaluate. An immediate drain that
+// replaces a paused one is not verified, so that an operator can accept the errors.
+func needsVerifying(v *registry.View, d *pb.Drain, preview *pb.DrainReport) bool {
+	if d.GetUndrain() || d.GetEnds() != nil || d.GetFromPercent() == 100 || d.GetOver() == nil && pausedBefore(v, d) != nil {
+		return false
+	}
+	return d.GetOver().AsDuration() >= reportLag || slices.ContainsFunc(preview.GetServices(), func(row *pb.DrainedService) bool {
+		return row.GetRate() > 0 && row.GetAfter() < row.GetBefore()
+	})
+}
+
+// pausedBefore returns the paused drain that a new order replaces, or nil.
+func pausedBefore(v *registry.View, d *pb.Drain) *pb.Drain {
+	last := first(registry.DrainsOf(v), func(x *pb.Drain) bool { return plan.SamePlace(x, d) })
+	if last.GetPausedBy() == "" || last.GetEnds() != nil {
+		return nil
+	}
+	return last
+}
+
+// overloads rejects a drain that does not fit, if it can neither yield to the load nor approach it in steps.
 func overloads(d *pb.Drain, preview *pb.DrainReport) error {
 	row := first(preview.GetServices(), func(row *pb.DrainedService) bool {
 		return row.GetUtilization() > 1 && row.GetAfter() < row.GetBefore() && (row.GetFixed() || d.GetZone() != "")
 	})
-	if row == nil || d.GetUndrain() || canPause(d, time.Now()) {
+	if row == nil || d.GetUndrain() || d.GetEnds() != nil || d.GetOver() != nil && d.GetPercent() < 100 {
 		return nil
 	}
 	return fault.New(fault.Conflict, "the traffic of %s/%s/%s does not fit: it needs %.0f%% of the remaining capacity", row.GetTenant(), row.GetNamespace(), row.GetName(), 100*row.GetUtilization()).

@@ -59,7 +59,7 @@ func describe(v *registry.View, d *pb.Drain, members []member) *pb.Drain {
 		out.State = Undraining
 	case d.GetPausedBy() != "":
 		out.State = Paused
-	case d.GetPercent() == 100:
+	case d.GetPercent() == 100 && !verifying(d, time.Now()):
 		out.State = Drained
 	default:
 		out.State = Draining

@@ -31,7 +31,8 @@ func regionDrainCommand(a *cli.App) *cobra.Command {
 healthy. A service with nowhere else to go keeps its traffic, and is named. Traffic also returns while the remaining
 regions fail.
 
-A drain with --over pauses when errors rise; run the command again to continue. With --for, it is a rehearsal, which
+When errors rise, a drain goes back to its last good step and pauses. Run the command again to continue, or without
+--over to accept the errors. Verifying the last step takes 15s. With --for, it is a rehearsal, which
 ends by itself, or early when errors rise. ` + "`region drains`" + ` shows its report.`,
 		Example: "  supercluster region drain dc1 --dry-run\n  supercluster region drain dc1 --over 10m\n" +
 			"  supercluster region drain dc1 --zone a\n  supercluster region drain dc1 --for 10m",
@@ -106,7 +107,8 @@ func (r drainRun) run(ctx context.Context, req *pb.DrainRegionRequest, detach bo
 	switch d := report.GetDrain(); d.GetState() {
 	case drain.Paused:
 		return fault.New(fault.Conflict, "the drain is paused, because errors rose for the callers in region %s", d.GetPausedBy()).
-			WithHint("run the command again to continue, or `%s`", drain.Command("undrain", d))
+			WithHint("it is now at %d%%; fix the errors and continue with --over, accept them with `%s`, or run `%s`",
+				d.GetPercent(), drain.Command("drain", d), drain.Command("undrain", d))
 	case drain.Aborted:
 		return fault.New(fault.Conflict, "the rehearsal ended early, because errors rose for the callers in region %s", d.GetPausedBy())
 	}

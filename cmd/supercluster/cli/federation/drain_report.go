@@ -70,6 +70,8 @@ func drainText(d *pb.Drain) string {
 		return drain.Place(d) + " is not drained"
 	case d.GetState() == drain.Ended, d.GetState() == drain.Aborted:
 		return fmt.Sprintf("the %s of %s has ended", drainType(d), drain.Place(d))
+	case d.GetState() == drain.Draining && d.GetPercent() == 100:
+		return text + ", and is being checked for errors"
 	case d.GetEnds() != nil:
 		return text + " until " + cli.TimeText(d.GetEnds())
 	default:

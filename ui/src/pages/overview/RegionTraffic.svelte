@@ -26,7 +26,7 @@
     <strong>
       <Name value={drain.zone ? `Zone ${drain.zone} of ${drain.region}` : drain.region} /> is {drain.percent}% drained.
     </strong>
-    {#if drain.paused_by}The drain is paused, because errors rose.{:else if drain.ends}This is a rehearsal.{/if}
+    {#if drain.paused_by}Errors rose, so it is paused at its last good step.{:else if drain.ends}This is a rehearsal.{/if}
     For its report, run <code>supercluster region drains {drain.id}</code>.
   </p>
 {/each}

@@ -10,7 +10,7 @@ export async function readTraffic(): Promise<Traffic> {
     api.get<GetRegionTrafficResponse>("/region-traffic"),
     api.get<ListDrainsResponse>("/drains"),
   ]);
-  return { ...traffic, drains: drains.filter(({ percent }) => percent > 0) };
+  return { ...traffic, drains: drains.filter((d) => d.percent > 0 || (d.state === "paused" && !d.replaced)) };
 }
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 2 });
