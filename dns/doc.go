@@ -18,7 +18,8 @@
 //
 // A name without a region returns the endpoints of the plan: A and AAAA its first tier, SRV all tiers with their
 // priorities. A name with a region (its name, an alias or its id) returns only the endpoints in that region. The region
-// `global` returns all healthy endpoints, those in the nearest region first. An unknown region is NXDOMAIN.
+// `global` returns all healthy endpoints, those in the nearest region first. It omits frozen and unreachable regions
+// while others can serve. An unknown region is NXDOMAIN.
 //
 // If another region cannot be reached, the response has its imported data. To clients with EDNS, two kinds of responses are
 // marked as stale (RFC 8914): those with imported data that is old according to Config.Ages, and those with unhealthy
@@ -60,7 +61,7 @@
 //	I4 the response is SERVFAIL before the first view, and for Consul's names before SetCatalog, and only then
 //	I5 a cached record set is used only while the service (or what Result.Current checks), the order of regions and the
 //	   region in the name are unchanged
-//	I6 an unreachable region never makes a response an error or empty
+//	I6 an unreachable region never makes a response an error, and empty only if the name specifies it; see plan.Abandoned
 //	I7 a UDP response to a source outside Config.Trusted is at most three times as large as the query
 //
 // All functions are safe for concurrent use. Run may be called once.

@@ -62,3 +62,28 @@ func TestAnswers_LastKnownIsMarked(t *testing.T) {
 		t.Errorf("marked %v: %v", marked, got)
 	}
 }
+
+func TestRegions_FrozenAndLost(t *testing.T) {
+	r := newResponder(t, regions(t).View)
+	up, frozen := plan.RegionReach{}, plan.RegionReach{State: plan.StateSuspect, Staleness: 1}
+	lost := plan.RegionReach{State: plan.StateAway, Staleness: 1, Lost: true}
+	for _, c := range []struct {
+		dc3, dc2      plan.RegionReach
+		global, named string
+		srv           int
+	}{
+		{up, up, "10.2.1.1 10.3.1.1", "10.3.1.1", 2},
+		{frozen, up, "10.2.1.1", "10.3.1.1", 2},
+		{lost, up, "10.2.1.1", "", 1},
+		{lost, lost, "10.2.1.1 10.3.1.1", "10.3.1.1", 2},
+	} {
+		c.dc3.ID, c.dc2.ID = [16]byte{2}, [16]byte{3}
+		r.reach = func() *plan.Reach { return &plan.Reach{Regions: []plan.RegionReach{c.dc3, c.dc2}} }
+		global := addresses(ask(t, r, question("db.service.global.sc.internal.", mdns.TypeA), viaUDP))
+		named := addresses(ask(t, r, question("db.service.dc3.sc.internal.", mdns.TypeA), viaUDP))
+		srv := ask(t, r, question("db.service.global.sc.internal.", mdns.TypeSRV), viaUDP).Answer
+		if global != c.global || named != c.named || len(srv) != c.srv {
+			t.Errorf("%+v: got %q, %q and %v", c, global, named, srv)
+		}
+	}
+}

@@ -125,8 +125,11 @@ func (b builder) build(v *registry.View, reach *plan.Reach, sv *registry.Service
 		set.missing = true
 		return set
 	}
-	if s.group {
+	if s.group || set.region != nil && plan.Abandoned(v, reach, sv.Key, set.region) {
 		return set
+	}
+	if q.AllRegions {
+		p.Tiers = withoutOutranked(v, reach, p.Tiers, kind)
 	}
 	used := len(p.Tiers)
 	if kind == typeA || kind == typeAAAA || kind == typeCNAME {

@@ -1,6 +1,7 @@
 package consul
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -120,6 +121,10 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 			}
 			res, err = a.servers.Do(ctx, out)
 		}
+		if err == nil && reportsLostRegion(out.Path, res) {
+			a.cache.Delete(key)
+			return a.relay(res, nil)
+		}
 		if !fault.Is(err, fault.Unavailable) && (err != nil || !res.Unavailable() && (res.Status < http.StatusInternalServerError || !usable)) {
 			if cacheable && err == nil {
 				a.remember(key, res)
@@ -139,6 +144,12 @@ func (a *Agent) read(ctx context.Context, r *endpoint.Request, out upstream.Requ
 			return a.relay(nil, explain(ctx, ctx.Err()))
 		}
 	}
+}
+
+// reportsLostRegion reports whether a server withholds the instances of a region, which the cache must then not supply.
+func reportsLostRegion(path string, res *upstream.Response) bool {
+	return res.Status == http.StatusInternalServerError && bytes.HasPrefix(res.Body, []byte("No path to datacenter")) &&
+		(strings.HasPrefix(path, "/v1/health/") || strings.HasPrefix(path, "/v1/catalog/"))
 }
 
 // explain replaces the error of a read that the watchdog has ended.

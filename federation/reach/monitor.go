@@ -34,6 +34,8 @@ type Config struct {
 	Probe func(ctx context.Context, address string) (roundTrip time.Duration, err error)
 	// CanCommit reports whether writes on this node can commit. If it is nil, a linearizable read decides.
 	CanCommit func() bool
+	// TakenOverAt returns when a region was last taken over, or the zero time. It may be nil.
+	TakenOverAt func(region [16]byte) (time.Time, error)
 	// Ask calls a region on this node's link to it. Redial tries to connect at once if that link is down.
 	Ask    func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error)
 	Redial func(region [16]byte)
@@ -52,6 +54,7 @@ type Monitor struct {
 	judged   *plan.Reach         // now without its loads
 	failures map[[16]byte]string // error of the last probe of a region; empty if it succeeded
 	clocks   clocks
+	lost     [][16]byte
 	moved    chan struct{} // closed and replaced when Reach changes
 }
 
@@ -182,7 +185,7 @@ func (r *Monitor) SetLoads(loads plan.Loads) {
 
 func (r *Monitor) show(loads plan.Loads) {
 	next := *r.judged
-	next.Loads = loads
+	next.Regions, next.Loads = r.withLost(), loads
 	r.now.Store(&next)
 	close(r.moved)
 	r.moved = make(chan struct{})
@@ -223,6 +226,7 @@ func (r *Monitor) tell(last, next *plan.Reach) {
 func (r *Monitor) spread(ctx context.Context) error {
 	for ctx.Err() == nil {
 		changed := r.Changed()
+		r.findLost()
 		if leads, _ := r.here.Store.Leads(); leads {
 			r.tellNodes(ctx)
 		}

@@ -67,6 +67,7 @@ func (s *Syncer) compareAll(ctx context.Context) error {
 	if err := s.cfg.Servers.Call(ctx, r, nil, &checks); err != nil {
 		return err
 	}
+	checks = slices.DeleteFunc(checks, func(c *wire.Check) bool { return c.Type == wire.RoutingCheckType })
 	r.Path = "/v1/catalog/node/" + s.cfg.Node().Node
 	if err := s.cfg.Servers.Call(ctx, r, nil, &node); err != nil {
 		return err

@@ -26,6 +26,7 @@ import (
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/consulname"
+	"supercluster/registry/plan"
 )
 
 // Config holds the dependencies of a Catalog.
@@ -40,6 +41,9 @@ type Config struct {
 	Meter metric.Meter
 	// InRegion, if set, returns a caller as it acts on the data of a region.
 	InRegion func(*access.Principal, *registry.RegionView) *access.Principal
+	// Reach returns the state of the other regions, and ReachChanged a channel that is closed when it changes. Both can be nil.
+	Reach        func() *plan.Reach
+	ReachChanged func() <-chan struct{}
 }
 
 // Catalog serves the catalog of all namespaces and regions.
@@ -52,6 +56,9 @@ type Catalog struct {
 
 // New returns a catalog. It starts nothing.
 func New(cfg Config) (*Catalog, error) {
+	if cfg.Reach == nil {
+		cfg.Reach = func() *plan.Reach { return nil }
+	}
 	c := &Catalog{cfg: cfg, indexes: newIndexes(cfg.Follower), cache: newCache(cacheBytes)}
 	if err := c.measure(cfg.Meter); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the metrics of the Consul catalog")

@@ -117,9 +117,11 @@ func (x *indexes) advance(v *registry.View, c registry.Changes) {
 	members := !reset && (c.Nodes || c.Regions && !sameRegionNames(before, v))
 	var changed []uint64
 	if !reset {
+		report := func(t topic) { changed = append(changed, x.hash(t)) }
 		for key := range c.Services {
-			changedTopics(before, v, key, func(t topic) { changed = append(changed, x.hash(t)) })
+			changedTopics(before, v, key, report)
 		}
+		reroutedTopics(before, v, &c, report)
 		slices.Sort(changed)
 		changed = slices.Compact(changed)
 	}
@@ -130,17 +132,17 @@ func (x *indexes) advance(v *registry.View, c registry.Changes) {
 	close(x.advanced)
 	x.advanced = make(chan struct{})
 	if reset {
-		x.floor = v.At()
+		x.floor = clockOf(v)
 		clear(x.changes)
 	}
 	if reset || members {
-		x.members = v.At()
+		x.members = clockOf(v)
 		for _, w := range x.watches {
 			w.wake()
 		}
 	}
 	for _, hash := range changed {
-		x.changes[hash] = v.At()
+		x.changes[hash] = clockOf(v)
 		if w := x.watches[hash]; w != nil {
 			w.wake()
 		}
@@ -168,10 +170,10 @@ func (x *indexes) state(t topic, w *watch) topicState {
 	if !ok {
 		at = x.floor
 	}
-	s := topicState{view: x.view, index: at.Data, latest: x.view.At().Data, version: max(sum(at), sum(x.members))}
+	s := topicState{view: x.view, index: at.Data, latest: clockOf(x.view).Data, version: max(sum(at), sum(x.members))}
 	if t.showsServers() {
 		// Servers are in the system shard, and do not advance the data revision.
-		s.index, s.latest = s.version, sum(x.view.At())
+		s.index, s.latest = s.version, sum(clockOf(x.view))
 	}
 	s.index = max(s.index, 1)
 	if w != nil {
@@ -213,6 +215,14 @@ func (x *indexes) waiting() int64 {
 func (w *watch) wake() {
 	close(w.changed)
 	w.changed = make(chan struct{})
+}
+
+// clockOf returns the positions from which indexes are made. A drain changes responses, but is in the system shard, so
+// its revision is added to that of the data.
+func clockOf(v *registry.View) record.Positions {
+	at := v.At()
+	at.Data += registry.DrainRevision(v)
+	return at
 }
 
 // sum orders positions: both shards share one log, so every node passes through the same pairs.

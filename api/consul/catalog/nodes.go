@@ -166,7 +166,7 @@ func (r Reader) checksOn(n Node, hosted []*registry.InstanceView) []*wire.Check 
 	checks := append([]*wire.Check{}, n.Checks...)
 	for _, in := range hosted {
 		if level := r.viewer.of(in); level != hidden {
-			checks = append(checks, level.checks(convert.Checks(in, n.Node.Node))...)
+			checks = append(checks, level.checks(r.routing.mark(convert.Checks(in, n.Node.Node), in, n.Node.Node))...)
 		}
 	}
 	sortChecks(checks)
@@ -180,7 +180,7 @@ func (r Reader) hosted(key, name string) []*registry.InstanceView {
 	host, isHost := strings.CutPrefix(name, hostPrefix)
 	addr := addressOfNode(name)
 	if !isHost && !addr.IsValid() {
-		return hosted
+		return slices.DeleteFunc(hosted, r.routing.omits)
 	}
 	if !isHost {
 		host = addr.String()
@@ -190,7 +190,7 @@ func (r Reader) hosted(key, name string) []*registry.InstanceView {
 			hosted = append(hosted, in)
 		}
 	}
-	return hosted
+	return slices.DeleteFunc(hosted, r.routing.omits)
 }
 
 func (r Reader) recordedNode(record *registry.InstanceView) Node {

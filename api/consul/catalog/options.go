@@ -56,10 +56,14 @@ func (o *options) selects(e wire.ServiceEntry) bool {
 			return false
 		}
 	}
-	if o.passing && slices.ContainsFunc(e.Checks, func(c *wire.Check) bool { return c.Status != wire.Passing }) {
+	if o.passing && !isPassing(e) {
 		return false
 	}
 	return o.selectsNode(e.Node)
+}
+
+func isPassing(e wire.ServiceEntry) bool {
+	return !slices.ContainsFunc(e.Checks, func(c *wire.Check) bool { return c.Status != wire.Passing })
 }
 
 // entries selects and orders the instances of a service, in place.

@@ -28,8 +28,10 @@ type Reader struct {
 	region *registry.RegionView
 	// viewer is nil if everything is visible.
 	viewer *viewer
-	// avoided are the zones that Service omits.
+	// avoided are the zones that Service and Connect omit.
 	avoided []string
+	// routing is nil if instances are shown as they are registered.
+	routing *routing
 }
 
 // Read returns a reader that shows everything. datacenter is empty for this region. A namespace that
@@ -66,7 +68,7 @@ func (r Reader) ForCaller(req *endpoint.Request) Reader {
 	return r
 }
 
-// Avoiding returns a reader whose Service omits the instances in some zones.
+// Avoiding returns a reader whose Service and Connect omit the instances in some zones.
 func (r Reader) Avoiding(zones []string) Reader {
 	r.avoided = zones
 	return r
@@ -92,7 +94,7 @@ func (r Reader) Service(name string) []wire.ServiceEntry {
 	var instances []*registry.InstanceView
 	for _, in := range instancesOf(r.view, r.ns.Service(consulname.Service(name))) {
 		if in.Key.Scope == r.scope && in.Socket() == "" && strings.EqualFold(convert.ServiceName(in.Instance), name) &&
-			!slices.Contains(r.avoided, in.Instance.GetZone()) {
+			!slices.Contains(r.avoided, in.Instance.GetZone()) && !r.routing.omits(in) {
 			instances = append(instances, in)
 		}
 	}
@@ -108,7 +110,7 @@ func (r Reader) Service(name string) []wire.ServiceEntry {
 func (r Reader) Connect(name string) []wire.ServiceEntry {
 	var instances []*registry.InstanceView
 	for in := range r.instances() {
-		if target, ok := connectTarget(in.Instance); ok && strings.EqualFold(target, name) {
+		if target, ok := connectTarget(in.Instance); ok && strings.EqualFold(target, name) && !slices.Contains(r.avoided, in.Instance.GetZone()) {
 			instances = append(instances, in)
 		}
 	}
@@ -176,7 +178,7 @@ func (s tagSets) lists() map[string][]string {
 func (r Reader) instances() iter.Seq[*registry.InstanceView] {
 	return func(yield func(*registry.InstanceView) bool) {
 		for in := range r.view.Instances(r.ns.Tenant, r.ns.Namespace, registry.Filter{Scope: r.scope}) {
-			if in.Key.Service.Name != consulname.NodeService && in.Socket() == "" && !yield(in) {
+			if in.Key.Service.Name != consulname.NodeService && in.Socket() == "" && !r.routing.omits(in) && !yield(in) {
 				return
 			}
 		}
@@ -193,7 +195,7 @@ func (r Reader) entries(instances []*registry.InstanceView) []wire.ServiceEntry 
 			continue
 		}
 		node := r.NodeOf(in)
-		checks := append(node.Checks, level.checks(backups.checks(in, node.Node.Node))...)
+		checks := append(node.Checks, level.checks(r.routing.mark(backups.checks(in, node.Node.Node), in, node.Node.Node))...)
 		entries = append(entries, wire.ServiceEntry{Node: node.Node, Service: convert.Service(in), Checks: checks})
 	}
 	return entries

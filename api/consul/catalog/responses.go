@@ -51,7 +51,15 @@ func catalogEntries(find func(Reader, string) []wire.ServiceEntry) buildFunc {
 
 func healthEntries(find func(Reader, string) []wire.ServiceEntry) buildFunc {
 	return func(r Reader, req *endpoint.Request, o *options) (any, error) {
-		return endpoint.Filter(req, o.entries(find(r, req.Rest)))
+		selected, err := endpoint.Filter(req, o.entries(find(r, req.Rest)))
+		if err != nil || r.routing == nil || slices.ContainsFunc(selected, isPassing) {
+			return selected, err
+		}
+		// A drain yields if no other zone has what the request selects, such as a tag.
+		if all := find(r, req.Rest); undrain(all) {
+			return endpoint.Filter(req, o.entries(all))
+		}
+		return selected, nil
 	}
 }
 

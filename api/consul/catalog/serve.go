@@ -53,7 +53,7 @@ func (c *Catalog) serve(ctx context.Context, req *endpoint.Request, q *query) (e
 		}
 	}
 	if req.Index > 0 {
-		if err := c.block(ctx, req, q, t); err != nil {
+		if err := c.block(ctx, req, q, t, region); err != nil {
 			return endpoint.Response{}, err
 		}
 	}
@@ -63,6 +63,9 @@ func (c *Catalog) serve(ctx context.Context, req *endpoint.Request, q *query) (e
 		return endpoint.Response{}, err
 	}
 	state := c.indexes.state(t, nil)
+	if err := c.checkLost(state.view, t, region); err != nil {
+		return endpoint.Response{}, err
+	}
 	body, err := c.encode(state, req, q)
 	if err != nil {
 		return endpoint.Response{}, err
@@ -142,8 +145,8 @@ func (c *Catalog) replicaAge(region *registry.RegionView) (age time.Duration, kn
 	return source.GetAge().AsDuration(), source.GetAge() != nil
 }
 
-// block waits until the index of a topic exceeds that of the request, or the wait ends.
-func (c *Catalog) block(ctx context.Context, req *endpoint.Request, q *query, t topic) error {
+// block waits until the index of a topic exceeds that of the request, its region is lost, or the wait ends.
+func (c *Catalog) block(ctx context.Context, req *endpoint.Request, q *query, t topic, region *registry.RegionView) error {
 	w := c.indexes.watch(t)
 	defer c.indexes.release(w)
 	state := c.indexes.state(t, w)
@@ -158,7 +161,20 @@ func (c *Catalog) block(ctx context.Context, req *endpoint.Request, q *query, t 
 	timer := time.NewTimer(req.Wait)
 	defer timer.Stop()
 	for state.index <= req.Index {
+		var reachChanged <-chan struct{}
+		if !region.IsLocal() && c.cfg.ReachChanged != nil {
+			reachChanged = c.cfg.ReachChanged()
+		}
+		if err := c.checkLost(state.view, t, region); err != nil {
+			return err
+		}
+		var recheck <-chan time.Time
+		if c.cfg.Reach().Of(region.ID).Lost { // the topic does not change when another region starts to serve
+			recheck = time.After(time.Second)
+		}
 		select {
+		case <-reachChanged:
+		case <-recheck:
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-timer.C:
@@ -205,6 +221,7 @@ func (c *Catalog) encode(state topicState, req *endpoint.Request, q *query) (enc
 		if key.sight != (sight{instances: readable, nodes: readable}) {
 			r = limited
 		}
+		r.routing = routingOf(state.view)
 		value, err := q.build(r, req, &q.options)
 		if err != nil {
 			return encoded{}, err

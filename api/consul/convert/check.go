@@ -206,8 +206,15 @@ func Checks(in *registry.InstanceView, node string) []*wire.Check {
 
 // StandbyCheck returns the critical check that keeps clients from a backup instance while others serve.
 func StandbyCheck(in *registry.InstanceView, node string) *wire.Check {
-	c := CheckOf(in.Instance, &pb.Check{Id: "standby"}, &pb.CheckStatus{Output: "The instance is a backup, and other instances are healthy."}, node)
-	c.Name, c.Type, c.Indexes = "Standby", "", wire.Indexes{CreateIndex: in.CreateRevision, ModifyIndex: in.ModifyRevision}
+	c := RoutingCheck(in, node, "standby", "Standby", "The instance is a backup, and other instances are healthy.")
+	c.Type = ""
+	return c
+}
+
+// RoutingCheck returns a critical check that is not stored, and only keeps clients from an instance.
+func RoutingCheck(in *registry.InstanceView, node, id, name, output string) *wire.Check {
+	c := CheckOf(in.Instance, &pb.Check{Id: id}, &pb.CheckStatus{Output: output}, node)
+	c.Name, c.Type, c.Indexes = name, wire.RoutingCheckType, wire.Indexes{CreateIndex: in.CreateRevision, ModifyIndex: in.ModifyRevision}
 	c.Partition, c.Namespace = tenancy(in)
 	return c
 }

@@ -19,6 +19,7 @@ import (
 	"supercluster/dns"
 	"supercluster/registry"
 	"supercluster/registry/consulname"
+	"supercluster/registry/plan"
 )
 
 // serverService is the service that the servers offer.
@@ -40,14 +41,15 @@ func (n *Names) Lookup(v *registry.View, l *dns.Lookup) dns.Result {
 	if l.Client.Principal != nil {
 		reader = reader.For(l.Client.Principal)
 	}
-	if (l.Kind == dns.LookupService || l.Kind == dns.LookupConnect) && !query.Allowed(v, l.Namespace, l.Name, l.Region) {
-		return res
+	if l.Kind == dns.LookupService || l.Kind == dns.LookupConnect {
+		key := l.Namespace.Service(consulname.Service(l.Name))
+		if !query.Allowed(v, l.Namespace, l.Name, l.Region) || plan.Abandoned(v, l.Reach, key, l.Region) {
+			return res
+		}
+		reader = avoidDrained(v, reader, l)
 	}
 	switch l.Kind {
 	case dns.LookupService:
-		if _, zones := query.Emptied(v, l.Reach, l.Namespace, l.Name, l.Region); zones != nil && len(serving(reader.Avoiding(zones).Service(l.Name), l.Tag, l.Client.OnlyPassing)) > 0 {
-			reader = reader.Avoiding(zones)
-		}
 		entries := reader.Service(l.Name)
 		if res.Targets = serving(entries, l.Tag, l.Client.OnlyPassing); len(entries) > 0 {
 			res.Current = sameService(v, l.Name, l.Namespace)
@@ -64,6 +66,19 @@ func (n *Names) Lookup(v *registry.View, l *dns.Lookup) dns.Result {
 		res.Targets = owner(v, reader, l)
 	}
 	return res
+}
+
+// avoidDrained returns a reader without the drained zones of a service, unless the lookup would then find nothing.
+func avoidDrained(v *registry.View, reader catalog.Reader, l *dns.Lookup) catalog.Reader {
+	find := catalog.Reader.Service
+	if l.Kind == dns.LookupConnect {
+		find = catalog.Reader.ConnectByName
+	}
+	_, zones := query.Emptied(v, l.Reach, l.Namespace, l.Name, l.Region)
+	if zones != nil && len(serving(find(reader.Avoiding(zones), l.Name), l.Tag, l.Client.OnlyPassing)) > 0 {
+		return reader.Avoiding(zones)
+	}
+	return reader
 }
 
 func (n *Names) execute(v *registry.View, l *dns.Lookup, res *dns.Result) {

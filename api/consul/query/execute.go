@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"supercluster/api/consul/catalog"
 	"supercluster/api/consul/wire"
 	"supercluster/registry"
 	"supercluster/registry/access"
@@ -147,18 +148,22 @@ func (q *Queries) try(v *registry.View, s *Selector, x *Execution, at place, res
 	if !Allowed(v, res.Namespace, s.Service, at.region) {
 		return
 	}
+	if at.region.Alias == x.Region.Alias && plan.Abandoned(v, x.Reach, res.Namespace.Service(consulname.Service(s.Service)), at.region) {
+		return
+	}
 	reader := q.cfg.Catalog.ReadRegion(v, res.Namespace, at.region)
 	if x.Principal != nil {
 		reader = reader.For(x.Principal)
 	}
-	if _, zones := Emptied(v, x.Reach, res.Namespace, s.Service, at.region); zones != nil && slices.ContainsFunc(reader.Avoiding(zones).Service(s.Service), s.selects) {
+	find := catalog.Reader.Service
+	if s.Connect || x.Connect {
+		find = catalog.Reader.Connect
+	}
+	_, zones := Emptied(v, x.Reach, res.Namespace, s.Service, at.region)
+	if zones != nil && slices.ContainsFunc(find(reader.Avoiding(zones), s.Service), s.selects) {
 		reader = reader.Avoiding(zones)
 	}
-	find := reader.Service
-	if s.Connect || x.Connect {
-		find = reader.Connect
-	}
-	for _, e := range find(s.Service) {
+	for _, e := range find(reader, s.Service) {
 		if s.selects(e) {
 			res.Entries = append(res.Entries, e)
 		}

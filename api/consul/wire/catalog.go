@@ -201,3 +201,6 @@ type Deregistration struct {
 	Namespace  string `json:",omitempty"`
 	Partition  string `json:",omitempty"`
 }
+
+// RoutingCheckType is the type of the checks that show a drain or a residency rule. Nobody has registered them.
+const RoutingCheckType = "routing"

@@ -1,0 +1,18 @@
+package adoption
+
+import "time"
+
+// TakenOverAt returns when a placement of a region was last taken over, or the zero time.
+func (a *Adopter) TakenOverAt(region [16]byte) (last time.Time, err error) {
+	err = a.eachSpace(func(s *space) error {
+		for _, p := range s.Placements {
+			for _, step := range s.current(p.Prefix).GetSteps() {
+				if at := time.Unix(0, step.GetTime()); isTakeover(step) && regionID(step.GetFrom()) == region && at.After(last) {
+					last = at
+				}
+			}
+		}
+		return nil
+	})
+	return last, err
+}
