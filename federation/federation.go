@@ -51,6 +51,8 @@ type Config struct {
 	View func() *registry.View
 	// Rates returns the requests per second that this node's clients send to each service. It requires View, and may be nil.
 	Rates func() map[registry.ServiceKey]float64
+	// LoadFile is where this node keeps the shares that were planned from those rates. It may be empty.
+	LoadFile string
 	// Now is the wall clock for invitations and reports; nil is time.Now. Ages and reachability use the monotonic clock.
 	Now    func() time.Time
 	Link   link.Config // without Self, Accept, Log and Meter
@@ -185,10 +187,14 @@ func (f *Federation) makeParts() (err error) {
 		return err
 	}
 	f.reach, err = reach.New(reach.Config{
-		Here: here, Peers: f.peers, Ages: f.progress.Ages, Probe: f.cfg.Probe, Ask: f.uplinks.Ask, Redial: f.uplinks.Redial,
+		TakenOverAt: f.adopter.TakenOverAt,
+		Here:        here, Peers: f.peers, Ages: f.progress.Ages, Probe: f.cfg.Probe, Ask: f.uplinks.Ask, Redial: f.uplinks.Redial,
 		CanCommit: f.cfg.CanCommit,
 	})
-	f.load = load.New(load.Config{Here: here, View: f.cfg.View, Rates: f.cfg.Rates, Reach: f.reach.Reach, Publish: f.reach.SetLoads, Ask: f.uplinks.Ask})
+	f.load = load.New(load.Config{
+		Here: here, View: f.cfg.View, Rates: f.cfg.Rates, Reach: f.reach.Reach, Publish: f.reach.SetLoads, Ask: f.uplinks.Ask,
+		File: f.cfg.LoadFile,
+	})
 	return err
 }
 

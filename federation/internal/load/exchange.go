@@ -21,7 +21,7 @@ import (
 const (
 	// every is the pause between two rounds, and the timeout of their calls.
 	every = time.Second
-	// expiry is the age at which the report of a region, and the shares of a leader, no longer count.
+	// expiry is the age at which the report of a region no longer counts.
 	expiry = 15 * time.Second
 )
 
@@ -35,26 +35,36 @@ type Config struct {
 	// Publish receives each change of the shares.
 	Publish func(plan.Loads)
 	Ask     func(ctx context.Context, region [16]byte, method rpc.Method, payload []byte) ([]byte, error)
+	// File keeps the last result across restarts. It may be empty.
+	File string
 }
 
 // Exchange is the part of one node.
 type Exchange struct {
-	cfg Config
+	cfg   Config
+	saved saved // only Run uses it
 
 	mu     sync.Mutex
 	loads  plan.Loads
-	report *pb.LoadReport // nil once it has expired
+	report *pb.LoadReport // nil if there is no result
 	at     time.Time
 }
 
-// New returns an Exchange that has no shares.
-func New(cfg Config) *Exchange { return &Exchange{cfg: cfg} }
+// New returns an Exchange that has published the saved shares, so that the first client of the node gets them.
+func New(cfg Config) *Exchange {
+	x := &Exchange{cfg: cfg}
+	if cfg.File != "" {
+		x.restore()
+	}
+	return x
+}
 
-// Run plans while this node leads, and otherwise lets the leader's last result expire, until ctx ends.
+// Run plans while this node leads, and saves the results, until ctx ends.
 func (x *Exchange) Run(ctx context.Context) error {
 	var current *term
 	var version registry.FailoverVersion
 	var needed bool
+	started := time.Now()
 	for x.cfg.Rates != nil && lifecycle.Sleep(ctx, every) {
 		v := x.cfg.View()
 		if v == nil {
@@ -73,9 +83,11 @@ func (x *Exchange) Run(ctx context.Context) error {
 				x.cfg.Here.Log.Warn("cannot plan the shares of regions from their load", "error", err)
 			}
 		}
-		if _, report, at := x.state(); report != nil && (!needed || time.Since(at) > expiry) {
+		// The view of a starting node may not have its policies yet.
+		if _, report, _ := x.state(); report != nil && !needed && time.Since(started) > warmUp {
 			x.set(nil, nil)
 		}
+		x.save()
 	}
 	return nil
 }
@@ -108,11 +120,7 @@ func (x *Exchange) Handle(payload []byte) ([]byte, error) {
 		return nil, fault.New(fault.Invalid, "a message about load is malformed")
 	}
 	if leads, _ := x.cfg.Here.Store.Leads(); !leads && told.GetReport() != nil {
-		loads := plan.Loads{}
-		for _, s := range told.GetServices() {
-			loads[keyOf(s)] = &plan.Load{Rate: s.GetRate(), Shares: s.GetShares(), Utilization: s.GetUtilization()}
-		}
-		x.set(loads, told.GetReport())
+		x.accept(told)
 	}
 	rates := x.cfg.Rates()
 	for _, k := range busiest(rates) {
@@ -131,8 +139,8 @@ func messageOf(k registry.ServiceKey, l *plan.Load) *pb.ServiceLoad {
 
 // Answer answers rpc.Load with the demand of the tenants that are linked with the caller.
 func (x *Exchange) Answer(tenants []uint32) ([]byte, error) {
-	_, report, _ := x.state()
-	if report == nil {
+	_, report, at := x.state()
+	if report == nil || time.Since(at) > expiry {
 		return nil, fault.New(fault.Unavailable, "this region does not know its load")
 	}
 	return local.Encode(&pb.LoadReport{Services: slices.DeleteFunc(slices.Clone(report.GetServices()), func(d *pb.ServiceDemand) bool {

@@ -3,6 +3,7 @@ package load
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -83,9 +84,9 @@ func TestExchange(t *testing.T) {
 			t.Errorf("the leader has the rate %g, the demands %v and the problem %+v", rate, demands, own)
 		}
 
-		began := time.Now()
-		if got := <-published; len(got) > 0 || time.Since(began) < expiry {
-			t.Errorf("after %s without a leader, the follower published %v", time.Since(began), got)
+		time.Sleep(2 * expiry)
+		if len(published) > 0 {
+			t.Errorf("without a leader, the follower published %v", <-published)
 		}
 		if _, err := follower.Answer(nil); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("an expired report: %v", err)
@@ -104,4 +105,33 @@ func TestBusiest_KeepsRoomForEachTenant(t *testing.T) {
 	if got := busiest(rates); len(got) != maxServices || !slices.Contains(got, web) || slices.Contains(got, registry.ServiceOf("large", "", "0")) {
 		t.Errorf("got %d services, the last of which is %v", len(got), got[len(got)-1])
 	}
+}
+
+func TestRestart_KeepsTheSharesUntilReportsArrive(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "shares")
+	bubble.Test(t, func(t *testing.T) {
+		var published plan.Loads
+		cfg := Config{File: file, Publish: func(l plan.Loads) { published = l }, Rates: func() map[registry.ServiceKey]float64 { return nil }}
+		x, report := New(cfg), &pb.LoadReport{Services: []*pb.ServiceDemand{{Service: 1, Tenant: 1, Rate: 20}}}
+		x.set(plan.Loads{web: {Rate: 20, Shares: map[uint32]float64{1: 0.4, 2: 0.6}}}, report)
+		x.save()
+
+		published = nil
+		leader := newTerm(New(cfg))
+		if answer, err := leader.Answer([]uint32{1}); len(answer) == 0 || published[web] == nil || published[web].Shares[1] != 0.4 {
+			t.Fatalf("after a restart: shares %v, demand %q, %v", published, answer, err)
+		}
+		time.Sleep(warmUp)
+		if !leader.holds(published) {
+			t.Error("it does not wait for the report of dc2")
+		}
+		leader.peers[2] = peerReport{}
+		if rate := leader.smoothed()[web]; leader.holds(published) || rate != 20 {
+			t.Errorf("while clients reconnect, it must plan with the earlier rate, and has %g", rate)
+		}
+		time.Sleep(reconnectWithin)
+		if rate := leader.smoothed()[web]; rate >= 20 {
+			t.Errorf("the rate stays at %g without clients", rate)
+		}
+	})
 }

@@ -38,6 +38,8 @@ type problem struct {
 	// The demand ignores drains, which every region applies to all demands. planned has its shares with them.
 	drained map[uint64]float64
 	planned []float64
+	// interrupted is set if a region with healthy instances is not an option, because it is not up.
+	interrupted bool
 }
 
 // plan returns the shares of a service, or nil if they depend on health alone.
@@ -54,6 +56,9 @@ func (p *planner) plan(rows state.Reader, k registry.ServiceKey, rate float64, c
 	p.report.Services = append(p.report.Services, &pb.ServiceDemand{
 		Service: serviceID(space.Tenant, k), Tenant: tenant, Rate: rate, Regions: own.Options, Shares: own.Shares, Fixed: own.Fixed,
 	})
+	if len(own.Options) == 1 && own.interrupted {
+		return current, nil // they apply again as soon as the other region is back
+	}
 	if own.Fixed || len(own.Options) == 1 {
 		return nil, nil
 	}
@@ -83,6 +88,7 @@ func (p *planner) problemOf(k registry.ServiceKey, rate float64) problem {
 			id, reports = self, true
 		}
 		own.drained[id] = r.Drained
+		own.interrupted = own.interrupted || r.Serving > 0 && (byHealth.Island || r.Reach.State != plan.StateUp)
 		// A region that does not report may be full, so it gets only what health gives it.
 		if own.capacity[id] = r.Capacity; r.Usable && r.Capacity > 0 && (reports || r.Share+r.Undrained > 0) {
 			own.Options, own.Shares, own.aliases = append(own.Options, id), append(own.Shares, r.Undrained), append(own.aliases, r.Alias)

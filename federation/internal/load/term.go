@@ -11,11 +11,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/federation/local"
 	"supercluster/federation/rpc"
 	"supercluster/internal/base/election"
 	"supercluster/internal/global/spill"
 	"supercluster/region/noderpc"
+	"supercluster/region/record"
 	"supercluster/region/state"
 	"supercluster/registry"
 	"supercluster/registry/plan"
@@ -30,13 +30,20 @@ const (
 	idle = 0.01
 	// warmUp is how long a new leader keeps the shares of the last one, while links and clients reconnect.
 	warmUp = 8 * time.Second
+	// reconnectWithin is how long it then waits for the reports that are still missing. Clients back off for up to 30 s.
+	reconnectWithin = 35 * time.Second
+	// reconnected is the part of a service's earlier rate from which its clients count as reporting again.
+	reconnected = 0.9
 )
 
 // term is what a node knows while it leads.
 type term struct {
 	*Exchange
-	holdUntil time.Time
-	rates     map[registry.ServiceKey]*spill.Rate
+	// inherited is when the term began with the result of an earlier one, or zero.
+	inherited time.Time
+	// awaited has the earlier rates of the services whose clients have not reported as much since.
+	awaited map[registry.ServiceKey]float64
+	rates   map[registry.ServiceKey]*spill.Rate
 
 	received sync.Mutex
 	nodes    map[string]nodeRates
@@ -55,10 +62,41 @@ type peerReport struct {
 
 func newTerm(x *Exchange) *term {
 	t := &term{Exchange: x, rates: map[registry.ServiceKey]*spill.Rate{}, nodes: map[string]nodeRates{}, peers: map[uint32]peerReport{}}
-	if _, report, _ := x.state(); report != nil {
-		t.holdUntil = time.Now().Add(warmUp)
+	if loads, report, _ := x.state(); report != nil {
+		t.inherited, t.awaited = time.Now(), map[registry.ServiceKey]float64{}
+		for k, l := range loads {
+			t.awaited[k] = l.Rate
+		}
 	}
 	return t
+}
+
+// holds reports whether a new leader still keeps the last shares. It also waits for the peers that they depend on.
+func (t *term) holds(current plan.Loads) bool {
+	if age := time.Since(t.inherited); age < warmUp || age > expiry {
+		return age < warmUp
+	}
+	for _, l := range current {
+		for alias, share := range l.Shares {
+			if _, reports := t.peers[alias]; share > 0 && alias != record.ScopeRegion && !reports {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// keepDemand adds the demand that this region reported before the term, for services whose clients may yet reconnect.
+func (t *term) keepDemand(report, last *pb.LoadReport) {
+	if time.Since(t.inherited) > reconnectWithin {
+		return
+	}
+	for _, d := range last.GetServices() {
+		same := func(x *pb.ServiceDemand) bool { return x.GetService() == d.GetService() }
+		if len(report.GetServices()) < maxServices && !slices.ContainsFunc(report.GetServices(), same) {
+			report.Services = append(report.Services, d)
+		}
+	}
 }
 
 func (t *term) round(ctx context.Context, v *registry.View) error {
@@ -66,7 +104,7 @@ func (t *term) round(ctx context.Context, v *registry.View) error {
 	if err := t.collect(ctx, v, current, last); err != nil {
 		return err
 	}
-	if time.Now().Before(t.holdUntil) {
+	if t.holds(current) {
 		t.set(maps.Clone(current), last)
 		return nil
 	}
@@ -84,6 +122,7 @@ func (t *term) round(ctx context.Context, v *registry.View) error {
 				next[k] = l
 			}
 		}
+		t.keepDemand(p.report, last)
 		t.set(next, p.report)
 		return nil
 	})
@@ -91,11 +130,7 @@ func (t *term) round(ctx context.Context, v *registry.View) error {
 
 // collect sends the last result to the other nodes, and gets their rates and the reports of the peers.
 func (t *term) collect(ctx context.Context, v *registry.View, loads plan.Loads, report *pb.LoadReport) error {
-	told := &pb.NodeLoad{Report: report}
-	for k, l := range loads {
-		told.Services = append(told.Services, messageOf(k, l))
-	}
-	payload, err := local.Encode(told)
+	payload, err := encodeResult(loads, report)
 	if err != nil {
 		return err
 	}
@@ -152,6 +187,10 @@ func (t *term) smoothed() map[registry.ServiceKey]float64 {
 			sum[keyOf(s)] += s.GetRate()
 		}
 	}
+	maps.DeleteFunc(t.awaited, func(k registry.ServiceKey, rate float64) bool {
+		return sum[k] >= reconnected*rate || time.Since(t.inherited) > reconnectWithin
+	})
+	maps.Copy(sum, t.awaited)
 	for k := range sum {
 		t.rates[k] = cmp.Or(t.rates[k], &spill.Rate{})
 	}
