@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -27,8 +28,9 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		Store: e.region, Node: e.config.Node, Addresses: e.federationAddresses, AddressOf: e.federationAddressOf,
 		ProbeAddresses: e.probeAddresses, Probe: e.askProbe(), CanCommit: e.region.CanCommit,
 		View: e.live.View, Rates: proxies.Rates, Forward: api.forwarded, SendOnce: !e.config.Federation.Copies,
+		LoadFile: filepath.Join(e.config.DataDir, "shares.v1"),
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
-			reporter := readiness.Reporter{Views: e.live, Nodes: e.region, Schedules: schedules, Federation: later.federation.Admin()}
+			reporter := readiness.Reporter{Views: e.live, Region: e.region, Schedules: schedules, Federation: later.federation.Admin()}
 			return reporter.ForPeer(ctx, tenants)
 		},
 		Drain: func(ctx context.Context, from [16]byte, question []byte) ([]byte, error) {

@@ -103,6 +103,6 @@ func (k clusterService) ownStatus() *pb.GetStatusResponse {
 
 func (api *API) readinessService() rpc.Service {
 	peers, _ := api.cfg.Federation.(readiness.Federation)
-	reporter := readiness.Reporter{Views: api.cfg.Views, Nodes: api.cfg.Region, Schedules: api.cfg.Schedules, Federation: peers}
+	reporter := readiness.Reporter{Views: api.cfg.Views, Region: api.cfg.Region, Schedules: api.cfg.Schedules, Federation: peers}
 	return (&readinessapi.Service{Reporter: reporter, AskLeader: api.askLeaderIfThere}).Describe()
 }

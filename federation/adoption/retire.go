@@ -3,7 +3,6 @@ package adoption
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -46,7 +45,7 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 			remaining, err = a.countRecords(record.Kinds(), secrets.leavesBehind)
 			counted = len(secrets.all)
 		}
-		progress.Remaining = remaining
+		progress.Remaining = withDependents(o, remaining)
 		if err := cmp.Or(err, a.checkRemaining(o, progress)); err != nil {
 			return err
 		}
@@ -61,21 +60,6 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 		}
 		return a.askToLeave(ctx, leaveRemove, o.Principal)
 	})
-}
-
-// checkRemaining fails if keys or secrets would be left behind without Force. A dry run reports it instead.
-func (a *Adopter) checkRemaining(o RegionOrder, progress *pb.MoveProgress) error {
-	var valuable []string
-	for _, n := range progress.GetRemaining() {
-		if n.GetKind() == record.KindKV.Name() || n.GetKind() == record.KindSecret.Name() {
-			valuable = append(valuable, fmt.Sprintf("%s: %d in %s/%s", n.GetKind(), n.GetCount(), n.GetTenant(), n.GetNamespace()))
-		}
-	}
-	if progress.RequiresForce = len(valuable) > 0 && !o.Force; !progress.GetRequiresForce() || o.DryRun {
-		return nil
-	}
-	return fault.New(fault.Conflict, "keys or secrets exist only in region %s (%s)", a.self(), strings.Join(valuable[:min(len(valuable), 5)], ", ")).
-		WithHint("add the new home to the regions of the secrets, or back up what you need and use --force; --dry-run lists all of them")
 }
 
 // moveAll checks the moves of all homes in a dry run. Otherwise it begins the next one.
@@ -205,6 +189,9 @@ var derived = []record.Kind{
 
 // existsOnlyHere reports whether the other regions lack a record, or stop showing it when this region leaves.
 func existsOnlyHere(rec *record.Record, federated bool) bool {
+	if c := (&pb.TLSCertificate{}); rec.Key.Kind == record.KindCertificate && proto.Unmarshal(rec.Value, c) == nil {
+		return c.GetOrigin() == "" && len(c.GetRegions()) == 0
+	}
 	return !slices.Contains(derived, rec.Key.Kind) && (rec.Key.Scope != record.ScopePlaced || !federated)
 }
 
@@ -219,7 +206,8 @@ func (a *Adopter) countRecords(kinds []record.Kind, selected func(rec *record.Re
 					n := &pb.RecordCount{Tenant: tenant.Key.Name, Namespace: ns.Key.Name, Kind: kinds[i].Name()}
 					err = state.EachRecord(r, in.records(kinds[i], kinds[i].Row().Scope, ""), 0, func(rec *record.Record) bool {
 						if selected(rec, federated) {
-							if n.Count++; kinds[i] == record.KindSecret && n.GetCount() <= maxNames {
+							n.Count++
+							if n.GetCount() <= maxNames {
 								n.Names = append(n.Names, rec.Key.Name)
 							}
 						}

@@ -97,6 +97,7 @@ func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest)
 	if o.Region, err = s.Region(ctx, "to", req.GetTo()); err != nil {
 		return nil, err
 	}
+	o.Inventory = newInventory(s.Views.View(), &c.Principal)
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
@@ -121,7 +122,8 @@ func (s *Service) authorizeRegion(ctx context.Context, name string) (id [16]byte
 // hideNames removes the names of the secrets that the caller may not list.
 func hideNames(c *core.Call, p *pb.MoveProgress) {
 	for _, n := range slices.Concat(p.GetRemaining(), p.GetSecrets(), p.GetPausedRotations()) {
-		if !c.Principal.Allows(core.On(access.VerbList, record.KindSecret, n.GetTenant(), n.GetNamespace(), "")) {
+		secrets := n.GetKind() == record.KindSecret.Name()
+		if secrets && !c.Principal.Allows(core.On(access.VerbList, record.KindSecret, n.GetTenant(), n.GetNamespace(), "")) {
 			n.Names = nil
 		}
 	}

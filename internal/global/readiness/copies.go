@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	pb "supercluster/api/gen/supercluster/v1"
-	"supercluster/registry"
 	"supercluster/registry/rbac"
 )
 
@@ -23,22 +22,3 @@ func certificateHasCopy(c *pb.TLSCertificate) bool {
 
 // tokenWorksElsewhere reports whether a token names other regions.
 func tokenWorksElsewhere(t *rbac.Token) bool { return len(t.GetRegions()) > 0 }
-
-// runsOnlyIn reports whether a service has instances in the region with an alias, and in no other.
-func runsOnlyIn(v *registry.View, s *registry.ServiceView, alias uint32) (runs bool) {
-	for _, in := range s.Instances {
-		if runs = in.Key.Scope == alias; !runs {
-			return false
-		}
-	}
-	for _, summary := range v.Summaries(s.Key) { // of regions whose instances may not be imported
-		for _, zone := range summary.Capacity.GetZones() {
-			if zone.GetInstances() > 0 {
-				if runs = summary.Alias == alias; !runs {
-					return false
-				}
-			}
-		}
-	}
-	return runs
-}

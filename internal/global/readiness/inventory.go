@@ -86,7 +86,7 @@ func (i inventory) services(alias uint32) *pb.RegionLoss {
 	loss := &pb.RegionLoss{}
 	for _, in := range i.namespaces() {
 		for s := range i.view.KnownServices(in.Tenant, in.Namespace) {
-			if !s.HoldsNodes() && runsOnlyIn(i.view, s, alias) {
+			if presenceOf(i.view, s).needs(alias) {
 				i.add(loss, record.KindService, in, s.Key.Name)
 			}
 		}

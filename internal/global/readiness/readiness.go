@@ -18,6 +18,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/region/noderpc"
+	"supercluster/region/record"
 	"supercluster/registry"
 )
 
@@ -35,8 +36,9 @@ type Federation interface {
 
 // Reporter makes the reports of one node.
 type Reporter struct {
-	Views interface{ View() *registry.View }
-	Nodes interface {
+	Views  interface{ View() *registry.View }
+	Region interface {
+		Range(ctx context.Context, rng record.Range, revision uint64, level record.Level) (record.RangeResult, record.Freshness, error)
 		Call(ctx context.Context, node string, method uint8, payload []byte) ([]byte, error)
 	}
 	// Schedules is nil if no backup schedules run.
@@ -78,7 +80,7 @@ func (r Reporter) Report(ctx context.Context, mayName func(registry.Ref) bool) (
 		return nil, err
 	}
 	inv := inventory{v, func(uint32) bool { return true }, mayName, r.federated(linked)}
-	own := inv.own(time.Now())
+	own := r.own(ctx, inv)
 	own.Region, own.Local, own.Homes = v.CurrentName(), true, &pb.RegionLoss{}
 	all := []*pb.RegionReadiness{own}
 	if r.Federation == nil {
@@ -117,6 +119,7 @@ func (r Reporter) ask(ctx context.Context, region [16]byte, out *pb.RegionReadin
 	switch e, typed := fault.As(err); {
 	case err == nil:
 		out.Namespaces, out.Secrets, out.Certificates, out.Tokens = told.GetNamespaces(), told.GetSecrets(), told.GetCertificates(), told.GetTokens()
+		out.Keys, out.Other = told.GetKeys(), told.GetOther()
 		out.BackupAge, out.BackupError = told.GetBackupAge(), told.GetBackupError()
 		out.Services.Count = max(out.Services.Count, told.GetServices().GetCount()) // it may not export all of them
 	case fault.Is(err, fault.Unsupported):
@@ -131,7 +134,7 @@ func (r Reporter) ask(ctx context.Context, region [16]byte, out *pb.RegionReadin
 // ForPeer returns the report of this region for a peer with which some tenants are linked.
 func (r Reporter) ForPeer(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
 	linked := func(id uint32) bool { return id != 0 && slices.Contains(tenants, id) }
-	out := inventory{r.Views.View(), linked, func(registry.Ref) bool { return false }, r.federated(tenants)}.own(time.Now())
+	out := r.own(ctx, inventory{r.Views.View(), linked, func(registry.Ref) bool { return false }, r.federated(tenants)})
 	r.addBackup(ctx, out)
 	return out
 }
@@ -147,7 +150,7 @@ func (r Reporter) addBackup(ctx context.Context, out *pb.RegionReadiness) {
 	for i, n := range nodes {
 		calls.Go(func() {
 			survey := &pb.NodeSurvey{}
-			if body, err := r.Nodes.Call(ctx, n.GetName(), noderpc.Survey, nil); err == nil && proto.Unmarshal(body, survey) == nil {
+			if body, err := r.Region.Call(ctx, n.GetName(), noderpc.Survey, nil); err == nil && proto.Unmarshal(body, survey) == nil {
 				surveys[i] = survey
 			}
 		})

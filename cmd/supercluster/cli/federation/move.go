@@ -68,13 +68,14 @@ func (o *operation) run() error {
 }
 
 func (o *operation) confirm(plan *pb.MoveProgress) error {
-	if *o.yes || !o.a.Interactive() {
+	asks := !*o.yes && o.a.Interactive()
+	if !asks && !plan.GetRequiresForce() {
 		return nil
 	}
 	var t cli.Table
 	o.table(&t, plan, false)
-	if err := o.a.ReportingOnStderr().WriteTable(&t); err != nil {
-		return err
+	if err := o.a.ReportingOnStderr().WriteTable(&t); err != nil || !asks {
+		return err // without a question, the server rejects the change and gives its reason
 	}
 	if plan.GetRequiresForce() {
 		return fault.New(fault.Conflict, "the change requires --force; nothing was changed")

@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,9 @@ import (
 // shownLosses is the number of names that the table shows for one category.
 const shownLosses = 10
 
+// backupColumn is the position of the age of the backup. Scripts rely on it, so further categories follow it.
+const backupColumn = 7
+
 var lossColumns = []struct {
 	header, text string
 	of           func(*pb.RegionReadiness) *pb.RegionLoss
@@ -24,13 +28,16 @@ var lossColumns = []struct {
 	{"CERTIFICATES", "certificates without a copy", (*pb.RegionReadiness).GetCertificates},
 	{"TOKENS", "tokens that work nowhere else", (*pb.RegionReadiness).GetTokens},
 	{"SERVICES", "services that run nowhere else", (*pb.RegionReadiness).GetServices},
+	{"KEYS", "keys, which are never replicated", (*pb.RegionReadiness).GetKeys},
+	{"OTHER", "other records that are never replicated", (*pb.RegionReadiness).GetOther},
 }
 
 func readinessCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "readiness", Short: "Show what the loss of each region would cost",
 		Long: `Show what the loss of each region would cost: its homes, its namespaces that are not federated, secrets and certificates
-without a copy, tokens that work nowhere else, services that run nowhere else, and the age of its last backup.
+without a copy, tokens that work nowhere else, services without a healthy instance elsewhere, the age of its last backup,
+and its keys and other records that are never replicated.
 
 A peer reports only counts, and only for the tenants that it has linked with this region. Run the command in that region
 for its full report. A question mark means that the region could not be asked.`,
@@ -46,7 +53,7 @@ for its full report. A question mark means that the region could not be asked.`,
 			for _, column := range lossColumns {
 				t.Header = append(t.Header, column.header)
 			}
-			t.Header = append(t.Header, "BACKUP AGE")
+			t.Header = slices.Insert(t.Header, backupColumn, "BACKUP AGE")
 			for _, r := range resp.GetRegions() {
 				addReadiness(t, r)
 			}
@@ -82,7 +89,7 @@ func addReadiness(t *cli.Table, r *pb.RegionReadiness) {
 	if r.GetBackupError() != "" {
 		t.Note("%s may have a newer backup: %s", r.GetRegion(), r.GetBackupError())
 	}
-	t.Add(append(row, backup)...)
+	t.Add(slices.Insert(row, backupColumn, backup)...)
 }
 
 func lossNames(loss *pb.RegionLoss) string {

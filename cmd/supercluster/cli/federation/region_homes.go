@@ -67,12 +67,13 @@ func regionRetireCommand(a *cli.App) *cobra.Command {
 region. Run the command in the region that retires. All of its peers must be reachable. The secrets that name the new home
 are handed over to it, and their rotation waits for ` + "`secret resume`" + ` there.
 
-The command lists what exists only in this region, and requires --force if that includes keys or secrets. It deletes
+The command lists what would be lost, and then requires --force: services without a healthy instance elsewhere, routes
+that name the region, and records without a copy, such as keys, secrets and certificates. It deletes
 nothing here, but the other regions stop sending traffic to the instances of this region.`,
 		Example: "  supercluster region retire dc1 --to dc2 --dry-run\n  supercluster region retire dc1 --to dc2", Args: cli.Args(1, 1),
 	}
 	to := cmd.Flags().String("to", "", "the new home, by name or ID")
-	force, o := cmd.Flags().Bool("force", false, "proceed although keys or secrets exist only in this region"), newOperation(a, cmd)
+	force, o := cmd.Flags().Bool("force", false, "proceed although services or records would be lost"), newOperation(a, cmd)
 	o.finish = func(_ *cli.Client, plan, result *pb.MoveProgress) error {
 		result.Placements = plan.GetPlacements()
 		return nil
@@ -92,6 +93,11 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 			notePaused(t, p, *to)
 			t.Note("only in %s: its audit log, tokens, roles and bindings", args[0])
 			for _, n := range p.GetRemaining() {
+				if n.GetReason() != "" {
+					t.Note("fails without %s: %s in %s/%s%s (%s)",
+						args[0], cli.CountText(n.GetCount(), n.GetKind()), n.GetTenant(), n.GetNamespace(), namesText(n), n.GetReason())
+					continue
+				}
 				t.Note("only in %s: %s in %s/%s%s", args[0], cli.CountText(n.GetCount(), n.GetKind()+" record"), n.GetTenant(), n.GetNamespace(), namesText(n))
 			}
 			if done {

@@ -18,6 +18,8 @@
     ["certificates", "Certificates without a copy"],
     ["tokens", "Tokens that work nowhere else"],
     ["services", "Services that run nowhere else"],
+    ["keys", "Keys, which are never replicated"],
+    ["other", "Other records that are never replicated"],
     ["backup", "Age of the last backup"],
   ] as const;
 </script>

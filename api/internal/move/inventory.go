@@ -1,0 +1,27 @@
+package move
+
+import (
+	"supercluster/api/core"
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/global/readiness"
+	"supercluster/region/record"
+	"supercluster/registry"
+	"supercluster/registry/access"
+)
+
+// inventory is the adoption.Inventory of one call.
+type inventory struct {
+	caller     *access.Principal
+	dependents []*pb.RecordCount
+}
+
+func newInventory(v *registry.View, caller *access.Principal) *inventory {
+	return &inventory{caller, readiness.Dependents(v, func(ref registry.Ref) bool { return caller.Allows(core.ListOne(ref)) })}
+}
+
+func (i *inventory) Dependents() []*pb.RecordCount { return i.dependents }
+
+func (i *inventory) MayName(n *pb.RecordCount) bool {
+	kind := record.KindNamed(n.GetKind())
+	return readiness.HasNames(kind) && i.caller.Allows(core.On(access.VerbList, kind, n.GetTenant(), n.GetNamespace(), ""))
+}

@@ -1,0 +1,70 @@
+package adoption
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "supercluster/api/gen/supercluster/v1"
+	"supercluster/internal/base/fault"
+	"supercluster/region/record"
+)
+
+// Inventory describes a retiring region to one caller.
+type Inventory interface {
+	// Dependents returns the services and routes that stop working without the region.
+	Dependents() []*pb.RecordCount
+	// MayName reports whether the caller is told the names of some records.
+	MayName(*pb.RecordCount) bool
+}
+
+// expendable are the kinds whose records have no use without their region. Instances matter through their services.
+var expendable = []record.Kind{record.KindInstance, record.KindSession, record.KindEvent, record.KindRollout, record.KindOverride}
+
+// withDependents returns what depends on this region, followed by its records, from which it removes hidden names.
+func withDependents(o RegionOrder, records []*pb.RecordCount) []*pb.RecordCount {
+	for _, n := range records {
+		if o.Inventory == nil || !o.Inventory.MayName(n) {
+			n.Names = nil
+		}
+	}
+	if o.Inventory == nil {
+		return records
+	}
+	return slices.Concat(o.Inventory.Dependents(), records)
+}
+
+// checkRemaining fails if anything would be lost without Force. A dry run reports it instead.
+func (a *Adopter) checkRemaining(o RegionOrder, progress *pb.MoveProgress) error {
+	var lost []string
+	for _, n := range progress.GetRemaining() {
+		if !slices.Contains(expendable, record.KindNamed(n.GetKind())) {
+			lost = append(lost, lossText(n))
+		}
+	}
+	progress.RequiresForce = len(lost) > 0 && !o.Force
+	if !progress.GetRequiresForce() || o.DryRun {
+		return nil
+	}
+	return fault.New(fault.Conflict, "services or records exist only in region %s (%s)", a.self(), firstFew(lost, len(lost), "; ")).
+		WithHint("run the services elsewhere, and add the new home to the regions of secrets and certificates, " +
+			"or back up what you need and use --force; --dry-run lists all of them")
+}
+
+func lossText(n *pb.RecordCount) string {
+	text := fmt.Sprintf("%s: %d in %s/%s", n.GetKind(), n.GetCount(), n.GetTenant(), n.GetNamespace())
+	if len(n.GetNames()) > 0 {
+		text += ": " + firstFew(n.GetNames(), int(n.GetCount()), ", ")
+	}
+	return text
+}
+
+// firstFew joins the first items of a list, and counts the rest of the total.
+func firstFew(items []string, total int, separator string) string {
+	const shown = 5
+	items = items[:min(len(items), shown)]
+	if rest := total - len(items); rest > 0 {
+		return fmt.Sprintf("%s%sand %d more", strings.Join(items, separator), separator, rest)
+	}
+	return strings.Join(items, separator)
+}
