@@ -51,7 +51,7 @@ func expired(d *pb.Drain, now time.Time) bool {
 
 // finished reports whether an order moves no traffic, now or later.
 func finished(d *pb.Drain, now time.Time) bool {
-	return d.GetPercent() == 0 && (d.GetUndrain() || expired(d, now) || d.GetEnds() != nil && d.GetPausedBy() != "")
+	return d.GetPercent() == 0 && (d.GetUndrain() || expired(d, now) || d.GetPausedBy() != "")
 }
 
 // verifying reports whether it is too early to tell that the last step of a drain causes no errors.
@@ -62,7 +62,7 @@ func verifying(d *pb.Drain, now time.Time) bool {
 // canGoBack reports whether errors undo steps of a drain. A complete one stays, because its place may be out of service.
 func canGoBack(d *pb.Drain, now time.Time) bool {
 	switch {
-	case d.GetUndrain(), expired(d, now), d.GetPausedBy() != "" && d.GetPercent() == 0:
+	case d.GetUndrain(), expired(d, now), finished(d, now):
 		return false
 	case d.GetEnds() != nil:
 		return d.GetPausedBy() == ""
@@ -158,7 +158,7 @@ func inForce(v *registry.View, all []*pb.Drain, now time.Time) (next []*pb.Drain
 	counts := map[group]int{}
 	for n, d := range all {
 		before := first(all[n+1:], func(x *pb.Drain) bool { return plan.SamePlace(x, d) && x.GetEnds() == nil })
-		masks := before != nil && !before.GetUndrain()
+		masks := before != nil && !before.GetUndrain() && !finished(before, now)
 		if masks && d.GetEnds() != nil { // its author did not know of that drain, which its end must not undo
 			continue
 		}

@@ -53,7 +53,7 @@ func describe(v *registry.View, d *pb.Drain, members []member) *pb.Drain {
 	switch {
 	case d.GetPausedBy() != "" && d.GetEnds() != nil:
 		out.State = Aborted
-	case finished(d, time.Now()), d.GetReplaced() && d.GetPercent() == 0:
+	case finished(d, time.Now()) && d.GetPausedBy() == "", d.GetReplaced() && d.GetPercent() == 0:
 		out.State = Ended
 	case d.GetUndrain():
 		out.State = Undraining

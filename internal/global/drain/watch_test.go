@@ -93,3 +93,12 @@ func TestDrain_LatePauseKeepsACompleteDrain(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestDrain_UndoneDrainAllowsARehearsal(t *testing.T) {
+	w := newWorld()
+	w.order(1, &pb.Drain{Verify: true}, 0)
+	w.run(12, above(0))
+	w.order(0, &pb.Drain{}, time.Minute)
+	w.expect(t, 0, 100)
+	w.expect(t, time.Minute, 0)
+}
