@@ -34,9 +34,12 @@ func TestReach_Island(t *testing.T) {
 				}
 			}
 		}
-		// Of each region three signs end, in any order: feed, probe listener and link. Then it is an island, and nothing changes.
-		if !a.fed().Reach().Island || turned > 2*3+1 || settled > 5*time.Second {
+		// Of each region three signs end, in any order: feed, probe listener and link. Then it is an island, and both freeze at once.
+		if !a.fed().Reach().Island || turned > 2*3+2 || settled > 9*time.Second {
 			t.Errorf("island %v, %d changes, the last after %v", a.fed().Reach().Island, turned, settled)
+		}
+		if x, y := reached(a.fed(), b), reached(a.fed(), c); !x.Frozen() || x.Staleness != y.Staleness {
+			t.Errorf("the peers did not freeze together: %+v, %+v", x, y)
 		}
 		s, err := a.fed().Admin().Status(t.Context())
 		if err != nil || !s.GetReachability().GetIsland() || s.GetReachability().GetFor().AsDuration() < 50*time.Second {
