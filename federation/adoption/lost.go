@@ -54,6 +54,7 @@ func (t *takeover) askLost(ctx context.Context, method rpc.Method) ([]byte, erro
 }
 
 func (t *takeover) errResponds(condition string) error {
-	return fault.New(fault.Conflict, "region %s is not lost: region %s still hears it, and %s", t.cfg.Peers.Name(t.Region), t.self(), condition).
+	return fault.New(fault.Conflict, "region %s is not lost: region %s still hears it, and %s",
+		t.cfg.Peers.Name(t.Region), t.self(), condition).
 		WithHint("run `supercluster doctor` in that region; to take it over anyway, stop its servers first")
 }
