@@ -168,7 +168,13 @@ func (all *consumers) skips(m *pb.Consumer) bool {
 }
 
 // Disconnected notes that no server sends changes. The consumers stay as they are.
-func (s *Server) Disconnected() { s.consumers.following.Store(0) }
+func (s *Server) Disconnected() {
+	all := &s.consumers
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.next = nil // the next stream may start with a change, which must not complete this list
+	all.following.Store(0)
+}
 
 // Forget drops the consumers, because the servers will not report changes to this caller. API keys
 // and passwords cannot be verified until Update has received a whole list.

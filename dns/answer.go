@@ -25,6 +25,7 @@ type responder struct {
 	metrics *metrics
 	ages    func() func(region [16]byte) (time.Duration, bool)
 
+	incomplete  func() bool
 	catalog     *atomic.Pointer[Catalog]
 	consulCache *cache
 	// reverse is the domain of the names in PTR records. It is zero if Consul's names are not served.
@@ -97,6 +98,10 @@ func (r *responder) answer(s *scratch, packet []byte, via transport) []byte {
 	s.reply.begin(q, limit)
 	if code == rcodeOK {
 		code = r.resolve(s)
+	}
+	if code == rcodeName && r.incomplete != nil && r.incomplete() {
+		s.reply.begin(q, limit)
+		code = rcodeServer
 	}
 	out := s.reply.end(code)
 	r.metrics.count(via, code, out)

@@ -62,6 +62,9 @@ type Config struct {
 	// Trusted lists the networks of resolvers. Their queries are exempt from the limits per source,
 	// and their UDP responses can be as large as they ask for. nil means loopback.
 	Trusted []netip.Prefix
+	// Incomplete reports whether the region has lost records. Unknown names then get SERVFAIL instead of NXDOMAIN, so that
+	// clients keep their addresses or ask another server. It may be nil.
+	Incomplete func() bool
 	// Ages returns a function for the age of a region's imported data: the data is at most that old; false means that the
 	// age is unknown. Ages is called for each response, before View, from several goroutines. If Ages is nil, no data
 	// counts as old.
@@ -155,7 +158,7 @@ func (s *Server) Listen() error {
 		build: builder{
 			client: plan.Client{Region: s.cfg.Region, Zone: s.cfg.Zone}, ttl: uint32(s.cfg.TTL / time.Second),
 		},
-		cache: newCache(), metrics: s.metrics, ages: s.cfg.Ages, tenants: newTenantSet(s.cfg.Tenants),
+		cache: newCache(), metrics: s.metrics, ages: s.cfg.Ages, incomplete: s.cfg.Incomplete, tenants: newTenantSet(s.cfg.Tenants),
 	}
 	if s.exchange = s.respond.withConsul(consul, &s.catalog); s.cfg.Consul {
 		s.respond = s.exchange

@@ -20,6 +20,7 @@ import (
 	"supercluster/federation/imports"
 	"supercluster/federation/internal/load"
 	"supercluster/federation/internal/membership"
+	"supercluster/federation/internal/recovery"
 	"supercluster/federation/link"
 	"supercluster/federation/local"
 	"supercluster/federation/peering"
@@ -72,6 +73,10 @@ type Config struct {
 	CopyOutdated func(home [16]byte, tenant uint32, m *pb.Secret) bool
 	// Secrets returns the part that changes the homes of secrets, or nil. It may be nil.
 	Secrets func() adoption.Secrets
+	// History returns the region's history ID, and Founder is set if this node creates the region without data. They let
+	// the region notice that it was wiped. History may be nil unless Founder is set.
+	History func() string
+	Founder bool
 	// SendOnce turns duplicates of small changes off. That halves their bytes, and a lost packet delays them by a round trip.
 	SendOnce bool
 	Tuning   Tuning
@@ -118,6 +123,7 @@ type Federation struct {
 	placements *placement.Table
 	adopter    *adoption.Adopter
 	verifier   *heal.Verifier
+	gate       *recovery.Gate
 	contact    *contact
 	relays     *relays
 	gauges     metric.Registration
@@ -142,7 +148,9 @@ func New(cfg Config) (*Federation, error) {
 	if err := f.makeParts(); err != nil {
 		return nil, fault.Wrap(fault.Internal, err, "cannot create the federation metrics")
 	}
+	f.gate = f.newGate()
 	l := cfg.Link
+	l.Server = f.gate.Observe(l.Server)
 	l.Self = link.PeerID{Region: cfg.Identity.RegionID, Server: cfg.Node}
 	l.Accept, l.Join, l.Level, l.Log, l.Meter = f.accept, f.admission.Join, record.FeatureLevel, cfg.Log, cfg.Meter
 	var err error
@@ -217,7 +225,7 @@ func (f *Federation) Run(ctx context.Context) error {
 	defer f.relays.Close()
 	g, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func(context.Context) error{
-		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.load.Run, f.exports.Run, f.contact.run,
+		f.endpoint.Run, f.peers.Run, f.lead, f.progress.Run, f.reach.Run, f.load.Run, f.exports.Run, f.contact.run, f.gate.Run,
 	} {
 		g.Go(func() error { return part(ctx) })
 	}

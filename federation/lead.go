@@ -89,6 +89,7 @@ func (f *Federation) duties(ctx context.Context) error {
 func (f *Federation) adopt(ctx context.Context) error {
 	before, err := f.here.Positions()
 	err = errors.Join(err, f.adopter.Duty(ctx))
+	f.gate.Followed(f.adopter.IdleAt())
 	if after, failed := f.here.Positions(); failed != nil || after.System == before.System {
 		return errors.Join(err, failed)
 	}

@@ -13,6 +13,7 @@ type problemSource func(r state.Reader) ([]*pb.FederationProblem, error)
 // report this list.
 func (f *Federation) problems(r state.Reader) (all []*pb.FederationProblem, err error) {
 	for _, source := range []problemSource{
+		f.gate.Problems,
 		f.healer.Problems,
 		f.outageProblems,
 		f.adopter.Problems,

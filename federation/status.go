@@ -14,6 +14,7 @@ import (
 	"supercluster/federation/link"
 	"supercluster/federation/peering"
 	"supercluster/federation/placement"
+	"supercluster/internal/base/fault"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -78,9 +79,17 @@ func (a Admin) Status(context.Context) (*pb.GetFederationResponse, error) {
 	return out, err
 }
 
-// Unfence ends a fence by decision of an operator, and returns the new incarnation.
+// Unfence ends a fence by decision of an operator, and returns the new incarnation. It also accepts the data of an
+// empty or unconfirmed region, and then returns 0.
 func (a Admin) Unfence(ctx context.Context, w record.Writer) (uint64, error) {
-	return a.f.healer.Unfence(ctx, w)
+	incarnation, err := a.f.healer.Unfence(ctx, w)
+	if !fault.Is(err, fault.Conflict) {
+		return incarnation, err
+	}
+	if doubted, err := a.f.gate.Accept(ctx); doubted || err != nil {
+		return 0, err
+	}
+	return 0, err
 }
 
 // Peers returns the peers with link state, age and quarantine.

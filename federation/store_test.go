@@ -12,6 +12,7 @@ import (
 	"supercluster/federation/reach"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/testutil/memregion"
+	"supercluster/region/noderpc"
 	"supercluster/region/record"
 	"supercluster/region/state"
 )
@@ -169,6 +170,8 @@ func (r replica) Call(ctx context.Context, node string, method uint8, payload []
 		return f.HandleAges(ctx, r.name, payload)
 	case method == reach.MethodReach:
 		return f.HandleReach(ctx, r.name, payload)
+	case method == noderpc.Recovery:
+		return f.Gate().Handle(ctx, r.name, payload)
 	case method == MethodForward:
 		return f.HandleForward(ctx, r.name, payload)
 	}

@@ -13,7 +13,7 @@ func newDNS(e env, later *late) feature {
 	trusted, _ := c.DNS.TrustedNetworks() // Check has rejected an invalid list
 	s := dns.New(dns.Config{
 		View: e.live.View, Reach: later.Reach, Region: c.Region, Domain: c.DNS.Domain, Aliases: c.DNS.Aliases, Addr: c.Listen.DNS,
-		Consul: c.DNS.Consul, ConsulDomain: c.DNS.ConsulDomain, Tenants: c.DNS.Tenants,
+		Consul: c.DNS.Consul, ConsulDomain: c.DNS.ConsulDomain, Tenants: c.DNS.Tenants, Incomplete: e.gated.incomplete,
 		TTL: c.DNS.TTL, RatePerSource: c.DNS.Rate, Trusted: trusted, Ages: later.ages, Log: e.log("dns"), Meter: e.meter("dns"),
 	})
 	e.listeners.ofFeatures = append(e.listeners.ofFeatures, s)

@@ -51,6 +51,8 @@ type env struct {
 	*process
 	region *region.Region
 	live   *live.Runner
+	// gated is region for the features that serve clients.
+	gated gatedRegion
 }
 
 // late has the components that are called by features on which they depend themselves. Its fields are set while the features

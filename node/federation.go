@@ -29,6 +29,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		ProbeAddresses: e.probeAddresses, Probe: e.askProbe(), CanCommit: e.region.CanCommit,
 		View: e.live.View, Rates: proxies.Rates, Forward: api.forwarded, SendOnce: !e.config.Federation.Copies,
 		LoadFile: filepath.Join(e.config.DataDir, "shares.v1"),
+		History:  e.region.HistoryID, Founder: e.founds(),
 		Readiness: func(ctx context.Context, tenants []uint32) *pb.RegionReadiness {
 			reporter := readiness.Reporter{Views: e.live, Region: e.region, Schedules: schedules, Federation: later.federation.Admin()}
 			return reporter.ForPeer(ctx, tenants)
@@ -63,6 +64,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 			federation.MethodAges:    peers.HandleAges,
 			federation.MethodReach:   peers.HandleReach,
 			federation.MethodForward: peers.HandleForward,
+			noderpc.Recovery:         peers.Gate().Handle,
 			noderpc.Load:             peers.HandleLoad,
 			noderpc.Unimported:       peers.HandleUnimported,
 		},

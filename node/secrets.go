@@ -29,7 +29,7 @@ func newKeyRing(e env, later *late) (encryption, feature) {
 		Region: e.region, Load: e.keys.load, Node: e.config.Node, Peers: ringPeers{e.region}, View: e.live.View,
 		Changed: func() { later.xds.ReloadCertificates() }, Log: e.log("keyring"),
 	})
-	keys := encryption{ring, store.New(e.region, e.live, ring), ring.Envelope()}
+	keys := encryption{ring, store.New(e.gated, e.live, ring), ring.Envelope()}
 	run := func(ctx context.Context) error {
 		defer e.keys.close()
 		if err := e.ensureDevKey(ctx); err != nil {

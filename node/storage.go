@@ -31,7 +31,7 @@ func newStorage(p *process, later *late) (env, feature) {
 	if err != nil {
 		return env{}, feature{err: err}
 	}
-	e := env{process: p, region: r}
+	e := env{process: p, region: r, gated: gatedRegion{r, later}}
 	recorder := timeline.New(timeline.Config{
 		Enabled: c.Timeline.Enabled, Retention: c.Timeline.Retention, MaxSize: c.Timeline.MaxSize,
 		Dir: filepath.Join(c.DataDir, "timeline"), Node: c.Node, Store: r,

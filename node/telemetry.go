@@ -9,32 +9,31 @@ import (
 
 	"supercluster/api/native"
 	"supercluster/internal/base/fault"
-	"supercluster/region"
 	"supercluster/region/record"
 )
 
 // apiRegion returns the region as the API uses it.
 func (e env) apiRegion() native.Region {
 	if tracer := e.telemetry.Tracer("region"); tracer != nil {
-		return tracedRegion{e.region, tracer}
+		return tracedRegion{e.gated, tracer}
 	}
-	return e.region
+	return e.gated
 }
 
 // tracedRegion adds a span for each write that is part of a sampled trace.
 type tracedRegion struct {
-	*region.Region
+	gatedRegion
 	tracer trace.Tracer
 }
 
 // Propose creates the span raft.commit, from the proposal until this node has applied the entry.
 func (r tracedRegion) Propose(ctx context.Context, op record.Op) (record.Result, error) {
 	if !trace.SpanContextFromContext(ctx).IsSampled() {
-		return r.Region.Propose(ctx, op)
+		return r.gatedRegion.Propose(ctx, op)
 	}
 	ctx, span := r.tracer.Start(ctx, "raft.commit")
 	defer span.End()
-	res, err := r.Region.Propose(ctx, op)
+	res, err := r.gatedRegion.Propose(ctx, op)
 	if err != nil {
 		span.SetStatus(codes.Error, fault.KindOf(err).String())
 	} else {

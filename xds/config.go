@@ -66,7 +66,7 @@ type Config struct {
 	CanCommit func() bool
 	// Copies tells which records of its peers the region has. If nil, no proxy can fail over to it.
 	Copies guests.Copies
-	// Store tells whether the region is healing after a restore. If nil, it never is.
+	// Store tells whether the region is recovering from a loss of data. If nil, it never is.
 	Store outdated.Store
 	// Level returns the feature level of the region. If nil, it is the newest.
 	Level func() uint32

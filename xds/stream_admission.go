@@ -50,10 +50,10 @@ func (st *stream) enter(c *client) (err error) {
 	if err := st.checkLeader(); err != nil {
 		return err
 	}
-	if err := st.followHealing(c); err != nil {
+	st.asked.Store(true)
+	if err := st.enroll(c); err != nil {
 		return err
 	}
-	st.asked.Store(true)
 	s.catchUp(st.grpc.Context()) // concurrent reads share one round trip to the leader
 	if st.turn, err = s.admission.Enter(st.grpc.Context(), c.namespace.Tenant); fault.Is(err, fault.Busy) {
 		return st.turnAway(err)

@@ -12,7 +12,6 @@ import (
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 
 	"supercluster/internal/base/fault"
-	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/plan"
@@ -54,8 +53,6 @@ type client struct {
 	statsInterval time.Duration
 	// returning is set if its first request lists resources of an earlier stream.
 	returning bool
-	// outdated are the namespaces in which it may have newer configuration than this region.
-	outdated outdated.Namespaces
 	// filter is nil if the client may subscribe to every resource in its tables.
 	filter *namespaceFilter
 	// discoverable are the namespaces that a mesh gateway may discover when it connects.

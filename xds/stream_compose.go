@@ -22,6 +22,9 @@ func (s *session) next(now time.Time) (*response, time.Time) {
 	}
 	s.cache.mu.RLock()
 	defer s.cache.mu.RUnlock()
+	if s.held(now) {
+		return s.nextHeld(now)
+	}
 	s.expireClusters(now)
 	for {
 		r, again, idle := s.pass(now)
@@ -170,7 +173,6 @@ func (s *session) compose(sub *subscription, upserts, removals bool, now time.Ti
 		sub.sendAll, sub.mustAnswer = false, false
 	}
 	c.entries = sub.withoutKeptCertificate(c.entries)
-	withheld := s.acceptance.enforced.withholdHosts(sub, &c)
 	sub.holdBack(&c)
 	if sub.typ == resources.Listener && s.client.role != ir.RoleGRPC {
 		s.withdrawListeners(sub, &c)
@@ -187,7 +189,7 @@ func (s *session) compose(sub *subscription, upserts, removals bool, now time.Ti
 		if !must {
 			return nil
 		}
-		if sub.typ == resources.VirtualHost && s.hosts != nil && !withheld {
+		if sub.typ == resources.VirtualHost && s.hosts != nil {
 			// Envoy's listener waits for virtual hosts, and an empty response does not tell it that there are none.
 			c.removed = []string{s.hosts.Name("*")}
 		}

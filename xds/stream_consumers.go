@@ -11,7 +11,6 @@ import (
 	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
-	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/xds/internal/consumerfeed"
 	"supercluster/xds/resources"
@@ -69,7 +68,10 @@ func (c consumerClient) Context() context.Context { return c.grpc.Context() }
 
 func (c consumerClient) Disconnect(reason error) { c.end(reason) }
 
-func (c consumerClient) Outdated() outdated.Namespaces { return c.session.Load().client.outdated }
+func (c consumerClient) KeepsConsumers() bool {
+	phase, _ := c.server.gate().Phase()
+	return c.returned.Load() && phase.Doubtful()
+}
 
 func (c consumerClient) Namespaces() namespaceSet {
 	s := c.session.Load()

@@ -3,7 +3,6 @@ package xds
 import (
 	"testing"
 
-	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/global/outdated"
 	"supercluster/internal/testutil/testxds"
 	"supercluster/registry"
@@ -11,32 +10,25 @@ import (
 	"supercluster/xds/resources"
 )
 
-func (p *fedProxy) Outdated() outdated.Namespaces { return nil }
+func (p *fedProxy) KeepsConsumers() bool { return false }
 
-func TestHealing_KeepsHost(t *testing.T) {
-	c := &client{outdated: outdated.Namespaces{registry.NamespaceOf("shop", ""): true}}
-	protected := resources.Marks{Security: 1}
-	for _, x := range []struct {
-		what, tenant string
-		had          *encoded
-		restored     uint64
-		want         bool
-	}{
-		{"a lost policy", "shop", &encoded{marks: protected}, 0, true},
-		{"an older policy", "shop", &encoded{marks: protected}, 2, true},
-		{"the same policy", "shop", &encoded{marks: protected}, 1, false},
-		{"an unfederated tenant", "blog", &encoded{marks: protected}, 0, false},
-		{"a new proxy", "shop", nil, 2, false},
-		{"a version from this server", "shop", &encoded{marks: protected, message: []byte{1}}, 2, false},
-	} {
-		host := &hostSource{host: ir.Host{Routes: []ir.Route{{Rule: &pb.Route{Tenant: x.tenant}}}}}
-		e := &entry{name: "h", exists: true, res: &encoded{marks: resources.Marks{Security: x.restored}, host: host}}
-		f := newEnforcement()
-		f.has[resourceKey{resources.VirtualHost, e.name}] = x.had
-		if got := f.keepsHost(c, e); got != x.want {
-			t.Errorf("%s: kept is %t", x.what, got)
-		}
+func TestHealing_SendsOnlyCurrentEndpoints(t *testing.T) {
+	b := newBench(t, newRegistry(t))
+	b.registry.Register(t, "web", 9001)
+	b.publish()
+	d := b.connect(ir.RoleGRPC, false)
+	d.resumes, d.s.hold = true, &hold{startRevision: b.registry.View().At().Data, current: map[string]bool{}}
+	for _, typ := range []resources.Type{lds, rds, cds, eds} {
+		d.want(typ, "web", "lost")
 	}
+	d.nothing()
+	b.registry.Register(t, "web", 9002)
+	b.publish()
+	d.nothing() // the restored instance may be gone
+	b.registry.Deregister(t, "web", 9001)
+	b.publish()
+	d.expectAcked(eds.String() + " [web]")
+	d.nothing()
 }
 
 func TestHealing_FindsTheChangesThatAListSkips(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"
 )
@@ -43,6 +44,11 @@ type stream struct {
 	// The receiving goroutine owns these: the end of its turn if it has one, and the types that have had theirs.
 	turn  func()
 	paced [resources.Types]bool
+	// It also owns these: whether a new region had not seen the client, and the phase in which the client has returned.
+	unknown bool
+	phase   outdated.Phase
+	// returned is set once a request has shown resources of an earlier stream.
+	returned atomic.Bool
 }
 
 // inlineBytes bounds the unacknowledged bytes with which a response is sent directly. Below gRPC's write quota of a
@@ -272,6 +278,9 @@ func (st *stream) receiveDelta() error {
 	if err != nil {
 		return err
 	}
+	if err := st.noteVersions(s, req.GetTypeUrl(), req.GetInitialResourceVersions()); err != nil {
+		return err
+	}
 	if err := st.paceFirst(req.GetTypeUrl()); err != nil {
 		return err
 	}
@@ -302,6 +311,11 @@ func (st *stream) receiveSotW() error {
 	s, err := st.openSession(req.node, false)
 	if err != nil {
 		return err
+	}
+	if _, requested := st.known(req.typeURL); req.resumes && !requested {
+		if err := st.noteReturning(s); err != nil {
+			return err
+		}
 	}
 	if err := st.paceFirst(req.typeURL); err != nil {
 		return err

@@ -38,6 +38,7 @@ type session struct {
 	slots        slotStream
 	filters      filterStream
 	resumption   resumption
+	hold         *hold // nil unless the client keeps its configuration
 	loading      loading
 	outboundGate outboundGate
 	unknownTypes []unknownTypeReply

@@ -9,6 +9,7 @@ import (
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/outdated"
 	"supercluster/region/record"
 	"supercluster/registry"
 )
@@ -64,6 +65,9 @@ func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest,
 	if err := c.DecideAll(watchRequests(req)); err != nil {
 		return err
 	}
+	if err := w.checkRecovery(client, req); err != nil {
+		return err
+	}
 	filter, err := w.filter(client, ns, req)
 	if err != nil {
 		return err
@@ -101,6 +105,21 @@ func (w *Watches) Watch(client context.Context, c *Caller, req *pb.WatchRequest,
 		err = otherIncarnation(out.resume)
 	}
 	return w.end(client, out.resume, err)
+}
+
+// checkRecovery rejects a watch that would otherwise make its client list the data of a recovering region again.
+func (w *Watches) checkRecovery(ctx context.Context, req *pb.WatchRequest) error {
+	gate, known := outdated.GateOf(w.cfg.Region), req.GetFromIncarnation()
+	if known == 0 || known == w.reads.Incarnation() {
+		return nil
+	}
+	if outdated.Checked(ctx, gate) == outdated.New && w.reads.Incarnation() == 0 {
+		gate.Suspect(ctx)
+	}
+	if phase, _ := gate.Phase(); phase.Recovering() {
+		return outdated.Refusal()
+	}
+	return nil
 }
 
 func (w *Watches) stands(to Watcher, first uint64) error {

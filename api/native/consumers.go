@@ -44,16 +44,13 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 	defer running.Wait()
 	ctx, cancel := core.UntilStop(stream.Context(), c.api.cfg.Stopping, nil)
 	defer cancel()
-	var kept outdated.Namespaces
+	gate, keeps := outdated.GateOf(c.api.cfg.Region), false
+	if gate.Enroll(ctx, "auth") && req.GetResume() {
+		gate.Suspect(ctx)
+	}
 	if req.GetResume() {
-		if store, ok := c.api.cfg.Region.(outdated.Store); ok {
-			var err error
-			if kept, err = outdated.Read(store, c.api.cfg.Views.View()); err != nil {
-				return err
-			}
-			if len(kept) > 0 {
-				running.Go(func() { _ = outdated.AwaitHealed(ctx, store); cancel() })
-			}
+		if keeps = outdated.Checked(ctx, gate).Doubtful(); keeps {
+			running.Go(func() { outdated.Await(ctx, gate, outdated.Phase.Doubtful); cancel() })
 		}
 		if err := c.api.core.Reads.CatchUp(ctx); err != nil {
 			return err
@@ -69,10 +66,13 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 		}
 		before := sent
 		sent = v
-		if err := sendConsumers(stream, who, kept, v, changes); err != nil || !changes.All || len(kept) == 0 {
-			return err
+		switch {
+		case keeps && before == nil: // the follower keeps its list, and receives only later changes
+			return stream.Send(&pb.FollowConsumersResponse{})
+		case keeps && changes.All:
+			changes = outdated.All(v).Changes(before, v)
 		}
-		return sendConsumers(stream, who, nil, v, kept.Changes(before, v))
+		return sendConsumers(stream, who, v, changes)
 	}); err != nil || stream.Context().Err() != nil {
 		return err
 	}
@@ -80,18 +80,11 @@ func (c consumerService) FollowConsumers(req *pb.FollowConsumersRequest, stream 
 }
 
 // sendConsumers sends a list or a change, as far as the follower may see it.
-func sendConsumers(stream pb.ConsumerService_FollowConsumersServer, who *access.Principal, kept outdated.Namespaces, v *registry.View, changes registry.Changes) error {
+func sendConsumers(stream pb.ConsumerService_FollowConsumersServer, who *access.Principal, v *registry.View, changes registry.Changes) error {
 	replace := changes.All
 	list := slices.DeleteFunc(consumersIn(v, changes), func(m *pb.Consumer) bool {
 		return !who.Allows(core.On(access.VerbDiscover, access.KindConsumer, m.GetTenant(), m.GetNamespace(), m.GetName()))
 	})
-	if replace {
-		list = append(kept.Markers(func(in registry.NamespaceKey) bool {
-			r := core.On(access.VerbDiscover, access.KindConsumer, in.Tenant, in.Namespace, "")
-			r.Match = access.MatchAny
-			return who.Allows(r)
-		}), list...)
-	}
 	for replace || len(list) > 0 {
 		n := min(len(list), consumersPerMessage)
 		if err := stream.Send(&pb.FollowConsumersResponse{Replace: replace, Consumers: list[:n], More: n < len(list)}); err != nil {

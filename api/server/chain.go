@@ -153,7 +153,7 @@ func (s *Server) admit(ctx context.Context, c *call) error {
 		}
 	}
 	if err := cmp.Or(s.authenticate(ctx, c), c.beginVisit(ctx, s.visitors)); err != nil {
-		return err
+		return s.explainLostCredential(c, err)
 	}
 	if h := c.http; c.uses(protocolVault) {
 		if h.charged {

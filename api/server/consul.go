@@ -164,6 +164,7 @@ func (h *consulHandler) Serve(ctx context.Context, e *endpoint.Endpoint, r *endp
 		if err := h.s.reserveAudit(ctx, c); err != nil {
 			return err
 		}
+		handle := h.guardRead(e, r, handle)
 		if r.Blocks() && !c.row.Public {
 			return h.block(ctx, c, r, version, handle)
 		}

@@ -45,7 +45,7 @@ func (s *Service) findStart(ctx context.Context) (st start, err error) {
 	if r, ok := s.cfg.Region.(interface{ HistoryID() string }); ok {
 		history = r.HistoryID()
 	}
-	st.history, st.identified = fmt.Sprintf("%s.%d.", history, incarnation), history != ""
+	st.history, st.identified = fmt.Sprintf("%s.%d%s.", history, incarnation, s.healingMark()), history != ""
 	if !st.linearized && !st.identified {
 		return st, noLeader("has not loaded the state of the region")
 	}

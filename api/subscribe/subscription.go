@@ -43,7 +43,7 @@ type subscription struct {
 // run serves the subscription. It returns nil only for a request with once.
 func (s *subscription) run(ctx context.Context) error {
 	ages := s.sourceAges()
-	st, err := s.findStart(ctx)
+	st, err := s.findSafeStart(ctx)
 	if err != nil {
 		return err
 	}

@@ -69,6 +69,9 @@ func (a *Adopter) advance(ctx context.Context, in Space) (d *round, err error) {
 // caller of Duty may use it.
 func (a *Adopter) Hurries() bool { return a.hurry }
 
+// IdleAt returns the system revision at which Duty last had nothing left to do. Only the caller of Duty may use it.
+func (a *Adopter) IdleAt() uint64 { return a.idle }
+
 // plan finds the next step. This region's claims come first, so one adoption ends before the next begins.
 func (d *round) plan(r state.Reader, s *space) error {
 	if d.tracked = len(s.tracked) > 0; len(s.claims) == 0 && !d.tracked {

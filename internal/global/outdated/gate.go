@@ -29,6 +29,18 @@ const (
 // Recovering reports whether running clients must keep the state that they have.
 func (p Phase) Recovering() bool { return p >= Checking }
 
+// Doubtful reports whether the region is recovering, or cannot rule out that it has to.
+func (p Phase) Doubtful() bool { return p >= Unconfirmed }
+
+// Incomplete reports whether the region has evidence that it has lost data.
+func (p Phase) Incomplete() bool { return p >= Empty }
+
+// The codes of the problems that `region unfence` ends although there is no fence.
+const (
+	ProblemEmpty       = "region-empty"
+	ProblemUnconfirmed = "region-unconfirmed"
+)
+
 // Gate decides whether a region may replace the state of running clients. It is safe for concurrent use.
 type Gate interface {
 	// Phase returns the current phase, and a channel that is closed when it changes. It does not block.

@@ -12,6 +12,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/xds/resources"
@@ -51,6 +52,8 @@ type feed struct {
 	// caller and covered are those of the last list of this call. Before the first, covered is nil.
 	caller  access.Principal
 	covered map[registry.NamespaceKey]bool
+	// keeps is set if that list told the proxy to keep the consumers that it has.
+	keeps bool
 }
 
 // attach starts a call. A namespace whose routes are draining stays in the feed.
@@ -93,28 +96,37 @@ func (f *feed) run(ctx context.Context, resume bool) error {
 
 // flush sends what has changed. The permissions are read after the view, so they are at least as new.
 func (f *feed) flush(ctx context.Context) error {
+	keeps := f.proxy.KeepsConsumers() || f.keeps && !f.server.cfg.CatchUp(ctx)
 	v, changes := f.server.take(f)
 	caller := f.server.cfg.Authorize(ctx)
 	covered := f.scope(&caller)
-	replace := changes.All || f.covered == nil || caller != f.caller || !maps.Equal(covered, f.covered)
+	replace := changes.All || f.covered == nil || caller != f.caller || !maps.Equal(covered, f.covered) || f.keeps && !keeps
 	before := f.sent
 	f.caller, f.covered, f.sent = caller, covered, v
 	if !replace {
 		return f.send(false, nil, f.changed(v, changes))
 	}
 	var names []string
-	list := f.proxy.Outdated().Markers(func(in registry.NamespaceKey) bool { return covered[in] })
-	marked := len(list) > 0
+	kept := outdated.Namespaces{}
+	for in := range f.routed {
+		if keeps && Allowed(&caller, in) { // also without a route, which the region may have lost
+			kept[in] = true
+		}
+		if kept[in] || covered[in] {
+			names = append(names, in.Tenant+"/"+in.Namespace)
+		}
+	}
+	f.keeps = keeps
+	list := kept.Markers()
 	for in := range covered {
-		names = append(names, in.Tenant+"/"+in.Namespace)
 		for c := range v.Consumers(in) {
 			list = append(list, c.Message)
 		}
 	}
-	if err := f.send(true, names, list); err != nil || !marked {
+	if err := f.send(true, names, list); err != nil || !keeps {
 		return err
 	}
-	return f.send(false, nil, f.changed(v, f.proxy.Outdated().Changes(before, v)))
+	return f.send(false, nil, f.changed(v, kept.Changes(before, v)))
 }
 
 func (f *feed) scope(caller *access.Principal) map[registry.NamespaceKey]bool {

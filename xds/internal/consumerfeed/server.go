@@ -15,7 +15,6 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/internal/base/fault"
 	"supercluster/internal/base/lifecycle"
-	"supercluster/internal/global/outdated"
 	"supercluster/registry"
 	"supercluster/registry/access"
 )
@@ -37,8 +36,8 @@ type Proxy interface {
 	Context() context.Context
 	// Namespaces returns those whose consumers the routes of the proxy accept.
 	Namespaces() map[registry.NamespaceKey]bool
-	// Outdated returns the namespaces in which the proxy may have newer consumers than the region.
-	Outdated() outdated.Namespaces
+	// KeepsConsumers reports whether the proxy may have newer consumers than the region.
+	KeepsConsumers() bool
 	// Disconnect ends the stream, after which the proxy tries another server.
 	Disconnect(reason error)
 }

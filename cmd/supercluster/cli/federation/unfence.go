@@ -11,6 +11,7 @@ import (
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/cmd/supercluster/cli"
 	"supercluster/internal/base/fault"
+	"supercluster/internal/global/outdated"
 )
 
 func regionUnfenceCommand(a *cli.App) *cobra.Command {
@@ -21,6 +22,9 @@ func regionUnfenceCommand(a *cli.App) *cobra.Command {
 A restored or rebuilt region stays fenced until it has recovered its records from all its peers. If that is impossible,
 this command accepts the loss. It shows the counts first, and asks on a terminal. Each peer keeps the records that the
 region has lost, and lists them in ` + "`supercluster federation superseded`" + `.
+
+Running proxies and other clients keep their state until then. They also do if the region reports region-empty or
+region-unconfirmed. In each case, this command makes the region's data replace theirs.
 
 If the region detected another running copy of itself, stop that copy first. Otherwise they fence each other again.`,
 		Example: "  supercluster region unfence --dry-run\n  supercluster region unfence", Args: cli.Args(0, 0),
@@ -44,7 +48,7 @@ If the region detected another running copy of itself, stop that copy first. Oth
 		for _, line := range lossLines(status) {
 			a.Remark("%s", fault.Visible(line))
 		}
-		if !*yes && status.GetFence() != pb.Fence_FENCE_NONE {
+		if !*yes && (status.GetFence() != pb.Fence_FENCE_NONE || doubtLines(status) != nil) {
 			if err := a.Confirm(cmd.Context(), "Lift the fence?"); err != nil {
 				return err
 			}
@@ -54,6 +58,9 @@ If the region detected another running copy of itself, stop that copy first. Oth
 			if err != nil {
 				return err
 			}
+			if r.GetIncarnation() == 0 {
+				return a.Print(r, func(t *cli.Table) { t.Note("accepted the data of this region; running clients now receive it") })
+			}
 			return a.Print(r, func(t *cli.Table) { t.Note("the fence is lifted; starting incarnation %d", r.GetIncarnation()) })
 		})
 	}
@@ -61,7 +68,7 @@ If the region detected another running copy of itself, stop that copy first. Oth
 }
 
 func printUnfencePlan(a *cli.App, status *pb.GetFederationResponse) error {
-	if status.GetFence() == pb.Fence_FENCE_NONE {
+	if status.GetFence() == pb.Fence_FENCE_NONE && doubtLines(status) == nil {
 		return fault.New(fault.Conflict, "the region is not fenced")
 	}
 	return a.Print(&pb.UnfenceResponse{Recovery: status.GetRecovery()}, func(t *cli.Table) {
@@ -72,10 +79,20 @@ func printUnfencePlan(a *cli.App, status *pb.GetFederationResponse) error {
 	})
 }
 
+// doubtLines is lossLines for a region that holds its clients without a fence.
+func doubtLines(status *pb.GetFederationResponse) []string {
+	for _, p := range status.GetProblems() {
+		if p.GetCode() == outdated.ProblemEmpty || p.GetCode() == outdated.ProblemUnconfirmed {
+			return []string{p.GetSummary(), "Lifting the fence makes this region's data replace that of its running proxies and clients."}
+		}
+	}
+	return nil
+}
+
 // lossLines describes what an operator accepts by lifting a fence.
 func lossLines(status *pb.GetFederationResponse) []string {
 	if status.GetFence() <= pb.Fence_FENCE_NONE {
-		return nil
+		return doubtLines(status)
 	}
 	r, lines := status.GetRecovery(), []string{"fenced: " + status.GetFenceReason()}
 	if r == nil {

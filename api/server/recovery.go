@@ -1,0 +1,71 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"supercluster/api/consul/endpoint"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/global/outdated"
+)
+
+var errRecovering = endpoint.Errorf(http.StatusServiceUnavailable,
+	"The region is recovering, and may have older data than the client: see `supercluster federation status`")
+
+// explainLostCredential turns the rejection of a stream's credential into a temporary error while the region may have lost
+// that credential. Proxies and authenticators would otherwise drop their consumers.
+func (s *Server) explainLostCredential(c *call, err error) error {
+	if !c.row.stream || c.row.etcd || !fault.Is(err, fault.Unauthenticated) {
+		return err
+	}
+	if phase, _ := outdated.GateOf(s.cfg.Region).Phase(); !phase.Incomplete() {
+		return err
+	}
+	return fault.New(fault.Unavailable, "this region is recovering, and does not accept the credential").
+		WithHint("see `supercluster federation status`; a token that is not shared must be created again")
+}
+
+// listsServices reports whether clients build their endpoints from a Consul path. The reads with which agents repair
+// their own registrations are not among these.
+func listsServices(path string) bool {
+	return strings.HasPrefix(path, "/v1/query/") ||
+		(strings.HasPrefix(path, "/v1/health/") || strings.HasPrefix(path, "/v1/catalog/")) &&
+			!strings.Contains(path, "/node") && path != "/v1/catalog/datacenters"
+}
+
+// guardRead wraps the handler of a Consul request, so that it returns nothing older than the client has.
+func (h *consulHandler) guardRead(e *endpoint.Endpoint, r *endpoint.Request, handle func(context.Context) error) func(context.Context) error {
+	gate := outdated.GateOf(h.s.cfg.Region)
+	if phase, _ := gate.Phase(); phase == outdated.Current || r.HTTP.Method != http.MethodGet {
+		return handle
+	}
+	services := listsServices(e.Path)
+	if !services && e.Path != "/v1/kv/" {
+		return handle
+	}
+	// Keys never heal, so restored ones are final, and their locks must keep working.
+	withheld := func(p outdated.Phase) bool {
+		return p == outdated.Empty || services && p == outdated.Healing && r.Index > gate.StartRevision() ||
+			services && p.Doubtful() && r.Index > max(1, h.s.cfg.Region.Freshness().Positions.Data)
+	}
+	return func(ctx context.Context) error {
+		phase, _ := gate.Phase()
+		if r.Index > 0 && withheld(phase) { // many clients forget their index after an error, so it comes as late as possible
+			began := time.Now()
+			wait, cancel := context.WithTimeout(ctx, r.Wait)
+			defer cancel()
+			phase = outdated.Await(wait, gate, withheld)
+			r.Wait = max(r.Wait-time.Since(began), time.Millisecond)
+		}
+		if withheld(phase) {
+			return errRecovering
+		}
+		err := handle(ctx)
+		if phase, _ := gate.Phase(); withheld(phase) {
+			return errRecovering
+		}
+		return err
+	}
+}

@@ -1,0 +1,206 @@
+package recovery
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"hash/crc64"
+	"slices"
+	"time"
+
+	"supercluster/federation/local"
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/global/outdated"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// A region that was wiped starts exactly like a new one. Only others can tell them apart: a client that has state which
+// the region never sent, or a region that dials it as a peer. Both retry within seconds, so a region that has met
+// neither after some time, or after many new clients, is new.
+const (
+	probation  = 10 * time.Minute
+	maxClients = 128
+	// joinWithin allows for an inviting region, which dials a moment before the join is complete here.
+	joinWithin = 2 * time.Second
+	editWithin = 5 * time.Second
+)
+
+// founding is the stored state of a region that may have existed before. It is zero once that is settled.
+type founding struct {
+	// History keeps the record from applying to a restored copy.
+	History string `json:"history,omitempty"`
+	Empty   bool   `json:"empty,omitempty"`
+	// Clients are the hashes of the clients that the region has served.
+	Clients []uint64 `json:"clients,omitempty"`
+}
+
+func (f *founding) open() bool { return f.History != "" }
+
+func foundingKey() record.Key {
+	return record.Key{Shard: record.ShardSystem, Kind: record.KindSetting, Scope: record.ScopeRegion, Name: "founding"}
+}
+
+func (g *Gate) readFounding(r state.Reader) (f founding, revision uint64, err error) {
+	if g.cfg.History == nil {
+		return f, 0, nil
+	}
+	rec, found, err := state.Get(r, foundingKey(), 0)
+	if !found || json.Unmarshal(rec.Value, &f) != nil || f.open() && f.History != g.cfg.History() {
+		f = founding{}
+	}
+	return f, rec.ModifyRevision, err
+}
+
+// edit changes the record by compare-and-swap. change reports whether there is anything to write.
+func (g *Gate) edit(ctx context.Context, change func(f *founding, exists bool) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, editWithin)
+	defer cancel()
+	select {
+	case g.editing <- struct{}{}:
+		defer func() { <-g.editing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for {
+		err := g.tryEdit(ctx, change)
+		if err == nil {
+			g.refresh()
+		}
+		if !local.TooLate(err) {
+			return err
+		}
+	}
+}
+
+func (g *Gate) tryEdit(ctx context.Context, change func(*founding, bool) bool) error {
+	if _, err := g.here.Store.Linearize(ctx); err != nil {
+		return err
+	}
+	var f founding
+	unchanged := record.Compare{Key: foundingKey(), Target: record.CompareModifyRevision, Operator: record.CompareEqual}
+	if err := g.here.Read(func(r state.Reader) (err error) {
+		f, unchanged.Number, err = g.readFounding(r)
+		return err
+	}); err != nil || !change(&f, unchanged.Number > 0) {
+		return err
+	}
+	value, err := json.Marshal(f)
+	if err != nil {
+		return err
+	}
+	result, err := g.here.Propose(ctx, record.Op{Type: record.OpTxn, Txn: &record.Txn{
+		Shard: record.ShardSystem, Compare: []record.Compare{unchanged}, Writer: record.Writer{Actor: "federation"},
+		Then: []record.TxnOp{{Type: record.TxnPut, Key: foundingKey(), Value: value}},
+	}})
+	if err == nil && !result.Txn.Succeeded {
+		return fault.New(fault.Conflict, "another node changed the record first")
+	}
+	return err
+}
+
+// found starts the probation, unless another founder has.
+func (g *Gate) found(ctx context.Context) error {
+	if peers, _ := g.cfg.Peers.List(); !g.cfg.Founder || len(peers) > 0 {
+		return nil
+	}
+	return g.edit(ctx, func(f *founding, exists bool) bool {
+		f.History = g.cfg.History()
+		return !exists
+	})
+}
+
+// settle ends the probation.
+func settle(f *founding, _ bool) bool {
+	open := f.open()
+	*f = founding{}
+	return open
+}
+
+// Enroll implements outdated.Gate.
+func (g *Gate) Enroll(ctx context.Context, client string) (unknown bool) {
+	if !lifecycle.Await(ctx, g.loaded) || !g.is(outdated.New) {
+		return false
+	}
+	hash := crc64.Checksum([]byte(client), crc64.MakeTable(crc64.ECMA))
+	if f, err := g.read(); err == nil && slices.Contains(f.founding.Clients, hash) {
+		return false
+	}
+	unknown = true
+	g.logFailure(g.edit(ctx, func(f *founding, _ bool) bool {
+		unknown = f.open() && !slices.Contains(f.Clients, hash)
+		if !unknown || f.Empty {
+			return false
+		}
+		f.Clients = append(f.Clients, hash)
+		return len(f.Clients) <= maxClients || settle(f, true)
+	}))
+	return unknown
+}
+
+// Suspect implements outdated.Gate.
+func (g *Gate) Suspect(ctx context.Context) {
+	switch {
+	case g.is(outdated.New):
+		g.update(func() { g.suspected = true })
+		g.storeSuspicion(ctx)
+	case g.is(outdated.Unconfirmed):
+		g.logFailure(g.announce(ctx, contradicted))
+	}
+}
+
+func (g *Gate) storeSuspicion(ctx context.Context) {
+	g.logFailure(g.edit(ctx, func(f *founding, _ bool) bool {
+		first := f.open() && !f.Empty
+		f.Empty, f.Clients = true, nil
+		return first
+	}))
+}
+
+// review stores the evidence against a new region, or ends its probation without any.
+func (g *Gate) review(ctx context.Context, uptime time.Duration) {
+	if g.is(outdated.Current) && (g.warned || !g.wasDialed()) {
+		return
+	}
+	switch f, err := g.read(); {
+	case err != nil || f.founding.Empty:
+	case !f.founding.open():
+		if !f.peered && !g.warned && g.wasDialed() {
+			g.here.Log.Warn(dialedSummary, "command", inviteCommand)
+		}
+		g.warned = g.wasDialed()
+	case !f.peered && (g.is(outdated.Empty) || g.wasDialed()):
+		g.storeSuspicion(ctx)
+	case uptime > probation && g.is(outdated.New):
+		g.logFailure(g.edit(ctx, func(f *founding, _ bool) bool { return !f.Empty && settle(f, true) }))
+	}
+}
+
+func (g *Gate) logFailure(err error) {
+	if err != nil {
+		g.here.Log.Debug("cannot update the recovery phase of the region", "error", err)
+	}
+}
+
+// Observe returns a copy of the TLS configuration of the federation port that reports rejected certificates to the gate.
+// A region sends its certificate only after it has verified this one as its peer.
+func (g *Gate) Observe(server *tls.Config) *tls.Config {
+	if server == nil || server.VerifyConnection == nil || g.cfg.History == nil {
+		return server
+	}
+	observed := server.Clone()
+	observed.VerifyConnection = func(s tls.ConnectionState) error {
+		err := server.VerifyConnection(s)
+		if err != nil {
+			g.dialed.CompareAndSwap(0, time.Now().UnixNano())
+		}
+		return err
+	}
+	return observed
+}
+
+func (g *Gate) wasDialed() bool {
+	at := g.dialed.Load()
+	return at != 0 && time.Since(time.Unix(0, at)) > joinWithin
+}

@@ -1,0 +1,69 @@
+package recovery
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"supercluster/internal/base/fault"
+	"supercluster/internal/base/lifecycle"
+	"supercluster/internal/global/outdated"
+	"supercluster/region/record"
+)
+
+// AwaitPeers delays a client's write to federated records while the region may have missed a takeover of them. If the
+// region learns of one, its store then rejects the write.
+func (g *Gate) AwaitPeers(ctx context.Context, op record.Op) error {
+	if op.Txn == nil || op.Txn.Shard != record.ShardData || !g.absent() && g.is(outdated.Current) {
+		return nil
+	}
+	writes := slices.Concat(op.Txn.Then, op.Txn.Else)
+	registers := slices.ContainsFunc(writes, func(w record.TxnOp) bool { return w.Key.Kind == record.KindInstance })
+	writes = slices.DeleteFunc(writes, func(w record.TxnOp) bool {
+		return !slices.Contains(placedKinds, w.Key.Kind) || registers && w.Key.Kind == record.KindService
+	})
+	if len(writes) == 0 {
+		return nil
+	}
+	if deadline, ok := ctx.Deadline(); ok { // leaves time to tell the client that nothing was changed
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)*9/10)
+		defer cancel()
+	}
+	if !lifecycle.Await(ctx, g.loaded) {
+		return errConsulting()
+	}
+	if slices.ContainsFunc(writes, func(w record.TxnOp) bool { return g.cfg.Peers.Federated(w.Key.Tenant, w.Key.Namespace) }) {
+		if err := g.awaitCheck(ctx); err != nil {
+			return err
+		}
+	}
+	if g.is(outdated.Unconfirmed) || g.is(outdated.Checking) {
+		g.logFailure(g.announce(ctx, written))
+	}
+	return nil
+}
+
+var placedKinds = record.PlacedKinds()
+
+func (g *Gate) awaitCheck(ctx context.Context) error {
+	for g.refresh() {
+		if f, err := g.read(); err != nil || f.fenced { // the fence rejects the write
+			return err
+		}
+		if g.absent() { // fails as the write would, if there is no majority
+			if _, err := g.here.Store.Linearize(ctx); err != nil {
+				return err
+			}
+		}
+		if !lifecycle.Sleep(ctx, poll) {
+			return errConsulting()
+		}
+	}
+	return nil
+}
+
+func errConsulting() error {
+	return fault.New(fault.Unavailable, "this region is asking its peers whether it is still the home; nothing was changed").
+		WithHint("try again in a few seconds").WithRetryAfter(time.Second)
+}

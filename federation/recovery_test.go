@@ -1,0 +1,153 @@
+package federation
+
+import (
+	"testing"
+	"time"
+
+	"supercluster/internal/base/fault"
+	"supercluster/internal/global/outdated"
+	"supercluster/internal/testutil/bubble"
+	"supercluster/internal/testutil/wait"
+	"supercluster/region/record"
+	"supercluster/region/state"
+)
+
+// history returns nil for the regions of other tests, which add their peers one side at a time.
+func (s *site) history() func() string {
+	if !s.founder {
+		return nil
+	}
+	return func() string { return "history" }
+}
+
+func (me *server) reachesPhase(want outdated.Phase) {
+	me.w.t.Helper()
+	var got outdated.Phase
+	if !wait.Until(time.Minute, 5*time.Millisecond, func() bool { got, _ = me.fed.Gate().Phase(); return got == want }) {
+		me.w.t.Fatalf("%s/%s is in phase %d, want %d", me.name, me.node, got, want)
+	}
+}
+
+// gatedPut writes as the API does.
+func (me *server) gatedPut(k record.Key) error {
+	op := record.Op{Type: record.OpTxn, Txn: &record.Txn{Shard: record.ShardData, Then: []record.TxnOp{{Type: record.TxnPut, Key: k}}}}
+	if err := me.fed.Gate().AwaitPeers(me.w.t.Context(), op); err != nil {
+		return err
+	}
+	_, err := me.store.apply(op)
+	return err
+}
+
+func TestGate_FormerHomeAcknowledgesNothing(t *testing.T) {
+	for _, event := range []string{"restart", "majority"} {
+		t.Run(event, func(t *testing.T) {
+			withRecovery(t, func(t *testing.T, w *world, a, b, _ *site) {
+				follower := a.start("n2")
+				follower.reachesPhase(outdated.Current)
+				w.isolate(a, true)
+				if event == "majority" {
+					a.store.Elect("")
+				}
+				time.Sleep(20 * time.Second) // virtual
+				b.takesOver(a, true, "")
+				if event == "restart" {
+					follower.stop()
+					a.comesBack(a.store.pin())
+					a.start("n2")
+				}
+				a.store.Elect("n1")
+				time.AfterFunc(1500*time.Millisecond, func() { w.isolate(a, false) })
+				if err := follower.gatedPut(config("app/late")); !fault.Is(err, fault.NotHome) {
+					t.Errorf("the write returned %v, want not-home", err)
+				}
+			})
+		})
+	}
+}
+
+func TestGate_NoPeerResponds(t *testing.T) {
+	withRecovery(t, func(t *testing.T, _ *world, a, _, _ *site) {
+		node, began := a.servers[0], time.Now()
+		a.comesBack(a.store.pin())
+		if err := node.gatedPut(config("app/b")); err != nil || time.Since(began) > 6*time.Second {
+			t.Fatalf("the write returned %v after %v", err, time.Since(began))
+		}
+		node.reachesPhase(outdated.Current)
+
+		a.comesBack(a.store.pin())
+		node.reachesPhase(outdated.Unconfirmed)
+		node.fed.Gate().Suspect(t.Context())
+		if err := node.gatedPut(config("app/c")); err != nil {
+			t.Fatal(err)
+		}
+		if p := a.status().GetProblems(); len(p) == 0 || p[0].GetCode() != outdated.ProblemUnconfirmed {
+			t.Errorf("problems: %v", p)
+		}
+		a.acceptsLoss()
+		node.reachesPhase(outdated.Current)
+	})
+}
+
+// The deny belongs to another region, so the end of the fence does not bring it back.
+func TestGate_WaitsForImports(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, b, _ *site) {
+		backup := b.store.pin()
+		a.put(denyRule, "deny more")
+		w.converge(15 * time.Second)
+		b.startsFromBackup(backup)
+		node, until := b.servers[0], time.Now().Add(20*time.Second)
+		b.store.mu.Lock()
+		b.store.refuse = func(op *record.Op) error {
+			if op.Type == record.OpImport && len(op.Import.Records) > 0 {
+				time.Sleep(min(time.Until(until), 8*time.Second)) // virtual
+			}
+			return nil
+		}
+		b.store.mu.Unlock()
+		node.reachesPhase(outdated.Healing)
+		w.isolate(b, false)
+		node.reachesPhase(outdated.Current)
+		if rec, _, err := state.Get(b.store.pin(), denyRule, 0); err != nil || string(rec.Value) != "deny more" {
+			t.Errorf("clients would receive %q (%v)", rec.Value, err)
+		}
+	})
+}
+
+func TestGate_PeersDialAnEmptyRegion(t *testing.T) {
+	withRecovery(t, func(t *testing.T, w *world, a, b, _ *site) {
+		a.founder = true
+		a.startsEmpty()
+		node := a.servers[0]
+		node.reachesPhase(outdated.New)
+		w.isolate(a, false)
+		node.reachesPhase(outdated.Empty)
+		a.comesBack(a.store.pin())
+		node.reachesPhase(outdated.Empty)
+		if p := a.status().GetProblems(); len(p) != 1 || p[0].GetCode() != outdated.ProblemEmpty {
+			t.Errorf("problems: %v", p)
+		}
+		w.isolate(a, false)
+		a.rejoins(b)
+		node.reachesPhase(outdated.Current)
+		if a.status().GetIncarnation() < 2 {
+			t.Error("the gate opened before the region had healed")
+		}
+	})
+}
+
+func TestGate_NewRegion(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		w := newWorld(t, time.Millisecond)
+		defer w.close()
+		a := w.plan("a")
+		a.founder = true
+		first, second := a.start("n1"), a.start("n2")
+		a.store.Elect("n1")
+		if !first.fed.Gate().Enroll(t.Context(), "edge") || second.fed.Gate().Enroll(t.Context(), "edge") {
+			t.Error("a client must be unknown exactly once")
+		}
+		time.Sleep(10 * time.Minute) // virtual
+		second.reachesPhase(outdated.Current)
+		a.start("n3").reachesPhase(outdated.Current)
+	})
+}
