@@ -402,3 +402,13 @@ func TestRegions_AgesAreOfBeforeTheView(t *testing.T) {
 		}
 	}
 }
+
+func TestRegions_IncompleteRegionDeniesNoName(t *testing.T) {
+	r := newResponder(t, regions(t).View)
+	r.incomplete = func() bool { return true }
+	for name, want := range map[string]int{"web": mdns.RcodeSuccess, "lost": mdns.RcodeServerFailure} {
+		if got := ask(t, r, question(name+".service.sc.internal.", mdns.TypeA), viaUDP); got.Rcode != want || len(got.Ns) > 0 {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
