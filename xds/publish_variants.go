@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"supercluster/internal/base/lifecycle"
@@ -41,6 +42,8 @@ type variants struct {
 	pushes *pushtrace.Recorder // nil without tracing
 	// due has a token when clients may have to move.
 	due chan struct{}
+	// settled is set after reachSettles.
+	settled atomic.Bool
 
 	mu      sync.Mutex
 	view    *registry.View
@@ -87,7 +90,7 @@ func (vs *variants) applyReach(r *plan.Reach) {
 	vs.mu.Unlock()
 	vs.stable.applyReach(r)
 	for _, x := range all {
-		x.publisher.applyReach(r)
+		x.publisher.applyReach(vs.reachFor(x.publisher.dialect, r))
 	}
 }
 
@@ -152,7 +155,7 @@ func (vs *variants) variantOf(keys []registry.RolloutKey, d resources.Dialect) *
 	like := vs.stable
 	p := newPublisher(like.cache, like.region, like.log, like.stats)
 	p.joinDelay = like.joinDelay
-	p.node, p.domains, p.secrets, p.reach, p.dialect = like.node, like.domains, like.secrets, vs.reach, d
+	p.node, p.domains, p.secrets, p.reach, p.dialect = like.node, like.domains, like.secrets, vs.reachFor(d, vs.reach), d
 	if d.Workload {
 		p.trust = vs.trust
 	}

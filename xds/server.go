@@ -194,11 +194,16 @@ func errStopping() error {
 
 // followReach publishes the changes that follow from a new state of the other regions.
 func (s *Server) followReach(ctx context.Context) {
+	settled := time.After(reachSettles)
 	for {
 		changed := s.cfg.Reaches.ReachChanged()
 		s.variants.applyReach(s.cfg.Reaches.Reach()) // after getting the channel, so that no change is missed
-		if !lifecycle.Await(ctx, changed) {
+		select {
+		case <-ctx.Done():
 			return
+		case <-changed:
+		case <-settled:
+			s.variants.settled.Store(true)
 		}
 	}
 }

@@ -213,6 +213,18 @@ func TestFailover_EndpointsFollowTheOwnRegion(t *testing.T) {
 	expect(registry.Changes{Services: map[registry.ServiceKey]struct{}{gateways: {}}}, "dc2")
 }
 
+func TestFailover_StartingServerDemotesTheRegionOfAGuest(t *testing.T) {
+	vs, up := &variants{}, testxds.ReachOf(plan.StateUp, plan.StateUp)
+	guest := resources.Dialect{Origin: dc2ID, Guest: true}
+	if r := vs.reachFor(guest, up); !r.Demoted([16]byte{2}) || r.Demoted([16]byte{3}) || up.Demoted([16]byte{2}) {
+		t.Errorf("got %+v from %+v", r, up)
+	}
+	vs.settled.Store(true)
+	if vs.reachFor(guest, up) != up {
+		t.Error("the region stays demoted")
+	}
+}
+
 func TestFailover_GuestKeepsItsIdentity(t *testing.T) {
 	ca, theirs := testxds.NewCA(t, "one.example", "dc1"), testxds.NewCA(t, "two.example", "dc2").Domain
 	theirs.Local, theirs.RegionID = false, dc2ID

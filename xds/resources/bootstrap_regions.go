@@ -42,9 +42,9 @@ func (o *EnvoyBootstrapOptions) addOtherRegions(bootstrap, metadata object) erro
 	if err != nil {
 		return err
 	}
-	skipFailingServers(cluster)
 	static := bootstrap["static_resources"].(object)
 	o.Token.send(static, cluster)
+	skipFailingServers(cluster)
 	static["clusters"] = append(static["clusters"].([]any), cluster)
 	metadata[MetadataFailover] = "true"
 	bootstrap["dynamic_resources"].(object)["ads_config"].(object)["grpc_services"] = []any{object{
@@ -99,13 +99,23 @@ func skipFailingServers(cluster object) {
 		"enforcing_success_rate": 0, "successful_active_health_check_uneject_host": false,
 	}
 	options := cluster["typed_extension_protocol_options"].(object)[httpOptionsName].(object)
-	// Only a rejected stream has its status in the headers. By default, a rejected credential would not count.
-	options["outlier_detection"] = object{"error_matcher": object{"http_response_headers_match": object{
-		"headers": []any{object{"name": "grpc-status", "present_match": true}},
-	}}}
+	ejectOnRejection(options)
 	// A failed health check does not end the stream, so keepalive must. By its timeout, the checks have found all hung
 	// servers. The servers allow one ping in 5 s.
 	options["explicit_http_config"] = object{"http2_protocol_options": object{
 		"connection_keepalive": object{"interval": "5.2s", "timeout": "5s", "interval_jitter": object{"value": 5}},
 	}}
+}
+
+// ejectOnRejection changes the status of a rejected stream to Unavailable. Outlier detection ignores statuses such as
+// Unauthenticated, with which a region that has lost its tokens responds. Only a rejection has its status in the headers.
+func ejectOnRejection(options object) {
+	filters, ok := options["http_filters"].([]any)
+	if !ok {
+		filters = []any{upstreamFilter("upstream_codec", "UpstreamCodec", object{})}
+	}
+	unavailable := object{"header": object{"key": "grpc-status", "value": "14"}, "append_action": "OVERWRITE_IF_EXISTS"}
+	options["http_filters"] = append([]any{upstreamFilter("header_mutation", "HeaderMutation", object{
+		"mutations": object{"response_mutations": []any{object{"append": unavailable}}},
+	})}, filters...)
 }

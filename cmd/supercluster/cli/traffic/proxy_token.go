@@ -152,7 +152,9 @@ func followedRemarks(remarks []string, origin, token string) (kept []string) {
 // the part of it that the Kubernetes controller grants.
 func (b *bootstrapFlags) otherRoles(roles []*pb.RoleGrant) (names []string) {
 	for _, r := range roles {
-		needed := r.GetRole() == "proxy" || strings.HasPrefix(r.GetRole(), access.ServicePrefix) || b.builtin && (r.GetRole() == "authenticator" || r.GetRole() == "k8s-consumers")
+		role, _, _ := strings.Cut(r.GetRole(), "@") // the origin of a shared binding
+		needed := role == "proxy" || strings.HasPrefix(role, access.ServicePrefix) ||
+			b.builtin && (role == "authenticator" || role == "k8s-consumers")
 		if !needed && !slices.Contains(names, r.GetRole()) {
 			names = append(names, r.GetRole())
 		}
