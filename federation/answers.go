@@ -118,6 +118,8 @@ func (f *Federation) answer(ctx context.Context, peer [16]byte, method rpc.Metho
 		return f.answerSecretCopy(peer, payload)
 	case rpc.SecretHandover:
 		return f.adopter.AnswerSecrets(ctx, peer, payload, f.linkedTenant)
+	case rpc.AccessHandover:
+		return f.adopter.AnswerAccess(ctx, peer, payload, f.linkedTenant)
 	case rpc.Move:
 		return f.adopter.Answer(ctx, peer, payload)
 	case rpc.Leave:

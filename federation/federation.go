@@ -73,6 +73,8 @@ type Config struct {
 	CopyOutdated func(home [16]byte, tenant uint32, m *pb.Secret) bool
 	// Secrets returns the part that changes the homes of secrets, or nil. It may be nil.
 	Secrets func() adoption.Secrets
+	// Access returns the part that changes the home of shared tokens, roles and bindings. It may be nil.
+	Access func() adoption.Access
 	// History returns the region's history ID, and Founder is set if this node creates the region without data. They let
 	// the region notice that it was wiped. History may be nil unless Founder is set.
 	History func() string

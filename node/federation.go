@@ -47,6 +47,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 			}
 			return later.replicas
 		},
+		Access:   func() adoption.Access { return later.sharing },
 		Operator: func(c *federation.ForwardedCall) bool { return e.mayAdopt(later.federation, c) },
 		Log:      e.log("federation"), Meter: e.meter("federation"),
 	}
@@ -70,6 +71,7 @@ func newFederation(e env, proxies *xds.Server, schedules *schedule.Runner, api *
 		},
 		api: func(c *server.Config) {
 			c.Federation, c.Homes, c.Sources = peers.Admin(), peers.Homes(), peers
+			c.CheckToken = peers.CheckToken
 			c.Adopter, c.SharedNamespaces = peers.Adopter(), peers.SharedNamespaces
 		},
 	}

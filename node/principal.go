@@ -38,6 +38,9 @@ func (e env) principal(issuers *sso.Verifier, peers *federation.Federation) func
 		Failures: failures,
 		JWT:      issuers.Authenticate,
 	}
+	if peers != nil {
+		tokens.Check = peers.CheckToken
+	}
 	return tokens.Or(e.withoutToken(failures, peers))
 }
 

@@ -101,6 +101,10 @@ func (r *inspectedRows) warnings(ctx context.Context, c config.Server, h *backup
 			"wait for any fence to end, and repeat the changes that no peer has returned; see docs/operations/backup.md", h.Time.UTC().Format(time.RFC3339)))
 	}
 	all = append(all, peers...)
+	if grantsAccess && len(peers) > 0 {
+		all = append(all, "peers return the revocations of tokens that had reached them; until one responds or you run "+
+			"`supercluster region unfence`, the region accepts only the restored tokens that may run that command")
+	}
 	if r.hasKeys {
 		all = append(all, "the backup has keys or leases, whose revisions and fencing tokens will repeat; before clients can reach the region, stop those that "+
 			"hold locks, run `supercluster kv advance-revision --by 1000000000`, and then `supercluster kv compact --current -t TENANT -n NAMESPACE` "+

@@ -15,6 +15,7 @@ func newSharedAccess(e env, peers *federation.Federation) (*sharedaccess.Sender,
 	}
 	sender, err := sharedaccess.New(sharedaccess.Config{
 		Region: e.region, Views: e.live, Log: e.log("shared access"), Meter: e.meter("rbac"),
+		Self: e.identity.RegionID, Level: e.featureLevel, Operator: peers.TenantOperator,
 	})
 	return sender, feature{parts: []lifecycle.Part{{Name: "shared access", Run: sender.Run}}, err: err}
 }

@@ -1,11 +1,13 @@
 package authn
 
 import (
+	"slices"
 	"sync"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation"
 	"supercluster/region/record"
+	"supercluster/registry"
 	"supercluster/registry/access"
 	"supercluster/registry/rbac"
 )
@@ -35,6 +37,18 @@ var memberRoles = sync.OnceValue(func() map[access.Role]access.Source {
 	}
 })
 
+// tenantPolicyRules allows writing the policies whose target is the tenant. That adds no trust, because a
+// member can make itself their home.
+var tenantPolicyRules = sync.OnceValue(func() *access.RuleSet {
+	rule := &pb.RoleRule{Verbs: []string{"put", "delete"}}
+	for _, kind := range record.PlacedKinds() {
+		if registry.IsTrafficKind(kind) {
+			rule.Kinds = append(rule.Kinds, kind.Name())
+		}
+	}
+	return access.CompileRules([]*pb.RoleRule{rule}, "")
+})
+
 // memberGrant returns the role that a join gives a call. It has no rules if no namespace is shared.
 func (p *PeerCallers) memberGrant(policy *rbac.Policy, f *federation.ForwardedCall) access.Source {
 	tenant, exists := policy.TenantName(f.Tenant)
@@ -54,6 +68,11 @@ func (p *PeerCallers) memberGrant(policy *rbac.Policy, f *federation.ForwardedCa
 func rightsWith(policy *rbac.Policy, who *access.Principal, grant access.Source, ceiling *access.RuleSet) *access.Rights {
 	sources := policy.Sources(who.Identity)
 	if grant.Rules != nil {
+		sources = append(sources, grant)
+	}
+	if grant.Rules == memberRoles()[access.RoleOperator].Rules && slices.Contains(grant.Namespaces, registry.DefaultNamespace) {
+		// The empty name matches the requests about the whole tenant, but none in a namespace that is not federated.
+		grant.Namespaces, grant.Rules = []string{""}, tenantPolicyRules()
 		sources = append(sources, grant)
 	}
 	sources = confine(sources, who.Tenant, who.Namespace)

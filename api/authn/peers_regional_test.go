@@ -44,3 +44,27 @@ func TestPeerCallers_RegionalGrant(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerCallers_TenantPolicies(t *testing.T) {
+	policy := rbac.Empty("dc1")
+	policy.PutTenant(1, "shop")
+	for _, tt := range []struct {
+		role, shared, scope, namespace string
+		want                           bool
+	}{
+		{"operator", "default", "", "", true},
+		{"operator", "default", "", "private", false},
+		{"operator", "default", "default", "", false},
+		{"operator", "prod", "", "", false},
+		{"reader", "default", "", "", false},
+	} {
+		peers := &PeerCallers{Shared: func([16]byte, uint32) []string { return []string{tt.shared} }}
+		grant := peers.memberGrant(policy, &federation.ForwardedCall{Tenant: 1, Scope: &pb.ForwardedScope{Role: tt.role}})
+		who := access.Principal{Tenant: "shop", Namespace: tt.scope}
+		who.Rights = rightsWith(policy, &who, grant, nil)
+		put := access.Request{Verb: access.VerbPut, Kind: record.KindFailover, Tenant: "shop", Namespace: tt.namespace, Name: "a"}
+		if who.Allows(put) != tt.want {
+			t.Errorf("want %+v", tt)
+		}
+	}
+}

@@ -27,6 +27,8 @@ type Tokens struct {
 	ElectionTimeout time.Duration
 	// JWT authenticates a bearer token that is a JWT. If it is nil, JWTs are rejected.
 	JWT func(ctx context.Context, token string) (access.Principal, error)
+	// Check can reject a valid token for a time. It does not apply to callers that can end a fence. It may be nil.
+	Check func(*rbac.Policy, *rbac.Token) error
 	// Failures may be nil.
 	Failures *Failures
 
@@ -116,11 +118,7 @@ func inPlainText(client *peer.Peer) bool {
 func (t *Tokens) Authenticate(ctx context.Context, token string) (access.Principal, error) {
 	policy := t.Policy()
 	if stored := policy.Lookup(token); stored != nil {
-		who, reason, err := t.accept(policy, stored)
-		if err != nil {
-			err = t.reject(ctx, reason, err)
-		}
-		return who, err
+		return t.admit(ctx, policy, stored)
 	}
 	if t.JWT != nil && strings.Count(token, ".") == 2 {
 		who, err := t.JWT(ctx, token)
@@ -158,11 +156,25 @@ func (t *Tokens) authenticateRecent(ctx context.Context, token string) (access.P
 		}
 	}
 	policy := t.Policy()
-	who, reason, err := t.accept(policy, policy.Lookup(token))
+	return t.admit(ctx, policy, policy.Lookup(token))
+}
+
+// admit returns the principal of a stored token, which may be nil, and records a failure.
+func (t *Tokens) admit(ctx context.Context, policy *rbac.Policy, stored *rbac.Token) (access.Principal, error) {
+	who, reason, err := t.accept(policy, stored)
 	if err != nil {
-		err = t.reject(ctx, reason, err)
+		return who, t.reject(ctx, reason, err)
 	}
-	return who, err
+	if t.Check != nil {
+		if err := t.Check(policy, stored); err != nil && !mayUnfence(who) {
+			return access.Principal{}, err
+		}
+	}
+	return who, nil
+}
+
+func mayUnfence(who access.Principal) bool {
+	return who.RegionWide(access.VerbAdmin, access.KindRegion)
 }
 
 // limited rejects an unknown token from an address that has had too many failures.

@@ -34,6 +34,7 @@ func (g *Grants) Change(ctx context.Context, c *Caller, o *pb.WriteOptions, buil
 		if err := build(v, txn); err != nil {
 			return record.Op{}, err
 		}
+		g.noteRevocations(v, txn)
 		op := record.Op{Type: record.OpTxn, Txn: txn}
 		return op, Review(c, v, op)
 	})
@@ -98,6 +99,7 @@ func (g *Grants) Issue(ctx context.Context, c *Caller, spec TokenSpec, o *pb.Wri
 // Revoke deletes the tokens that find selects, at most record.MaxOps/2 of them.
 func (g *Grants) Revoke(ctx context.Context, c *Caller, o *pb.WriteOptions, find func(*registry.View) ([]*rbac.Token, error)) (*pb.RevokeTokenResponse, error) {
 	resp := &pb.RevokeTokenResponse{}
+	var named *pb.StoredToken
 	res, err := g.Change(ctx, c, o, func(v *registry.View, txn *record.Txn) error {
 		tokens, err := find(v)
 		if err == nil && len(tokens) == 0 {
@@ -106,12 +108,22 @@ func (g *Grants) Revoke(ctx context.Context, c *Caller, o *pb.WriteOptions, find
 		resp.Tokens = nil
 		for _, t := range tokens {
 			rbac.RemoveToken(txn, t)
-			resp.Tokens = append(resp.Tokens, v.Policy().Describe(t))
+			shown := v.Policy().Describe(t)
+			if shown.GetHome() == "" { // clients take an origin to mean that the revocation is only local
+				shown.Origin = ""
+			}
+			if shown.GetHome() == "" && !t.IsLogin() && !t.Expired(time.Now()) {
+				named = t.StoredToken
+			}
+			resp.Tokens = append(resp.Tokens, shown)
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
+	}
+	if named != nil {
+		g.awaitPublished(ctx, named)
 	}
 	resp.Header = WriteHeader(res)
 	return resp, nil

@@ -220,6 +220,7 @@ func (p *preview) removal(ctx context.Context, req *pb.RemovePeerRequest) ([16]b
 				"`supercluster region unfence --dry-run` shows the counts", req.GetRegion()))
 		}
 	}
+	p.endingAccess(ctx, region)
 	return region, p.shown(region, 0)
 }
 

@@ -106,6 +106,10 @@ func (r rbacService) RevokeToken(ctx context.Context, req *pb.RevokeTokenRequest
 		if err := c.Decide(resolved); err != nil {
 			return nil, err
 		}
+		if len(tokens) > 1 && !tokens[0].IsLogin() && tokens[0].Accessor != tokens[1].Accessor {
+			return nil, fault.Field("name", "%s matches tokens of a former region and of a current one", valid.Quote(name)).
+				WithHint("use the accessor that `supercluster token list` shows")
+		}
 		if _, err := v.PolicyTenant("tenant", request.Tenant); err != nil || len(tokens) > 0 {
 			return tokens, err
 		}
@@ -128,7 +132,7 @@ func tokensCalled(p *rbac.Policy, r access.Request) ([]*rbac.Token, access.Reque
 	if !isAccessor {
 		imported := p.ImportedTokens(tenant, r.Name)
 		if len(imported) > 0 {
-			if len(imported) > 1 { // only an origin that copies an accessor causes this
+			if len(imported) > 1 { // an origin has copied an accessor, or has the name of a former one
 				r.Name, r.Match = "", access.MatchPrefix
 			} else {
 				r.Name = p.NameOf(imported[0])

@@ -4,7 +4,6 @@ package server
 
 import (
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -31,8 +30,7 @@ func TestForward_GrantOfAJoin(t *testing.T) {
 		}
 		for _, who := range []*access.Principal{{Name: "ops", Role: access.RoleOperator}, boundTo(access.BuiltInRules("editor"))} {
 			for _, call := range forwardableCalls {
-				allowed := granted && !strings.Contains(call[1], tenantPolicy) // it applies to local namespaces too
-				if _, err := r.forwarded(t, who, call[0], call[1]); fault.Is(err, fault.Denied) == allowed {
+				if _, err := r.forwarded(t, who, call[0], call[1]); fault.Is(err, fault.Denied) == granted {
 					t.Errorf("shared: %t; %s, %s: %v", granted, who.Name, call, err)
 				}
 			}

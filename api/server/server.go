@@ -58,6 +58,8 @@ type Config struct {
 	// Adopter is set together with Federation.
 	Adopter *adoption.Adopter
 	Drains  *drains.Controller
+	// CheckToken, which may be nil, can reject a secret ID of the Vault API for a time.
+	CheckToken logins.TokenCheck
 	// Issuers verifies the JWTs of logins. If it is nil, their keys are fetched only on demand.
 	Issuers *sso.Verifier
 	// AllowLinkLocal and IsServer, which may be nil, filter the addresses that login methods connect to.
@@ -261,7 +263,7 @@ func (s *Server) createAPIs() (err error) {
 	}
 	s.logins = logins.New(logins.Config{
 		Core: s.core, Views: cfg.Views, Secrets: cfg.Secrets, AllowLinkLocal: cfg.AllowLinkLocal, IsServer: cfg.IsServer,
-		Failures: func() *authn.Failures { return s.failures }, Log: cfg.Log,
+		Failures: func() *authn.Failures { return s.failures }, Log: cfg.Log, CheckToken: cfg.CheckToken,
 	})
 	s.logins.Register(logins.Vault, vault.Compile)
 	cfg.Principal = withGrants(cfg.Principal, s.logins)

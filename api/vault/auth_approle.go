@@ -285,6 +285,9 @@ func (c *authCall) proveAppRole(d *logins.Draft, m *loginMethod, body params) (*
 }
 
 func useSecretID(d *logins.Draft, t *rbac.Token) (*secretIDDetails, error) {
+	if err := d.CheckUsable(t); err != nil {
+		return nil, err
+	}
 	s, err := decodeDetails[secretIDDetails](t)
 	switch {
 	case err != nil:

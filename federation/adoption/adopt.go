@@ -50,6 +50,8 @@ type Config struct {
 	Rejects func(region [16]byte) bool
 	// Secrets may be nil, or return nil.
 	Secrets func() Secrets
+	// Access may be nil.
+	Access func() Access
 }
 
 // Adopter carries out adoptions.

@@ -49,10 +49,16 @@ func (a *Adopter) Retire(ctx context.Context, retiring [16]byte, o RegionOrder) 
 		if err := cmp.Or(err, a.checkRemaining(o, progress)); err != nil {
 			return err
 		}
+		if err := a.handOverAccess(ctx, o, true, progress); err != nil {
+			return err
+		}
 		if err := a.moveAll(ctx, o, progress); err != nil || o.DryRun {
 			return err
 		}
 		if err := secrets.handOver(ctx); err != nil {
+			return err
+		}
+		if err := a.handOverAccess(ctx, o, false, progress); err != nil {
 			return err
 		}
 		if err := a.askToLeave(ctx, leaveCheck, o.Principal); err != nil {

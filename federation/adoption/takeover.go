@@ -50,7 +50,11 @@ func (a *Adopter) TakeOver(ctx context.Context, o RegionOrder) (*pb.MoveProgress
 	}
 	began := time.Now()
 	return a.repeat(ctx, func(progress *pb.MoveProgress) error {
-		return (&takeover{Adopter: a, RegionOrder: o, began: began, progress: progress, covered: map[uint32]cover{}}).step(ctx)
+		t := &takeover{Adopter: a, RegionOrder: o, began: began, progress: progress, covered: map[uint32]cover{}}
+		if err := t.step(ctx); err != nil {
+			return err
+		}
+		return t.takeAccess(ctx)
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 
 	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/federation/imports"
@@ -51,6 +52,7 @@ type Healer struct {
 	wait      retry.Backoff
 	signed    int64  // the time of the newest head that was recovered
 	published uint64 // the system revision at which the setup was last compared
+	loginPace *rate.Limiter
 }
 
 // start is the state in which this process found the store.
@@ -62,7 +64,10 @@ type start struct {
 
 // New returns a Healer. Begun must be called before Heal.
 func New(here *local.Region, peers *peering.Registry, links *imports.Uplinks, fence *Fence) *Healer {
-	return &Healer{here: here, peers: peers, links: links, fence: fence, working: semaphore.NewWeighted(1)}
+	return &Healer{
+		here: here, peers: peers, links: links, fence: fence, working: semaphore.NewWeighted(1),
+		loginPace: rate.NewLimiter(rate.Every(loginEvery), loginBurst),
+	}
 }
 
 // Begun records the revisions at which this process began, which separate the old data from later

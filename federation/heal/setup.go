@@ -12,7 +12,7 @@ import (
 	"supercluster/region/state"
 )
 
-// publishSetup keeps the peers, tenant links and tenant names in this region's document. The peers
+// publishSetup keeps the peers, tenant links, tenant names and revocations in this region's document. The peers
 // store the document, so a region that has lost these settings can take them back.
 func (f *Healer) publishSetup(ctx context.Context) error {
 	var setup *pb.RegionSetup
@@ -25,11 +25,16 @@ func (f *Healer) publishSetup(ctx context.Context) error {
 	})
 	if err == nil && setup != nil {
 		_, err = f.peers.ChangeSelf(ctx, record.Writer{Actor: "federation"}, func(doc *pb.Region) error {
+			setup.RevokedTokens, setup.ForgottenRevocations = doc.GetSetup().GetRevokedTokens(), doc.GetSetup().GetForgottenRevocations()
 			doc.Setup = setup
 			return nil
 		})
 	}
-	if err == nil {
+	done := true
+	if err == nil && setup != nil {
+		done, err = f.publishRevocations(ctx)
+	}
+	if err == nil && done {
 		f.published = at.System
 	}
 	return err

@@ -43,7 +43,8 @@ func (h *healing) recoverSetup(ctx context.Context, from *loss, found *survey) e
 		return err
 	}
 	// The steps continue after a failure, so that one setting does not hold back unrelated records.
-	err := cmp.Or(s.recoverPeers(ctx, found), s.recoverNames(ctx), s.mergeDocument(ctx), s.recoverPlacements(ctx), s.recoverImports(ctx))
+	err := cmp.Or(s.recoverRevocations(ctx),
+		s.recoverPeers(ctx, found), s.recoverNames(ctx), s.mergeDocument(ctx), s.recoverPlacements(ctx), s.recoverImports(ctx))
 	err = cmp.Or(err, s.recoverVotes(ctx))
 	if err == nil && s.incomplete {
 		return errBlocked

@@ -59,12 +59,27 @@ func (c *certificateStep) loadOffer(rows state.Reader, alias uint32, region [16]
 	return cmp.Or(err1, err2, err3, err)
 }
 
+// succeeds reports whether a region has taken over the certificate from another one.
+func (c *certificateStep) succeeds(home, former string) bool {
+	for a := range c.view.Policy().Adoptions(c.id.tenant) {
+		if a.Home() == home && home != former && slices.Contains(a.GetHomes(), former) &&
+			slices.Contains(a.GetCertificates(), c.ref.Namespace+"/"+c.id.name) {
+			return true
+		}
+	}
+	return false
+}
+
 // receive creates, updates or removes the copy. Only its origin can withdraw it: a copy that is cut off
 // in any other way is kept, because gateways serve it.
 func (c *certificateStep) receive(ctx context.Context) error {
 	at := slices.IndexFunc(c.offers, func(o certificateOffer) bool { return o.followed && (c.local == nil || o.id == c.local.GetOrigin()) })
+	next := slices.IndexFunc(c.offers, func(o certificateOffer) bool { return o.followed && c.succeeds(o.id, c.local.GetOrigin()) })
+	if next >= 0 {
+		at = next
+	}
 	for i, o := range c.offers {
-		if i != at && o.followed {
+		if i != at && o.followed && !c.succeeds(cmp.Or(c.local.GetOrigin(), hex.EncodeToString(c.cfg.Self[:])), o.id) {
 			c.problem = fmt.Sprintf("it hides the certificate of the same name from region %q", o.name)
 		}
 	}
@@ -90,7 +105,8 @@ func (c *certificateStep) receive(ctx context.Context) error {
 	if err := o.origin.open(o.record, 0, c.cfg.Self, key, received); err != nil {
 		return err
 	}
-	if chain, err := valid.PEM("certificate.chain", received.GetChain()); err != nil || chain == c.local.GetChain() {
+	chain, err := valid.PEM("certificate.chain", received.GetChain())
+	if err != nil || chain == c.local.GetChain() && o.id == c.local.GetOrigin() {
 		return err
 	}
 	w := write("")

@@ -24,11 +24,14 @@ func TestSharedAccess_Retirement(t *testing.T) {
 	dc2.run("!namespace create late", "already exists")
 	dc2.run("!namespace create default", "already exists")
 
-	const lost = " that stop working in all other regions: default/"
 	for _, flag := range []string{"--dry-run", ""} {
-		dc1.run("region retire dc1 --to dc2 "+flag, "tokens"+lost+"ci\n", "roles"+lost+"deploy\n", "bindings"+lost+"deployers\n", "replace them first: in region dc2")
+		dc1.run("region retire dc1 --to dc2 "+flag, "to dc2: 1 shared token of tenant default: ci@dc1\n", "deploy@dc1\n", "deployers@dc1\n")
 	}
-	dc2.lists(ci, "config", tokenRejected)
+	for _, s := range []sharingSite{dc1, dc2, dc3} {
+		s.lists(ci, "config", tokenAllowed)
+	}
+	dc2.run("token revoke ci@dc1")
+	dc3.lists(ci, "config", tokenRejected)
 	dc2.run("config put limit eleven -n late --no-forward")
 	dc1.prints("federation status", "this region is retired")
 }

@@ -45,6 +45,18 @@ type Draft struct {
 	// added and growth are the changes of the number and the size of the objects.
 	added, growth int
 	tokens        core.TokenChange
+	checkToken    TokenCheck
+}
+
+// TokenCheck can reject a valid credential for a time, as a restored region does.
+type TokenCheck = func(*rbac.Policy, *rbac.Token) error
+
+// CheckUsable fails if a credential cannot be exchanged for a token yet.
+func (d *Draft) CheckUsable(t *rbac.Token) error {
+	if d.checkToken == nil {
+		return nil
+	}
+	return d.checkToken(d.policy, t)
 }
 
 // Change commits the writes of build, which it calls again if the realm changes concurrently. The caller
@@ -58,7 +70,7 @@ func (s *Service) Change(ctx context.Context, c *core.Caller, api string, in reg
 			if err := d.check(); err != nil {
 				return err
 			}
-			d.usage = s.usageOf(d.tenant)
+			d.usage, d.checkToken = s.usageOf(d.tenant), s.cfg.CheckToken
 			if err := build(d); err != nil {
 				return err
 			}

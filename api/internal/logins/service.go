@@ -34,6 +34,8 @@ type Config struct {
 	AllowLinkLocal bool
 	// IsServer, if set, reports the addresses of the region's servers, to which login methods must not connect.
 	IsServer func(netip.AddrPort) bool
+	// CheckToken may be nil.
+	CheckToken TokenCheck
 	// Failures returns the counter of failed authentications.
 	Failures func() *authn.Failures
 	Log      *slog.Logger

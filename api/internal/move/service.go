@@ -101,9 +101,7 @@ func (s *Service) RetireRegion(ctx context.Context, req *pb.RetireRegionRequest)
 	if asked, err := s.AskLeader(ctx, c, req, resp); asked || err != nil {
 		return resp, err
 	}
-	if resp.Progress, err = s.Adopter.Retire(ctx, retiring, o); err == nil {
-		resp.Progress.Warnings = append(resp.Progress.Warnings, lostAccess(s.Views.View().Policy(), &c.Principal, req.GetTo())...)
-	}
+	resp.Progress, err = s.Adopter.Retire(ctx, retiring, o)
 	hideNames(c, resp.GetProgress())
 	return resp, err
 }
@@ -121,6 +119,7 @@ func (s *Service) authorizeRegion(ctx context.Context, name string) (id [16]byte
 
 // hideNames removes the names of the secrets that the caller may not list.
 func hideNames(c *core.Call, p *pb.MoveProgress) {
+	hideAccessNames(&c.Principal, p)
 	for _, n := range slices.Concat(p.GetRemaining(), p.GetSecrets(), p.GetPausedRotations()) {
 		secrets := n.GetKind() == record.KindSecret.Name()
 		if secrets && !c.Principal.Allows(core.On(access.VerbList, record.KindSecret, n.GetTenant(), n.GetNamespace(), "")) {

@@ -1,44 +1,19 @@
 package move
 
 import (
-	"fmt"
-	"strings"
-	"time"
+	"slices"
 
+	pb "supercluster/api/gen/supercluster/v1"
 	"supercluster/region/record"
 	"supercluster/registry/access"
-	"supercluster/registry/rbac"
 )
 
-// maxNames limits the names in one warning.
-const maxNames = 100
-
-// lostAccess returns warnings about the shared access that ends with a retirement. They name the
-// records that the caller may list, and count the others.
-func lostAccess(policy *rbac.Policy, caller *access.Principal, to string) (warnings []string) {
-	items := policy.SharedItems(time.Now())
-	for _, kind := range []record.Kind{record.KindToken, record.KindRole, record.KindBinding} {
-		var names []string
-		unnamed := 0
-		for _, item := range items {
-			switch tenant, exists := policy.TenantName(item.Tenant); {
-			case !exists || item.Key().Kind != kind:
-			case len(names) < maxNames && caller.Allows(access.Request{Verb: access.VerbList, Kind: kind, Tenant: tenant, Name: item.Name}):
-				names = append(names, tenant+"/"+item.Name)
-			default:
-				unnamed++
-			}
-		}
-		if unnamed > 0 {
-			names = append(names, fmt.Sprintf("%d not shown", unnamed))
-		}
-		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf("shared %ss that stop working in all other regions: %s", kind.Name(), strings.Join(names, ", ")))
+// hideAccessNames removes the names of the shared records that the caller may not list.
+func hideAccessNames(caller *access.Principal, p *pb.MoveProgress) {
+	for _, n := range slices.Concat(p.GetAccess(), p.GetAccessLeft()) {
+		list := access.Request{Verb: access.VerbList, Kind: record.KindNamed(n.GetKind()), Tenant: n.GetTenant(), Match: access.MatchPrefix}
+		if !caller.Allows(list) {
+			n.Names = nil
 		}
 	}
-	if len(warnings) > 0 {
-		warnings = append(warnings, fmt.Sprintf("replace them first: in region %s, apply the roles and bindings and run "+
-			"`supercluster token create NAME --regions REGIONS`, then give the clients the new tokens", to))
-	}
-	return warnings
 }

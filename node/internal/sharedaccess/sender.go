@@ -1,4 +1,4 @@
-// Package sharedaccess sends tokens, roles and bindings to the regions that they name.
+// Package sharedaccess sends tokens, roles and bindings to the regions that they name, and changes their home.
 //
 // The leader copies each such record to an access replica in a federated namespace of its tenant, and
 // the config channels carry it. The other regions write nothing: package rbac evaluates their imported
@@ -8,17 +8,22 @@
 // healing recovers the replica from the peers but leaves the digest as it was in the backup. If the
 // two differ, the replica is newer than the restored record, and replaces it.
 //
+// A region adopts the records of a lost or retiring one by storing them as NAME@ORIGIN and sending them
+// like its own, followed by an rbac.Adoption. A region that follows stores and sends that adoption too.
+//
 // Invariants:
 //
 //	I1 a record that is in step causes no write
 //	I2 a restored region does not send again what its peers know was withdrawn
 //	I3 an access setting is removed when its tenant link or its peer is
+//	I4 an adopted token never exceeds the ceiling of any of its homes, and the record of its origin never applies again
 //
 // A Sender is safe for concurrent use.
 package sharedaccess
 
 import (
 	"context"
+	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -42,6 +47,7 @@ import (
 )
 
 const (
+	actor   = "replication"
 	workers = 16
 	// maxRechecks limits the unchanged items of one pass, so that they do not delay a revocation.
 	maxRechecks = 256
@@ -71,11 +77,17 @@ type Config struct {
 	Views  Views
 	Log    *slog.Logger
 	Meter  metric.Meter
+	// Self is the ID of this region, and Level returns its feature level.
+	Self  [16]byte
+	Level func() uint32
+	// Operator reports whether a principal of a peer may change the homes of a tenant.
+	Operator func(region [16]byte, principal string, tenant uint32) bool
 }
 
 // Sender maintains the access replicas while its node is the leader.
 type Sender struct {
 	cfg  Config
+	self string
 	wake chan struct{}
 
 	mu sync.Mutex
@@ -83,14 +95,17 @@ type Sender struct {
 	// tracked has the items that are shared or have replicas, with the namespaces that may have these.
 	tracked map[rbac.Item][]uint32
 	// dirty has the items to reconcile. The value is true if the item itself has changed.
-	dirty    map[rbac.Item]bool
+	dirty map[rbac.Item]bool
+	// failed has the items to retry. The value is true if the cause is temporary.
 	failed   map[rbac.Item]bool
 	problems map[rbac.Item]string
+	// review is set if the adoptions may need maintenance.
+	review bool
 }
 
 // New returns a Sender.
 func New(cfg Config) (*Sender, error) {
-	s := &Sender{cfg: cfg, wake: make(chan struct{}, 1)}
+	s := &Sender{cfg: cfg, self: hex.EncodeToString(cfg.Self[:]), wake: make(chan struct{}, 1)}
 	s.reset()
 	_, err := cfg.Meter.Int64ObservableGauge("supercluster.access.unsent",
 		metric.WithDescription("Tokens, roles, bindings, local revocations and link settings that are not sent to all regions that they name. Reported by the leader while there are any."),
@@ -191,6 +206,8 @@ func (s *Sender) note(commits []record.Commit, at record.Positions) error {
 			if r := &commits[i].Events[j].Record; r.Key.Shard == record.ShardSystem || r.Key.Kind == record.KindAccessReplica {
 				s.mark(r, r.Key.Shard == record.ShardSystem)
 				all, settings = all || affectsAll(r.Key), settings || r.Key.Scope > record.ScopeRegion
+				item, _ := rbac.ItemOf(r.Key)
+				s.review, all = s.review || item.IsSetting() || r.Key.Kind == record.KindRegion, all || item.Type == rbac.ItemAdoption
 			}
 		}
 	}
@@ -213,7 +230,7 @@ func (s *Sender) recheck(item rbac.Item) {
 }
 
 func (s *Sender) signal() {
-	if len(s.dirty) > 0 {
+	if len(s.dirty) > 0 || s.review {
 		lifecycle.Wake(s.wake)
 	}
 }
@@ -226,11 +243,21 @@ func affectsAll(k record.Key) bool {
 
 func (s *Sender) work(ctx context.Context) error {
 	var retry <-chan time.Time
-	for {
+	for review := true; ; {
+		s.mu.Lock()
+		review, s.review = review || s.review, false
+		s.mu.Unlock()
 		if err := s.pass(ctx); err != nil {
 			return err
 		}
-		if retry == nil && len(s.failed) > 0 {
+		if review {
+			waits, err := s.maintain(ctx)
+			if lasting(err) && ctx.Err() == nil {
+				s.cfg.Log.Warn("cannot apply a takeover of shared access", "error", err)
+			}
+			review = !lasting(err) && (waits || err != nil)
+		}
+		if retry == nil && (review || len(s.failed) > 0) {
 			retry = time.After(retryPause + time.Duration(len(s.failed))*time.Millisecond)
 		}
 		select {
@@ -246,6 +273,13 @@ func (s *Sender) work(ctx context.Context) error {
 			s.mu.Unlock()
 		}
 	}
+}
+
+// settled reports whether no item is waiting, so that the repairs after a restore are complete.
+func (s *Sender) settled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.dirty) == 0 && !slices.Contains(slices.Collect(maps.Values(s.failed)), true)
 }
 
 // pass reconciles all changed items and some of the other dirty ones.
@@ -281,7 +315,7 @@ func (s *Sender) finish(st *step, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, dirty := s.dirty[st.item]; err != nil {
-		s.failed[st.item] = true
+		s.failed[st.item] = !lasting(err) && !fault.Is(err, fault.Exhausted)
 	} else if st.unused() && !dirty {
 		delete(s.tracked, st.item)
 	}

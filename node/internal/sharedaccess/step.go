@@ -39,6 +39,8 @@ type step struct {
 	unlinked bool
 	// defaultLink is set for a link with the default ceiling, which is not reported if it is not sent.
 	defaultLink bool
+	// ended is set for a token or a binding that a restore must not bring back.
+	ended bool
 
 	copies  []stored
 	problem string
@@ -100,7 +102,11 @@ func propose(ctx context.Context, region Region, tenant uint32, txn *record.Txn)
 	if len(txn.Then) == 0 {
 		return nil
 	}
-	txn.Needs, txn.Writer = record.LevelRecovery, record.Writer{Time: time.Now().UnixNano(), Actor: "replication"}
+	txn.Needs, txn.Writer = record.LevelRecovery, record.Writer{Time: time.Now().UnixNano(), Actor: actor}
+	return commit(ctx, region, tenant, txn)
+}
+
+func commit(ctx context.Context, region Region, tenant uint32, txn *record.Txn) error {
 	res, err := region.Propose(ctx, record.Op{Type: record.OpTxn, Tenant: tenant, Txn: txn})
 	if err == nil && res.Txn != nil && !res.Txn.Succeeded {
 		return errAgain
@@ -143,7 +149,7 @@ func (s *step) load(rows state.Reader) (err error) {
 		}
 		s.copies = append(s.copies, c)
 	}
-	return nil
+	return s.loadEnded(rows)
 }
 
 func (s *step) loadSource(rows state.Reader) (err error) {
@@ -156,7 +162,12 @@ func (s *step) loadSource(rows state.Reader) (err error) {
 	if s.item.IsSetting() {
 		return s.loadSetting(rows)
 	}
-	if s.written = s.source.Attributes.Writer.Time; s.item.Type == rbac.ItemToken {
+	s.written = s.source.Attributes.Writer.Time
+	if s.item.Type == rbac.ItemToken && s.item.Label() != "" {
+		m := &pb.StoredSharingSetting{}
+		err = proto.Unmarshal(s.source.Value, m)
+		s.written = m.GetWritten().AsTime().UnixNano()
+	} else if s.item.Type == rbac.ItemToken {
 		t, ok := s.view.Policy().TokenNamed(s.item.Tenant, s.item.Name)
 		if !ok || t.Revision != s.source.ModifyRevision {
 			return errAgain
@@ -166,6 +177,9 @@ func (s *step) loadSource(rows state.Reader) (err error) {
 	}
 	if _, s.regions = rbac.SharedItem(s.source.Key, s.source.Value); len(s.regions) > 0 {
 		s.value = s.source.Value
+	}
+	if a := s.view.Policy().Adoption(s.item.Tenant, s.item.Label()); a != nil {
+		s.regions = append(s.regions, a.Origin())
 	}
 	return err
 }
@@ -183,8 +197,8 @@ func (s *step) loadDeletion(rows state.Reader) error {
 	return err
 }
 
-// loadSetting reads a link or a revocation. It has a replica only if it restricts a link or the peer
-// shares something, so that a tenant which shares nothing has no replicas.
+// loadSetting reads an adoption, a link or a revocation. The last two have a replica only if they restrict
+// a link or the peer shares something, so that a tenant which shares nothing has no replicas.
 func (s *step) loadSetting(rows state.Reader) error {
 	m := &pb.StoredSharingSetting{}
 	if err := proto.Unmarshal(s.source.Value, m); err != nil {
@@ -192,9 +206,18 @@ func (s *step) loadSetting(rows state.Reader) error {
 	}
 	region, _, _ := strings.Cut(s.item.Name, "/")
 	s.written, s.regions = m.GetWritten().AsTime().UnixNano(), []string{region}
+	if s.item.Type == rbac.ItemAdoption {
+		s.value = s.source.Value
+		for peer := range s.view.Regions() {
+			if id := peer.Region.GetId(); s.view.Policy().LinkAccess(s.item.Tenant, id) != nil {
+				s.regions = append(s.regions, id)
+			}
+		}
+		return nil
+	}
 	isLink := s.item.Type == rbac.ItemLink
 	s.defaultLink = isLink && proto.Equal(m.GetAccess(), &pb.LinkAccess{Accept: true})
-	if s.view.Policy().Offers(s.item.Tenant, region) || isLink && !s.defaultLink {
+	if p := s.view.Policy(); p.Offers(s.item.Tenant, region) || p.AdoptedFrom(s.item.Tenant, region) || isLink && !s.defaultLink {
 		s.value = s.source.Value
 	}
 	p, err := readPeer(rows, region, s.item.Tenant)
@@ -216,7 +239,7 @@ type peer struct {
 func readPeer(rows state.Reader, id string, tenant uint32) (*peer, error) {
 	regions, err := state.Regions(rows)
 	i := slices.IndexFunc(regions, func(r record.Region) bool { return !r.Removed && fmt.Sprintf("%x", r.ID) == id })
-	if err != nil || i < 0 {
+	if err != nil || i <= 0 { // the first is this region
 		return nil, err
 	}
 	p := &peer{id: regions[i].ID, alias: uint32(i + 1)}
@@ -300,37 +323,6 @@ func (s *step) reaches(rows state.Reader, channels []record.Channel, space *reco
 		Shard: record.ShardSystem, Kind: record.KindPlacement, Scope: p.alias, Name: fmt.Sprintf("%x/%s/", p.tenant, space.Namespace),
 	}, 0)
 	return federated, err
-}
-
-// repair returns the changes that the record itself needs: those that a restore has lost, unless it was
-// written or deleted since, or the removal of a setting without a link.
-func (s *step) repair() ([]record.TxnOp, error) {
-	deleted := s.source.ModifyRevision == 0 && slices.ContainsFunc(s.copies, stored.sent)
-	if slices.ContainsFunc(s.copies, stored.healed) && !deleted && s.written <= s.federation.FencedAt {
-		var recovered []byte
-		for _, c := range s.copies {
-			if c.exists() && (recovered == nil || c.healed()) {
-				recovered = c.replica.Value
-			}
-		}
-		if !bytes.Equal(recovered, s.source.Value) && (recovered != nil || s.value != nil || s.item.Type == rbac.ItemLink) {
-			if ops, err := s.item.Recover(&s.source, recovered); err != nil || len(ops) > 0 {
-				return ops, err
-			}
-		}
-	}
-	// The replicas go first, because a healed one would bring the setting back.
-	if s.unlinked && !slices.ContainsFunc(s.copies, stored.exists) {
-		return []record.TxnOp{{Type: record.TxnDelete, Key: s.item.Key()}}, nil
-	}
-	return nil, nil
-}
-
-// unverifiable reports whether a record is from before a restore, and neither the backup nor the peers
-// had its replica.
-func (s *step) unverifiable() bool {
-	return s.value != nil && !s.item.IsSetting() && s.federation.FencedAt != 0 && s.written <= s.federation.FencedAt &&
-		!slices.ContainsFunc(s.copies, func(c stored) bool { return c.sent() || c.exists() })
 }
 
 // update returns the transaction that leaves a current replica in exactly the carriers.

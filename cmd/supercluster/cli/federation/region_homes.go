@@ -17,6 +17,7 @@ func regionAdoptCommand(a *cli.App) *cobra.Command {
 		Use: "adopt REGION", Short: "Take over all homes of a lost region",
 		Long: `Make this region the home of everything whose home was a lost region, from the newest copy in any region. It also
 adopts the secrets of which it has a copy. They keep their regions, and their rotation waits for ` + "`secret resume`" + `.
+Shared tokens, roles and bindings keep working as NAME@REGION, and are revoked or changed here from then on.
 
 The command fails while the region is heard and can commit. It requires the votes of a majority of the regions or --force,
 so with two regions it always requires --force. If the lost region returns, it follows, and the changes that only it
@@ -35,12 +36,13 @@ had appear in ` + "`federation superseded`.",
 				t.Note("%s/%s: %s%s", n.GetTenant(), n.GetNamespace(), cli.CountText(n.GetCount(), "secret"), namesText(n))
 			}
 			notePaused(t, p, "this region")
-			if len(p.GetPlacements())+len(p.GetRemaining()) == 0 {
+			noteAccess(t, p, "this region")
+			t.Note("only in %s: its keys, logins, and the tokens, roles and bindings without `regions`", args[0])
+			if len(p.GetPlacements())+len(p.GetRemaining())+len(p.GetAccess()) == 0 {
 				t.Note("region %s is the home of nothing that this region can take over", args[0])
 			} else if done {
 				t.Note("took over region %s; if it returns, check `supercluster federation superseded`", args[0])
 			}
-			noteCertificates(t, args[0])
 		}
 		return o.run()
 	}
@@ -76,6 +78,9 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 	force, o := cmd.Flags().Bool("force", false, "proceed although services or records would be lost"), newOperation(a, cmd)
 	o.finish = func(_ *cli.Client, plan, result *pb.MoveProgress) error {
 		result.Placements = plan.GetPlacements()
+		if len(plan.GetAccessLeft()) >= len(result.GetAccessLeft()) { // the new home no longer gives its reasons
+			result.AccessLeft = plan.GetAccessLeft()
+		}
 		return nil
 	}
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
@@ -91,7 +96,8 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 				t.Note("to %s: %s in %s/%s%s", *to, cli.CountText(n.GetCount(), "secret"), n.GetTenant(), n.GetNamespace(), namesText(n))
 			}
 			notePaused(t, p, *to)
-			t.Note("only in %s: its audit log, tokens, roles and bindings", args[0])
+			noteAccess(t, p, *to)
+			t.Note("only in %s: its audit log, tokens, roles and bindings, except the shared ones", args[0])
 			for _, n := range p.GetRemaining() {
 				if n.GetReason() != "" {
 					t.Note("fails without %s: %s in %s/%s%s (%s)",
@@ -103,16 +109,24 @@ nothing here, but the other regions stop sending traffic to the instances of thi
 			if done {
 				t.Note("all peers have removed region %s", args[0])
 			}
-			noteCertificates(t, args[0])
 		}
 		return o.run()
 	}
 	return cmd
 }
 
-func noteCertificates(t *cli.Table, origin string) {
-	t.Note("if %s shared certificates, their copies keep working but are not renewed, even with ACME: in each other region, "+
-		"find them with `supercluster certificate status` and apply their original documents without `regions`", origin)
+// noteAccess lists the shared access that gets a new home, and what does not.
+func noteAccess(t *cli.Table, p *pb.MoveProgress, home string) {
+	text := func(n *pb.SharedRecords) string {
+		names := namesText(&pb.RecordCount{Count: n.GetCount(), Names: n.GetNames()})
+		return cli.CountText(n.GetCount(), "shared "+n.GetKind()) + " of tenant " + n.GetTenant() + names
+	}
+	for _, n := range p.GetAccess() {
+		t.Note("to %s: %s", home, text(n))
+	}
+	for _, n := range p.GetAccessLeft() {
+		t.Note("not taken over: %s (%s)", text(n), n.GetReason())
+	}
 }
 
 // namesText returns the names of some records as the end of a line.

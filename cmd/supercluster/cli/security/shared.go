@@ -26,6 +26,9 @@ accepts them, and with which ceiling. See docs/guides/shared-access.md.`,
 		return cli.PrintList(a, r.GetOrigins(), func(t *cli.Table) {
 			t.Header = []string{"ORIGIN", "TOKENS", "REVOKED", "ROLES", "BINDINGS", "ACCESS"}
 			for _, o := range r.GetOrigins() {
+				if o.GetHome() != "" {
+					t.Note("region %s has taken over the records named NAME@%s", o.GetHome(), o.GetRegion())
+				}
 				t.Add(o.GetRegion(), fmt.Sprint(o.GetTokens()), fmt.Sprint(o.GetRevoked()), fmt.Sprint(o.GetRoles()), fmt.Sprint(o.GetBindings()),
 					rbac.DescribeLinkAccess(o.GetAccess()))
 			}

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -182,7 +183,8 @@ NAME is the name of a token, its accessor, or the token itself, of which only th
 an accessor selects a token of any tenant. The name of a single sign-on user revokes all logins of that user.
 
 Revoking a shared token in the region that created it revokes it everywhere. In another region, it is named NAME@ORIGIN,
-and is revoked only there. That works while the origin is unreachable.`,
+and is revoked only there. That works while the origin is unreachable. In a region that has taken over the origin,
+revoking NAME@ORIGIN revokes it everywhere.`,
 		Example: `  supercluster token revoke ci -t shop
   supercluster token revoke ci@dc1 -t shop
   supercluster token revoke mfrggzdfmztwq2lk --region-wide
@@ -204,8 +206,9 @@ and is revoked only there. That works while the origin is unreachable.`,
 			return a.Print(r, func(t *cli.Table) {
 				for _, token := range r.GetTokens() {
 					t.Note("%s revoked", tokenText(token))
-					if token.GetOrigin() != "" {
-						t.Note("this applies only to this region; to revoke it everywhere, revoke it in region %s", token.GetOrigin())
+					if home := cmp.Or(token.GetHome(), token.GetOrigin()); home != "" {
+						t.Note("this applies only to this region; to revoke it everywhere, revoke it in region %s", home)
+						t.Note("if that region is lost, run `supercluster region adopt %s` and revoke it again", home)
 					}
 				}
 			})
